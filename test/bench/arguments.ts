@@ -1,14 +1,21 @@
 import { type Suite, suites } from "./report.ts";
 import { type TreeName, treeNames } from "./source-trees.ts";
 
-export type BenchArguments = {
-  only: readonly Suite[];
-  quick: boolean;
-  json: boolean;
+export const rootNames = ["file", "directory", "disk"] as const;
+
+/** The options that narrow single suites. Without one, `quick` decides. */
+export type Choices = {
+  /** The mpmake suite builds only these trees, and measures nothing else. */
   trees?: readonly TreeName[];
+  roots?: readonly (typeof rootNames)[number][];
+  /** The storm suite runs only the storm with roots, with this many machines. */
+  machines?: number;
+  rounds?: number;
 };
 
-export const usage = `Usage: npm run bench -- [--only SUITES] [--trees TREES] [--quick] [--json]
+export type BenchArguments = Choices & { only: readonly Suite[]; quick: boolean; json: boolean };
+
+export const usage = `Usage: npm run bench -- [--only SUITES] [--trees TREES] [--roots ROOTS] [--machines N] [--rounds N] [--quick] [--json]
 
 Benchmarks the head against widely used servers ("rivals") and prints a table. Each round measures all servers one after
 another. The server runs on the first core and the load generator on the second, in two network namespaces. Rivals are
@@ -16,8 +23,14 @@ downloaded from the Debian archive into a cache and are not installed. Requires 
 
   --only SUITES   suites to run, from ${suites.join(",")} (default: all)
   --trees TREES   in the mpmake suite, build only these source trees: ${treeNames.join(",")}; each takes a few minutes
+  --roots ROOTS   in the root suite, boot a lab node only with these roots: ${rootNames.join(",")}
+  --machines N    in the storm suite, run only the storm with real files and roots, with N machines instead of 500
+  --rounds N      the number of rounds of the root suite and of that storm
   --quick         run for only a few minutes; results vary more
   --json          {"machine":…,"rows":[{"suite","case","ours","rival","rivalName","unit","ratio","spread"}]}
+
+The root and storm suites need the image debian-13 in PROVISION_TEST_IMAGES (default: /var/lib/provision/images). The storm
+replays the NFS requests of the root suite's last boots, and boots a lab node itself if the cache has none for that image.
 
 A ratio above 1 means that Provision is better, whether the unit is a rate or a cost. The spread is the smallest and largest
 ratio over the rounds. The rival "goal" is a target value. A row that could not be measured has a "note" with the reason.
@@ -31,7 +44,7 @@ export function parseArguments(
 ): { kind: "run"; run: BenchArguments } | { kind: "help" } | { kind: "faults"; faults: readonly string[] } {
   if (words.includes("--help") || words.includes("-h")) return { kind: "help" };
   let only: readonly Suite[] = suites;
-  let trees: { trees?: readonly TreeName[] } = {};
+  const chosen: Choices = {};
   let [quick, json] = [false, false];
   const faults: string[] = [];
   const queue = [...words];
@@ -40,15 +53,30 @@ export function parseArguments(
     else if (word === "--json") json = true;
     else if (/^--only(=|$)/.test(word)) only = listOf("suite", suites, "--only", word, queue, faults);
     else if (/^--trees(=|$)/.test(word))
-      trees = { trees: listOf("tree", treeNames, "--trees", word, queue, faults) };
+      chosen.trees = listOf("tree", treeNames, "--trees", word, queue, faults);
+    else if (/^--roots(=|$)/.test(word))
+      chosen.roots = listOf("root", rootNames, "--roots", word, queue, faults);
+    else if (/^--machines(=|$)/.test(word)) chosen.machines = countOf("--machines", word, queue, faults);
+    else if (/^--rounds(=|$)/.test(word)) chosen.rounds = countOf("--rounds", word, queue, faults);
     else faults.push(`unknown option ${word}`);
   }
   return faults.length > 0
     ? { kind: "faults", faults }
-    : { kind: "run", run: { only, quick, json, ...trees } };
+    : { kind: "run", run: { only, quick, json, ...chosen } };
 }
 
-/** What stands behind an option's `=` or in the next word, in the order of `known`. */
+/** Returns the text after an option's `=`, or takes the next word. */
+function valueOf(option: string, word: string, queue: string[]): string {
+  return word === option ? (queue.shift() ?? "") : word.slice(option.length + 1);
+}
+
+function countOf(option: string, word: string, queue: string[], faults: string[]): number {
+  const value = valueOf(option, word, queue);
+  if (!/^[1-9]\d{0,3}$/.test(value)) faults.push(`${option} expects a number from 1 to 9999`);
+  return Number(value);
+}
+
+/** Returns the names in an option's value, in the order of `known`. */
 function listOf<Name extends string>(
   kind: string,
   known: readonly Name[],
@@ -57,8 +85,9 @@ function listOf<Name extends string>(
   queue: string[],
   faults: string[],
 ): Name[] {
-  const value = word === option ? (queue.shift() ?? "") : word.slice(option.length + 1);
-  const names = value.split(",").filter((name) => name !== "");
+  const names = valueOf(option, word, queue)
+    .split(",")
+    .filter((name) => name !== "");
   if (names.length === 0) faults.push(`${option} expects one or more of ${known.join(",")}`);
   for (const name of names) if (!known.some((each) => each === name)) faults.push(`unknown ${kind} ${name}`);
   return known.filter((each) => names.includes(each));

@@ -3,17 +3,18 @@ import { execa } from "execa";
 import { network, type RunningServer, type Workplace } from "./workplace.ts";
 
 /** Our own load generators, compiled when the bench starts. */
-export type Loads = { dhcp: string; tftp: string; http: string };
+export type Loads = { dhcp: string; tftp: string; http: string; nfs: string };
 
 export async function compileLoads(workplace: Workplace): Promise<Loads> {
   const compile = async (name: string): Promise<string> => {
     const program = join(workplace.directory, name);
-    await execa("cc", ["-O2", "-Wall", "-o", program, join(import.meta.dirname, `${name}.c`)]);
+    const libraries = name === "nfs-load" ? ["-lnfs"] : [];
+    await execa("cc", ["-O2", "-Wall", "-o", program, join(import.meta.dirname, `${name}.c`), ...libraries]);
     return program;
   };
-  const names = ["dhcp-load", "tftp-load", "http-load"];
-  const [dhcp = "", tftp = "", http = ""] = await Promise.all(names.map(compile));
-  return { dhcp, tftp, http };
+  const names = ["dhcp-load", "tftp-load", "http-load", "nfs-load"];
+  const [dhcp = "", tftp = "", http = "", nfs = ""] = await Promise.all(names.map(compile));
+  return { dhcp, tftp, http, nfs };
 }
 
 /** What dhcp-load.c prints. */
@@ -145,5 +146,20 @@ export async function loadHttp(
   ];
   const result = JSON.parse(await workplace.load(words, server)) as HttpResult;
   if (result.failed > 0) throw new Error(`${result.failed} of ${result.requests} HTTP requests failed`);
+  if (result.requests < most)
+    throw new Error(`only ${result.requests} of ${most} HTTP requests ended in time`);
   return result;
+}
+
+/** What nfs-load.c prints. */
+export type NfsResult = { seconds: number; loadCpuSeconds: number; requests: number; bytes: number };
+
+export async function loadNfs(
+  workplace: Workplace,
+  server: RunningServer,
+  loads: Loads,
+  { trace, clients }: { trace: string; clients: number },
+): Promise<NfsResult> {
+  const words = [loads.nfs, network.head, network.firstLoad, trace, String(clients)];
+  return JSON.parse(await workplace.load(words, server)) as NfsResult;
 }

@@ -19,6 +19,7 @@ import { placementSuite } from "./placement-suite.ts";
 import { ours, type Row, type Suite } from "./report.ts";
 import { Rivals } from "./rivals.ts";
 import { runningSuite } from "./running-suite.ts";
+import { rootSuite } from "./root-suite.ts";
 import { scaleSuite } from "./scale-suite.ts";
 import { startupSuite } from "./startup-suite.ts";
 import { stormSuite } from "./storm-suite.ts";
@@ -32,6 +33,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   tftp: tftpSuite,
   http: httpSuite,
   dns: dnsSuite,
+  root: rootSuite,
   storm: stormSuite,
   scale: scaleSuite,
   import: importSuite,
@@ -69,12 +71,12 @@ async function main(): Promise<number> {
     process.stderr.write(`bench: ${missing}\n`);
     return 1;
   }
-  const { only, quick, json, ...trees } = parsed.run;
+  const { only, quick, json, ...chosen } = parsed.run;
   const cache = cacheDirectory(process.env);
   const workplace = await openWorkplace(cache, say);
   const rivals = new Rivals(cache, say);
   try {
-    const bench = { workplace, rivals, quick, ...trees, loads: await compileLoads(workplace) };
+    const bench = { workplace, rivals, quick, ...chosen, loads: await compileLoads(workplace) };
     const rows: Row[] = [];
     for (const suite of only) rows.push(...(await runners[suite](bench)));
     const report = { machine: await describeMachine(rivals, quick), rows };

@@ -1,17 +1,15 @@
 import { type Failure, goal, ours, rowsOf, type Row, type Sample, type Suite } from "./report.ts";
+import type { Choices } from "./arguments.ts";
 import type { Loads } from "./loads.ts";
 import type { Rivals } from "./rivals.ts";
-import type { TreeName } from "./source-trees.ts";
 import type { Workplace } from "./workplace.ts";
 
 /** What every suite works with. */
-export type Bench = {
+export type Bench = Choices & {
   workplace: Workplace;
   rivals: Rivals;
   loads: Loads;
   quick: boolean;
-  /** All that is to be measured of mpmake; where this is not said, `quick` chooses trees, and the rest is measured too. */
-  trees?: readonly TreeName[];
 };
 
 /** Samples of one suite as they come in, and what could not be measured. */

@@ -1,11 +1,14 @@
 import { randomBytes } from "node:crypto";
-import { linkSync, readFileSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { dnsmasqOptions, reservations } from "./dhcp-servers.ts";
 import { versionFiles } from "../../server/image/manifest.ts";
+import { imageStore } from "../support/boot-lab.ts";
 import { firstNodeMac, type Head, prepareHead } from "./head.ts";
 import { writeImage } from "./image.ts";
-import { loadDhcp, loadHttp, loadTftp } from "./loads.ts";
+import { benchImage, handleKeyFile, recordedBoots, type Recordings } from "./lab-boots.ts";
+import { loadDhcp, loadHttp, loadNfs, loadTftp } from "./loads.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { startNginx } from "./nginx.ts";
 import { simulatedStorms } from "./simulated-storm.ts";
@@ -17,40 +20,84 @@ const nginxPort = 8081;
 const loader = "loader.efi";
 /** As Debian's snponly.efi, and a small kernel and initrd, so that a thousand machines' files pass in seconds. */
 const sizes = { loaderKiB: 256, kernelMiB: 1, initrdMiB: 3 };
-/** All of a machine's steps, one after the other, take this at most. */
-const patienceSeconds = 60;
+/** The longest time for one step of all machines. */
+const patienceSeconds = 600;
 
-/** Everything a machine is given, from one place or from two programs. */
-type Site = { name: string; port: number; start: () => Promise<RunningServer[]> };
-type Material = { head: Head; directory: string; nodes: number };
+/** The servers from which machines boot. `root` is the form of the root that they offer over NFS. */
+type Site = { name: string; port: number; root: "file" | "directory"; start: () => Promise<RunningServer[]> };
+/** `recordings` is absent in the storm without roots. */
+type Material = { head: Head; directory: string; nodes: number; recordings?: Recordings };
 
-/** All machines of a rack at once, step by step: an address, the loader, the script, kernel with initrd and overlay. */
+const unqueued = { boot: { concurrent: 100_000 } };
+
+/** Boots all machines at once, step by step: an address, the loader, the script, the kernel with initrd and overlay, and the root. */
 export async function stormSuite(bench: Bench): Promise<Row[]> {
+  const { quick, machines, rounds = 1 } = bench;
   const measurements = new Measurements();
-  const nodes = bench.quick ? 200 : 1000;
-  const rounds = bench.quick ? 2 : 3;
-  const material = await prepare(bench, nodes);
-  for (let round = 1; round <= rounds; round += 1) {
-    bench.workplace.say(`storm, ${nodes} machines, round ${round} of ${rounds}`);
-    for (const site of [oursAlone(material), dnsmasqAndNginx(bench, material)]) {
-      try {
-        await walk(bench, material, site, measurements);
-      } catch (error) {
-        measurements.fail(site.name, error);
-      }
-    }
+  try {
+    await storm(bench, await prepareWithRoots(bench, machines ?? (quick ? 50 : 500)), rounds, measurements);
+  } catch (error) {
+    measurements.fail(ours, error, "machines with their roots");
   }
-  await simulatedStorms(bench, material, measurements);
+  if (machines === undefined) {
+    const material = await prepareSmall(bench, quick ? 200 : 1000);
+    await storm(bench, material, quick ? 2 : 3, measurements);
+    await simulatedStorms(bench, material, measurements);
+  }
   return measurements.rows("storm");
 }
 
-async function prepare({ workplace }: Bench, nodes: number): Promise<Material> {
-  const head = await prepareHead(workplace, nodes, { boot: { concurrent: 100_000 } });
-  writeFileSync(join(head.loaderDirectory, loader), randomBytes(sizes.loaderKiB << 10));
+async function storm(
+  bench: Bench,
+  material: Material,
+  rounds: number,
+  measurements: Measurements,
+): Promise<void> {
+  for (let round = 1; round <= rounds; round += 1) {
+    for (const site of [oursAlone(material), dnsmasqAndNginx(bench, material)]) {
+      bench.workplace.say(`storm, ${nameOf(material)}, round ${round} of ${rounds}: ${site.name}`);
+      try {
+        await walk(bench, material, site, measurements);
+      } catch (error) {
+        measurements.fail(site.name, error, nameOf(material));
+      }
+    }
+  }
+}
+
+function nameOf({ nodes, recordings }: Material): string {
+  return `${nodes} machines${recordings === undefined ? "" : " with their roots"}`;
+}
+
+/** Prepares a head with a small kernel and initrd, and no root. */
+async function prepareSmall({ workplace }: Bench, nodes: number): Promise<Material> {
+  const head = await prepareHead(workplace, nodes, unqueued);
   const initrd = writeImage(head.imageStore, {
     kernel: randomBytes(sizes.kernelMiB << 20),
     initrd: randomBytes(sizes.initrdMiB << 20),
   });
+  return await prepare(workplace, head, nodes, {
+    kernel: join(dirname(initrd), versionFiles.kernel),
+    initrd,
+  });
+}
+
+/** Prepares a head with the real image, whose NFS server accepts the file handles of the recorded boots. */
+async function prepareWithRoots({ workplace }: Bench, nodes: number): Promise<Material> {
+  const recordings = await recordedBoots(workplace);
+  const head = await prepareHead(workplace, nodes, { ...unqueued, imageStore }, async (state) =>
+    cpSync(recordings.handleKey, join(state, handleKeyFile)),
+  );
+  return { ...(await prepare(workplace, head, nodes, benchImage())), recordings };
+}
+
+async function prepare(
+  workplace: Workplace,
+  head: Head,
+  nodes: number,
+  image: { kernel: string; initrd: string },
+): Promise<Material> {
+  writeFileSync(join(head.loaderDirectory, loader), randomBytes(sizes.loaderKiB << 10));
   const directory = workplace.scratch("storm");
   const material = { head, directory, nodes };
   // Once, for the rivals' copies: scripts under their own paths, one kernel, initrd and overlay for all.
@@ -60,20 +107,30 @@ async function prepare({ workplace }: Bench, nodes: number): Promise<Material> {
   } finally {
     await running.stop();
   }
-  linkSync(initrd, join(directory, "www/initrd"));
-  linkSync(join(dirname(initrd), versionFiles.kernel), join(directory, "www/kernel"));
+  for (const file of ["kernel", "initrd"] as const) cpSync(image[file], join(directory, "www", file));
   const copies = ["/kernel", "/initrd", "/overlay"].map((path) => `${path}\n`.repeat(nodes));
   writeFileSync(join(directory, "copies"), copies.join(""));
   return material;
 }
 
-function oursAlone({ head }: Material): Site {
-  return { name: ours, port: headPort, start: async () => [await head.start()] };
+/** Leaves only the head's NFS server running, so that the rival has the same server with the same configuration. */
+async function startNfsAlone(head: Head): Promise<void> {
+  const running = await head.start();
+  process.kill(running.pid, "SIGKILL");
+  await once(running.alive, "abort");
 }
 
-function dnsmasqAndNginx({ workplace, rivals }: Bench, { head, directory, nodes }: Material): Site {
+function oursAlone({ head }: Material): Site {
+  return { name: ours, port: headPort, root: "file", start: async () => [await head.start()] };
+}
+
+function dnsmasqAndNginx(
+  { workplace, rivals }: Bench,
+  { head, directory, nodes, recordings }: Material,
+): Site {
   const start = async (): Promise<RunningServer[]> => {
     const dnsmasq = await rivals.get("dnsmasq");
+    if (recordings !== undefined) await startNfsAlone(head);
     const own = workplace.scratch("dnsmasq");
     const hosts = join(own, "hosts");
     writeFileSync(
@@ -98,7 +155,8 @@ function dnsmasqAndNginx({ workplace, rivals }: Bench, { head, directory, nodes 
       throw error;
     }
   };
-  return { name: "dnsmasq and nginx", port: nginxPort, start };
+  const name = recordings === undefined ? "dnsmasq and nginx" : "dnsmasq, nginx and a directory root";
+  return { name, port: nginxPort, root: "directory", start };
 }
 
 async function walk(bench: Bench, material: Material, site: Site, measurements: Measurements): Promise<void> {
@@ -107,7 +165,7 @@ async function walk(bench: Bench, material: Material, site: Site, measurements: 
   const servers = await site.start();
   const [server] = servers;
   if (server === undefined) return;
-  const name = `${nodes} machines`;
+  const name = nameOf(material);
   const took = (step: string, seconds: number): void =>
     measurements.add(`${name}, ${step}`, site.name, "s", seconds);
   try {
@@ -142,7 +200,26 @@ async function walk(bench: Bench, material: Material, site: Site, measurements: 
     if (site.name === ours) await learnPaths(workplace, material);
     const files = await fetchAll(site.name === ours ? "files" : "copies", 3 * nodes);
     took("kernel, initrd, overlay", files.seconds);
-    const steps = [addresses, loaders, scripts, files];
+    const steps: { seconds: number; cpuSeconds: number }[] = [addresses, loaders, scripts, files];
+    const trace = material.recordings?.[site.root];
+    if (trace !== undefined) {
+      const roots = await all("roots", server, () =>
+        loadNfs(workplace, server, bench.loads, { trace, clients: nodes }),
+      );
+      took("roots", roots.seconds);
+      const each = (value: number): number => value / nodes;
+      measurements.add(`${name}, roots, a machine`, site.name, "ms CPU", each(1000 * roots.cpuSeconds));
+      measurements.add(`${name}, roots, a machine`, site.name, "requests", each(roots.requests));
+      measurements.add(`${name}, roots, a machine`, site.name, "MB", each(roots.bytes / 1e6));
+      // Near 100 %, the load generator limits the result instead of the server.
+      measurements.add(
+        `${name}, roots, the load generator`,
+        site.name,
+        "% of a core",
+        (100 * roots.loadCpuSeconds) / roots.seconds,
+      );
+      steps.push(roots);
+    }
     const sum = (of: (step: { seconds: number; cpuSeconds: number }) => number): number =>
       steps.reduce((total, step) => total + of(step), 0);
     took(

@@ -26,6 +26,8 @@ export function cacheDirectory(environment: NodeJS.ProcessEnv): string {
 
 /** A place to measure in: a scratch directory on a real disk, two namespaces, one cable. */
 export type Workplace = {
+  /** The directory for what is kept between runs. */
+  cache: string;
   directory: string;
   /** A new directory below it. */
   scratch: (name: string) => string;
@@ -85,6 +87,7 @@ export async function openWorkplace(cache: string, say: (text: string) => void):
   });
   await rack.exec(rack.client("load"), ["ip", "route", "add", "local", network.loads, "dev", "lo"]);
   return {
+    cache,
     directory,
     scratch: (name) => mkdtempSync(join(directory, `${name}-`)),
     rack,
@@ -92,7 +95,7 @@ export async function openWorkplace(cache: string, say: (text: string) => void):
     serve: (argv, options) => serve(rack, argv, options?.logFile),
     load: async (argv, server, statuses = []) => {
       const load = [...onCore(1), ...argv];
-      const options = { timeout: 300_000, cancelSignal: server.alive };
+      const options = { timeout: 1_800_000, cancelSignal: server.alive };
       const ran = await rack.exec(rack.client("load"), load, { ...options, reject: false });
       // Its own words are worth more than those of the load that found nobody.
       if (server.ended()) throw new Error(server.lastWords());
@@ -187,10 +190,12 @@ async function endAllIn(namespace: string): Promise<void> {
   }
 }
 
-async function cpuSecondsIn(namespace: string): Promise<number> {
+/** Returns the CPU time of the processes in a namespace, or of those that run `program`. */
+export async function cpuSecondsIn(namespace: string, program?: string): Promise<number> {
   const ticks = (await processesIn(namespace)).map((pid) => {
     try {
-      return cpuTicksOf(readFileSync(`/proc/${pid}/stat`, "latin1"));
+      const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+      return program === undefined || stat.includes(`(${program})`) ? cpuTicksOf(stat) : 0;
     } catch {
       return 0; // it has just ended; its parent has its time
     }

@@ -24,6 +24,16 @@ test("trees are chosen as suites are", () => {
   assert.deepEqual(parseArguments(["--trees=plan9"]), { kind: "faults", faults: ["unknown tree plan9"] });
 });
 
+test("roots, machines and rounds can be chosen", () => {
+  const run = { only: suites, quick: false, json: false, roots: ["file", "disk"], machines: 20, rounds: 2 };
+  assert.deepEqual(parseArguments(["--roots", "disk,file", "--machines=20", "--rounds", "2"]), {
+    kind: "run",
+    run,
+  });
+  const faults = ["--rounds expects a number from 1 to 9999", "unknown root ram"];
+  assert.deepEqual(parseArguments(["--rounds", "0", "--roots=ram"]), { kind: "faults", faults });
+});
+
 test("every fault is told at once", () => {
   assert.deepEqual(parseArguments(["--fast", "--only", "dhcp,ftp"]), {
     kind: "faults",

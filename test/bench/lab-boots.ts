@@ -1,0 +1,191 @@
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { execa } from "execa";
+import { createImageCatalog } from "../../server/image/versions.ts";
+import { labNetwork, tapName } from "../../server/lab/addresses.ts";
+import type { ImageVersion } from "../../server/model/image.ts";
+import type { NodeResponse } from "../../server/model/responses/nodes.ts";
+import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import { readFromHead } from "../support/head-socket.ts";
+import { readExchanges } from "./nfs-capture.ts";
+import { traceOf } from "./nfs-trace.ts";
+import { cpuSecondsIn, type Workplace } from "./workplace.ts";
+
+/** The ways to provide a root, and the value of the setting `root` for each. */
+const rootSettings = { file: "nfs", directory: "nfs-directory", disk: "disk" } as const;
+export type RootName = keyof typeof rootSettings;
+
+/** What one real boot cost, from power-on until the node was up. */
+export type BootCost = { seconds: number; nfsCpuSeconds: number; sentBytes: number; nfsRequests: number };
+
+/** The files from which the storm replays real boots. The traces contain file handles, which are valid only with `handleKey`. */
+export type Recordings = { file: string; directory: string; handleKey: string };
+
+/** The path of the key that signs file handles, in a head's state directory. */
+export const handleKeyFile = "nfs/handle-key";
+
+const node = "n001";
+const bootLimitSeconds = 900;
+
+const diskSettings = [
+  "disks.local.count=1",
+  "filesystems./scratch.on=disk:local",
+  "filesystems./scratch.type=ext4",
+].flatMap((setting) => ["--setting", setting]);
+
+/** Returns the image that the lab boots. @throws Error unless it has a root file */
+export function benchImage(): ImageVersion {
+  const image = createImageCatalog(imageStore).find("debian-13");
+  if (image?.verity !== undefined) return image;
+  throw new Error(`${imageStore} has no debian-13 with a root file; run: provision build-image debian-13`);
+}
+
+/** Returns where the recordings are kept between runs. File handles contain inode numbers, so each copy of an image has its own. */
+function recordingsOf({ cache }: Workplace): Recordings {
+  const { version, builtAtMs, root } = benchImage();
+  const place = join(cache, "boots", `${version}-${builtAtMs}-${statSync(root).ino}`);
+  mkdirSync(place, { recursive: true });
+  return { file: join(place, "file"), directory: join(place, "directory"), handleKey: join(place, "key") };
+}
+
+/** Returns the recordings of a boot from the root file and of one from the directory. It boots a lab node if they are missing. */
+export async function recordedBoots(workplace: Workplace): Promise<Recordings> {
+  const recordings = recordingsOf(workplace);
+  if (Object.values(recordings).every((path) => existsSync(path))) return recordings;
+  await withLabNode(workplace, async (labNode) => {
+    for (const root of ["file", "directory"] as const) {
+      workplace.say(`storm, recording a lab node's boot (${root})`);
+      await labNode.boot(root);
+    }
+  });
+  return recordings;
+}
+
+/** Runs `use` with a lab of one machine that is switched off, and removes the lab. */
+export async function withLabNode(
+  workplace: Workplace,
+  use: (node: LabNode) => Promise<void>,
+): Promise<void> {
+  benchImage();
+  const cluster = bootLab(`bench-${process.pid}`);
+  try {
+    const hardware = ["--nodes", "1", "--firmware", "bios", "--disks", "2GB"];
+    expectSuccess(await cluster.lab("up", ...hardware, "--image-store", imageStore, "--no-wait"), ["lab up"]);
+    expectSuccess(await cluster.provision("power", "off", node), ["power off"]);
+    await use(new LabNode(workplace, cluster));
+  } finally {
+    await cluster.lab("down");
+  }
+}
+
+export class LabNode {
+  readonly #workplace: Workplace;
+  readonly #cluster: BootLab;
+  /** The traces of this lab's boots. They are saved together, because they must share one key. */
+  readonly #traces = new Map<RootName, Buffer>();
+  #hasCopy = false;
+
+  constructor(workplace: Workplace, cluster: BootLab) {
+    this.#workplace = workplace;
+    this.#cluster = cluster;
+  }
+
+  /** Boots the node with this root, and switches it off again. */
+  async boot(root: RootName): Promise<BootCost> {
+    await this.#run(
+      "set-node",
+      node,
+      "--setting",
+      `root=${rootSettings[root]}`,
+      ...(root === "disk" ? diskSettings : []),
+    );
+    if (root === "disk" && !this.#hasCopy) await this.#fillDisk();
+    const capture = join(this.#workplace.scratch("capture"), "nfs.pcap");
+    const cost = await this.#capturing(capture, () => this.#measure());
+    await this.#run("power", "off", node);
+    const trace = traceOf(readExchanges(readFileSync(capture), 2049), imageStore);
+    rmSync(capture);
+    if (root !== "disk") this.#save(root, trace.bytes);
+    return { ...cost, nfsRequests: trace.requests };
+  }
+
+  /** Boots the node once without a measurement, and waits until its disk has a copy of the root file. */
+  async #fillDisk(): Promise<void> {
+    await this.#powerOn();
+    await eventually("the node has a copy of the root file", bootLimitSeconds, async () => {
+      const { storage } = await readFromHead<NodeResponse>(
+        this.#cluster.paths.socket,
+        `/api/v1/nodes/${node}`,
+      );
+      return storage?.root?.next.state === "stored" || undefined;
+    });
+    await this.#run("power", "off", node);
+    this.#hasCopy = true;
+  }
+
+  async #measure(): Promise<Omit<BootCost, "nfsRequests">> {
+    const before = await this.#counters();
+    const startedMs = Date.now();
+    await this.#powerOn();
+    const after = await this.#counters();
+    const up = (await this.#cluster.eventsOf(node)).findLast(({ kind }) => kind === "up");
+    return {
+      seconds: ((up?.atMs ?? Number.NaN) - startedMs) / 1000,
+      nfsCpuSeconds: after.nfsCpuSeconds - before.nfsCpuSeconds,
+      sentBytes: after.sentBytes - before.sentBytes,
+    };
+  }
+
+  async #powerOn(): Promise<void> {
+    expectSuccess(await this.#cluster.lab("power", node, "on"), ["lab power on"]);
+    await this.#cluster.waitForPhase(node, bootLimitSeconds, "up");
+  }
+
+  async #counters(): Promise<{ nfsCpuSeconds: number; sentBytes: number }> {
+    const { namespace } = this.#cluster.paths;
+    const { stdout } = await execa("ip", ["-n", namespace, "-json", "-stats", "link", "show", tapName(1, 0)]);
+    const [link] = JSON.parse(stdout) as { stats64: { tx: { bytes: number } } }[];
+    const nfsCpuSeconds = await cpuSecondsIn(namespace, "ganesha.nfsd");
+    return { nfsCpuSeconds, sentBytes: link?.stats64.tx.bytes ?? Number.NaN };
+  }
+
+  async #capturing<T>(file: string, during: () => Promise<T>): Promise<T> {
+    const words = [
+      "tcpdump",
+      "-i",
+      labNetwork.bridge,
+      "-p",
+      "-B",
+      "131072",
+      "-Z",
+      "root",
+      "-w",
+      file,
+      "tcp port 2049",
+    ];
+    const tcpdump = execa("ip", ["netns", "exec", this.#cluster.paths.namespace, ...words], {
+      reject: false,
+    });
+    try {
+      await eventually("tcpdump has started", 30, async () => existsSync(file) || undefined);
+      return await during();
+    } finally {
+      tcpdump.kill("SIGINT");
+      await tcpdump;
+    }
+  }
+
+  #save(root: RootName, trace: Buffer): void {
+    this.#traces.set(root, trace);
+    const [file, directory] = [this.#traces.get("file"), this.#traces.get("directory")];
+    if (file === undefined || directory === undefined) return;
+    const recordings = recordingsOf(this.#workplace);
+    writeFileSync(recordings.file, file);
+    writeFileSync(recordings.directory, directory);
+    copyFileSync(join(this.#cluster.paths.headState, handleKeyFile), recordings.handleKey);
+  }
+
+  async #run(...words: string[]): Promise<void> {
+    expectSuccess(await this.#cluster.provision(...words), words);
+  }
+}

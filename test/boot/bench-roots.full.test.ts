@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { execa } from "execa";
+import type { Row } from "../bench/report.ts";
+import { checkout } from "../support/boot-lab.ts";
+
+test(
+  "the storm replays every NFS request for the root that real boots have sent",
+  { timeout: 1_800_000 },
+  async () => {
+    const words = "--only root,storm --roots file,directory --rounds 1 --machines 5 --json".split(" ");
+    const { stdout } = await execa(join(checkout, "scripts/bench"), words);
+    const { rows } = JSON.parse(stdout) as { rows: Row[] };
+    assert.deepEqual(
+      rows.flatMap(({ note }) => note ?? []),
+      [],
+    );
+    const [real, replayed] = rows
+      .filter(({ unit }) => unit === "requests")
+      .map(({ ours, rival }) => [ours, rival]);
+    assert.ok(
+      real?.every((requests) => (requests ?? 0) > 100),
+      JSON.stringify(real),
+    );
+    assert.deepEqual(replayed, real);
+  },
+);
