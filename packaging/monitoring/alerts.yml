@@ -12,13 +12,22 @@ groups:
           description: Run provision status on the head. If it is running, check with provision list-tokens that the token has not expired.
 
       - alert: ProvisionComponentDown
-        expr: provision_component_up{component!~"heads|schedules|image-builds"} == 0
+        expr: provision_component_up{component!~"caches|heads|schedules|image-builds"} == 0
         for: 2m
         labels:
           severity: critical
         annotations:
           summary: "The head's {{ $labels.component }} service is degraded or not running"
           description: Run provision status and provision doctor.
+
+      - alert: ProvisionRackCacheDown
+        expr: provision_rack_cache_up == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The rack cache {{ $labels.cache }} is not used, so its nodes download from the head"
+          description: Run provision status.
 
       - alert: ProvisionScheduledTaskFailed
         expr: provision_component_up{component=~"schedules|image-builds"} == 0

@@ -68,6 +68,7 @@ test("promtool accepts the metrics and rules, every alert fires for its fault, a
     ['provision_failover_ready 0\nprovision_component_up{component="heads"} 0', ["FailoverNotReady"]],
     ["up 0", ["HeadUnreachable"]],
     ['provision_component_up{component="schedules"} 0', ["ScheduledTaskFailed"]],
+    ['provision_component_up{component="caches"} 0\nprovision_rack_cache_up{cache="a"} 0', ["RackCacheDown"]],
     ['provision_node_phase{node="n1",phase="lost"} 1', ["NodeLost"]],
     ['provision_node_phase{node="n1",phase="lost"} 1\nprovision_node_drained{node="n1"} 1', []],
     ['provision_nodes{phase="lost"} 4\nprovision_nodes{phase="up"} 10', ["ManyNodesLost"]],
