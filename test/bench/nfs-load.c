@@ -3,7 +3,8 @@
 //   nfs-load SERVER FIRST-ADDRESS TRACE CLIENTS
 //
 // TRACE comes from nfs-trace.ts. Each client has its own connection, client ID and open files, and sends its next request when the
-// previous one is answered. The program fails unless every reply has the status and the number of bytes of the real one.
+// previous one is answered. AT_ONCE clients run at a time, which keeps a server busy and limits its open files.
+// The program fails unless every reply has the status and the number of bytes of the real one.
 // It prints one JSON object.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -13,7 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
@@ -26,7 +26,8 @@
 #include <nfsc/libnfs-raw-nfs4.h>
 
 // Linux renews its lease after two thirds of the lease time, which is 20 s on the head. A client that waits for a busy server needs more margin.
-enum { ADDRESSES = 250, RENEW_SECONDS = 7, SILENCE_MS = 60000 };
+enum { RENEW_SECONDS = 7 };
+enum { AT_ONCE = 100, ADDRESSES = 250, SILENCE_MS = 60000 };
 
 struct request {
   uint32_t status, read_bytes, file;
@@ -204,25 +205,25 @@ static void service(struct client *c, int events) {
   epoll_ctl(epoll, EPOLL_CTL_MOD, rpc_get_fd(c->rpc), &(struct epoll_event){wanted, {.ptr = c}});
 }
 
+static void start_client(struct client *c, int index, const char *server, const char *first_address) {
+  *c = (struct client){rpc_init_context(), index, POLLOUT, .states = calloc(file_count, sizeof(stateid4))};
+  source.s_addr = htonl(ntohl(inet_addr(first_address)) + index % ADDRESSES);
+  if (rpc_connect_async(c->rpc, server, 2049, on_connected, c) != 0) fail(c, rpc_get_error(c->rpc));
+  epoll_ctl(epoll, EPOLL_CTL_ADD, rpc_get_fd(c->rpc), &(struct epoll_event){c->events, {.ptr = c}});
+}
+
 int main(int argc, char **argv) {
   if (argc != 5) {
     fprintf(stderr, "usage: nfs-load SERVER FIRST-ADDRESS TRACE CLIENTS\n");
     return 2;
   }
   read_trace(argv[3]);
-  running = atoi(argv[4]);
-  setrlimit(RLIMIT_NOFILE, &(struct rlimit){65536, 65536});
+  int count = atoi(argv[4]), started = 0;
   epoll = epoll_create1(0);
-  struct client *clients = calloc(running, sizeof *clients);
+  struct client *clients = calloc(count, sizeof *clients);
   double start = now();
-  for (int i = 0; i < running; i++) {
-    struct client *c = &clients[i];
-    *c = (struct client){rpc_init_context(), i, POLLOUT, .states = calloc(file_count, sizeof(stateid4))};
-    source.s_addr = htonl(ntohl(inet_addr(argv[2])) + i % ADDRESSES);
-    if (rpc_connect_async(c->rpc, argv[1], 2049, on_connected, c) != 0) fail(c, rpc_get_error(c->rpc));
-    epoll_ctl(epoll, EPOLL_CTL_ADD, rpc_get_fd(c->rpc), &(struct epoll_event){c->events, {.ptr = c}});
-  }
-  while (running > 0) {
+  while (running > 0 || started < count) {
+    for (; running < AT_ONCE && started < count; started++, running++) start_client(&clients[started], started, argv[1], argv[2]);
     struct epoll_event events[256];
     int ready = epoll_wait(epoll, events, 256, SILENCE_MS);
     if (ready == 0) fail(NULL, "the server has stopped answering");

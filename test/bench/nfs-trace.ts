@@ -32,8 +32,9 @@ class Translation {
   readonly #store: string;
   /** The files by handle. */
   readonly #found = new Map<string, Found>();
+  readonly #handles = new Map<string, Buffer>();
   /** The files that were opened or read, by path, with their open states. */
-  readonly #opened = new Map<string, { number: number; states: Set<string | undefined> }>();
+  readonly #opened = new Map<string, { number: number; states: Set<string> }>();
   readonly #records: Buffer[] = [];
   #readBytes = 0;
 
@@ -41,12 +42,15 @@ class Translation {
     this.#store = store;
   }
 
+  /** Ends the trace by closing its open files. Each takes a descriptor in the server, and those of 500 nodes may exceed its limit. */
   trace(): Trace {
-    return {
-      bytes: Buffer.concat(this.#records),
-      requests: this.#records.length,
-      readBytes: this.#readBytes,
-    };
+    const requests = this.#records.length;
+    for (const [path, { states }] of this.#opened) {
+      const operations = [{ code: op.putfh, handle: this.#handles.get(path) ?? Buffer.alloc(0) }];
+      for (const state of states)
+        this.add({ operations: [...operations, { code: op.close, state }], status: 0 });
+    }
+    return { bytes: Buffer.concat(this.#records), requests, readBytes: this.#readBytes };
   }
 
   add({ operations, status }: Compound): void {
@@ -68,9 +72,10 @@ class Translation {
         const file = this.#opened.get(current.path) ?? { number: this.#opened.size, states: new Set() };
         this.#opened.set(current.path, file);
         fileNumber = file.number;
-        if (code === op.open && status === 0) file.states.add(operation.state);
+        if (code === op.open && status === 0) file.states.add(operation.state ?? "");
         // The replay has one open owner for all users of the node, so only the last of them closes the file.
-        if (code === op.close && (!file.states.delete(operation.state) || file.states.size > 0)) continue;
+        if (code === op.close && (!file.states.delete(operation.state ?? "") || file.states.size > 0))
+          continue;
       }
       // NFSv4.0 cannot open the current file, so the handle of its directory replaces its own.
       if (code === op.open && name === undefined)
@@ -79,6 +84,7 @@ class Translation {
     }
     // This leaves out the node's other mounts, and its lease renewals.
     if (current === undefined || !this.#isOfStore(current.path)) return;
+    if (status === 0 && handle !== undefined) this.#handles.set(current.path, handle);
     const readBytes = operations.reduce((sum, operation) => sum + (operation.readBytes ?? 0), 0);
     const [tagLength, minorVersion] = [0, 0];
     const call = Buffer.concat([words(tagLength, minorVersion, encoded.length), ...encoded]);
