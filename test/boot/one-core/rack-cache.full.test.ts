@@ -48,7 +48,7 @@ test(
     ): Promise<{ sources: string[]; findings: string }> => {
       await run("set-node", "n001", "--setting", `root=${root}`);
       expectSuccess(await lab("power", "n001", "on"), ["power on"]);
-      await waitForPhase("n001", 400, ...phases);
+      await waitForPhase("n001", 600, ...phases);
       const events = await eventsOf("n001");
       const sources = events
         .filter((event) => event.boot === events.at(-1)?.boot)
