@@ -1,7 +1,7 @@
 import type { Lease } from "../model/node.ts";
 import { DatabaseCopy, removeDatabase } from "../store/replication.ts";
 import { databaseFile } from "../store/state-files.ts";
-import type { Entry } from "./etcd-client.ts";
+import { type Entry, EtcdError } from "./etcd-client.ts";
 import { keys, numbered, valueBytes } from "./keys.ts";
 import { LeaseCopy } from "./lease-copy.ts";
 import { LogDecoder } from "./log-format.ts";
@@ -25,7 +25,7 @@ export type LogState = {
 };
 
 /** The number of entries in one request: `few` unless the previous ones were small. */
-const pageEntries = { few: 8, many: 128 } as const;
+const pageEntries = { few: 8, many: 32 } as const;
 
 /** Keeps a copy of the committed state: the snapshot, and every complete change in the log after it. */
 export class Follower {
@@ -64,7 +64,11 @@ export class Follower {
    */
   async catchUp(signal: AbortSignal): Promise<void> {
     for (let count: number = pageEntries.few; ;) {
-      const entries = await this.#read(count, signal);
+      const entries = await this.#read(count, signal).catch((error: unknown) => {
+        // The entries may be much larger than the previous ones, so that the request has timed out.
+        if (count === pageEntries.few || !(error instanceof EtcdError)) throw error;
+        return this.#read((count = pageEntries.few), signal);
+      });
       for (const entry of entries) this.#apply(entry);
       if (entries.length < count) return this.#copy?.flushInBackground();
       count = entries.every(({ value }) => value.length < valueBytes / 8)

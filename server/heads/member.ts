@@ -55,6 +55,7 @@ export class HeadMember implements Member, Lifecycle {
   #leading: (Takeover & { role: MemberRole; stepDown: AbortController }) | undefined;
   /** Keeps this head from claiming the term, so that the other head gets it. */
   #restraint: { untilMs: number; failure?: AppError } = { untilMs: -Infinity };
+  #hasLoggedNoMajority = false;
   #running: Promise<unknown> | undefined;
 
   constructor(options: MemberOptions) {
@@ -83,7 +84,7 @@ export class HeadMember implements Member, Lifecycle {
     this.#running = Promise.all([
       this.#alternate(),
       this.#repeat(this.#pollMs, (signal) => this.#observe(signal)),
-      this.#repeat(3 * this.#pollMs, (signal) => this.#reports.exchange(this.#ownReport(), signal)),
+      this.#repeat(3 * this.#pollMs, (signal) => this.#report(signal)),
     ]);
   }
 
@@ -239,6 +240,19 @@ export class HeadMember implements Member, Lifecycle {
     await this.#election.observe(signal);
   }
 
+  async #report(signal: AbortSignal): Promise<void> {
+    try {
+      await this.#reports.exchange(this.#ownReport(), signal);
+      if (this.#hasLoggedNoMajority) this.#log.info({}, "the head has a majority again");
+      this.#hasLoggedNoMajority = false;
+    } catch (error) {
+      if (this.#hasLoggedNoMajority || signal.aborted || this.#reports.hasMajority()) return;
+      const { message, hint } = noMajorityError();
+      this.#log.warn({ hint, error: messageOf(error) }, message);
+      this.#hasLoggedNoMajority = true;
+    }
+  }
+
   #otherHead(): HeadReport | undefined {
     const others = this.#reports.all(this.#ownReport()).filter(({ name }) => name !== this.#options.name);
     return others.find(({ isAlive }) => isAlive) ?? others[0];
@@ -261,13 +275,13 @@ export class HeadMember implements Member, Lifecycle {
       name: this.#options.name,
       role: this.role(),
       version: provisionVersion,
-      position: this.#leading?.state.next ?? this.#standby.position ?? 0,
+      position: this.#leading?.state.next ?? this.#standby.position,
       ...(problem !== undefined && { problem }),
       ...(warning !== undefined && { warning }),
     };
   }
 
-  /** Runs a step until the member stops. A failure of etcd is not logged, because the status shows it. */
+  /** Runs a step until the member stops. A failure of etcd is logged only once, by `#report`. */
   async #repeat(pauseMs: number, step: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {

@@ -144,7 +144,8 @@ export class Publisher implements Replication {
       // The copy may contain writes that are not in the log yet. This empty change is committed after them.
       if (this.#isWriting) await this.#publish({ leases: [] });
       const content = await uploadSnapshot(term, cipher, { databaseFile, leases: state.leases.all() });
-      const snapshot = { ...content, epoch, origin: source?.marker ?? previous?.origin ?? "", from };
+      const markers = [...new Set([previous?.markers ?? [], source?.marker ?? []].flat())];
+      const snapshot = { ...content, epoch, markers, from };
       // The log since the previous snapshot stays, so that a standby that is slightly behind need not load again.
       await term.commit(replaceSnapshot(snapshot, previous?.epoch === epoch ? previous.from : from));
       state.snapshot = snapshot;

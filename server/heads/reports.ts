@@ -2,8 +2,8 @@ import type { HeadReport } from "../model/member.ts";
 import { below, type EtcdClient } from "./etcd-client.ts";
 import { keys } from "./keys.ts";
 
-/** `position` is the number of the next log entry that the head will write or apply. */
-export type OwnReport = Omit<HeadReport, "lag" | "isAlive"> & { position: number };
+/** `position` is the number of the next log entry that the head will write or apply. It is absent while the head loads. */
+export type OwnReport = Omit<HeadReport, "lag" | "isAlive"> & { position: number | undefined };
 
 type Received = { report: OwnReport; revision: number; changedAtMs: number };
 
@@ -43,11 +43,11 @@ export class Reports {
   all(own: OwnReport): HeadReport[] {
     const others = [...this.#received.values()].filter(({ report }) => report.name !== own.name);
     const heads = [{ report: own, changedAtMs: performance.now() }, ...others];
-    const newest = Math.max(...heads.map(({ report }) => report.position));
+    const newest = Math.max(...heads.map(({ report }) => report.position ?? 0));
     return heads
       .map(({ report: { position, ...report }, changedAtMs }) => ({
         ...report,
-        lag: newest - position,
+        lag: newest - (position ?? newest),
         isAlive: this.#isRecent(changedAtMs),
       }))
       .toSorted((left, right) => left.name.localeCompare(right.name));

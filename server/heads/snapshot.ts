@@ -16,8 +16,8 @@ export type Snapshot = {
   id: string;
   /** Changes when the log cannot lead from the previous snapshot to this one: after a migration or a restore. */
   epoch: string;
-  /** The ID of the last source marker that took effect. */
-  origin: string;
+  /** The IDs of the source markers that have taken effect. */
+  markers: readonly string[];
   /** The first log entry that the snapshot may lack. */
   from: number;
   parts: { database: number; leases: number };

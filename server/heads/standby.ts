@@ -80,7 +80,7 @@ export class Standby {
     if (this.#follower === undefined) {
       const snapshot = await this.#currentSnapshot(signal);
       const marker = sourceMarker(stateDirectory);
-      if (marker !== undefined && marker !== snapshot?.origin)
+      if (marker !== undefined && snapshot?.markers.includes(marker) !== true)
         return await this.#claimAsSource(marker, signal);
       removeSourceMarker(stateDirectory);
       if (snapshot === undefined) {
@@ -113,13 +113,14 @@ export class Standby {
     if (!mayLead() || (this.#hasClaimedAsSource && !election.isVacant())) return undefined;
     return await this.#claim(signal, async ({ term }) => {
       const snapshot = await this.#currentSnapshot(signal);
-      if (snapshot?.origin === marker) throw new OutdatedError("the database has been published already");
+      if (snapshot?.markers.includes(marker) === true)
+        throw new OutdatedError("the database has been published already");
       const leases = await this.#latestLeases(snapshot, signal);
       leases.keepInFile(stateDirectory, log);
       this.#hasClaimedAsSource = true;
       this.#failure = undefined;
       // Each entry raises etcd's revision, so the term's number is above that of every earlier entry.
-      return { marker, state: { snapshot: undefined, next: term.number, bytes: 0, leases } };
+      return { marker, state: { snapshot, next: term.number, bytes: 0, leases } };
     });
   }
 

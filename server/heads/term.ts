@@ -69,10 +69,7 @@ export class Term implements Fence {
     !this.ended.aborted && performance.now() < this.#confirmedAtMs + timers.hold * this.#leader.takeoverMs;
 
   readonly confirm = async (): Promise<void> => {
-    do {
-      await this.#renew();
-      this.ended.throwIfAborted();
-    } while (!this.holds());
+    while (!((await this.#renew()) && this.holds())) this.ended.throwIfAborted();
   };
 
   /**
@@ -106,11 +103,13 @@ export class Term implements Fence {
   }
 
   /** A heartbeat is a real write, because a leader of etcd that is cut off still confirms its leases for a while. */
-  async #renew(): Promise<void> {
+  async #renew(): Promise<boolean> {
     const sentAtMs = performance.now();
-    if (await this.#send({ run: [{ put: keys.heartbeat, value: "" }] })) this.#confirmed(sentAtMs);
+    const isRenewed = await this.#send({ run: [{ put: keys.heartbeat, value: "" }] });
+    if (isRenewed) this.#confirmed(sentAtMs);
     else if (performance.now() > this.#confirmedAtMs + timers.giveUp * this.#leader.takeoverMs)
       this.#finish(noMajorityError());
+    return isRenewed;
   }
 
   /** Returns true if etcd has processed the transaction within this term. */

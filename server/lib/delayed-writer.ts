@@ -14,6 +14,7 @@ export class DelayedWriter<Key> {
   readonly #unsaved = new Set<Key>();
   readonly #serially = pLimit(1);
   #timer: NodeJS.Timeout | undefined;
+  #isStopped = false;
 
   constructor(options: DelayedWriterOptions<Key>) {
     this.#options = options;
@@ -21,7 +22,7 @@ export class DelayedWriter<Key> {
 
   changed(key: Key): void {
     this.#unsaved.add(key);
-    this.#timer ??= setTimeout(() => void this.flush(), this.#options.delayMs).unref();
+    this.#schedule();
   }
 
   /** Resolves once all earlier changes have been written, or the write has failed. */
@@ -34,7 +35,8 @@ export class DelayedWriter<Key> {
         if (keys.length > 0) await this.#options.write(keys);
       } catch (error) {
         this.#options.onFailure(error);
-        for (const key of keys) this.changed(key);
+        for (const key of keys) this.#unsaved.add(key);
+        if (!this.#isStopped) this.#schedule();
       }
     });
   }
@@ -44,10 +46,15 @@ export class DelayedWriter<Key> {
     return this.#serially(() => undefined);
   }
 
-  /** Makes a last attempt to write, which is not retried. */
+  /** Makes a last attempt to write, which is not retried. Neither is a later one, because the process may outlive the store. */
   async stop(): Promise<void> {
+    this.#isStopped = true;
     await this.flush();
     this.#cancelTimer();
+  }
+
+  #schedule(): void {
+    this.#timer ??= setTimeout(() => void this.flush(), this.#options.delayMs).unref();
   }
 
   #cancelTimer(): void {

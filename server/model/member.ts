@@ -15,7 +15,7 @@ export type HeadReport = {
   role: MemberRole;
   /** The version of Provision. */
   version: string;
-  /** The number of committed log entries that the head has not applied yet. */
+  /** The number of committed log entries that the head has not applied yet. It is 0 while the head loads. */
   lag: number;
   /** False if the head has not reported within the takeover time. */
   isAlive: boolean;

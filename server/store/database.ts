@@ -101,6 +101,8 @@ async function prepare(
       damaged: (reason, cause) => health.damaged(reason, cause),
     },
     write: async (writes) => {
+      // This comes first, because a deposed head has replaced its database file on purpose.
+      replication?.check();
       const lost = health.lostFile();
       if (lost !== undefined) {
         replication?.diskFailed(lost);

@@ -40,7 +40,6 @@ export async function writeReplicated(
   replication: Replication,
   writes: readonly Write[],
 ): Promise<unknown[][]> {
-  replication.check();
   const outcome = Promise.withResolvers<unknown[][]>();
   const local = writer.write([...writes, countWrite], (returned) => {
     const [{ value }] = returned.at(-1) as [{ value: string }];

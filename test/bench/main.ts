@@ -5,6 +5,7 @@ import { parseArguments, usage } from "./arguments.ts";
 import { dashboardSuite } from "./dashboard-suite.ts";
 import { dhcpSuite } from "./dhcp-suite.ts";
 import { dnsSuite } from "./dns-suite.ts";
+import { failoverSuite } from "./failover-suite.ts";
 import { frontendSuite } from "./frontend-suite.ts";
 import { gossipSuite } from "./gossip-suite.ts";
 import { httpSuite } from "./http-suite.ts";
@@ -48,6 +49,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   nfs: nfsSuite,
   startup: startupSuite,
   dashboard: dashboardSuite,
+  failover: failoverSuite,
 };
 
 const say = (text: string): void => {

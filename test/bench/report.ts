@@ -20,6 +20,7 @@ export const suites = [
   "nfs",
   "startup",
   "dashboard",
+  "failover",
 ] as const;
 export type Suite = (typeof suites)[number];
 

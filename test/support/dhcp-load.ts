@@ -16,6 +16,8 @@ export type DhcpLoadOptions = {
   clients: number;
   /** MAC of the first one, as a number; those of the others follow. Default 02:00:00:00:00:01. */
   firstMac?: number;
+  /** The field `secs`: for how long the clients claim to have been trying. */
+  waitedSeconds?: number;
   onAcknowledged?: (ack: Acknowledged) => void;
 };
 
@@ -34,6 +36,7 @@ export type DhcpLoadReport = {
 
 // RFC 2131 section 2, figure 1; the options that are written here, in the order in which they are.
 const xidAt = 4;
+const secsAt = 8;
 const yiaddrAt = 16;
 const giaddrAt = 24;
 const chaddrAt = 28;
@@ -77,6 +80,7 @@ export class DhcpLoad {
     this.#firstMac = options.firstMac ?? 0x02_00_00_00_00_01;
     for (const packet of [this.#discover, this.#request]) {
       packet.writeUInt32BE(ipv4ToNumber(options.relay), giaddrAt);
+      packet.writeUInt16BE(options.waitedSeconds ?? 0, secsAt);
     }
   }
 

@@ -36,6 +36,7 @@ async function connected<T>(
   nextPort = nextPort < 500 ? nextPort + 1 : 100;
   const socket = connect({ host: address, port: 2049, localAddress: from, localPort: nextPort });
   await once(socket, "connect");
+  socket.on("error", () => undefined); // `exchange` reports the closed connection.
   try {
     return await use(socket);
   } finally {

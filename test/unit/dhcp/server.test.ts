@@ -128,6 +128,7 @@ async function bench(
     link?: FakeLink;
     linkFails?: string;
     warnings?: string[];
+    isActive?: () => boolean;
   } = {},
 ): Promise<Bench> {
   const wire = new Wire();
@@ -158,6 +159,7 @@ async function bench(
     urls,
     directory: directoryOf(nodes),
     store: changes.store ?? store,
+    isActive: changes.isActive,
     record: (event) => events.push(event),
     log,
     clock: { nowMs: () => time.nowMs },
@@ -645,4 +647,16 @@ test("a server with much to do offers without asking", async () => {
   assert.equal(wire.sent.at(-1)?.packet.yiaddr, "10.77.0.201");
   assert.equal(server.counters()["probe.skipped"], 1);
   await server.stop();
+});
+
+test("a head that is no longer active sends no offer, and no ACK for a lease that it was still saving", async () => {
+  let isActive = true;
+  const { wire, store, server } = await bench({ isActive: () => isActive });
+  wire.receive(select(bert, "10.77.0.200"));
+  await settled();
+  isActive = false;
+  await store.succeed();
+  wire.receive(ask("DISCOVER", anna));
+  assert.deepEqual(types(wire), []);
+  assert.equal(server.counters()["dropped.not-active"], 2);
 });

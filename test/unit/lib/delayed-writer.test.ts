@@ -67,3 +67,13 @@ test("stop writes once more and does not retry", async (t) => {
   await pass(1000);
   assert.deepEqual(disk.writes, [[1]]);
 });
+
+test("a flush that fails after stop is not retried", async (t) => {
+  const { disk, writer, pass } = scene(t);
+  disk.result = fullDisk;
+  writer.changed(1);
+  await writer.stop();
+  await writer.flush();
+  await pass(1000);
+  assert.deepEqual(disk.writes, [[1], [1]]);
+});

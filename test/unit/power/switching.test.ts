@@ -3,9 +3,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { notActiveError } from "../../../server/heads/term.ts";
 import type { PowerControl } from "../../../server/model/power.ts";
 import { commandDriver } from "../../../server/power/command.ts";
 import { busy, noResponse, refused } from "../../../server/power/failures.ts";
+import { fenced } from "../../../server/power/fenced.ts";
 import { type Fault, RedfishMock, refusal } from "../../support/redfish-mock.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { switchMock, switchWith } from "./power-fixture.ts";
@@ -239,4 +241,18 @@ describe("transitional states", { concurrency: 4 }, () => {
       changed: false,
     });
   });
+});
+
+it("a head that is deposed during a cycle switches nothing more, and reports that the machine is off", async () => {
+  const { state, driver } = machine(() => undefined);
+  const confirm = async (): Promise<void> => {
+    if (state.power === "off") throw notActiveError();
+  };
+  const outcome = await switchWith(
+    { control: () => fenced(driver.control(), { holds: () => true, confirm }) },
+    cycle,
+    { timing: short },
+  );
+  assert.deepEqual(state.calls, ["off"]);
+  assert.match(outcome.error ?? "", /left off.*no longer the active head/);
 });
