@@ -52,7 +52,9 @@ export class Joining {
   async #identify(secret: string): Promise<void> {
     const { head, members, say } = this.#deps;
     const { privateKey, publicKey } = this.#openKey(secret);
-    const answer = await head.post("/certificate", secret, { publicKey, architecture: ownArchitecture });
+    let answer = await head.post("/certificate", secret, { publicKey, architecture: ownArchitecture });
+    // A head of version 0.2.0 or earlier rejects a request with the architecture.
+    if (answer.status === 400) answer = await head.post("/certificate", secret, { publicKey });
     const { certificate, authority } = parsed(answer, "/certificate") as CertificateResponse;
     const identity = readIdentity(new X509Certificate(certificate).subjectAltName);
     if (identity === undefined)

@@ -88,3 +88,20 @@ test("a head that tells of no cluster is not asked", async (t) => {
   await joining.reported("mine", undefined);
   assert.deepEqual([members.own, lines], [undefined, []]);
 });
+
+test("a node joins a head of a release that does not know the architecture field", async (t) => {
+  const rack = await rackFor(t);
+  await boot(rack, "mine");
+  const current = connectHead(`${rack.base}/node/n1`);
+  t.after(() => current.close());
+  // The release's schema is strict, so it treats that field as this head treats an unknown one.
+  const post: typeof current.post = (path, secret, body) =>
+    current.post(path, secret, "architecture" in body ? { ...body, unknown: true } : body);
+  const members = new Members();
+  const keyFile = join(temporaryDirectory(t), "member-key");
+  await new Joining({ head: { ...current, post }, members, keyFile, say: () => undefined }).reported(
+    "mine",
+    "1",
+  );
+  assert.equal(members.own?.id, rack.node.id);
+});
