@@ -60,7 +60,7 @@ test("a new version is rolled out with kexec, one node at a time", long, async (
 test("a broken version costs only one node, and the printed commands bring it back", long, async () => {
   const directory = await addVersion(broken);
   // Whichever form of the root the nodes mount, it is unusable.
-  rmSync(join(directory, "rootfs/usr/sbin"), { recursive: true });
+  rmSync(join(directory, "rootfs/usr/bin/sh"));
   const file = join(directory, "rootfs.squashfs");
   if (existsSync(file)) replaceLink(file, readFileSync(file).fill(0, 0, 4096));
   await succeed("promote-image", `busybox@${broken}`);

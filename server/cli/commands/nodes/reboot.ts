@@ -54,7 +54,7 @@ With --batch, the head reboots the nodes in waves. A wave starts when all nodes 
   ],
   exitStatus: [
     "0  all nodes have rebooted and are up",
-    "1  a node was not up or did not come back, a rollout stopped, --timeout expired, a reboot was cancelled, or no head is running",
+    "1  a node was not up or did not come back healthy, --timeout expired, a reboot was cancelled, or no head runs",
     "2  usage error or invalid value; nothing was changed",
   ],
 };
