@@ -28,6 +28,7 @@ const node = "n001";
 const bootLimitSeconds = 900;
 
 const diskSettings = [
+  "disks.local.bus=scsi",
   "disks.local.count=1",
   "filesystems./scratch.on=disk:local",
   "filesystems./scratch.type=ext4",
