@@ -20,7 +20,7 @@ import { createNfsServer } from "../nfs/server.ts";
 import { backupComponent, databaseComponent } from "../schedules/database.ts";
 import { buildByCommand, createImageSchedules } from "../schedules/image-builds.ts";
 import { rebootComponent } from "../schedules/reboots.ts";
-import { type Lifecycle, type Component, Components } from "../system/components.ts";
+import { type Lifecycle, type Component, Components, overlapping } from "../system/components.ts";
 import { boundToInterface, interfaceFaults, reachedByInterface } from "../system/interface-binding.ts";
 import { InterfaceMonitor } from "../system/interface-monitor.ts";
 import { createDashboard } from "../web/dashboard.ts";
@@ -52,12 +52,24 @@ export type HeadOptions = {
   /** These two are set for the active head of a pair. */
   active?: ActiveHead;
   pair?: Pair;
+  /** Receives the core when the head starts, and undefined when it stops. */
+  onServing?: (core: Core | undefined) => void;
 };
 
 /** Builds the head: the core and its network servers. */
 export async function createHead(
   config: Config,
-  { log, searchPath, interfaceTimeoutMs, signal, apiDescriptor, restart, active, pair }: HeadOptions,
+  {
+    log,
+    searchPath,
+    interfaceTimeoutMs,
+    signal,
+    apiDescriptor,
+    restart,
+    active,
+    pair,
+    onServing,
+  }: HeadOptions,
 ): Promise<Lifecycle> {
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
@@ -80,12 +92,16 @@ export async function createHead(
   });
   const listener = createApiListener(config.api, networkApp, log, apiDescriptor);
   const slurm = slurmComponent(core, searchPath, log);
+  const nfsServer = reachedByInterface(nfsComponent(config, nfs), link);
+  // A takeover does not make DHCP and the agents wait for NFS.
+  const [startNfs, ...awaitNfs] = active === undefined ? [nfsServer] : overlapping(nfsServer);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
   const components = new Components(
     [
       { name: "api", ...createSocketHttpServer(config.socket, createApi(useCases, log, unversionedRoutes)) },
       databaseComponent({ database, leaseLog, backups: useCases.backups }, log),
+      { name: "mirror", start: async () => onServing?.(core), stop: async () => onServing?.(undefined) },
       ...(pair === undefined ? [] : [pair.component(useCases.heads.site())]),
       backupComponent(useCases, log),
       imageBuildComponent(core, log),
@@ -102,7 +118,7 @@ export async function createHead(
       { name: "metrics", start: () => useCases.metrics.start(), stop: async () => {} },
       ...(config.api.enabled ? [{ name: "rack", start: useCases.rack.start, stop: useCases.rack.stop }] : []),
       { name: "listener", start: listener.start, stop: listener.stop },
-      reachedByInterface(nfsComponent(config, nfs), link),
+      startNfs,
       { ...componentOf("frontend", frontend), isShown: () => directory.services().length > 0 },
       slurm.component,
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
@@ -119,6 +135,7 @@ export async function createHead(
       ].map((component) => boundToInterface(component, link, log)),
       ...(config.networks.some(({ cache }) => cache) ? [componentOf("caches", core.caches)] : []),
       ...(config.cluster.agent ? [reachedByInterface(agentComponent(core, searchPath, log), link)] : []),
+      ...awaitNfs,
     ],
     log,
   );

@@ -2,9 +2,7 @@
 import { createStandbyApi } from "../api/standby-app.ts";
 import { asMember, type Config } from "../config/config.ts";
 import { readDataKey } from "../heads/certificates.ts";
-import type { Channel } from "../heads/channel.ts";
 import { Cipher } from "../heads/cipher.ts";
-import type { EtcdClient, Operation } from "../heads/etcd-client.ts";
 import { acceptForwarded, forward } from "../heads/forwarding.ts";
 import { MemberMachine } from "../heads/machine.ts";
 import { HeadMember } from "../heads/member.ts";
@@ -12,15 +10,15 @@ import { hasVote, type Membership } from "../heads/membership.ts";
 import { Pair } from "../heads/pair.ts";
 import { createSocketHttpServer } from "../http/server.ts";
 import type { Log } from "../lib/log.ts";
-import type { Member, Restart } from "../model/member.ts";
-import type { PairProblem } from "../model/responses/heads.ts";
+import type { Restart } from "../model/member.ts";
 import { checkNotInUse } from "../store/database-file.ts";
 import { type Component, Components, type Lifecycle } from "../system/components.ts";
 import type { HeadOptions } from "./head.ts";
+import { createMemberMirror } from "./member-mirror.ts";
 
 export type HeadFactory = (
   config: Config,
-  options: Pick<HeadOptions, "signal" | "active" | "pair">,
+  options: Pick<HeadOptions, "signal" | "active" | "pair" | "onServing">,
 ) => Promise<Lifecycle>;
 
 export type MemberDeps = {
@@ -33,45 +31,6 @@ export type MemberDeps = {
   searchPath: string;
   log: Log;
 };
-
-export type MemberContext = Pick<MemberDeps, "config" | "restart" | "searchPath" | "log"> & {
-  membership: () => Membership;
-  member: Member;
-  channel: Channel;
-  etcd: EtcdClient;
-  cipher: Cipher;
-  /** Commits operations exactly once, if this head holds the term. @throws AppError("unavailable") */
-  commit: (operations: readonly Operation[]) => Promise<void>;
-  /** Returns true during the term in which this head's state replaces the state in etcd. */
-  isSource: () => boolean;
-};
-
-/** What runs beside the election. */
-type Features = {
-  /** These run as long as `provision serve` does, and start before the election. */
-  components: Component[];
-  /** Creates what runs while this head is not active. A takeover waits for these to stop. */
-  standbyComponents: () => Component[];
-  /** Returns the problems for `provision head status`. */
-  findings: () => readonly PairProblem[];
-  /** Returns why a takeover would be incomplete. It prevents a handover, but not a failover. */
-  warning: () => string | undefined;
-  /** Runs after the election and before the configuration is read. The head gives the term up if it throws. */
-  beforeTakeover: () => Promise<void>;
-  /** Runs in a planned stop or handover, after the head has stopped and while it still has the term. */
-  beforeRelease: () => Promise<void>;
-};
-
-function featuresOf(_context: MemberContext): Features {
-  return {
-    components: [],
-    standbyComponents: () => [],
-    findings: () => [],
-    warning: () => undefined,
-    beforeTakeover: async () => undefined,
-    beforeRelease: async () => undefined,
-  };
-}
 
 export function createMember(deps: MemberDeps): Lifecycle {
   const { config, readConfig, createHead, restart, searchPath, log } = deps;
@@ -97,13 +56,14 @@ export function createMember(deps: MemberDeps): Lifecycle {
     cipher,
     log,
     obstacle: () => (hasVote(membership()) ? undefined : "the head has no vote until a witness has joined"),
-    warning: () => features.warning(),
-    createStandby: () => lifecycleOf([standbySocket(), ...features.standbyComponents()], log),
-    beforeTakeover: () => features.beforeTakeover().then(readConfig),
-    createHead: (current, active, signal) => createHead(asMember(current), { active, pair, signal }),
-    beforeRelease: () => features.beforeRelease(),
+    warning: () => mirror.warning(),
+    createStandby: () => lifecycleOf([standbySocket()], log),
+    beforeTakeover: () => mirror.beforeTakeover().then(readConfig),
+    createHead: (current, active, signal) =>
+      createHead(asMember(current), { active, pair, signal, onServing: mirror.follow }),
+    beforeRelease: () => mirror.beforeRelease(),
   });
-  const features = featuresOf({
+  const mirror = createMemberMirror({
     config,
     membership,
     member,
@@ -112,7 +72,6 @@ export function createMember(deps: MemberDeps): Lifecycle {
     cipher,
     commit: (operations) => member.commit(operations),
     isSource: () => member.isSource(),
-    restart,
     searchPath,
     log,
   });
@@ -121,7 +80,8 @@ export function createMember(deps: MemberDeps): Lifecycle {
     machine,
     member,
     restart,
-    findings: features.findings,
+    findings: mirror.problems,
+    nodesAtRisk: mirror.nodesAtRisk,
     searchPath,
     log,
   });
@@ -140,7 +100,7 @@ export function createMember(deps: MemberDeps): Lifecycle {
   });
   const members = { name: "members", start: () => machine.start(), stop: () => machine.stop() };
   const election = { name: "election", start: () => member.start(), stop: () => member.stop() };
-  return lifecycleOf([members, ...features.components, election], log);
+  return lifecycleOf([members, mirror.component, election], log);
 }
 
 function lifecycleOf(list: readonly Component[], log: Log): Lifecycle {

@@ -36,7 +36,10 @@ export function describePair(facts: PairFacts): HeadsResponse {
   const problems = [
     ...clusterProblems(facts, active),
     ...roster.members.flatMap((member) => machineProblems(member, facts)),
-    ...members.flatMap((member) => headProblems(member, status)),
+    // The standby's warning is also among the other problems, with its hint.
+    ...members
+      .flatMap((member) => headProblems(member, status))
+      .filter(({ message }) => !facts.others.some((other) => other.message === message)),
     ...facts.others,
   ];
   const canFailOver = !problems.some(({ blocks }) => blocks);

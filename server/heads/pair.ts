@@ -34,6 +34,8 @@ export type PairDeps = {
   restart: Restart;
   /** Returns the problems that other parts of the head have found. */
   findings: () => readonly PairProblem[];
+  /** Returns those of them that would make running nodes lose their root. */
+  nodesAtRisk: () => readonly PairProblem[];
   searchPath: string;
   log: Log;
 };
@@ -136,6 +138,9 @@ export class Pair {
     const obstacle = report === undefined ? "it does not respond" : (obstacleOf(report) ?? report.warning);
     if (obstacle !== undefined)
       throw new AppError("conflict", `${to} is not ready: ${obstacle}`, { hint: "provision head status" });
+    const [risk] = this.#deps.nodesAtRisk();
+    if (risk !== undefined)
+      throw new AppError("conflict", risk.message, { hint: risk.hint ?? "provision head status" });
     return { from: membership.self.name, to, start: () => void member.handover() };
   }
 

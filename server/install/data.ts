@@ -42,6 +42,7 @@ export function findData(root: SystemRoot, configFile: string): Data {
   const trees = [
     ...images.flatMap((directory) => imageFiles(root, directory)),
     ...matching(root, imageStore, /^\.building-\d+(?:-\d+)?$/),
+    ...matching(root, imageStore, /^\.(?:copying|mirror\.json|other-head\.json)$/),
     ...matching(root, cacheDirectory, /^(?:disks|node)$/),
     ...stateTrees(root, stateDirectory),
     ...[socket, ...besideSocket(runtimeFiles.sockets)].filter((path) => root.lstat(path)?.isSocket()),

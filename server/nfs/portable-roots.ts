@@ -1,6 +1,7 @@
 import path from "node:path";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { readOrEmpty } from "../os/files.ts";
 import { pause } from "../os/timers.ts";
 import type { Run } from "./backend.ts";
 import type { NfsExports } from "./exports.ts";
@@ -9,6 +10,16 @@ import { mountedRoots, mountPointOf, mountRoot, type RootFile, unmountRoot } fro
 
 /** A node needs longer than this from its boot script to its root, and it retries the mount. */
 const checkIntervalMs = 3000;
+
+/** Returns the file that exists while nodes may use the mounts. While the option is on, it holds the time when it was turned on. */
+export function portableMarker(nfsDirectory: string): string {
+  return path.join(nfsDirectory, "roots-were-portable");
+}
+
+/** Returns the time since which boot scripts have named the mounts. */
+export function portableSinceMs(stateDirectory: string): number {
+  return Number(readOrEmpty(portableMarker(path.join(stateDirectory, "nfs")))) || Infinity;
+}
 
 export type PortableRootsDeps = {
   /** Returns the versions that nodes run or may boot, the oldest first. */

@@ -1,13 +1,4 @@
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  readlinkSync,
-  realpathSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readlinkSync, realpathSync, rmSync, statSync } from "node:fs";
 import path from "node:path";
 import { execa } from "execa";
 import type { Config } from "../config/config.ts";
@@ -16,6 +7,7 @@ import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { readRecord } from "../os/child.ts";
 import { fileVersion } from "../os/file-version.ts";
+import { readOrEmpty, replaceFile } from "../os/files.ts";
 import { Supervisor, type SupervisorStatus } from "../os/supervisor.ts";
 import type { BackendName, Run } from "./backend.ts";
 import { chooseBackend } from "./choice.ts";
@@ -27,7 +19,7 @@ import { hasHandleKey, prepareHandleSigning, signsHandles } from "./handle-signi
 import { exportsFile, kernelBackend } from "./kernel.ts";
 import { lockRecorder } from "./lock-records.ts";
 import { isOwnFileSystem } from "./mounts.ts";
-import type { PortableRoots, PortableRootsDeps } from "./portable-roots.ts";
+import { portableMarker, type PortableRoots, type PortableRootsDeps } from "./portable-roots.ts";
 import { type ProbeResult, createProbe } from "./probe.ts";
 import { nfsProgram, recordFile } from "./program.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
@@ -204,11 +196,14 @@ export function groupsVersion(accounts: AccountChanges | undefined): string | un
 
 /** After the option is turned off, the mounts stay until the head starts while no node runs, because nodes may still read from them. */
 function needsRootMounts({ isEnabled }: PortableRoots, nodes: NfsNodes, directory: string): boolean {
-  const marker = path.join(directory, "roots-were-portable");
+  const marker = portableMarker(directory);
   if (isEnabled) {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
-    writeFileSync(marker, "");
-  } else if (existsSync(marker) && !nodes.anyRunning()) rmSync(marker);
+    if (readOrEmpty(marker) === "") replaceFile(marker, String(Date.now()));
+  } else if (existsSync(marker)) {
+    if (nodes.anyRunning()) replaceFile(marker, "");
+    else rmSync(marker);
+  }
   return existsSync(marker);
 }
 

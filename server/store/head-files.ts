@@ -52,13 +52,13 @@ export const stateFiles: readonly StateFile[] = [
   { directory: "consoles", name: /\.log(?:\.1)?$/, role: "local" },
   { directory: "logs", name: /^\d+-[0-9a-f]{32}\.jsonl(?:\.1)?(?:\.new)?$/, role: "local" },
 
-  { directory: "nfs", name: /^handle-key$/, role: "needed" },
+  { directory: "nfs", name: /^(?:handle-key|roots-were-portable)$/, role: "needed" },
   // The existence of this file records that Ganesha issued the running nodes' file handles.
   { directory: "nfs", name: /^ganesha\.conf$/, role: "needed", omitted: nfsClientState },
   { directory: "nfs", name: /^recovery$/, role: "needed", omitted: nfsClientState, isCommonName: true },
   {
     directory: "nfs",
-    name: /^(?:(?:child|nfsdcld)\.json|ganesha\.pid|kernel-threads-are-ours|roots-were-portable)$/,
+    name: /^(?:(?:child|nfsdcld)\.json|ganesha\.pid|kernel-threads-are-ours)$/,
     role: "local",
   },
   { directory: "nfs", name: /^(?:ganesha|mountd|nfsdcld)\.log(?:\.1)?$/, role: "local" },

@@ -86,6 +86,24 @@ export class Components {
   }
 }
 
+/** Splits a component's start, so that the components between the two results start while it does. */
+export function overlapping(component: Component): [begin: Component, finish: Component] {
+  let started: Promise<void> | undefined;
+  const settled = async (): Promise<void> => await started?.catch(() => undefined);
+  return [
+    {
+      ...component,
+      start: async () => {
+        started = component.start();
+        void settled();
+      },
+      stop: () => settled().then(component.stop),
+      leave: () => settled().then(component.leave ?? component.stop),
+    },
+    { name: component.name, start: async () => await started, stop: async () => {} },
+  ];
+}
+
 function named(name: string, error: AppError): AppError {
   return new AppError(error.code, `${name}: ${error.message}`, {
     faults: error.faults,

@@ -224,6 +224,11 @@ export class Tracker {
     return { firmware: firmware?.name ?? waiting(), image, phase };
   }
 
+  /** Returns when the node's latest boot began. */
+  bootStartMs(node: ClusterNode): number | undefined {
+    return this.#nodes.get(node.id)?.boot?.startedAtMs;
+  }
+
   statusOf(node: ClusterNode): NodeStatus {
     return nodeStatus(this.#nodes.get(node.id));
   }

@@ -4,6 +4,7 @@ import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
 import { clientAddress, createHeadPair, type HeadPair } from "../support/head-pair.ts";
 import { createRack, type Rack } from "../support/netns.ts";
+import { until } from "../support/until.ts";
 import { firstPoolMac } from "./head.ts";
 import type { DhcpResult } from "./loads.ts";
 import { type Bench, Measurements } from "./measuring.ts";
@@ -66,6 +67,12 @@ async function measurePair(
       measurements.addWithGoal(`${crashCase} ${service}`, "s", seconds, goals.crashSeconds);
     await crashed.member.setLink("up");
     const { active } = await pair.ready();
+    await until("a standby with all files", () =>
+      active.call("POST", "/api/v1/heads/handover", { dryRun: true }).then(
+        () => true,
+        () => false,
+      ),
+    );
     const handOver = async (): Promise<void> => {
       const { exitCode, stderr } = await active.provision("head", "handover");
       if (exitCode !== 0) throw new Error(stderr);

@@ -148,7 +148,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   ),
 
   "server/head-agent": [
-    ...server("config", "frontend/load-link.ts", "trust/registry.ts"),
+    ...server("model", "config", "frontend/load-link.ts", "trust/registry.ts"),
     "agent/membership/head-role.ts",
   ],
 
@@ -178,7 +178,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
     "nfs/kernel.ts",
     "nfs/root-mounts.ts",
   ),
-  "server/lab": server("model", "config", "net", "system"),
+  "server/lab": server("model", "config", "net", "system", "heads", "store/database.ts"),
   "server/vagrant": server("model", "config", "system", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),
 
@@ -217,7 +217,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   common: [],
   "server/lib": [],
   "server/model": [],
-  "server/config": ["export-directory.ts", "load.ts", "machine.ts"],
+  "server/config": ["export-directory.ts", "head-name.ts", "load.ts", "machine.ts"],
   "server/store": [
     "backups",
     "token-store.ts",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AppError } from "../../../server/lib/errors.ts";
 import { silentLog } from "../../../server/lib/log.ts";
-import { type Component, Components } from "../../../server/system/components.ts";
+import { type Component, Components, overlapping } from "../../../server/system/components.ts";
 
 test("a part that cannot start is stopped with those before it, but for what nodes had already", async () => {
   const log: string[] = [];
@@ -33,4 +33,24 @@ test("a part that cannot start is stopped with those before it, but for what nod
     "stop tracker",
     "close",
   ]);
+});
+
+test("an overlapping component starts beside the later ones, and its failure still fails the start", async () => {
+  const events: string[] = [];
+  const laterStarted = Promise.withResolvers<void>();
+  const [begin, finish] = overlapping({
+    name: "slow",
+    start: () => laterStarted.promise.then(() => Promise.reject(new Error("port in use"))),
+    stop: async () => void events.push("slow stopped"),
+  });
+  const later = {
+    name: "later",
+    start: async () => laterStarted.resolve(),
+    stop: async () => void events.push("later stopped"),
+  };
+  await assert.rejects(
+    new Components([begin, later, finish], silentLog).start(async () => undefined),
+    /port in use/,
+  );
+  assert.deepEqual(events, ["later stopped", "slow stopped"]);
 });
