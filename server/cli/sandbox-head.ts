@@ -9,6 +9,7 @@ export function sandboxHead(socket: string, signal: AbortSignal): LabHead & Simu
   const head = new HeadClient(socket, signal);
   return {
     status: () => head.call("GET /api/v1/status"),
+    heads: () => head.call("GET /api/v1/heads"),
     nodes: async (range?: string) => ({ nodes: await head.list("GET /api/v1/nodes", { range }) }),
     events: async (range, limit) => ({ events: await recentEvents(head, limit, range) }),
     addNodes: (flags) => addNodesFromFlags(flags, (request) => head.call("POST /api/v1/nodes", request)),

@@ -13,6 +13,7 @@ import { codeBufferMiB, qemuProgram } from "./qemu.ts";
 /** What a lab needs of the machine it runs on. */
 export type LabNeeds = {
   machines: readonly LabHardware[];
+  heads?: number;
   image: string;
   imageStore: string;
   findImage: (store: string, reference: string, architecture?: ImageArchitecture) => ImageVersion | undefined;
@@ -47,6 +48,8 @@ export function parseAvailableMiB(meminfo: string): number {
 
 /** The head with its NFS server. */
 const headMiB = 350;
+/** A standby, a witness and three etcd processes. */
+const pairMiB = 500;
 /** QEMU itself, beside the machine's memory and the buffer of translated code. */
 const qemuMiB = 100;
 
@@ -70,7 +73,8 @@ const qemuPackages: Readonly<Record<ImageArchitecture, string>> = {
 /** Returns every unmet requirement for creating the lab. */
 export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
   const memoryMiB = needs.machines.map((machine) => machine.memoryMiB);
-  const needed = neededMiB(memoryMiB);
+  const hasPair = needs.heads === 2;
+  const needed = neededMiB(memoryMiB) + (hasPair ? pairMiB : 0);
   return [
     ...(has.isRoot
       ? []
@@ -78,6 +82,7 @@ export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
     ...programs
       .filter(({ name }) => has.findProgram(name) === undefined)
       .map(({ name, debianPackage }) => notInstalled(name, debianPackage, true)),
+    ...(hasPair && has.findProgram("etcd") === undefined ? [notInstalled("etcd", "etcd-server", false)] : []),
     ...emulatorFaults(needs.machines, has),
     ...(has.exists("/dev/net/tun")
       ? []

@@ -1,8 +1,9 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { renderConfigFile } from "../config/template.ts";
+import { type ConfigValues, renderConfigFile } from "../config/template.ts";
 import { AppError } from "../lib/errors.ts";
 import type { EventResponse } from "../model/responses/events.ts";
 import type { StatusResponse } from "../model/responses/head.ts";
+import type { HeadsResponse } from "../model/responses/heads.ts";
 import type { NodeResponse } from "../model/responses/nodes.ts";
 import type { ChangeResponse } from "../model/responses/changes.ts";
 import { prepareAccounts, withMount } from "./accounts.ts";
@@ -19,6 +20,7 @@ import type { Accelerator } from "./qemu.ts";
 /** The calls to the head's API that a lab needs. */
 export type LabHead = {
   status: () => Promise<StatusResponse>;
+  heads: () => Promise<HeadsResponse>;
   nodes: (range?: string) => Promise<{ nodes: readonly NodeResponse[] }>;
   events: (range: string | undefined, limit: number) => Promise<{ events: readonly EventResponse[] }>;
   addNodes: (request: { range: string; macs: readonly string[]; ip?: string }) => Promise<ChangeResponse>;
@@ -29,73 +31,77 @@ export type LabHead = {
 /** Returns a client for the head that listens on `socket`. */
 export type ConnectHead = (socket: string) => LabHead;
 
-/** Key pair, directories and configuration of the lab's head. */
-export async function prepareHead(
-  paths: LabPaths,
-  options: {
-    image: string;
-    imageStore: string;
-    accelerator: Accelerator;
-    addresses: LabAddresses;
-    rootJobs?: boolean;
-  },
-): Promise<void> {
+export type HeadContext = { connectHead: ConnectHead; signal: AbortSignal };
+
+export type HeadSettings = {
+  image: string;
+  imageStore: string;
+  accelerator: Accelerator;
+  addresses: LabAddresses;
+  rootJobs?: boolean;
+};
+
+/** Creates the state directory and the configuration of a lab's only head. */
+export function prepareHead(paths: LabPaths, values: ConfigValues): void {
   // Users on the host run the head's mexec, which cannot be in /run: that is usually mounted noexec.
   mkdirSync(paths.headState, { mode: 0o711 });
   mkdirSync(`${paths.exported}/native`, { recursive: true });
   symlinkSync(`${paths.exported}/native`, `${paths.headState}/native`);
+  writeFileSync(paths.config, renderConfigFile(values));
+}
+
+/** Creates the key pair, the accounts and the exported directories, and returns the configuration for a head. */
+export async function prepareSite(paths: LabPaths, options: HeadSettings): Promise<ConfigValues> {
   mkdirSync(paths.shared, { recursive: true });
   chmodSync(paths.shared, 0o1777); // nodes' root is nobody there, and mkdir's mode is masked
   mkdirSync(paths.home, { recursive: true });
   chmodSync(paths.home, 0o755);
   await run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", paths.namespace, "-f", paths.key]);
   prepareAccounts(paths);
-  writeFileSync(
-    paths.config,
-    renderConfigFile({
-      interface: labNetwork.bridge,
-      address: options.addresses.address,
-      subnet: options.addresses.subnet,
-      pool: options.addresses.pool,
-      domain: labNetwork.domain,
-      image: options.image,
-      imageStore: options.imageStore,
-      stateDirectory: paths.headState,
-      socket: paths.socket,
-      sharedDirectory: paths.shared,
-      exports: { [paths.home]: { mountPoint: "/home" } },
-      authorizedKeys: [readFileSync(`${paths.key}.pub`, "utf8").trim()],
-      kernelArguments: [arm64Console, ...labKernelArguments(options.accelerator)],
-      nfsBackend: "ganesha",
-      accounts: true,
-      liveUpdates: true,
-      ...(options.rootJobs === true ? { rootJobs: true } : {}),
-      // All of them act within the lab's namespace, from which the host's DNS servers are unreachable.
-      networkServices: {
-        dns: true,
-        dnsForwarders: [],
-        nat: findServerProgram("nat", "") !== undefined,
-        ntp: findServerProgram("ntp", "") !== undefined,
-        logs: true,
-        logMebibytes: 64,
-      },
-    }),
-  );
+  return {
+    interface: labNetwork.bridge,
+    address: options.addresses.address,
+    subnet: options.addresses.subnet,
+    pool: options.addresses.pool,
+    domain: labNetwork.domain,
+    image: options.image,
+    imageStore: options.imageStore,
+    stateDirectory: paths.headState,
+    socket: paths.socket,
+    sharedDirectory: paths.shared,
+    exports: { [paths.home]: { mountPoint: "/home" } },
+    authorizedKeys: [readFileSync(`${paths.key}.pub`, "utf8").trim()],
+    kernelArguments: [arm64Console, ...labKernelArguments(options.accelerator)],
+    nfsBackend: "ganesha",
+    accounts: true,
+    liveUpdates: true,
+    ...(options.rootJobs === true ? { rootJobs: true } : {}),
+    // All of them act within the lab's namespace, from which the host's DNS servers are unreachable.
+    networkServices: {
+      dns: true,
+      dnsForwarders: [],
+      nat: findServerProgram("nat", "") !== undefined,
+      ntp: findServerProgram("ntp", "") !== undefined,
+      logs: true,
+      logMebibytes: 64,
+    },
+  };
 }
 
 /** `ip netns exec` hides the cgroup file system, which the head's agent needs. The head also runs without it. */
 const withCgroups = ["sh", "-c", 'mount -t cgroup2 none /sys/fs/cgroup; exec "$@"', "sh"];
 
+/** Returns the start of the command line of a head in its namespace. A lab of an earlier release has no /etc of its own. */
+export function headPrefix({ etc }: LabPaths): string[] {
+  return [...(existsSync(etc) ? withMount(etc, "/etc") : []), ...withCgroups];
+}
+
 /** Starts `provision serve` inside the namespace and waits until it serves. It outlives this process. */
-export async function bringUpHead(
-  paths: LabPaths,
-  context: { connectHead: ConnectHead; signal: AbortSignal },
-): Promise<LabHead> {
+export async function bringUpHead(paths: LabPaths, context: HeadContext): Promise<void> {
   if (isRunning(openState(paths).head)) throw new AppError("conflict", "the lab's head is already running");
   const place = {
     name: "the lab's head",
-    // A lab of an earlier release has no /etc of its own.
-    prefix: [...(existsSync(paths.etc) ? withMount(paths.etc, "/etc") : []), ...withCgroups],
+    prefix: headPrefix(paths),
     namespace: paths.namespace,
     config: paths.config,
     log: paths.headLog,
@@ -104,7 +110,6 @@ export async function bringUpHead(
   changeState(paths.state, (state) => ({ ...state, head }));
   const client = context.connectHead(paths.socket);
   await waitForHead(place, head, () => client.status(), context.signal);
-  return client;
 }
 
 /** Ends the head as a crash would. */

@@ -14,7 +14,14 @@ import {
 import { labNetwork } from "./addresses.ts";
 
 /** The subnet of a lab, the address of its head, and the DHCP pool for unknown machines. */
-export type LabAddresses = { address: string; prefixBits: number; subnet: string; pool: string };
+export type LabAddresses = {
+  address: string;
+  prefixBits: number;
+  subnet: string;
+  pool: string;
+  /** The addresses of the cluster file's nodes. */
+  taken?: readonly Ipv4[];
+};
 
 /** Number of addresses in the DHCP pool. */
 const poolSize = 50;
@@ -38,7 +45,7 @@ export function labAddresses(ips: readonly Ipv4[]): LabAddresses {
     !rangeContains(pool, ip);
   if (ips.every(fits)) {
     const { address, prefixBits, subnet } = labNetwork;
-    return { address, prefixBits, subnet, pool: labNetwork.pool };
+    return { address, prefixBits, subnet, pool: labNetwork.pool, taken: ips };
   }
   const subnet = commonSubnet(ips);
   const taken = new Set(ips.map((ip) => ipv4ToNumber(ip)));
@@ -60,7 +67,32 @@ export function labAddresses(ips: readonly Ipv4[]): LabAddresses {
     prefixBits: subnet.bits,
     subnet: formatSubnet(subnet),
     pool: formatIpv4Range({ from: ipv4FromNumber(from), to: ipv4FromNumber(from + poolSize - 1) }),
+    taken: ips,
   };
+}
+
+/**
+ * Returns the own addresses of two heads and a witness, and one from which the host reaches the nodes. They are the highest
+ * free ones, because new nodes get the lowest. @throws AppError("invalid")
+ */
+export function pairAddresses({
+  address,
+  subnet,
+  pool,
+  taken = [],
+}: LabAddresses): Record<"pc1" | "pc2" | "witness" | "host", Ipv4> {
+  const [own, range, used] = [
+    parseSubnet(subnet),
+    parseIpv4Range(pool),
+    new Set<string>([address, ...taken]),
+  ];
+  const first = own === undefined ? 0 : ipv4ToNumber(own.base);
+  const [pc1, pc2, witness, host] = numbers(first + 1, first + 2 ** (32 - (own?.bits ?? 32)) - 2)
+    .map((number) => ipv4FromNumber(number))
+    .filter((ip) => !used.has(ip) && !(range !== undefined && rangeContains(range, ip)))
+    .slice(-4);
+  if (pc1 && pc2 && witness && host) return { pc1, pc2, witness, host };
+  throw new AppError("invalid", `${subnet} has too few free addresses for two heads and a witness`);
 }
 
 function numbers(from: number, to: number): number[] {

@@ -5,19 +5,28 @@ import { hostArchitecture } from "../model/image-architecture.ts";
 import { pinnedNode, workerEntryPoints } from "../paths.ts";
 import { maxMachines } from "./addresses.ts";
 import { checkLab, type LabNeeds, readLabHost } from "./checks.ts";
-import { bringUpHead, type ConnectHead, killHead, type LabHead, prepareHead } from "./head.ts";
+import {
+  bringUpHead,
+  type ConnectHead,
+  type HeadContext,
+  killHead,
+  type LabHead,
+  prepareHead,
+  prepareSite,
+} from "./head.ts";
 import { type Acceleration, probeAcceleration } from "./kvm-probe.ts";
 import { addMachine, type NewMachine, newMachine, registerMachine, type WantedMachine } from "./machines.ts";
 import { makeNetwork } from "./network.ts";
 import { inNamespace, namespaceExists } from "../system/namespace.ts";
-import { type LabPaths, labPaths, nameFlag } from "./paths.ts";
+import { preparePair, startMembers, stopMember } from "./pair.ts";
+import { type LabPaths, labPaths, type MemberName, nameFlag } from "./paths.ts";
 import { identify, isRunning, startDetached } from "../os/processes.ts";
 import { type Accelerator, qemuProgram } from "./qemu.ts";
 import { removeLab } from "./removal.ts";
-import { changeState, openState, readState, stateVersion, writeState } from "./state.ts";
+import { changeState, hasRunningHead, openState, readState, stateVersion, writeState } from "./state.ts";
 import { type LabStatus, readStatus } from "./status.ts";
 import { type WaitContext, watchUntilUp } from "./waiting.ts";
-import type { LabAddresses } from "./lab-subnet.ts";
+import { type LabAddresses, pairAddresses } from "./lab-subnet.ts";
 
 export type LabUpOptions = {
   /** Empty for the lab without a name. */
@@ -40,6 +49,8 @@ export type LabUpOptions = {
   keep: boolean;
   /** Sets `cluster.rootJobs` in the head's configuration. */
   rootJobs?: boolean;
+  /** With 2, the lab also has a standby head and a witness. */
+  heads?: number;
 };
 
 /** Dependencies that the CLI supplies to a lab. */
@@ -88,17 +99,24 @@ export async function labDown(name: string): Promise<boolean> {
   return removeLab(labPaths(name));
 }
 
-/** Kills the lab's head with SIGKILL to simulate a crash. */
-export async function labKillHead(name: string): Promise<void> {
-  await killHead(labPaths(name));
-}
-
-/** Restarts the head of a lab after it has exited. */
-export async function labStartHead(
+/** Kills a head's process, or with `crash` its whole machine, or starts it again. Returns the members that it has acted on, if there are any. */
+export async function labHead(
   name: string,
-  context: Pick<LabContext, "connectHead" | "signal">,
-): Promise<void> {
-  await bringUpHead(labPaths(name), context);
+  { action, member }: { action: "kill" | "crash" | "start"; member: MemberName | undefined },
+  context: HeadContext,
+): Promise<MemberName[]> {
+  const paths = labPaths(name);
+  if (openState(paths).pair !== undefined) {
+    if (action === "start") return await startMembers(paths, context, member);
+    return [await stopMember(paths, action === "crash" ? "machine" : "process", member)];
+  }
+  if (action === "crash" || member !== undefined) {
+    throw new AppError("conflict", "the lab has only one head, which is also its switch", {
+      hint: `provision lab head kill${nameFlag(paths)}, or create the lab with --heads 2`,
+    });
+  }
+  await (action === "kill" ? killHead(paths) : bringUpHead(paths, context));
+  return [];
 }
 
 function refuseSecond(paths: LabPaths): void {
@@ -106,7 +124,7 @@ function refuseSecond(paths: LabPaths): void {
   const hint = `provision lab down${nameFlag(paths)}`;
   if (isRunning(state?.maker))
     throw new AppError("conflict", "another `provision lab up` is still running for this lab", { hint });
-  if (isRunning(state?.head)) throw new AppError("conflict", "the lab is already up", { hint });
+  if (hasRunningHead(state)) throw new AppError("conflict", "the lab is already up", { hint });
 }
 
 /** The directory is the lock: only one `lab up` can make it. */
@@ -143,7 +161,12 @@ async function makeLab(
     subnet: options.addresses.subnet,
     machines: [],
   });
-  await makeNetwork(paths.namespace, options.addresses);
+  const hasPair = options.heads === 2;
+  const { addresses } = options;
+  await makeNetwork(
+    paths.namespace,
+    hasPair ? { ...addresses, address: pairAddresses(addresses).host } : addresses,
+  );
   signal.throwIfAborted();
   const acceleration = await accelerationFor(paths, options.accelerator, machines);
   changeState(paths.state, (state) => ({
@@ -155,10 +178,19 @@ async function makeLab(
   signal.throwIfAborted();
   // All nodes share the kernel arguments, so one emulated machine gives all of them those for emulation.
   const accelerator = machines.some(isForeign) ? "tcg" : acceleration.accelerator;
-  await prepareHead(paths, { ...options, accelerator });
-  const client = await bringUpHead(paths, context);
+  const settings = { ...options, accelerator };
+  const values = await prepareSite(paths, settings);
+  if (hasPair) {
+    await preparePair(paths, settings, values);
+    await startMembers(paths, context);
+    say(`the heads pc1 and pc2 and the witness are running in the network namespaces ${paths.namespace}.*`);
+  } else {
+    prepareHead(paths, values);
+    await bringUpHead(paths, context);
+    say(`the head is running in network namespace ${paths.namespace}`);
+  }
+  const client = context.connectHead(paths.socket);
   await startWatchdog(paths);
-  say(`the head is running in network namespace ${paths.namespace}`);
   await options.describeNodes?.(client);
   const startedAtMs = performance.now();
   for (const [on, machine] of machines.entries()) {

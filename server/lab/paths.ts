@@ -66,8 +66,26 @@ export function labPaths(name: string): LabPaths {
 
 /** Returns the name of the lab whose head has this configuration file, or undefined for any other file. */
 export function labOfConfig(file: string): string | undefined {
-  const match = new RegExp(`^/run/${base}(?:-([a-z0-9-]+))?/provision\\.yaml$`).exec(file);
+  const match = new RegExp(`^/run/${base}(?:-([a-z0-9-]+))?/(?:pc[12]/config/)?provision\\.yaml$`).exec(file);
   return match === null ? undefined : (match[1] ?? "");
+}
+
+/** The machines of a lab with two heads. */
+export const labMembers = ["pc1", "pc2", "witness"] as const;
+
+export type MemberName = (typeof labMembers)[number];
+
+export type MemberPaths = Record<"namespace" | "config" | "socket" | "log" | "stateDirectory", string>;
+
+/** The configuration has a directory of its own, because the heads copy all files beside it. etcd's data needs a disk. */
+export function memberPaths({ namespace, directory, exported }: LabPaths, name: MemberName): MemberPaths {
+  return {
+    namespace: `${namespace}.${name}`,
+    config: `${directory}/${name}/config/provision.yaml`,
+    socket: `${directory}/${name}/api.sock`,
+    log: `${directory}/${name}.log`,
+    stateDirectory: `${exported}/${name}`,
+  };
 }
 
 /** Files of one machine. */

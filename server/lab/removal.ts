@@ -1,6 +1,6 @@
 import { existsSync, rmSync } from "node:fs";
 import { namespaceExists, processesIn, removeNamespace } from "../system/namespace.ts";
-import type { LabPaths } from "./paths.ts";
+import { labMembers, type LabPaths, memberPaths } from "./paths.ts";
 import { endProcesses, isRunning, type ProcessIdentity, signalProcess, waitForEnd } from "../os/processes.ts";
 import { type LabProcesses, readProcesses } from "./state.ts";
 
@@ -14,7 +14,9 @@ const patienceMs = 10_000;
  */
 export async function removeLab(paths: LabPaths): Promise<boolean> {
   const directories = [paths.exported, paths.directory];
-  const found = directories.some((directory) => existsSync(directory)) || namespaceExists(paths.namespace);
+  const members = labMembers.map((name) => memberPaths(paths, name).namespace);
+  const found =
+    directories.some((each) => existsSync(each)) || [paths.namespace, ...members].some(namespaceExists);
   const state = readProcesses(paths.state);
   await endMaker(state);
   // Machines first, without ado; the head is given time to stop its NFS server.
@@ -22,12 +24,19 @@ export async function removeLab(paths: LabPaths): Promise<boolean> {
   for (const machine of machines) signalProcess(machine, "SIGKILL");
   if (state?.head !== undefined) await endProcesses([state.head], patienceMs);
   await waitForEnd(machines, patienceMs);
-  if (namespaceExists(paths.namespace)) {
-    await endProcesses(await processesIn(paths.namespace), patienceMs);
-    await removeNamespace(paths.namespace);
-  }
+  // The members get no time: each would only wait for the others.
+  for (const namespace of members) await endNamespace(namespace, 0);
+  await endNamespace(paths.namespace, patienceMs);
   for (const directory of directories) rmSync(directory, { recursive: true, force: true });
   return found;
+}
+
+async function endNamespace(namespace: string, waitMs: number): Promise<void> {
+  if (!namespaceExists(namespace)) return;
+  await endProcesses(await processesIn(namespace), waitMs);
+  // A head may have started a program just before it ended.
+  await endProcesses(await processesIn(namespace), waitMs);
+  await removeNamespace(namespace);
 }
 
 /** A `lab up` that is still at it would make things behind our back: it gets SIGTERM, and removes what it made. */

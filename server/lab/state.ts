@@ -3,8 +3,9 @@ import { parseJson } from "../../common/parse-json.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseIpv4 } from "../lib/ipv4.ts";
 import { readJson, readOrEmpty, replaceFile } from "../os/files.ts";
+import { isRunning } from "../os/processes.ts";
 import { hardwareFields } from "./hardware.ts";
-import { type LabPaths, nameFlag } from "./paths.ts";
+import { labMembers, type LabPaths, nameFlag } from "./paths.ts";
 
 /** Counts up whenever a lab of before could not be understood. */
 export const stateVersion = 2;
@@ -27,11 +28,20 @@ const machine = z.strictObject({
   startedAtMs: z.number(),
 });
 
+const pair = z.strictObject({
+  /** The address that moves between the heads. */
+  address: z.string(),
+  /** `provision serve` of each member that has been started. */
+  processes: z.partialRecord(z.enum(labMembers), processIdentity),
+});
+
 const state = z.strictObject({
   version: z.literal(stateVersion),
   /** `provision lab up` while it runs. */
   maker: processIdentity.exactOptional(),
   head: processIdentity.exactOptional(),
+  /** A lab with two heads has this instead of `head`. */
+  pair: pair.exactOptional(),
   accelerator: z.enum(["kvm", "tcg"]),
   /** Why this accelerator, in words. */
   acceleratorReason: z.string(),
@@ -93,6 +103,11 @@ export function openState(paths: LabPaths): LabState {
 
 export function writeState(file: string, value: LabState): void {
   replaceFile(file, `${JSON.stringify(value, undefined, 2)}\n`, { mode: 0o600 });
+}
+
+/** Returns true if a head of the lab is running. */
+export function hasRunningHead(value: LabState | undefined): boolean {
+  return [value?.head, value?.pair?.processes.pc1, value?.pair?.processes.pc2].some(isRunning);
 }
 
 /** The state with one machine replaced, or added. */

@@ -7,9 +7,9 @@ import { portsToBoot } from "./boot-loader.ts";
 import type { Firmware } from "./firmware.ts";
 import { type LabDisk, type LabPort, portName } from "./hardware.ts";
 import type { ConnectHead } from "./head.ts";
-import type { LabPaths } from "./paths.ts";
+import { labMembers, type LabPaths, type MemberName } from "./paths.ts";
 import { isRunning } from "../os/processes.ts";
-import type { LabMachine, LabState } from "./state.ts";
+import { hasRunningHead, type LabMachine, type LabState } from "./state.ts";
 
 /**
  * `off`: its QEMU does not run; `unregistered`: in no node of the inventory; `unwatched`: the head cannot be asked;
@@ -46,6 +46,8 @@ export type LabStatus = {
   namespace: string;
   directory: string;
   head: "running" | "stopped";
+  /** Whether each member of a lab with two heads is running. */
+  members?: Record<string, "running" | "stopped">;
   accelerator: string;
   acceleratorReason: string;
   nodes: readonly LabNode[];
@@ -56,11 +58,14 @@ const eventsPerMachine = 100;
 
 export async function readStatus(paths: LabPaths, state: LabState, connect: ConnectHead): Promise<LabStatus> {
   const seen = await askHead(paths, state, connect);
+  const memberState = (name: MemberName) =>
+    [name, isRunning(state.pair?.processes[name]) ? "running" : "stopped"] as const;
   return {
     name: paths.name,
     namespace: paths.namespace,
     directory: paths.directory,
     head: seen === undefined ? "stopped" : "running",
+    ...(state.pair && { members: Object.fromEntries(labMembers.map(memberState)) }),
     accelerator: state.accelerator,
     acceleratorReason: state.acceleratorReason,
     nodes: state.machines.map((machine) => nodeOf(machine, seen)),
@@ -71,7 +76,7 @@ type Seen = { nodes: readonly NodeResponse[]; events: readonly EventResponse[] }
 
 /** Returns undefined if the head does not respond, because it may have been killed a moment ago. */
 async function askHead(paths: LabPaths, state: LabState, connect: ConnectHead): Promise<Seen | undefined> {
-  if (!isRunning(state.head)) return undefined;
+  if (!hasRunningHead(state)) return undefined;
   try {
     const head = connect(paths.socket);
     const limit = Math.max(1, state.machines.length) * eventsPerMachine;

@@ -5,7 +5,8 @@ import { AppError } from "../lib/errors.ts";
 import { inNamespace } from "../system/namespace.ts";
 import { withMount } from "./accounts.ts";
 import type { ConnectHead, LabHead } from "./head.ts";
-import { type LabPaths, labPaths } from "./paths.ts";
+import { followActiveHead } from "./pair.ts";
+import { type LabPaths, labPaths, memberPaths } from "./paths.ts";
 import { openState } from "./state.ts";
 
 /** `behind`: the running nodes that did not confirm the change in time. */
@@ -15,10 +16,11 @@ type Context = { connectHead: ConnectHead; signal: AbortSignal };
 
 const waitMs = 180_000;
 
-/** Returns a command line that runs `argv` with the network, the accounts and the home directories of the lab's head. */
-function onHead(paths: LabPaths, argv: readonly string[]): string[] {
+/** Returns a command line that runs `argv` with the network, the accounts and the home directories of the lab's active head. */
+async function onHead(paths: LabPaths, argv: readonly string[]): Promise<string[]> {
   mkdirSync(paths.home, { recursive: true });
-  return inNamespace(paths.namespace, [
+  const active = openState(paths).pair && (await followActiveHead(paths));
+  return inNamespace((active === undefined ? paths : memberPaths(paths, active)).namespace, [
     ...withMount(paths.etc, "/etc"),
     ...withMount(paths.home, "/home"),
     ...argv,
@@ -29,7 +31,7 @@ function onHead(paths: LabPaths, argv: readonly string[]): string[] {
 export async function labExec(name: string, argv: readonly string[]): Promise<number> {
   const paths = labPaths(name);
   openState(paths);
-  const [file = "", ...args] = onHead(paths, argv);
+  const [file = "", ...args] = await onHead(paths, argv);
   const env = { PROVISION_CONFIG: paths.config };
   return (await execa(file, args, { stdio: "inherit", reject: false, env })).exitCode ?? 255;
 }
@@ -80,7 +82,7 @@ async function change(
 ): Promise<string[]> {
   const head = connectHead(paths.socket);
   const before = await userCount(head);
-  const [file = "", ...args] = onHead(paths, ["sh", "-c", ...script]);
+  const [file = "", ...args] = await onHead(paths, ["sh", "-c", ...script]);
   const { failed, stderr, shortMessage } = await execa(file, args, { reject: false, stdin: "ignore" });
   if (failed) throw new AppError("environment", stderr || (shortMessage ?? "the command failed"));
   const deadline = performance.now() + waitMs;

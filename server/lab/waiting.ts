@@ -2,10 +2,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { stripVTControlCharacters } from "node:util";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import { headFailure } from "../system/head-process.ts";
-import { isRunning, lastLines } from "../os/processes.ts";
+import { lastLines } from "../os/processes.ts";
 import type { ConnectHead } from "./head.ts";
-import { type LabPaths, machinePaths, nameFlag } from "./paths.ts";
-import { openState, readState } from "./state.ts";
+import { type LabPaths, machinePaths, memberPaths, nameFlag } from "./paths.ts";
+import { hasRunningHead, openState, readState } from "./state.ts";
 import { type LabNode, type LabStatus, notUp, readStatus } from "./status.ts";
 
 /** `startedAtMs`: by performance.now(). `booting`: so many machines need not be up. */
@@ -32,8 +32,11 @@ export async function watchUntilUp(
     progress(status, elapsedMs);
     const late = notUp(status);
     if (late.length <= options.booting) return status;
-    if (status.head === "stopped" && !isRunning(readState(paths.state)?.head)) {
-      throw headFailure({ log: paths.headLog }, "the lab's head exited unexpectedly");
+    if (status.head === "stopped" && !hasRunningHead(readState(paths.state))) {
+      throw headFailure(
+        status.members === undefined ? { log: paths.headLog } : memberPaths(paths, "pc1"),
+        "the lab's head exited unexpectedly",
+      );
     }
     const off = status.nodes.filter(({ state }) => state === "off");
     if (off.length > 0) throw stopped(paths, options, off, "powered off unexpectedly");

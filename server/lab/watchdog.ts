@@ -23,7 +23,11 @@ async function mind(name: string): Promise<void> {
   const paths = labPaths(name);
   const pressed = new Map<string, number>();
   while (existsSync(paths.directory)) {
-    for (const machine of readState(paths.state)?.machines ?? []) {
+    const state = readState(paths.state);
+    // A handover changes the active head. This fails while the lab is being removed.
+    if (state?.pair !== undefined)
+      await (await import("./pair.ts")).followActiveHead(paths).catch(() => undefined);
+    for (const machine of state?.machines ?? []) {
       const log = machinePaths(paths, machine.name).consoleLog;
       const stuck =
         machine.firmware !== "bios" && isRunning(machine.process) && hasGivenUp(lastLines(log, 3));

@@ -22,6 +22,7 @@ export function kernelNfsServer(
   clients: string,
   exports: readonly HeadExport[] = [],
   roots?: NfsServerOptions["roots"],
+  changes: Partial<NfsServerOptions["config"]> = {},
 ): KernelNfsServer {
   const address = parseIpv4(on);
   const subnet = parseSubnet(clients);
@@ -41,6 +42,7 @@ export function kernelNfsServer(
       nfs: { backend: "kernel", clients: "nodes" },
       boot: { natAddresses: [] },
       ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049 },
+      ...changes,
     },
     nodes,
     ...(roots && { roots }),

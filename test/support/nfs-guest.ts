@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { execa } from "execa";
 import { createImageCatalog } from "../../server/image/versions.ts";
+import { inNamespace } from "../../server/system/namespace.ts";
 
 /** What a guest does, in bash, before it powers off: its files lie in `/`. */
 const initOf = (script: string): string => `#!/bin/bash
@@ -33,7 +34,7 @@ ls | cpio --create --format=newc --quiet >> ../initrd
 `;
 
 const guest =
-  "-M q35 -accel tcg,tb-size=128 -cpu max,-erms,-fsrm,-la57 -m 1600 -nographic -no-reboot -nic none -device virtio-rng-pci";
+  "-M q35 -accel tcg,tb-size=128 -cpu max,-erms,-fsrm,-la57 -m 1600 -nographic -no-reboot -device virtio-rng-pci";
 
 const nativeSources = fileURLToPath(import.meta.resolve("../../agent/native/mpsh"));
 
@@ -59,11 +60,13 @@ export async function bundleDriver(name: string, outfile: string): Promise<void>
 /**
  * Boots the node image debian-13 as a guest without network or disks, all of it in the initrd: a real kernel with nfsd and an NFS client, for
  * machines whose own has neither. `lay` puts files into what will be the guest's root directory. Returns what its console said.
+ * With `network`, the guest has an e1000 NIC on that tap device, but no driver for it.
  */
 export async function runInGuest(
   lay: (directory: string) => Promise<unknown>,
   script: string,
   timeoutMs: number,
+  network?: { namespace: string; tap: string },
 ): Promise<string> {
   const store =
     process.env["PROVISION_IMAGE_STORE"] ??
@@ -84,7 +87,11 @@ export async function runInGuest(
     await execa("bash", ["-c", packing, "pack", image.root, files]);
     const words = ["-kernel", image.kernel, "-initrd", path.join(directory, "initrd")];
     const kernel = ["-append", "rdinit=/init console=ttyS0 quiet mitigations=off clearcpuid=cx16"];
-    const { stdout } = await execa("qemu-system-x86_64", [...guest.split(" "), ...words, ...kernel], {
+    const nic =
+      network === undefined ? "none" : `tap,model=e1000,ifname=${network.tap},script=no,downscript=no`;
+    const qemu = ["qemu-system-x86_64", ...guest.split(" "), "-nic", nic, ...words, ...kernel];
+    const [file = "", ...args] = network === undefined ? qemu : inNamespace(network.namespace, qemu);
+    const { stdout } = await execa(file, args, {
       timeout: timeoutMs,
       stdin: "ignore",
     });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { labAddresses } from "../../../server/lab/lab-subnet.ts";
+import { labAddresses, pairAddresses } from "../../../server/lab/lab-subnet.ts";
 import { chooseMachines } from "../../../server/lab/chosen-machines.ts";
 import { neededMiB } from "../../../server/lab/checks.ts";
 import { AppError } from "../../../server/lib/errors.ts";
@@ -17,6 +17,16 @@ import {
 
 const addressesOf = (...ips: string[]) => labAddresses(ips.map((ip) => parseIpv4(ip) as Ipv4));
 
+test("two heads and a witness get addresses that no node and no pool has", () => {
+  assert.deepEqual(Object.values(pairAddresses(addressesOf("10.77.0.252"))), [
+    "10.77.0.250",
+    "10.77.0.251",
+    "10.77.0.253",
+    "10.77.0.254",
+  ]);
+  assert.equal(pairAddresses(addressesOf("10.0.1.204")).host, "10.0.1.203");
+});
+
 test("nodes that fit have the lab's own network; others have theirs", () => {
   assert.equal(addressesOf().subnet, "10.77.0.0/24");
   assert.equal(addressesOf("10.77.0.11", "10.77.0.26").address, "10.77.0.1");
@@ -25,6 +35,7 @@ test("nodes that fit have the lab's own network; others have theirs", () => {
     prefixBits: 24,
     subnet: "10.0.1.0/24",
     pool: "10.0.1.205-10.0.1.254",
+    taken: ["10.0.1.11", "10.0.1.1"],
   });
   assert.equal(addressesOf("10.0.1.11", "10.0.2.11").subnet, "10.0.0.0/22");
   assert.equal(

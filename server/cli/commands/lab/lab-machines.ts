@@ -4,6 +4,7 @@ import type { ImageArchitecture } from "../../../model/image-architecture.ts";
 import { type CommandText, define } from "../../define.ts";
 import { addHardwareFlags, type HardwareOptions, oneArchitecture, wantedHardware } from "./hardware-flags.ts";
 import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
+import { labMembers } from "../../../lab/paths.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
 import { addLabHardwareCommands } from "./lab-hardware.ts";
@@ -141,22 +142,32 @@ function addAdd(lab: Command, cli: CliContext): void {
 }
 
 const headText: CommandText = {
-  summary: "kill or restart the lab's head",
-  description: `Simulates a crash of the head. kill sends it SIGKILL; start starts it again and waits until it is ready. Nodes keep their root file systems while the head is down, and no change that the head has acknowledged is lost.`,
+  summary: "kill, crash or restart the lab's head",
+  description: `Simulates a failure of the head. kill sends SIGKILL to its process; start starts it again and waits until it is ready. Nodes keep their root file systems while the head is down, and no change that the head has acknowledged is lost.
+
+In a lab with two heads, crash cuts a machine's cable and kills all its processes, as a power failure would. kill and crash act on the active head, and start on every stopped machine, unless you name pc1, pc2 or witness.`,
   examples: [
-    ["sudo provision lab head kill", "crash the head; provision lab ssh n001 -- ls /usr/bin still works"],
+    ["sudo provision lab head kill", "kill the head; provision lab ssh n001 -- ls /usr/bin still works"],
     ["sudo provision lab head start", "restart the head with its saved state"],
+    ["sudo provision lab head crash", "stop the active head's machine, so that the standby takes over"],
   ],
 };
 
+const headResults = { kill: "was killed", crash: "has crashed", start: "is running" } as const;
+
 function addHead(lab: Command, cli: CliContext): void {
-  const command = define(lab, "head", headText).argument("<action>", "kill or start").addOption(labName());
-  actOnLab<LabOptions>(command, headText, "other", cli, async (run, action = "") => {
-    const { labKillHead, labStartHead } = await import("../../../lab/lab.ts");
-    const { name } = run.options;
-    if (action === "kill") await labKillHead(name);
-    else if (action === "start") await labStartHead(name, labContext(run));
-    else throw usageError("action", `${action}: expected kill or start`);
-    run.terminal.out(action === "kill" ? "the head was killed" : "the head is running");
+  const command = define(lab, "head", headText)
+    .argument("<action>", "kill, crash or start")
+    .argument("[member]", "pc1, pc2 or witness, in a lab with two heads")
+    .addOption(labName());
+  actOnLab<LabOptions>(command, headText, "other", cli, async (run, action = "", given) => {
+    if (action !== "kill" && action !== "crash" && action !== "start")
+      throw usageError("action", `${action}: expected kill, crash or start`);
+    const member = labMembers.find((name) => name === given);
+    if (given !== member) throw usageError("member", `${given}: expected pc1, pc2 or witness`);
+    const { labHead } = await import("../../../lab/lab.ts");
+    const names = await labHead(run.options.name, { action, member }, labContext(run));
+    for (const name of names.length === 0 ? ["the head"] : names)
+      run.terminal.out(`${name} ${headResults[action]}`);
   });
 }

@@ -54,8 +54,9 @@ function plainProgress(terminal: Terminal): Report["progress"] {
 export function describeLab(status: LabStatus, terminal: Terminal): string {
   const { paint } = terminal;
   const head = status.head === "running" ? paint("green", "running") : paint("red", "stopped");
+  const members = Object.entries(status.members ?? {}).map(([name, state]) => `${name} ${state}`);
   return [
-    `head ${head}, namespace ${status.namespace}, files in ${status.directory}; accelerator ${status.accelerator.toUpperCase()} (${status.acceleratorReason})`,
+    `head ${head}${members.length === 0 ? "" : ` (${members.join(", ")})`}, namespace ${status.namespace}, files in ${status.directory}; accelerator ${status.accelerator.toUpperCase()} (${status.acceleratorReason})`,
     renderTable(statusColumns, status.nodes, terminal),
     paint("dim", "times are seconds from power-on to each boot step"),
     ...status.nodes

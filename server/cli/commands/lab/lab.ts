@@ -59,6 +59,10 @@ The lab keeps running after this command exits; remove it with \`provision lab d
       "sudo provision lab up vagrant/cabinet.yaml --nodes n001,n009",
       "two nodes of a cluster file, with the NICs and disks that it specifies",
     ],
+    [
+      "sudo provision lab up --heads 2",
+      "add a standby head and a witness; provision lab head crash tests a failover",
+    ],
     ["sudo provision lab up --keep", "keep the lab for debugging if it fails to come up"],
     ["sudo provision lab up --name second --nodes 1", "run a second lab alongside the first"],
   ],
@@ -81,6 +85,7 @@ type UpOptions = LabOptions &
     wait: boolean;
     keep?: boolean;
     rootJobs?: boolean;
+    heads?: number;
   };
 
 function addUp(lab: Command, cli: CliContext): void {
@@ -122,6 +127,11 @@ function addUp(lab: Command, cli: CliContext): void {
       wholeNumber(1, maxMachines),
     )
     .option("--no-wait", "power on all machines at once and exit without waiting for them to boot")
+    .option(
+      "--heads <count>",
+      "1, or 2 for an active head, a standby and a witness (default: 1)",
+      wholeNumber(1, 2),
+    )
     .option("--root-jobs", "let root run jobs on other nodes with mexec and mpmake")
     .option("--keep", "keep the lab if it fails to come up; Ctrl-C still removes it")
     .addOption(labName());
