@@ -4,8 +4,9 @@ import { znyxSlot } from "../lab/boot-loader.ts";
 import type { Firmware } from "../lab/firmware.ts";
 import type { LabPort } from "../lab/hardware.ts";
 import { labKernelArguments } from "../lab/kernel-arguments.ts";
-import type { LabAddresses } from "../lab/lab-subnet.ts";
+import { type LabAddresses, pairAddresses } from "../lab/lab-subnet.ts";
 import type { WantedMachine } from "../lab/machines.ts";
+import { labMembers } from "../lab/paths.ts";
 import { type Accelerator, codeBufferMiB, emulatedCpu } from "../lab/qemu.ts";
 import { buildHardware, portsPerZnyxCard } from "../lab/wanted-hardware.ts";
 import { AppError } from "../lib/errors.ts";
@@ -29,7 +30,12 @@ export type VagrantMachines = {
     config: string;
     images: readonly string[];
     packages: readonly string[];
+    /** With two heads, `address` moves between them, and this is the machine's own. */
+    ownAddress?: string;
+    takeoverSeconds?: number;
   };
+  /** The standby and the witness, if there are two heads. */
+  joiners?: readonly { name: string; role: "head" | "witness"; mac: string; ownAddress: string }[];
   nodes: readonly VagrantNode[];
   /** The text that the head applies. */
   clusterFile: string;
@@ -53,6 +59,9 @@ export const headMemoryMiB = 1024;
 
 const headName = "pc1";
 
+/** An emulated head can be silent for a long time without having failed. */
+const takeoverSeconds = { kvm: 3, tcg: 30 };
+
 /** UEFI in one file. It keeps its variables in RAM, so `vagrant destroy` has no NVRAM file to leave behind. */
 const uefiFile = "/usr/share/ovmf/OVMF.fd";
 
@@ -64,8 +73,10 @@ export function vagrantMachines(
   cluster: { text: string; description: Description },
   lab: { machines: readonly WantedMachine[]; addresses: LabAddresses; notes: readonly string[] },
   accelerator: Accelerator,
+  heads = 1,
 ): VagrantMachines {
-  checkNodes(cluster.description);
+  const own = heads === 2 ? pairAddresses(lab.addresses) : undefined;
+  checkNodes(cluster.description, own === undefined ? [headName] : labMembers);
   const { address, prefixBits, subnet, pool } = lab.addresses;
   const position = new Map(cluster.description.nodes.map(({ name }, at) => [name, at + 1]));
   return {
@@ -89,7 +100,19 @@ export function vagrantMachines(
       }),
       images: imagesOf(cluster.description, new Set(lab.machines.map(({ name }) => name))),
       packages: headPackages,
+      ...(own && { ownAddress: `${own.pc1}/${prefixBits}`, takeoverSeconds: takeoverSeconds[accelerator] }),
     },
+    ...(own && {
+      joiners: [
+        { name: "pc2", role: "head", mac: machineMac(0, 2), ownAddress: `${own.pc2}/${prefixBits}` },
+        {
+          name: "witness",
+          role: "witness",
+          mac: machineMac(0, 3),
+          ownAddress: `${own.witness}/${prefixBits}`,
+        },
+      ],
+    }),
     // Numbered by their position in the file, so that selecting other nodes changes no MAC address or serial number.
     nodes: lab.machines.map((machine) =>
       nodeOf(machine, 1 + (((position.get(machine.name) ?? 1) - 1) % 255)),
@@ -99,10 +122,12 @@ export function vagrantMachines(
   };
 }
 
-function checkNodes({ nodes }: Description): void {
+function checkNodes({ nodes }: Description, reserved: readonly string[]): void {
   const faults = nodes.flatMap(({ name, ip, macs }) =>
     [
-      name === headName ? "is the name of the head; rename the node" : undefined,
+      reserved.includes(name)
+        ? `is the name of ${name === headName ? "the head" : "a member"}; rename the node`
+        : undefined,
       macs.includes(machineMac(0)) ? `${machineMac(0)} is the MAC address of the head` : undefined,
       ip?.startsWith(managementPrefix) === true
         ? `${ip} is in ${managementPrefix}0/24, which Vagrant uses to reach the head`

@@ -45,6 +45,12 @@ describe("the Vagrantfile", () => {
     assert.deepEqual(status.match(/^\S+(?= +not created \(libvirt\))/gm), ["pc1", "n001", "n002", "n003"]);
   });
 
+  it("defines a standby and a witness for two heads", async () => {
+    const env = { PROVISION_HEADS: "2", PROVISION_NODES: "1" };
+    const status = await succeeds("status", project, env);
+    assert.deepEqual(status.match(/^\S+(?= +not created \(libvirt\))/gm), ["pc1", "pc2", "witness", "n001"]);
+  });
+
   it("reports an error in the cluster file with its line", async () => {
     writeFileSync(join(project, "bad.yaml"), "version: 1\nnodes:\n  n001: { macs: [nonsense] }\n");
     assert.match(await errorOfUp({ PROVISION_CLUSTER_FILE: "bad.yaml" }), /bad\.yaml:3/);

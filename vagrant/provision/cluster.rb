@@ -10,7 +10,7 @@ unless Vagrant.has_plugin?("vagrant-libvirt")
   )
 end
 
-%w[project checks ssh head node boot_watcher domain_xml provider_patches].each { |name| require_relative name }
+%w[project checks ssh head joiner node boot_watcher domain_xml provider_patches].each { |name| require_relative name }
 
 module ProvisionCluster
   @members = {}
@@ -18,7 +18,9 @@ module ProvisionCluster
   def self.define(config, root, **defaults)
     project = Project.new(File.realpath(root), defaults)
     head = Head.new(project)
-    members = [head, *project.node_names.map { |name| Node.new(project, head, name) }]
+    joiners = project.joiner_names.map { |name| Joiner.new(project, head, name) }
+    head.standby = joiners.find { |each| each.name == Project::STANDBY }
+    members = [head, *joiners, *project.node_names.map { |name| Node.new(project, head, name) }]
     members.each do |member|
       @members[[project.root, member.name]] = member
       config.vm.define(member.name, primary: member == head, autostart: member.planned?) do |machine|
@@ -28,7 +30,7 @@ module ProvisionCluster
     end
   end
 
-  # Returns the Head or Node of a Vagrant machine, or nil for a machine that the user has added.
+  # Returns the Head, Joiner or Node of a Vagrant machine, or nil for a machine that the user has added.
   def self.member(machine)
     @members[[File.realpath(machine.env.root_path), machine.name.to_s]]
   end

@@ -7,6 +7,9 @@ module ProvisionCluster
   class Head
     SETUP_SCRIPT = File.join(__dir__, "setup-head.sh")
 
+    # The other head, through which commands go while this one is not running.
+    attr_writer :standby
+
     def initialize(project)
       @project = project
       @lock = Monitor.new
@@ -29,7 +32,7 @@ module ProvisionCluster
       config.vm.allow_fstab_modification = false
       config.nfs.functional = false
       config.vm.synced_folder ".", "/vagrant", type: "rsync"
-      config.vm.network :private_network, **@project.network(@project.plan.dig("head", "mac"))
+      config.vm.network :private_network, **@project.network(spec&.fetch("mac"))
       config.vm.provider :libvirt do |libvirt|
         libvirt.memory = @project.plan.dig("head", "memoryMiB")
         libvirt.cpus = 2
@@ -86,10 +89,10 @@ module ProvisionCluster
       @lock.synchronize { vagrant.machine(name.to_sym, :libvirt) }
     end
 
-    # Returns the command line of an SSH connection to the head, or nil if it is not running.
+    # Returns the command line of an SSH connection to the head, or nil if none is running.
     def ssh(vagrant, *options)
       info = @lock.synchronize { machine(vagrant).ssh_info }
-      info && Ssh.command(info, *options)
+      info ? Ssh.command(info, *options) : @standby&.ssh(vagrant, *options)
     end
 
     # Runs a command as root. Returns its output, or nil if it fails.
@@ -105,9 +108,19 @@ module ProvisionCluster
       @project.settings[:package] && File.expand_path(@project.settings[:package], @project.root)
     end
 
+    def spec
+      @project.plan["head"]
+    end
+
     def set_up(machine)
+      run_setup(machine)
+    end
+
+    def run_setup(machine, more = {})
       plan = @project.plan
-      values = plan["head"].slice("mac", "address", "packages", "images").merge(
+      values = plan["head"].slice("packages", "images", "takeoverSeconds").merge(
+        spec.slice("name", "role", "mac", "address", "ownAddress"),
+        more,
         "config" => "#{plan['head']['config']}authorizedKeys: #{[File.read("#{@project.key}.pub").strip].to_json}\n",
         "cluster" => plan["clusterFile"],
         "package" => upload_package(machine)

@@ -6,6 +6,8 @@ module ProvisionCluster
   # The settings of a project, the machines that follow from them, and its state in .vagrant/provision.
   class Project
     HEAD = "pc1".freeze
+    STANDBY = "pc2".freeze
+    JOINERS = [STANDBY, "witness"].freeze
 
     # `plan` is the output of `provision vagrant machines --json`.
     attr_reader :root, :id, :settings, :plan
@@ -30,7 +32,12 @@ module ProvisionCluster
 
     # Includes the machines that exist but are no longer in the plan.
     def node_names
-      (plan["nodes"].map { |node| node["name"] } | created_names) - [HEAD]
+      (plan["nodes"].map { |node| node["name"] } | created_names) - [HEAD] - joiner_names
+    end
+
+    # The standby and the witness, if they are in the plan or exist. A cluster with one head may have nodes with their names.
+    def joiner_names
+      (plan.fetch("joiners", []).map { |each| each["name"] } | (created_names & JOINERS)) - plan["nodes"].map { |node| node["name"] }
     end
 
     # Options for the cluster network. The host has no address on it, so its subnet cannot clash with any other.
@@ -75,7 +82,7 @@ module ProvisionCluster
         raise Error, "The timeout must be a whole number of seconds, not #{settings[:timeout]}."
       end
 
-      flags = settings.slice(:nodes, :firmware, :memory, :cpus, :accelerator).compact.map { |key, value| "--#{key}=#{value}" }
+      flags = settings.slice(:nodes, :firmware, :memory, :cpus, :accelerator, :heads).compact.map { |key, value| "--#{key}=#{value}" }
       JSON.parse(run(command, "vagrant", "machines", "--json", *flags, "--", settings[:cluster_file].to_s))
     end
 

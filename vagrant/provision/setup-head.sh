@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2154
 # Makes the head's machine serve the cluster file. head.rb runs this as root at every start, with these variables:
 #
+#   name           the host name
 #   mac, address   the NIC on the cluster network, and its address with the prefix length
 #   config         the text of the head's configuration
 #   cluster        the text of the cluster file
@@ -8,10 +9,18 @@
 #   package        the path of a Debian package of Provision, or empty
 #   packages       other Debian packages to install with it
 #
+# With two heads, it also gets these:
+#
+#   ownAddress     the machine's own address with the prefix length; `address` then moves between the heads
+#   takeoverSeconds  how long the standby waits for a silent head
+#   role           head or witness, on the machines that join
+#   invitation     set if such a machine has not joined yet
+#
 # A step is repeated only when its input has changed, so that changes made on the head itself last until then.
 set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
 applied=/var/lib/provision-vagrant
+fixed_address=${ownAddress:-${address:-}}
 
 fail() {
   printf '%s\n' "$@" >&2
@@ -40,13 +49,13 @@ install_package() {
 
 # A unit of its own works whichever network manager the box uses.
 configure_network() {
-  is_applied address "$address" && return
+  is_applied address "$fixed_address" && return
   [ ! -e "$applied/address" ] ||
-    fail "The head's address would change to $address with this cluster file. Run:" "" "    vagrant destroy --force && vagrant up"
-  echo pc1 >/etc/hostname
-  hostname pc1
+    fail "The head's address would change to $fixed_address with these settings. Run:" "" "    vagrant destroy --force && vagrant up"
+  echo "$name" >/etc/hostname
+  hostname "$name"
   sed -i '/^127\.0\.1\.1\s/d' /etc/hosts
-  echo "127.0.1.1 pc1" >>/etc/hosts
+  echo "127.0.1.1 $name" >>/etc/hosts
   cat >/etc/systemd/system/provision-cluster-network.service <<UNIT
 [Unit]
 Description=Address of the head on the cluster network
@@ -58,14 +67,16 @@ Before=provision.service
 Type=oneshot
 RemainAfterExit=yes
 ExecStart=ip link set $interface up
-ExecStart=ip address replace $address broadcast + dev $interface
+ExecStart=ip address replace $fixed_address broadcast + dev $interface
 
 [Install]
 WantedBy=multi-user.target
 UNIT
   systemctl --quiet enable provision-cluster-network.service provision.service
   systemctl start provision-cluster-network.service
-  mark_applied address "$address"
+  # The first head needs the moving address until it has become a member.
+  [ -n "${role:-}" ] || ip address replace "$address" broadcast + dev "$interface"
+  mark_applied address "$fixed_address"
 }
 
 build_images() {
@@ -116,15 +127,37 @@ apply_cluster_file() {
   mark_applied cluster.yaml "$cluster"
 }
 
+# This runs before any node boots, because only nodes that boot afterwards keep their root in a takeover.
+become_member() {
+  [ -n "${ownAddress:-}" ] && [ ! -e /var/lib/provision/heads/membership.json ] || return 0
+  echo "Preparing for a standby..."
+  provision head invite --address "${ownAddress%/*}" --takeover-seconds "$takeoverSeconds" >/dev/null
+}
+
+join_head() {
+  [ -n "${invitation:-}" ] || return 0
+  echo "Joining the first head..."
+  local flags=(--address "${ownAddress%/*}" --replace)
+  [ "$role" = head ] || flags+=(--witness)
+  systemctl stop provision.service
+  provision head join "${flags[@]}" - <<<"$invitation"
+  [ -z "${SUDO_USER:-}" ] || usermod --append --groups provision "$SUDO_USER"
+}
+
 main() {
   install -d -m 0700 "$applied"
   interface=$(grep -lixF "$mac" /sys/class/net/*/address | cut -d / -f 5) || fail "The head has no NIC with the MAC address $mac."
   install_package
   configure_network
-  build_images
-  configure_head
-  wait_for_head
-  apply_cluster_file
+  if [ -n "${role:-}" ]; then
+    join_head
+  else
+    build_images
+    configure_head
+    wait_for_head
+    become_member
+    apply_cluster_file
+  fi
   echo "Provision is running."
 }
 

@@ -14,6 +14,7 @@ import { planClusterLab } from "../lab/lab-cluster.ts";
 
 export type MachineFlags = {
   nodes?: string;
+  heads?: number;
   firmware?: readonly Firmware[];
   memory: number;
   cpus: number;
@@ -36,13 +37,17 @@ export function planMachines(original: string, file: string, flags: MachineFlags
     ...flags,
     memoryMiB: flags.memory,
     // Free memory would give each Vagrant command a different set of machines.
-    availableMiB: count > 0 ? Infinity : (totalmem() / 2 ** 20) * memoryShare - headMemoryMiB,
+    availableMiB:
+      count > 0
+        ? Infinity
+        : (totalmem() / 2 ** 20) * memoryShare - headMemoryMiB * (flags.heads === 2 ? 3 : 1),
   });
   const description = text === original ? described : descriptionOf(text, file);
   return vagrantMachines(
     { text, description },
     lab,
     flags.accelerator === "auto" ? bestAccelerator() : flags.accelerator,
+    flags.heads,
   );
 }
 

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { formatDiskSize } from "../../../../common/sizes.ts";
 import type { VagrantMachines } from "../../../vagrant/machines.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import type { CliContext } from "../../run.ts";
@@ -37,6 +37,11 @@ export function addVagrantMachines(vagrant: Command, context: CliContext): void 
       "bios, uefi, or a list that is assigned round-robin (default: uefi for nodes whose loader is grub or shim, otherwise bios)",
       firmwareList(firmwaresOf.amd64),
     )
+    .option(
+      "--heads <count>",
+      "1, or 2 for an active head, a standby and a witness (default: 1)",
+      wholeNumber(1, 2),
+    )
     .addOption(
       new Option("--accelerator <kind>", "kvm, tcg (emulation), or auto (default: auto)")
         .choices(["auto", "kvm", "tcg"])
@@ -54,7 +59,7 @@ export function addVagrantMachines(vagrant: Command, context: CliContext): void 
   });
 }
 
-function describe({ head, nodes }: VagrantMachines, terminal: Terminal): string {
+function describe({ head, joiners = [], nodes }: VagrantMachines, terminal: Terminal): string {
   const counted = (values: readonly string[]): string =>
     [...Map.groupBy(values, (value) => value)]
       .map(([value, { length }]) => `${length}×${value}`)
@@ -71,5 +76,8 @@ function describe({ head, nodes }: VagrantMachines, terminal: Terminal): string 
     nodes,
     terminal,
   );
-  return `head ${head.name}: ${head.address}, ${head.memoryMiB} MiB\n\n${table}`;
+  const others = joiners.map(
+    ({ role, name, ownAddress }) => `${role} ${name}: ${ownAddress}, ${head.memoryMiB} MiB\n`,
+  );
+  return `head ${head.name}: ${head.address}, ${head.memoryMiB} MiB\n${others.join("")}\n${table}`;
 }
