@@ -17,6 +17,9 @@ import { removeSourceMarker } from "./source-marker.ts";
 import { asAppError, Standby, type Takeover } from "./standby.ts";
 import { noMajorityError, notActiveError } from "./term.ts";
 
+/** A head that steps down keeps the term for at most this many takeover times. */
+const maxStopTakeovers = 5;
+
 /** What the active head of a pair has in addition to a single head. */
 export type ActiveHead = {
   member: Member;
@@ -42,6 +45,8 @@ export type MemberOptions = Storage & {
   beforeRelease: () => Promise<void>;
 };
 
+type Leading = Takeover & { role: MemberRole; stepDown: AbortController };
+
 /** The life cycle of a head in a pair: it is the standby until it wins an election, and again after its term. */
 export class HeadMember implements Member, Lifecycle {
   readonly #options: MemberOptions;
@@ -52,7 +57,7 @@ export class HeadMember implements Member, Lifecycle {
   readonly #standby: Standby;
   readonly #stopping = new AbortController();
   #address: MovingAddress;
-  #leading: (Takeover & { role: MemberRole; stepDown: AbortController }) | undefined;
+  #leading: Leading | undefined;
   /** Keeps this head from claiming the term, so that the other head gets it. */
   #restraint: { untilMs: number; failure?: AppError } = { untilMs: -Infinity };
   #hasLoggedNoMajority = false;
@@ -157,7 +162,7 @@ export class HeadMember implements Member, Lifecycle {
     }
   }
 
-  async #lead(leading: Takeover & { role: MemberRole; stepDown: AbortController }): Promise<void> {
+  async #lead(leading: Leading): Promise<void> {
     const { term, state, marker } = leading;
     const { cipher, config, takeoverMs, log } = this.#options;
     const over = AbortSignal.any([this.#stopping.signal, term.ended, leading.stepDown.signal]);
@@ -187,9 +192,12 @@ export class HeadMember implements Member, Lifecycle {
     leading.role = "stepping-down";
     const isDeposed = term.ended.aborted;
     if (isDeposed) log.warn({ hint: asAppError(term.ended.reason).hint }, messageOf(term.ended.reason));
+    // Nodes get no service while the servers stop, so a stop that hangs must not keep the term.
+    const deadline = setTimeout(() => void term.release(), maxStopTakeovers * takeoverMs);
     await this.#logFailure("the head did not shut down cleanly", async () => head?.stop());
     if (head !== undefined && !term.ended.aborted)
       await this.#logFailure("cannot prepare the handover", this.#options.beforeRelease);
+    clearTimeout(deadline);
     await term.release();
     log.info({ term: term.number }, "the head has stepped down");
     if (!isDeposed)
