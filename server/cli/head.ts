@@ -1,3 +1,6 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.ts";
 import type { Log } from "../lib/log.ts";
 import { type Author, HeadClient, headListens } from "./client.ts";
@@ -11,7 +14,7 @@ export async function withHead<T>(
   { signal, log, author }: { signal: AbortSignal; log: Log; author?: Author },
   ask: (head: HeadClient) => Promise<T>,
 ): Promise<T> {
-  if (await headListens(config.socket)) return ask(new HeadClient(config.socket, signal, author));
+  if (await headRuns(config, signal)) return ask(new HeadClient(config.socket, signal, author));
   // Loaded only here: it brings the whole head, which most commands never need.
   const { openOffline } = await import("./offline.ts");
   const offline = await openOffline(config, log);
@@ -20,4 +23,23 @@ export async function withHead<T>(
   } finally {
     await offline.close();
   }
+}
+
+const roleChangeMs = 30_000;
+
+/**
+ * Returns true if a head listens on the local socket. One of two heads closes it while its role changes. This waits for
+ * that, because a command that opened the database then would keep the head from taking over.
+ */
+export async function headRuns({ socket, stateDirectory }: Config, signal: AbortSignal): Promise<boolean> {
+  if (await headListens(socket)) return true;
+  if (!existsSync(join(stateDirectory, "heads"))) return false;
+  const { memberPorts } = await import("../heads/membership.ts");
+  const { socketsOnPort } = await import("../net/port-owner.ts");
+  const deadlineMs = performance.now() + roleChangeMs;
+  while (socketsOnPort(memberPorts.channel, ["tcp"]).length > 0 && performance.now() < deadlineMs) {
+    await sleep(100, undefined, { signal });
+    if (await headListens(socket)) return true;
+  }
+  return false;
 }

@@ -4,10 +4,10 @@ import { loadConfig, loadUsableConfig } from "../config/load.ts";
 import { formatError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { ignoredArgumentErrors } from "../model/kernel-arguments.ts";
-import { type Author, HeadClient, headListens } from "./client.ts";
+import { type Author, HeadClient } from "./client.ts";
 import { chooseConfigFile, labDirectory } from "./config-file.ts";
 import { chooseRemote, localCommandError } from "./head-choice.ts";
-import { withHead } from "./head.ts";
+import { headRuns, withHead } from "./head.ts";
 import { type ColorChoice, createTerminal, type Streams, type Terminal } from "./output/terminal.ts";
 
 /** The process resources that a command uses. Only main.ts reads them from `process`. */
@@ -111,9 +111,9 @@ export class Run<Options = object> {
   /** Returns a client for the remote or running head, or undefined if no head is running on this machine. */
   async runningHead(): Promise<HeadClient | undefined> {
     if (this.remote() !== undefined) return this.#remoteHead();
-    const { socket } = this.config();
-    return (await headListens(socket))
-      ? new HeadClient(socket, this.context.interrupt(), this.author())
+    const [config, signal] = [this.config(), this.context.interrupt()];
+    return (await headRuns(config, signal))
+      ? new HeadClient(config.socket, signal, this.author())
       : undefined;
   }
 

@@ -1,6 +1,7 @@
 import type { Site } from "../heads/admission.ts";
-import { defaultTakeoverMs, readMembership } from "../heads/membership.ts";
+import { defaultTakeoverMs, ownEntry, readMembership } from "../heads/membership.ts";
 import type { Pair } from "../heads/pair.ts";
+import { removedError } from "../heads/witness.ts";
 import { saidIps } from "../inventory/free-addresses.ts";
 import { addressError } from "../inventory/validate/change.ts";
 import { AppError } from "../lib/errors.ts";
@@ -114,8 +115,9 @@ export class HeadUseCases {
 
   #pair(): Pair | undefined {
     const { pair, config } = this.#deps;
-    if (pair === undefined && readMembership(config.stateDirectory) !== undefined) throw notRunning();
-    return pair;
+    const membership = pair === undefined ? readMembership(config.stateDirectory) : undefined;
+    if (membership === undefined) return pair;
+    throw ownEntry(membership) === undefined ? removedError(membership) : notRunning();
   }
 
   #requirePair(): Pair {

@@ -9,6 +9,10 @@ import { flagsByCommand, runsCommand } from "./select-steps.ts";
 const notExercised: [pattern: RegExp, reason: string][] = [
   [/^provision lab(?! status)/, "needs QEMU; the boot tests run it"],
   [/^provision lab status prints JSON$/, "without a lab, it prints only an error"],
+  [
+    /^provision head |\/api\/v1\/heads\/|^provision_(?:member|failover)_/,
+    "needs three machines; the tests of two heads run it",
+  ],
   [/^provision vagrant box/, "builds a disk from a Debian mirror; the Vagrant tests run it"],
   [/^provision .*--(?:config|color|remote)$/, "one implementation for all commands, exercised on some"],
   [/^provision .* -n$/, "short form of --dry-run, which is exercised"],

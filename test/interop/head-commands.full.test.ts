@@ -115,6 +115,17 @@ test("lost machines are replaced, and the pair goes back to one head", async (t)
   const machines = await createMachines(t);
   const { head1, head2, witness } = machines;
   await formPair(machines);
+  const forwarded = (machine: Machine, ...options: string[]) =>
+    machine.exec("curl", "-sk", ...options, "https://10.77.0.2:7381/forward/api/v1/nodes");
+  const keys = `${head1.root}/state/heads/member`;
+  const certificate = ["--cert", `${keys}.crt`, "--key", `${keys}.key`];
+  assert.match((await forwarded(head2, ...certificate)).stdout, /"name":"n1"/);
+  assert.match((await forwarded(witness, ...certificate)).stdout, /needs the certificate of a current head/);
+  assert.match((await forwarded(head2)).stdout, /needs a member's certificate/);
+  assert.match(
+    await head2.refuse("add-node", "n9", "--ip", "10.77.0.4"),
+    /address of a head or of the witness/,
+  );
   assert.match(await head1.refuse("head", "invite"), /already has a standby and a witness/);
   assert.match(await head2.refuse("head", "remove", "head1"), /head1 is the active head/);
   assert.match(await head2.refuse("head", "force", "--yes"), /the cluster has a majority/);
@@ -141,6 +152,7 @@ test("lost machines are replaced, and the pair goes back to one head", async (t)
   await head1.run("head", "remove", "head2");
   assert.equal(await head2.exited(), 0);
   assert.ok(!existsSync(head2.file("state/heads/data.key")));
+  assert.match(await head2.refuse("head", "status"), /head2 has been removed/);
   await addNode(head1, 3);
   await head1.run("head", "remove", "witness");
   assert.equal(await witness.exited(), 0);

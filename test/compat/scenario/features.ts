@@ -96,6 +96,8 @@ const services: Step[] = [
 ];
 
 const slurm: Step[] = [
+  apiAs("viewer", "GET /api/v1/heads"),
+  fails(cli("head status --json")),
   apiAs("viewer", "GET /api/v1/slurm"),
   fails(cli("slurm status --json")),
   apiAs("admin", "POST /api/v1/slurm/enable", { range: "@edge", dryRun: true }),

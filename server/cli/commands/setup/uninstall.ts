@@ -20,7 +20,7 @@ import { addInstallOptions, canAsk, type InstallOptions, runSession } from "./in
 
 const text: CommandText = {
   summary: "undo the installation and restore the system's files",
-  description: `Stops and disables the service, restores each replaced file with its content, mode and owner, and removes the files, directories and group that provision install created. Shut down the nodes first: they lose their root file system when the head stops.
+  description: `Stops and disables the service, restores each replaced file with its content, mode and owner, and removes the files, directories and group that provision install created. Shut down the nodes first: they lose their root file system when the head stops. On a standby or a witness, the nodes keep running; first run provision head remove for this machine.
 
 If a file was edited after Provision wrote it, the command shows the difference and asks. Without a terminal, it keeps the file and undoes everything else. Run it again to decide later, or to finish after an interruption.
 
