@@ -16,7 +16,7 @@ import { headName } from "../config/head-name.ts";
 import { initializedMarker } from "../config/load.ts";
 import { Frontend } from "../frontend/frontend.ts";
 import type { ActiveHead } from "../heads/member.ts";
-import { readMembership } from "../heads/membership.ts";
+import { readMembership, reservedAddresses } from "../heads/membership.ts";
 import type { Pair } from "../heads/pair.ts";
 import { withoutActiveHead } from "../heads/publisher.ts";
 import { createImageCatalog } from "../image/versions.ts";
@@ -276,7 +276,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const site = {
     ...config,
     get memberAddresses() {
-      return pair?.membership().roster.members.map(({ address }) => address) ?? [];
+      return pair === undefined ? [] : reservedAddresses(pair.membership().roster);
     },
   };
   const inventory = new Inventory({

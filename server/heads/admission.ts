@@ -96,6 +96,7 @@ function withMember(roster: Roster, { secret }: JoinRequest, member: RosterMembe
   }
   return {
     members: [...members, member],
+    heldAddresses: vacancies([...members, member]).length === 0 ? [] : roster.heldAddresses,
     invitations: roster.invitations.map((each) =>
       each === invitation ? { ...each, usedBy: member.id } : each,
     ),

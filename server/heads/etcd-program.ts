@@ -116,10 +116,11 @@ function etcdFlags(
   };
 }
 
-/** Returns the message of etcd's last fatal log line. */
+/** Returns the message of the log line that explains why etcd has exited. */
 function explainExit(output: string): string | undefined {
-  const line = output.split("\n").findLast((each) => /^(?:panic: |\{"level":"(?:fatal|panic)")/.test(each));
-  if (line === undefined) return output.trim().split("\n").at(-1);
+  const lines = output.trim().split("\n");
+  const isReason = /^panic: |^\{"level":"(?:fatal|panic)"|permanently removed/;
+  const line = lines.findLast((each) => isReason.test(each)) ?? lines.at(-1) ?? "";
   const fields = [...line.matchAll(/"(?:msg|error)":"((?:[^"\\]|\\.)*)"/g)].map(([, value]) => value);
-  return fields.length === 0 ? line : fields.join(": ");
+  return fields.length === 0 ? line || undefined : fields.join(": ");
 }

@@ -49,6 +49,8 @@ export const rosterSchema = z.object({
   /** How long the standby waits for a silent active head. */
   takeoverMs: z.int(),
   members: z.array(memberSchema),
+  /** The members' addresses before a removal. No node gets one until the replacements, which may want them, have joined. */
+  heldAddresses: z.array(addressSchema).optional(),
   invitations: z.array(
     z.object({
       role: memberSchema.shape.role,
@@ -134,6 +136,11 @@ export function etcdEndpoints({ self, roster }: Membership): string[] {
     .filter(({ seat }) => seat?.votes === true)
     .toSorted((left, right) => Number(right.id === self.id) - Number(left.id === self.id))
     .map(clientUrl);
+}
+
+/** Returns the addresses that no node may have. */
+export function reservedAddresses({ members, heldAddresses = [] }: Roster): Ipv4[] {
+  return [...new Set([...members.map(({ address }) => address), ...heldAddresses])];
 }
 
 export function isNewer(roster: Roster, than: Roster): boolean {

@@ -6,7 +6,14 @@ import type { Log } from "../lib/log.ts";
 import { Cipher } from "./cipher.ts";
 import type { MemberMachine } from "./machine.ts";
 import type { EtcdStatus } from "./maintenance.ts";
-import { clientUrl, peerUrl, type Roster, type RosterMember, rosterSchema } from "./membership.ts";
+import {
+  clientUrl,
+  peerUrl,
+  reservedAddresses,
+  type Roster,
+  type RosterMember,
+  rosterSchema,
+} from "./membership.ts";
 
 export type EtcdMember = { ID: string; peerURLs: string[]; isLearner?: boolean };
 
@@ -80,11 +87,12 @@ export class Seats {
       await this.#shrink();
       this.#failure = undefined;
       const { self } = this.#machine.membership();
-      return this.#update(({ members, invitations }) => ({
-        members: members
+      return this.#update((roster) => ({
+        heldAddresses: reservedAddresses(roster),
+        members: roster.members
           .filter((member) => member.id !== id)
           .map((member) => (member.id === self.id ? member : { ...member, seat: undefined })),
-        invitations: invitations.filter(({ usedBy }) => usedBy !== id),
+        invitations: roster.invitations.filter(({ usedBy }) => usedBy !== id),
       }));
     });
   }

@@ -5,7 +5,13 @@ import type { Config } from "../config/config.ts";
 import { run } from "../os/processes.ts";
 import { generateIssuer, issueCredentials, publicKeyOf, writeCredentials } from "./certificates.ts";
 import { removeEtcdData } from "./machine.ts";
-import { memberFiles, type Membership, type Roster, writeMembership } from "./membership.ts";
+import {
+  memberFiles,
+  type Membership,
+  reservedAddresses,
+  type Roster,
+  writeMembership,
+} from "./membership.ts";
 import { newSeatId } from "./seats.ts";
 import { markAsSource, removeSourceMarker } from "./source-marker.ts";
 
@@ -35,7 +41,10 @@ export function continueAlone(stateDirectory: string, membership: Membership): v
   // A marker without the new roster would replace the state of the old cluster if that returned.
   writeMembership(stateDirectory, {
     ...membership,
-    roster: foundingRoster(membership.self, generation + 1, takeoverMs),
+    roster: {
+      ...foundingRoster(membership.self, generation + 1, takeoverMs),
+      heldAddresses: reservedAddresses(membership.roster),
+    },
   });
   markAsSource(stateDirectory);
 }
