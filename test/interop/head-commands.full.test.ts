@@ -65,7 +65,7 @@ test("bad invitations and unsuitable machines are refused before anything change
     small,
     head,
   );
-  assert.match(full.stderr, /has 8.* MiB free, but needs 1.* GiB for etcd/);
+  assert.match(full.stderr, /has 8.* MiB free, but needs 1024 MiB for etcd/);
   assert.ok(!existsSync(head2.file("etc")));
   await head1.waitFor("an unchanged cluster", ({ members }) => members.length === 1);
 

@@ -172,7 +172,7 @@ export async function formPair({ head1, head2, witness }: Machines): Promise<voi
 }
 
 /** The tests share their processors, and must not see a takeover that no fault has caused. */
-export const patientTakeover = ["--takeover-seconds", "8"];
+export const patientTakeover = ["--takeover-seconds", "15"];
 
 export async function nodeNames(machine: Machine): Promise<string[]> {
   return [...(await machine.run("list-nodes")).matchAll(/^n\d+/gm)].map(([name]) => name);

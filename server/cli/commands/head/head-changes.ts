@@ -1,5 +1,6 @@
 import type { Command } from "commander";
-import type { RemovalResponse } from "../../../model/responses/heads.ts";
+import { AppError } from "../../../lib/errors.ts";
+import type { HandoverResponse, RemovalResponse } from "../../../model/responses/heads.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { localCommandError } from "../../head-choice.ts";
 import { usageError } from "../../output/problem.ts";
@@ -18,9 +19,22 @@ export function addHeadHandover(head: Command, context: CliContext): void {
     const { dryRun = false } = run.options;
     const response = await run.head((client) => client.call("POST /api/v1/heads/handover", { dryRun }));
     const { from, to } = response;
-    if (!dryRun) await waitForMembers(run, `${to} to take over`, ({ active }) => active === to);
+    if (!dryRun) await waitForHandover(run, response);
     if (run.options.json === true) run.json(response);
     else run.terminal.out(`${dryRun ? "would hand" : "handed"} over from ${from} to ${to}`);
+  });
+}
+
+/** The old head takes the address back if the standby cannot start. */
+async function waitForHandover(run: Run, { from, to }: HandoverResponse): Promise<void> {
+  let hasSteppedDown = false;
+  const { active } = await waitForMembers(run, `${to} to take over`, (heads) => {
+    hasSteppedDown ||= heads.active !== from;
+    return hasSteppedDown && heads.active !== undefined;
+  });
+  if (active === to) return;
+  throw new AppError("unavailable", `${to} could not take over, and ${from} is active again`, {
+    hint: `journalctl -u provision on ${to}`,
   });
 }
 
