@@ -81,7 +81,7 @@ test("a join that is not finished, or whose etcd fails, leaves the head independ
   await head1.waitFor("the standby", ({ members }) => members[1]?.state === "standby");
   assert.match(await head1.refuse("head", "handover"), /head2 is not ready: .* until a witness has joined/);
   await head2.stop("SIGKILL");
-  await addNode(head1, 2);
+  await head1.run("add-node", "n2", "--ip", "10.77.0.12");
 
   // The witness joins, but another program then takes the port of its etcd.
   head2.start();
@@ -169,6 +169,9 @@ test("force continues on the last machine, and the old members stop when they re
   await formPair(machines);
   await addNode(head1, 2);
   await head1.waitFor("the standby to catch up", ({ members }) => members[1]?.lag === 0);
+  const report = (await head2.exec(provisionCommand, "doctor")).stdout;
+  assert.match(report, /^ok +failover +head1 is active/m);
+  assert.doesNotMatch(report, /^x +(?:interface|port|database)/m);
   await Promise.all([head1.stop("SIGKILL"), witness.stop("SIGKILL")]);
   await head2.waitFor("the loss of the majority", ({ problems }) =>
     /majority/.test(problems[0]?.message ?? ""),
