@@ -43,7 +43,7 @@ export const headsSchema = named("Heads", "The heads and the witness, and whethe
   active: optionalText.describe("The name of the active head, if there is one."),
   canFailOver: flag.describe("True if the standby would take over now."),
   members: list(member).describe("Empty on a single head."),
-  problems: list(problem),
+  problems: list(problem).describe("What prevents a failover, or would make it incomplete."),
 });
 export type HeadsResponse = z.output<typeof headsSchema>;
 
