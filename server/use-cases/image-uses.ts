@@ -3,6 +3,7 @@ import { loaderImage } from "../model/arch.ts";
 import { hostArchitecture } from "../model/image-architecture.ts";
 import { cachedFind, type ImageUsers, type ImageVersion } from "../model/image.ts";
 import { parseReference, currentTag } from "../model/image-reference.ts";
+import type { ClusterNode } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
@@ -39,14 +40,7 @@ export function imageUses(deps: ImageUseDeps): ImageUses {
   for (const [image, some] of bySetting) note(image, () => ({ nodes: some.map(({ name }) => name) }));
   const readers = nodes
     .filter((node) => !ended.has(tracker.stateOf(node).phase))
-    .flatMap((node) => {
-      // A node that is loading its next kernel with kexec still runs the previous version.
-      const images = [
-        tracker.bootFactsOf(node).image,
-        deps.jobRules.of(node.id).rebooting?.kexec?.previousImage,
-      ];
-      return [...new Set(images)].map((image) => ({ name: node.name, image }));
-    });
+    .flatMap((node) => bootedImages(deps, node).map((image) => ({ name: node.name, image })));
   const running = Map.groupBy(readers, ({ image }) => image);
   const find = cachedFind(catalog);
   return {
@@ -77,11 +71,24 @@ export function imageUses(deps: ImageUseDeps): ImageUses {
   };
 }
 
-/** Returns the versions with a root file that nodes run or may boot next, the oldest first. */
+/** Returns the version of a node's last boot. A node that is loading its next kernel with kexec also still runs the previous one. */
+function bootedImages({ tracker, jobRules }: ImageUseDeps, node: ClusterNode): (string | undefined)[] {
+  const previous = jobRules.of(node.id).rebooting?.kexec?.previousImage;
+  return [...new Set([tracker.bootFactsOf(node).image, previous])];
+}
+
+/**
+ * Returns the versions with a root file that nodes run or may boot next, the oldest first. Nodes that are `down` count too, because a
+ * node reports that when its shutdown begins, and reads its root until the end.
+ */
 export function neededRootFiles(deps: ImageUseDeps): ImageVersion[] {
   let uses: ImageUses | undefined;
-  const isUsed = (image: ImageVersion): boolean =>
-    usersText((uses ??= imageUses(deps)).ofVersion(image)).length > 0;
+  let booted: Set<string | undefined> | undefined;
+  const isUsed = (image: ImageVersion): boolean => {
+    booted ??= new Set(deps.directory.nodes().flatMap((node) => bootedImages(deps, node)));
+    if (booted.has(`${image.name}@${image.version}`)) return true;
+    return usersText((uses ??= imageUses(deps)).ofVersion(image)).length > 0;
+  };
   return deps.catalog
     .list()
     .filter((image) => image.verity !== undefined && (image.tags.length > 0 || isUsed(image)))

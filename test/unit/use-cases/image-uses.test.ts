@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hostArchitecture, type ImageArchitecture } from "../../../server/model/image-architecture.ts";
-import { imageUses } from "../../../server/use-cases/image-uses.ts";
+import { imageUses, neededRootFiles } from "../../../server/use-cases/image-uses.ts";
 import { openBootRack } from "../../support/boot-rack.ts";
 
 test("an image is used by whom it is set for, and by nodes from their kernel to their end", async (t) => {
@@ -39,6 +39,29 @@ test("an image is used by whom it is set for, and by nodes from their kernel to 
 
   tracker.record({ kind: "stopping", ...subject, atMs: Date.now() });
   assert.deepEqual((await users()).running, [], "it has shut down");
+});
+
+test("the root file of an old version stays exported while its last node shuts down", async (t) => {
+  const rack = await openBootRack(t);
+  t.after(rack.close);
+  const { image, node, tracker } = rack;
+  const verity = { rootHash: "a".repeat(64), dataBytes: 4096 };
+  const old = { ...image, version: "20251201-00000000", current: false, tags: [], verity };
+  const deps = { ...rack, config: { image: "debian-13" }, catalog: { ...rack.catalog, list: () => [old] } };
+  const needed = (): string[] => neededRootFiles(deps as never).map(({ version }) => version);
+  const subject = { mac: node.macs[0] ?? ("" as never), nodeId: node.id };
+  const boot = ({ name, version }: typeof image): void => {
+    const transfer = { file: `${name}@${version}`, bytes: 1, durationMs: 1, via: "http" } as const;
+    tracker.record({ kind: "kernel", ...subject, atMs: Date.now(), ...transfer });
+    tracker.record({ kind: "up", ...subject, atMs: Date.now() });
+  };
+  assert.deepEqual(needed(), []);
+  boot(old);
+  assert.deepEqual(needed(), [old.version]);
+  tracker.record({ kind: "stopping", ...subject, atMs: Date.now() });
+  assert.deepEqual(needed(), [old.version], "the rest of the shutdown runs from the root file");
+  boot(image);
+  assert.deepEqual(needed(), []);
 });
 
 test("one architecture of a tag is also used for its loaders and for Slurm's controller", async (t) => {
