@@ -10,15 +10,35 @@ const corruption = /^[0-7],[^;]*;device-mapper: verity: \S+ (\w+ block \d+) is c
 /** The initrd logs this for each attempt (provision-root.sh). Earlier errors belong to a copy that it has discarded. */
 const opening = "provision: opening the root file";
 
-/**
- * Reports the first block of the root file that dm-verity has rejected. The problem lasts until the node reboots. `newRecords` returns
- * the kernel's log records since its last call.
- */
-export function rootDamage(newRecords: () => Iterable<string> = kernelLog()): () => NodeProblem[] {
+/** Matches any failed read of a squashfs. dm-verity itself logs nothing if the disk cannot read a sector. */
+const failedRead = /^[0-7],[^;]*;SQUASHFS error: /;
+
+type RootErrors = {
+  /** The first block that dm-verity has rejected. */
+  block: string | undefined;
+  /** The kernel's message names no device, so this is also true after an error in another squashfs. */
+  hasFailedReads: boolean;
+};
+
+/** Returns a function that gives this boot's errors in the root file. `newRecords` returns the kernel's log records since its last call. */
+export function rootErrors(newRecords: () => Iterable<string> = kernelLog()): () => RootErrors {
   let block: string | undefined;
+  let hasFailedReads = false;
   return () => {
-    for (const record of newRecords())
-      block = record.includes(opening) ? undefined : (block ?? corruption.exec(record)?.[1]);
+    for (const record of newRecords()) {
+      const isOpening = record.includes(opening);
+      block = isOpening ? undefined : (block ?? corruption.exec(record)?.[1]);
+      hasFailedReads = !isOpening && (hasFailedReads || failedRead.test(record));
+    }
+    return { block, hasFailedReads };
+  };
+}
+
+/** Reports the first block of the root file that dm-verity has rejected. The problem lasts until the node reboots. */
+export function rootDamage(newRecords?: () => Iterable<string>): () => NodeProblem[] {
+  const errors = rootErrors(newRecords);
+  return () => {
+    const { block } = errors();
     if (block === undefined) return [];
     const message = `damaged: ${block} does not match its checksum, so the files in it cannot be read`;
     return [{ kind: "root", subject: "file", message }];

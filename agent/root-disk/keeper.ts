@@ -15,6 +15,8 @@ export type KeeperDeps = {
   isMounted: (mountPoint: string) => boolean;
   /** Returns true if dm-verity has found a damaged block in this boot. */
   isDamaged: () => boolean;
+  /** Returns true if a read may have failed in this boot for another reason, such as an unreadable sector. */
+  hasFailedReads: () => boolean;
   nowMs: () => number;
   say: (line: string) => void;
 };
@@ -73,13 +75,14 @@ export class RootKeeper {
 
   /** Stops a download. If the machine shuts down, also records that the copy in use has shown no damage. */
   async stop({ shutsDown }: { shutsDown: boolean }): Promise<void> {
-    const { config, booted, isMounted, isDamaged, say } = this.#deps;
+    const { config, booted, isMounted, isDamaged, hasFailedReads, say } = this.#deps;
     await this.#jobFor(undefined);
     const mountPoint = config()?.mountPoint;
     if (!shutsDown || booted?.source !== "disk" || mountPoint === undefined || !isMounted(mountPoint)) return;
     try {
       const copies = await RootCopies.open(mountPoint);
-      await (isDamaged() ? copies.setAside(booted.rootHash) : copies.markClean(booted.rootHash));
+      if (isDamaged()) await copies.setAside(booted.rootHash);
+      else if (!hasFailedReads()) await copies.markClean(booted.rootHash);
     } catch (error) {
       say(`cannot record the state of the root file's copy: ${messageOf(error)}`);
     }
@@ -143,10 +146,13 @@ export class RootKeeper {
     await using part = await copies.openPart(file.rootHash);
     const errors: string[] = [];
     for (const url of file.urls) {
+      const isHead = url === file.urls.at(-1);
+      // Each further attempt would write the whole damaged file to the disk again, and discard what the head has sent so far.
+      if (!isHead && this.#damage.has(url)) continue;
       try {
         const result = await download(url, file, part, { signal, onProgress });
         if (result === "complete") return true;
-        if (result === "busy" && url === file.urls.at(-1)) return false;
+        if (result === "busy" && isHead) return false;
         if (result === "damaged") this.#noteDamage(url, `${url} sent a damaged file, which was not stored`);
         errors.push(`${url} is ${result}`);
       } catch (error) {

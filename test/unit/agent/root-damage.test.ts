@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rootDamage } from "../../../agent/problems/root-damage.ts";
+import { rootDamage, rootErrors } from "../../../agent/problems/root-damage.ts";
 
 const corrupted = (block: number): string =>
   `3,901,52000000,-;device-mapper: verity: 7:0: data block ${block} is corrupted\n`;
@@ -22,4 +22,14 @@ test("damage in a copy that the initrd has discarded, and a program's quotation 
     corrupted(17).replace(/^3/, "27"),
   ];
   assert.deepEqual(await rootDamage(() => log)(false), []);
+});
+
+test("a read that fails without a wrong checksum is remembered, unless it belongs to a discarded copy", () => {
+  const failed = "3,903,54000000,-;SQUASHFS error: Failed to read block 0x26f9ea4: -5\n";
+  const log = [failed, "14,904,55000000,-;provision: opening the root file\n"];
+  const errors = rootErrors(() => log.splice(0));
+  assert.equal(errors().hasFailedReads, false);
+  log.push(failed, "6,905,56000000,-;eth0: link up\n");
+  assert.deepEqual(errors(), { block: undefined, hasFailedReads: true });
+  assert.equal(errors().hasFailedReads, true);
 });

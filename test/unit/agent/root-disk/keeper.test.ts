@@ -42,7 +42,7 @@ async function openNode(t: TestContext, { fromDisk = false } = {}) {
   fs.mkdirSync(directory);
   if (fromDisk) fs.writeFileSync(path("root"), content);
   const config: RootDiskConfig = { mountPoint, image: "os@1", file: { ...file, urls: [head.url] } };
-  const state = { config, mounted: true, damaged: false, nowMs: 0 };
+  const state = { config, mounted: true, damaged: false, failedReads: false, nowMs: 0 };
   const start = (): RootKeeper =>
     new RootKeeper({
       config: () => state.config,
@@ -51,6 +51,7 @@ async function openNode(t: TestContext, { fromDisk = false } = {}) {
         : { source: "nfs", reason: "the disk was blank" },
       isMounted: () => state.mounted,
       isDamaged: () => state.damaged,
+      hasFailedReads: () => state.failedReads,
       nowMs: () => state.nowMs,
       say: () => {},
     });
@@ -151,6 +152,18 @@ test("a busy head is asked again without a failure", async (t) => {
   assert.equal(head.ranges.length, 2);
 });
 
+test("a cache that sent a damaged file is not asked again while the head is busy", async (t) => {
+  const { content, head, reaches, want } = await openNode(t);
+  const cache = await listen(t, serving(flipped(content, 5000)));
+  want({ urls: [cache.url, head.url] });
+  head.respond = (_, response) => {
+    if (head.ranges.length === 2) head.respond = serving(content);
+    response.writeHead(503).end();
+  };
+  await reaches("stored");
+  assert.deepEqual([cache.ranges.length, head.ranges.length], [1, 3]);
+});
+
 test("a new version replaces the download of the previous one", async (t) => {
   const { directory, head, keeper, reaches, want } = await openNode(t);
   head.respond = (_, response) => response.write("stalls");
@@ -188,6 +201,13 @@ for (const [what, shutsDown, damaged, expected] of [
     assert.deepEqual(kinds(), expected);
   });
 }
+
+test("a copy with an unreadable sector is not marked as clean, so that the next boot checks it", async (t) => {
+  const { keeper, kinds, state } = await openNode(t, { fromDisk: true });
+  state.failedReads = true;
+  await keeper.stop({ shutsDown: true });
+  assert.deepEqual(kinds(), ["root"]);
+});
 
 test("old copies are removed to keep three at most and to make space, but never the running one", async (t) => {
   const { directory, head, path, reaches, want } = await openNode(t, { fromDisk: true });
