@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { memberPaths } from "../../server/lab/paths.ts";
+import { controlMachine } from "../../server/lab/control.ts";
+import { machinePaths, memberPaths } from "../../server/lab/paths.ts";
 import type { HeadsResponse } from "../../server/model/responses/heads.ts";
 import type { NodesResponse } from "../../server/model/responses/nodes.ts";
 import { lastLines } from "../../server/os/processes.ts";
@@ -14,8 +15,12 @@ import {
   machineBefore,
   tracesOf,
 } from "../support/boot-lab.ts";
+import { cachedCompilerEnv } from "../support/cached-compiler.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { startUncachedReads, type UncachedReads } from "../support/uncached-reads.ts";
+
+// Each head compiles mexec.
+Object.assign(process.env, cachedCompilerEnv);
 
 const cluster = bootLab(`heads-${process.pid}`);
 const { lab, on, provision, json, paths, waitForPhase } = cluster;
@@ -50,8 +55,12 @@ async function assertNoneWasLost(): Promise<void> {
 
 before(
   async () => {
-    const flags = "--heads 2 --nodes 1 --firmware bios --image busybox --image-store".split(" ");
+    const flags = "--heads 2 --nodes 2 --no-wait --firmware bios --image busybox --image-store".split(" ");
     expectSuccess(await lab("up", ...flags, imageStore), ["lab up"]);
+    // n002 pauses in its initrd until the crash.
+    await waitForPhase("n002", 300, "starting", "root");
+    await controlMachine(machinePaths(paths, "n002").control, "stop");
+    await waitForPhase("n001", 200, "up");
     reads = await startUncachedReads(
       (script) => on("n001", script),
       join(imageStore, "busybox/current/rootfs"),
@@ -67,8 +76,6 @@ test(
   { timeout: 400_000 },
   async () => {
     assert.deepEqual((await json<HeadsResponse>("head", "status")).problems, []);
-    expectSuccess(await lab("add"), ["lab add"]);
-    await waitForPhase("n002", 200, "initrd", "overlay", "starting");
     const acknowledged: string[] = [];
     const adding = new AbortController();
     const added = (async () => {
@@ -79,7 +86,7 @@ test(
       eventually("a node is added", 120, async () => acknowledged.length > count || undefined, logs);
     try {
       await waitForAddition();
-      await waitForPhase("n002", 200, "starting", "root");
+      await controlMachine(machinePaths(paths, "n002").control, "cont");
       assert.equal(expectSuccess(await lab("head", "crash"), ["crash"]).stdout, "pc1 has crashed");
       await waitUntilActive("pc2");
       await waitForAddition();
