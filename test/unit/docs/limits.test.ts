@@ -39,6 +39,7 @@ const rows: Record<keyof typeof limits, string> = {
   backupFileBytes: "Size of one file in a backup",
   backupBytes: "Size of all files in a backup",
   backupSeconds: "Time to read the files of a backup",
+  mirroredFileBytes: "A file that is copied to the standby",
   formBytes: "Size of a form",
   templateBytes: "Size of a template",
   templateTokens: "Tokens in a template",
