@@ -11,7 +11,7 @@ import { readFromHead } from "../support/head-socket.ts";
 import { startIpmiSimulator } from "../support/ipmi-simulator.ts";
 import { labBuild, writeProgram } from "../support/lab-build.ts";
 import { stopHead } from "../support/lab-root.ts";
-import { fullRun, longTest } from "../support/long-test.ts";
+import { longTest } from "../support/long-test.ts";
 import { until } from "../support/until.ts";
 import { testRootFile } from "./busybox/root-file.ts";
 
@@ -40,11 +40,9 @@ before(
       ["lab up"],
     );
     for (const node of ["n001", "n002"]) expectSuccess(await lab("power", node, "off"), ["power off"]);
-    if (fullRun) {
-      await stopHead(cluster);
-      appendFileSync(cluster.paths.config, "nfs: { portableRoots: true }\n");
-      expectSuccess(await lab("head", "start"), ["head start"]);
-    }
+    await stopHead(cluster);
+    appendFileSync(cluster.paths.config, "nfs: { portableRoots: true }\n");
+    expectSuccess(await lab("head", "start"), ["head start"]);
     expectSuccess(
       await provision("set-node", "n002", "--setting", "root=ram", "--kernel-argument", 'note="two words"'),
       ["set-node"],
@@ -65,7 +63,7 @@ test(
     await waitForPhase("n002", 100, "up");
     assert.match(await on("n002", "cat /proc/cmdline"), / note="two words" BOOTIF=/);
     for (const [node, root] of [
-      ["n001", /^root=nfsfile:\S+\/busybox[/@]/],
+      ["n001", /^root=nfsfile:\S+:\/run\/provision-roots\/busybox@/],
       ["n002", /^root=ram:http:\S+\/busybox\//],
     ] as const) {
       assert.match(await on(node, "tr ' ' '\\n' </proc/cmdline | grep ^root="), root);

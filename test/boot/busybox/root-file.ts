@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { after } from "node:test";
+import { after, test } from "node:test";
 import { type BootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 import { readsAgainAfter, stopHead } from "../../support/lab-root.ts";
 import { longTest } from "../../support/long-test.ts";
@@ -36,7 +36,7 @@ export function testRootFile(rack: BootLab): void {
     expectSuccess(await lab("head", "start"), ["head start"]);
   }
 
-  longTest("the root is under dm-verity, from NFS and in RAM", {}, async () => {
+  test("the root is under dm-verity, from NFS and in RAM", async () => {
     for (const node of ["n001", "n002"])
       assert.match(
         await on(node, "cat /proc/mounts"),
@@ -44,7 +44,7 @@ export function testRootFile(rack: BootLab): void {
       );
   });
 
-  longTest(
+  test(
     "nodes keep reading their root when a head with another copy of the image takes over",
     { timeout: 300_000 },
     async (t) => {

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, describe, it } from "node:test";
-import { fullRun, longTest } from "../../support/long-test.ts";
 import { bundleDriver, compileNfsPairs, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
 import { smallRootFile } from "../../support/root-file.ts";
 
@@ -23,7 +22,7 @@ describe("the kernel's NFS server", () => {
         const verity = await smallRootFile(path.join(directory, "rootfs.squashfs"));
         writeFileSync(path.join(directory, "verity.json"), JSON.stringify(verity));
       };
-      const script = `exec </dev/null; node /driver.mjs; node /pairs.mjs /nfs-pairs 120; ${fullRun ? "node /root-file.mjs" : ""}`;
+      const script = "exec </dev/null; node /driver.mjs; node /pairs.mjs /nfs-pairs 120; node /root-file.mjs";
       console = await runInGuest(lay, script, 460_000);
     },
     { timeout: 480_000 },
@@ -34,26 +33,22 @@ describe("the kernel's NFS server", () => {
     assert.equal(verdict.passed, true, JSON.stringify(verdict));
   });
 
-  longTest(
-    "serves a root file through a restart and from another head's copy, in which a changed byte is refused",
-    {},
-    async (t) => {
-      const { resumedMs, damaged, problems, ...seen } = jsonAfter(console, "root-file ") as Record<
-        string,
-        unknown
-      >;
-      assert.deepEqual(seen, {
-        atFirst: "end of a",
-        afterRestart: "end of b",
-        afterTakeover: "end of c",
-        problemsBefore: [],
-        left: [],
-      });
-      assert.match(String(damaged), /Input\/output error/);
-      assert.match(JSON.stringify(problems), /damaged: data block \d+ does not match its checksum/);
-      t.diagnostic(`the read resumed ${Number(resumedMs)} ms after the second server had started`);
-    },
-  );
+  it("serves a root file through a restart and from another head's copy, in which a changed byte is refused", (t) => {
+    const { resumedMs, damaged, problems, ...seen } = jsonAfter(console, "root-file ") as Record<
+      string,
+      unknown
+    >;
+    assert.deepEqual(seen, {
+      atFirst: "end of a",
+      afterRestart: "end of b",
+      afterTakeover: "end of c",
+      problemsBefore: [],
+      left: [],
+    });
+    assert.match(String(damaged), /Input\/output error/);
+    assert.match(JSON.stringify(problems), /damaged: data block \d+ does not match its checksum/);
+    t.diagnostic(`the read resumed ${Number(resumedMs)} ms after the second server had started`);
+  });
 
   it("has what one node made for the next node's line, which without our care would not find it", () => {
     type Pairs = { pairs: number; notMade: number; failures: number };
