@@ -67,6 +67,8 @@ export type DatagramPortOptions = {
    * the processor as much as many that are taken together. Default 0.
    */
   restMs?: number;
+  /** The most batches of 64 datagrams that are read before other sockets have their turn. Default 4. */
+  batchesPerTurn?: number;
   /** How addresses are numbered; ports that are to number them alike share it. Default: its own. */
   numbers?: AddressNumbers;
 };
@@ -82,9 +84,6 @@ const SO_MEMINFO = 55;
 /** What SO_MEMINFO answers with (linux/sock_diag.h), in words. */
 const memoryInfo = { words: 9, waiting: 0, receiveBuffer: 1, sendBuffer: 3, drops: 8 } as const;
 
-/** So many are taken at most before other sockets have their turn. */
-const batchesPerTurn = 4;
-
 /** How soon to try again when the kernel has no room for more. */
 const retryMs = 1;
 
@@ -94,6 +93,7 @@ export const openDatagramPort: OpenDatagramPort = async (place, handlers, option
     new Port(deviceUdpDescriptor(place), handlers, {
       datagramBytes: 2048,
       restMs: 0,
+      batchesPerTurn: 4,
       numbers: options.numbers ?? numbersFor(place.address),
       ...options,
     }),
@@ -106,6 +106,7 @@ class Port implements DatagramPort {
   readonly #watch: DescriptorWatch;
   readonly #fd: number;
   readonly #restMs: number;
+  readonly #batchesPerTurn: number;
   readonly #handlers: DatagramHandlers;
   readonly #receiver: DatagramReceiver;
   readonly #sender: DatagramSender;
@@ -124,10 +125,11 @@ class Port implements DatagramPort {
   constructor(
     fd: number,
     handlers: DatagramHandlers,
-    { datagramBytes, restMs, numbers }: Required<DatagramPortOptions>,
+    { datagramBytes, restMs, batchesPerTurn, numbers }: Required<DatagramPortOptions>,
   ) {
     this.#fd = fd;
     this.#restMs = restMs;
+    this.#batchesPerTurn = batchesPerTurn;
     this.#handlers = handlers;
     this.port = boundPort(fd);
     const onFault = (name: string): void => handlers.onError?.(new Error(`cannot receive: ${name}`));
@@ -189,7 +191,7 @@ class Port implements DatagramPort {
     const before = this.#flushing;
     this.#flushing = true;
     try {
-      for (let batches = 0; batches < batchesPerTurn && !this.#closed; batches += 1) {
+      for (let batches = 0; batches < this.#batchesPerTurn && !this.#closed; batches += 1) {
         if (!this.#receiver.receive(this.#take)) {
           if (this.#restMs > 0) this.#watch.rest(this.#restMs);
           return;

@@ -30,6 +30,12 @@ type Sender = { digest: string; key: KeyedDigest; sequence: number };
 /** Waking up costs more than handling a heartbeat, so the server collects them for this long. */
 const restMs = 50;
 
+/**
+ * A turn of a busy head's event loop can take most of a second, in which 10,000 nodes send 5,000 heartbeats. Those that stay unread make
+ * their agents send reports, which slows the head further, until it counts running nodes as lost.
+ */
+const batchesPerTurn = 80;
+
 /** Receives the agents' heartbeats on UDP (common/heartbeat.ts). */
 export class HeartbeatServer {
   readonly #deps: HeartbeatServerDeps;
@@ -52,7 +58,7 @@ export class HeartbeatServer {
             (error: unknown) => this.#warn(error, "could not process a heartbeat"),
           );
         };
-        const port = await openDatagramPort(place, { onDatagram }, { restMs });
+        const port = await openDatagramPort(place, { onDatagram }, { restMs, batchesPerTurn });
         this.#ports.push(port);
       }
     } catch (error) {

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { connectHead, type HeadResponse } from "../../../../agent/session/head-client.ts";
 import { connectHeartbeats } from "../../../../agent/session/heartbeat-client.ts";
 import { lostAfterMs, type NodeProblem, type NodeReport } from "../../../../common/contract.ts";
@@ -278,4 +281,21 @@ test("a heartbeat from another address gives that address no access", async (t) 
   const { nodeReports, addresses } = head.rack;
   const outcome = await nodeReports.heartbeat(node, agent.heartbeats.at(-1) as Heartbeat, "10.0.1.99");
   assert.deepEqual([outcome.next, addresses.has(node, "10.0.1.99")], ["report", false]);
+});
+
+test("a busy head reads the waiting heartbeats in one turn of its event loop", async (t) => {
+  const { head, agent, rounds, datagramOf } = await scene(t);
+  await rounds(1);
+  const last = agent.heartbeats.at(-1) as Heartbeat;
+  const accepted = (): number => head.rack.heartbeats.counters()["heartbeats.accepted"] ?? 0;
+  const socket = createSocket("udp4");
+  t.after(() => socket.close());
+  socket.connect(Number(new URL(head.rack.base).port), "127.0.0.1");
+  await once(socket, "connect");
+  // This many fit into the receive buffer that Linux grants without privileges.
+  const [before, count] = [accepted(), 400];
+  for (let index = 1; index <= count; index += 1)
+    socket.send(datagramOf({ ...last, sequence: last.sequence + index }));
+  while (accepted() === before) await nextTurn();
+  assert.equal(accepted() - before, count);
 });
