@@ -3,6 +3,7 @@ import { dhcpCodec, dhcpDecisions, dhcpOptions, proxyDecisions } from "./targets
 import { dhcp6Decisions, routerSolicitation } from "./targets/dhcp6.ts";
 import { dnsRequest } from "./targets/dns.ts";
 import { gossipMessage } from "./targets/gossip.ts";
+import { heartbeatDatagram } from "./targets/heartbeat.ts";
 import { httpRequest, simulatedNode } from "./targets/http.ts";
 import { importerTargets } from "./targets/importers.ts";
 import { journalLine } from "./targets/journal.ts";
@@ -33,6 +34,7 @@ export const fuzzTargets: readonly FuzzTarget[] = [
   httpRequest,
   simulatedNode,
   nodeReport,
+  heartbeatDatagram,
   gossipMessage,
   ...importerTargets,
   leaseLog,
