@@ -60,6 +60,8 @@ export const rolloutLimits = {
   stepMs: 5 * 60_000,
   /** A node that restarts by itself this often is in a loop. One further boot is normal after a failed kexec. */
   boots: 4,
+  /** All attempts together may take this long. A reset in the loader, or a return from `lost`, restarts the other limits. */
+  tryingMs: 30 * 60_000,
 } as const;
 
 export type NodeObservation = {
@@ -69,6 +71,10 @@ export type NodeObservation = {
   newProblems: readonly string[];
   /** The number of boots that have started a kernel since the reboot order. */
   boots: number;
+  /** The time since the node left its earlier boot, without the boot queue and the download of its root. */
+  tryingMs: number;
+  /** True if the node is up, but the head has no report of its problems. */
+  isUnknown: boolean;
   /** The node was last known to be in order at this time, for example because it was downloading. */
   excusedMs: number;
   nowMs: number;
@@ -82,10 +88,15 @@ const failed = (reason: string): Verdict => ({ kind: "failed", reason });
 /** Decides whether a node of the current wave has come up healthy. */
 export function verdictOn(before: WaveNode, observed: NodeObservation): Verdict {
   const { state, rules, newProblems, nowMs } = observed;
-  const { phase, lastHeartbeatMs = 0 } = state;
+  const { lastHeartbeatMs = 0 } = state;
   const sinceMs = Math.max(state.phaseSinceMs, observed.excusedMs);
   const lasts = (limitMs: number): boolean => nowMs - sinceMs > limitMs;
   const isOldBoot = state.bootId === before.bootId;
+  // A silent node with boot=local is shown as `local`, even if it has not been sent to its disk.
+  const phase = isOldBoot && state.phase === "local" ? "lost" : state.phase;
+  if (observed.tryingMs > rolloutLimits.tryingMs)
+    return failed(`it has not become healthy within ${formatRoundedDuration(rolloutLimits.tryingMs)}`);
+  if (observed.isUnknown) return pending;
   if (isOldBoot && rules.rebooting === undefined) return { kind: "cancelled" };
   if (phase === "local") return { kind: "healthy" };
   if (isRebootOverdue(rules, { phase, phaseSinceMs: sinceMs }, nowMs))

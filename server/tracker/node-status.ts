@@ -11,7 +11,9 @@ export type NodeBootState = BootState &
     /** The time of the latest heartbeat that was queued for the database. */
     savedHeartbeatMs: number;
     /** The latest report, and the ID of its boot. It is outdated if it has only the load, or if the job rules have changed since. */
-    latest: { report: NodeReport; bootId: number | undefined; isOutdated: boolean } | undefined;
+    latest:
+      | { report: NodeReport; bootId: number | undefined; isOutdated: boolean; hasOnlyLoad?: true }
+      | undefined;
     wait: BootWait | undefined;
   };
 

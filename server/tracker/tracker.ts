@@ -166,7 +166,12 @@ export class Tracker {
     const bootState = this.#hear(node, uptimeSeconds);
     const { latest, boot } = bootState;
     if (latest === undefined || latest.bootId !== boot?.id) {
-      bootState.latest = { report: { uptimeSeconds, load }, bootId: boot?.id, isOutdated: true };
+      bootState.latest = {
+        report: { uptimeSeconds, load },
+        bootId: boot?.id,
+        isOutdated: true,
+        hasOnlyLoad: true,
+      };
       return false;
     }
     // A copy would outlive the next garbage collections, which makes them slower.
@@ -231,6 +236,12 @@ export class Tracker {
 
   statusOf(node: ClusterNode): NodeStatus {
     return nodeStatus(this.#nodes.get(node.id));
+  }
+
+  /** Returns true if the head has a full report of the node's current boot. Until then, the node's status shows no problems. */
+  hasReportOf(node: ClusterNode): boolean {
+    const state = this.#nodes.get(node.id);
+    return state !== undefined && reportOfBoot(state) !== undefined && state.latest?.hasOnlyLoad !== true;
   }
 
   /** Marks the job data in the node's latest report as outdated. Called when the node's job rules change. */

@@ -2,6 +2,7 @@ import { problemText } from "../../../common/contract.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { RecordedEvent } from "../../model/boot-record.ts";
 import type { ClusterNode } from "../../model/node.ts";
+import { type Phase, stepIndex } from "../../model/phase.ts";
 import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../model/rollout.ts";
 import { storageFindings } from "../../model/storage-word.ts";
 import { linkTroubles } from "../../tracker/bond-changes.ts";
@@ -9,12 +10,26 @@ import type { UseCaseDeps } from "../deps.ts";
 
 export type HealthDeps = Pick<UseCaseDeps, "tracker" | "storage" | "jobRules" | "bootScripts" | "running">;
 
+type Watched = {
+  /** The boots that have fetched an overlay. */
+  boots: Set<number>;
+  /** The last time at which the node was downloading. */
+  loadingMs: number;
+  /** The time that the node has spent on becoming healthy, and the time of the last check if it was doing so then. */
+  trying: { spentMs: number; checkedMs: number | undefined };
+};
+
+const newWatched = (): Watched => ({
+  boots: new Set(),
+  loadingMs: 0,
+  trying: { spentMs: 0, checkedMs: undefined },
+});
+
 /** Follows the nodes of the current waves through their reboots. */
 export class NodeHealth {
   readonly #deps: HealthDeps;
   readonly #clock: Clock;
-  /** The boots that have fetched an overlay, and the last time at which the node was downloading, by node ID. */
-  readonly #watched = new Map<number, { boots: Set<number>; loadingMs: number }>();
+  readonly #watched = new Map<number, Watched>();
 
   constructor(deps: HealthDeps, clock: Clock) {
     this.#deps = deps;
@@ -29,16 +44,16 @@ export class NodeHealth {
       : this.#isUnknown(node);
   }
 
-  /** Returns true for a node that counts as up, but has not reported since the head started. Its problems are not known. */
+  /** Returns true for a node that counts as up, but has sent no report of this boot since the head started. Its problems are not known. */
   #isUnknown(node: ClusterNode): boolean {
     const { tracker } = this.#deps;
-    return tracker.stateOf(node).phase === "up" && tracker.statusOf(node).load === undefined;
+    return tracker.stateOf(node).phase === "up" && !tracker.hasReportOf(node);
   }
 
   /** Returns the state of a node that is about to receive its reboot order. */
   baselineOf(node: ClusterNode): WaveNode {
     const { tracker } = this.#deps;
-    this.#watched.set(node.id, { boots: new Set(), loadingMs: 0 });
+    this.#watched.set(node.id, newWatched());
     return {
       id: node.id,
       bootId: tracker.stateOf(node).bootId,
@@ -54,10 +69,13 @@ export class NodeHealth {
   verdictOn(node: ClusterNode, before: WaveNode): Verdict {
     const { tracker, jobRules, bootScripts, running } = this.#deps;
     const nowMs = this.#clock.nowMs();
-    const watched = this.#watched.get(node.id) ?? { boots: new Set<number>(), loadingMs: 0 };
+    const watched = this.#watched.get(node.id) ?? newWatched();
     this.#watched.set(node.id, watched);
-    if (this.#isUnknown(node)) return { kind: "pending" };
     const state = tracker.stateOf(node);
+    const { trying } = watched;
+    const isTrying = state.bootId !== before.bootId && !this.#isHeldUp(node, state.phase);
+    if (isTrying) trying.spentMs += nowMs - (trying.checkedMs ?? nowMs);
+    trying.checkedMs = isTrying ? nowMs : undefined;
     if (state.phase !== "up" && bootScripts.isLoading(node)) watched.loadingMs = nowMs;
     return verdictOn(before, {
       state,
@@ -66,10 +84,20 @@ export class NodeHealth {
         before.problems.includes(subject) ? [] : text,
       ),
       boots: watched.boots.size,
+      tryingMs: trying.spentMs,
+      isUnknown: this.#isUnknown(node),
       // No node can boot or report while the head is stopped.
       excusedMs: Math.max(watched.loadingMs, running()?.startedAtMs ?? 0),
       nowMs,
     });
+  }
+
+  /** Returns true while a node that has left its earlier boot shuts down, drains again, is queued, or downloads its root. */
+  #isHeldUp(node: ClusterNode, phase: Phase): boolean {
+    const { jobRules, bootScripts } = this.#deps;
+    if (phase === "up") return jobRules.of(node.id).rebooting !== undefined;
+    if (phase === "down" || bootScripts.placeOf(node) !== undefined) return true;
+    return stepIndex(phase) >= stepIndex("overlay") && bootScripts.isLoading(node);
   }
 
   /** Returns a node's problems by their subjects, such as `unit x.service`, because the messages differ from boot to boot. */

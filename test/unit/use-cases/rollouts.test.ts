@@ -276,6 +276,69 @@ test("a rollout continues after a restart of the head, and reboots no node twice
   assert.deepEqual([head.ordered(), head.rollout().healthy], [["n2"], ["n1"]]);
 });
 
+test("after a restart of the head, heartbeats alone neither pass a node nor start its wave", async (t) => {
+  const before = await rack(t);
+  await before.start(1);
+  await before.boot("n1", [], 0);
+  await before.close();
+  const head = await openHead(t, before.state);
+  const { tracker, directory } = head.core;
+  await head.advance(rolloutLimits.settleMs);
+  for (const node of directory.nodes()) tracker.stillAlive(node, { uptimeSeconds: 20, load });
+  await head.advance();
+  assert.deepEqual(head.rollout().healthy, [], "the links and problems of n1 are not known");
+  head.report("n1");
+  await head.advance();
+  assert.deepEqual([head.rollout().healthy, head.ordered()], [["n1"], []]);
+  head.report("n2");
+  await head.advance();
+  assert.deepEqual(head.ordered(), ["n2"]);
+});
+
+const loops: readonly [string, (head: Head) => void][] = [
+  [
+    "resets before it has started a kernel",
+    ({ record }) => {
+      record("n1", { kind: "offered", client: "firmware", firmware: "uefi", ip: "10.0.1.11" });
+      record("n1", { kind: "script", bytes: 1, known: true });
+    },
+  ],
+  [
+    "is lost again whenever it has returned",
+    ({ record, report }) => {
+      report("n1");
+      record("n1", { kind: "lost", silentMs: 9000 });
+    },
+  ],
+];
+
+for (const [name, repeat] of loops) {
+  test(`a rollout does not wait forever for a node that ${name}`, async (t) => {
+    const head = await rack(t);
+    await head.start(1);
+    head.beginBoot("n1");
+    await head.core.jobRules.booted(head.core.directory.byName("n1")?.id ?? 0);
+    head.record("n1", { kind: "starting" });
+    for (let minutes = 0; minutes < 32; minutes += 1) {
+      if (minutes === 29) assert.equal(head.rollout().state, "running");
+      repeat(head);
+      await head.advance(60_000);
+    }
+    assert.match(head.rollout().failure?.reason ?? "", /not become healthy/);
+  });
+}
+
+test("a node with boot=local that is lost before its reboot does not pass", async (t) => {
+  const head = await rack(t);
+  await head.inventory.setNodes({ range: "n1", settings: ["boot=local"] });
+  await head.start(1);
+  head.record("n1", { kind: "lost", silentMs: 9000 });
+  await head.advance();
+  assert.deepEqual(head.rollout().healthy, []);
+  await head.advance(21 * 60_000);
+  assert.match(head.rollout().failure?.reason ?? "", /not come back/);
+});
+
 test("a restored backup contains no rollout", async (t) => {
   const head = await rack(t);
   await head.start(1);
