@@ -23,13 +23,16 @@ const silenceMs = 30_000;
 const copies = 3;
 const reserveBytes = 64 * 2 ** 20;
 
+const unknownFormat = "the running kernel cannot load the format of the next one";
 const unsigned = "the running kernel does not accept the signature of the next one";
 
 /** The errors of kexec_file_load(2). Node has no names for ENOKEY (126) and EKEYREJECTED (129). */
 const refusals: ReadonlyMap<number, string> = new Map([
   [constants.errno.ENOSYS, "the running kernel was built without kexec_file_load"],
   [constants.errno.EPERM, "the running kernel forbids it; under lockdown, the next kernel must be signed"],
-  [constants.errno.ENOEXEC, "the running kernel cannot load the format of the next one"],
+  [constants.errno.ENOEXEC, unknownFormat],
+  // arm64 returns this for anything but a plain Image (arch/arm64/kernel/kexec_image.c).
+  [constants.errno.EINVAL, unknownFormat],
   [constants.errno.ENOMEM, "too little memory to load the next kernel"],
   [constants.errno.EADDRNOTAVAIL, "too little memory to load the next kernel"],
   [constants.errno.ENODATA, unsigned],

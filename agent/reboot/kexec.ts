@@ -31,7 +31,10 @@ export function machineKexec(program: string, isStopping: () => Promise<boolean>
     },
     load: (urls, commandLine, credential) =>
       loadKernel({ program, urls, commandLine, credential, availableBytes: freemem() }),
-    unload: async () => void (await runProgram([program, "--kexec", "unload"], { limitMs })),
+    unload: async () => {
+      if (readText("/sys/kernel/kexec_loaded") === "1" && existsSync(program))
+        await runProgram([program, "--kexec", "unload"], { limitMs });
+    },
     start: async () => {
       if (!hasSystemd()) return restartBusyBoxInit(`${program} --kexec start`);
       // systemd makes the system call itself if kexec-tools is not installed (src/shutdown/shutdown.c).

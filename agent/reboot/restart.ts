@@ -19,6 +19,7 @@ const limitMs = 20_000;
 
 /**
  * Reboots the node in the way that the head chooses, and through the firmware if kexec fails. Returns "later" if the node must ask again.
+ * A normal reboot first unloads any kernel, because systemd would start that one instead of the firmware.
  * @throws Error if the head does not respond or init refuses
  */
 export async function restart(deps: RestartDeps): Promise<"later" | undefined> {
@@ -33,11 +34,10 @@ export async function restart(deps: RestartDeps): Promise<"later" | undefined> {
       return undefined;
     } catch (error) {
       say(`cannot use kexec, so rebooting through the firmware: ${messageOf(error)}`);
-      // systemd would turn the reboot into a kexec if a kernel were still loaded.
       await kexec.unload();
       await askHead(deps, messageOf(error));
     }
-  }
+  } else await kexec.unload();
   await deps.reboot();
   return undefined;
 }
@@ -46,6 +46,7 @@ async function askHead({ head, credential }: RestartDeps, reason: string | undef
   const obstacle = shortText(reason);
   const request: NextBootRequest = { architecture: ownArchitecture, ...(obstacle && { obstacle }) };
   const { status, body } = await head.post("/next-boot", credential(), request, { limitMs });
+  if (status >= 500) throw new Error(`the head returned HTTP status ${status}`);
   // A head of an earlier release does not have this route.
   return status === 200 ? (JSON.parse(body) as NextBoot) : { kind: "firmware" };
 }

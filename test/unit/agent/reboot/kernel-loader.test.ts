@@ -69,3 +69,7 @@ test("the kernel's refusals are explained", async (t) => {
   await assert.rejects((await scene(t, { errno: 129 })).load(), /does not accept the signature/);
   await assert.rejects((await scene(t, { errno: 38 })).load(), /built without kexec_file_load/);
 });
+
+test("arm64's refusal of a self-decompressing kernel is explained", async (t) => {
+  await assert.rejects((await scene(t, { errno: 22 })).load(), /cannot load the format/);
+});

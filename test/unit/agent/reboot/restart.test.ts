@@ -6,8 +6,8 @@ import type { NextBoot, NextBootRequest } from "../../../../common/next-boot.ts"
 const sources = ["cache", "head"].map((kernel) => ({ kernel, initrd: "", overlay: "" }));
 const kexec: NextBoot = { kind: "kexec", sources, commandLine: "" };
 
-/** Returns what the agent does after this response of the head. The steps in `failing` throw. */
-async function stepsAfter(next: NextBoot | undefined, ...failing: string[]): Promise<string[]> {
+/** Returns what the agent does after this response or error status of the head. The steps in `failing` throw. */
+async function stepsAfter(next: NextBoot | number, ...failing: string[]): Promise<string[]> {
   const steps: string[] = [];
   const step = async (name: string): Promise<void> => {
     steps.push(name);
@@ -19,9 +19,9 @@ async function stepsAfter(next: NextBoot | undefined, ...failing: string[]): Pro
         const { obstacle } = body as NextBootRequest;
         if (obstacle !== undefined) steps.push(`report: ${obstacle}`);
         return {
-          status: next === undefined ? 404 : 200,
+          status: typeof next === "number" ? next : 200,
           newConnection: false,
-          body: JSON.stringify(next ?? {}),
+          body: JSON.stringify(next),
         };
       },
     },
@@ -40,12 +40,16 @@ async function stepsAfter(next: NextBoot | undefined, ...failing: string[]): Pro
 
 test("the agent reboots in the way that the head chooses", async () => {
   assert.deepEqual(await stepsAfter(kexec), ["cache", "kexec"]);
-  assert.deepEqual(await stepsAfter({ kind: "firmware" }), ["reboot"]);
+  assert.deepEqual(await stepsAfter({ kind: "firmware" }), ["unload", "reboot"]);
   assert.deepEqual(await stepsAfter({ kind: "later" }), ["later"]);
 });
 
 test("with the head of an earlier release, the agent reboots normally", async () => {
-  assert.deepEqual(await stepsAfter(undefined), ["reboot"]);
+  assert.deepEqual(await stepsAfter(404), ["unload", "reboot"]);
+});
+
+test("a server error of the head does not turn a fast reboot into a normal one", async () => {
+  await assert.rejects(stepsAfter(503), /HTTP status 503/);
 });
 
 test("a rack cache that fails does not prevent kexec", async () => {
