@@ -25,15 +25,21 @@ export async function withHead<T>(
   }
 }
 
+/** Tests the directory of the membership, because only root can read the file. */
+export function isOneOfTwo({ stateDirectory }: Config): boolean {
+  return existsSync(join(stateDirectory, "heads"));
+}
+
 const roleChangeMs = 30_000;
 
 /**
  * Returns true if a head listens on the local socket. One of two heads closes it while its role changes. This waits for
  * that, because a command that opened the database then would keep the head from taking over.
  */
-export async function headRuns({ socket, stateDirectory }: Config, signal: AbortSignal): Promise<boolean> {
+export async function headRuns(config: Config, signal: AbortSignal): Promise<boolean> {
+  const { socket } = config;
   if (await headListens(socket)) return true;
-  if (!existsSync(join(stateDirectory, "heads"))) return false;
+  if (!isOneOfTwo(config)) return false;
   const { memberPorts } = await import("../heads/membership.ts");
   const { socketsOnPort } = await import("../net/port-owner.ts");
   const deadlineMs = performance.now() + roleChangeMs;

@@ -171,6 +171,7 @@ test("force continues on the last machine, and the old members stop when they re
   await head1.waitFor("the standby to catch up", ({ members }) => members[1]?.lag === 0);
   const report = (await head2.exec(provisionCommand, "doctor")).stdout;
   assert.match(report, /^ok +failover +head1 is active/m);
+  assert.match((await witness.exec(provisionCommand, "doctor")).stdout, /^ok +failover/m);
   assert.doesNotMatch(report, /^x +(?:interface|port|database)/m);
   await Promise.all([head1.stop("SIGKILL"), witness.stop("SIGKILL")]);
   await head2.waitFor("the loss of the majority", ({ problems }) =>

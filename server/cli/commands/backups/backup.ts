@@ -10,6 +10,7 @@ import { nextBackupName } from "../../../store/backups/directory.ts";
 import { draftOf, removeAbandonedDrafts, removeTemporary } from "../../../store/backups/leftovers.ts";
 import { backupDirectory, databaseFile, leaseFile } from "../../../store/state-files.ts";
 import { act, type CommandText, define } from "../../define.ts";
+import { isOneOfTwo } from "../../head.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { checkAccess } from "./backup-access.ts";
@@ -57,6 +58,7 @@ export function addBackup(program: Command, context: CliContext): void {
 
 /** Names the machine that has the file, if this one is the standby. */
 async function activeHeadNote(run: Run<Options>): Promise<string> {
+  if (!isOneOfTwo(run.config())) return "";
   const heads = await (await run.runningHead())?.call("GET /api/v1/heads").catch(() => undefined);
   return heads?.active === undefined || heads.active === heads.self ? "" : ` on ${heads.active}`;
 }

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { Config } from "../../../config/config.ts";
+import { readWitnessDirectory } from "../../../config/load.ts";
 import { accountChecks } from "../../../doctor/account-checks.ts";
 import { apiChecks } from "../../../doctor/api-checks.ts";
 import { architectureChecks } from "../../../doctor/architecture-checks.ts";
@@ -18,6 +19,8 @@ import { chooseBackend } from "../../../nfs/choice.ts";
 import { kernelListensOn } from "../../../nfs/kernel.ts";
 import { findServers, withSystemDirectories } from "../../../nfs/servers-found.ts";
 import { act, type CommandText, define } from "../../define.ts";
+import { isOneOfTwo } from "../../head.ts";
+import { readFromHeads } from "../head/members.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
 import type { Run, CliContext } from "../../run.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
@@ -59,6 +62,8 @@ export function addDoctor(program: Command, context: CliContext): void {
 async function configured(run: Run<Options>, searchPath: string): Promise<readonly Check[]> {
   let config: Config;
   try {
+    const witness = readWitnessDirectory(run.configFile());
+    if (witness !== undefined) return failoverChecks(await readFromHeads(witness));
     config = run.config();
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
@@ -67,7 +72,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     return [fail("configuration", detail, error.hint ?? `edit ${run.configFile()}`)];
   }
   const [nfs, store] = await Promise.all([nfsOf(config, searchPath), storeOf(run)]);
-  const heads = await headsOf(run);
+  const heads = isOneOfTwo(config) ? await headsOf(run) : undefined;
   // Only root can read the membership, and only a running head reports it.
   const own =
     heads?.members.find(({ name }) => name === heads.self) ??
