@@ -13,7 +13,7 @@ import { routes } from "./routes.ts";
 
 export type Standby = {
   status: () => HeadsResponse;
-  force: (dryRun: boolean) => Promise<RemovalResponse>;
+  force: (dryRun: boolean, responded: AbortSignal) => Promise<RemovalResponse>;
   /** Lets the active head respond. */
   forward: (request: Request, response: Response, user: string) => Promise<void>;
 };
@@ -28,7 +28,9 @@ export function createStandbyApi(standby: Standby, log: Log): Express {
     const { dryRun } = requestFields(parseRouteKey(forceKey), request, routes[forceKey].request) as {
       dryRun?: boolean;
     };
-    response.json(await standby.force(dryRun === true));
+    const responded = new AbortController();
+    response.once("close", () => responded.abort());
+    response.json(await standby.force(dryRun === true, responded.signal));
   });
   const table: Readonly<Record<string, Route | undefined>> = routes;
   app.use(async (request, response) => {

@@ -89,7 +89,7 @@ export function createMember(deps: MemberDeps): Lifecycle {
   const standbyApi = createStandbyApi(
     {
       status: () => pair.status(),
-      force: (dryRun) => pair.force(dryRun),
+      force: (dryRun, responded) => pair.force(dryRun, responded),
       forward: (incoming, response, user) => forward(machine, member, { incoming, response, user }),
     },
     log,

@@ -1,4 +1,5 @@
 // The operations of `provision head` on a head that is a member.
+import { addAbortListener } from "node:events";
 import { existsSync } from "node:fs";
 import express from "express";
 import type { Config } from "../config/config.ts";
@@ -42,6 +43,7 @@ export type PairDeps = {
 
 const seatIntervalsMs = { settled: 2000, changing: 200 };
 
+/** A parameter `responded` is aborted when the caller has its response. A step that stops the API waits for it. */
 export class Pair {
   readonly #deps: PairDeps;
   readonly #seats: Seats;
@@ -141,10 +143,17 @@ export class Pair {
     const [risk] = this.#deps.nodesAtRisk();
     if (risk !== undefined)
       throw new AppError("conflict", risk.message, { hint: risk.hint ?? "provision head status" });
-    return { from: membership.self.name, to, start: () => void member.handover() };
+    const start = (): void => {
+      try {
+        member.handover();
+      } catch (error) {
+        this.#deps.log.warn({ error: messageOf(error) }, "cannot hand over");
+      }
+    };
+    return { from: membership.self.name, to, start };
   }
 
-  async remove(name: string, dryRun: boolean): Promise<RemovalResponse> {
+  async remove(name: string, dryRun: boolean, responded: AbortSignal): Promise<RemovalResponse> {
     const { config, member, restart } = this.#deps;
     const { self, roster } = this.membership();
     const target = roster.members.find((each) => each.name === name);
@@ -156,7 +165,7 @@ export class Pair {
         hint: `hand over first; or, to return to a single head, first remove ${remaining.join(" and ")}`,
       });
     if (dryRun) return { dryRun, removed: [name], remaining };
-    if (target.id === self.id) restart(() => dissolve(config));
+    if (target.id === self.id) addAbortListener(responded, () => restart(() => dissolve(config)));
     else {
       await this.#seats.remove(target.id);
       await member.forget(name);
@@ -165,7 +174,7 @@ export class Pair {
   }
 
   /** Restarts this head as the only member. @throws AppError if that could leave two active heads */
-  async force(dryRun: boolean): Promise<RemovalResponse> {
+  async force(dryRun: boolean, responded: AbortSignal): Promise<RemovalResponse> {
     const { config, machine, member, restart } = this.#deps;
     const { self, roster } = this.membership();
     const others = roster.members.filter(({ id }) => id !== self.id);
@@ -186,7 +195,10 @@ export class Pair {
       refuse(`another machine (${holder}) holds ${config.address}`, "power off the other head first");
     if (!existsSync(databaseFile(config.stateDirectory)))
       refuse(`${self.name} has never received the database`, "restore a backup on a single head");
-    if (!dryRun) restart(async () => continueAlone(config.stateDirectory, this.membership()));
+    if (!dryRun)
+      addAbortListener(responded, () =>
+        restart(async () => continueAlone(config.stateDirectory, this.membership())),
+      );
     return { dryRun, removed: others.map(({ name }) => name), remaining: [self.name] };
   }
 

@@ -1,3 +1,4 @@
+import { addAbortListener } from "node:events";
 import type { Site } from "../heads/admission.ts";
 import { defaultTakeoverMs, ownEntry, readMembership } from "../heads/membership.ts";
 import type { Pair } from "../heads/pair.ts";
@@ -28,7 +29,7 @@ export type InviteRequest = {
   dryRun?: boolean;
 };
 
-/** Manages the standby head and the witness. */
+/** Manages the standby head and the witness. A step that stops the API waits until `responded` is aborted. */
 export class HeadUseCases {
   readonly #deps: Deps;
   readonly #actions: ActionUseCases;
@@ -59,7 +60,7 @@ export class HeadUseCases {
     return this.#pair()?.status() ?? single;
   }
 
-  async invite(request: InviteRequest, author: Author): Promise<InvitationsResponse> {
+  async invite(request: InviteRequest, author: Author, responded: AbortSignal): Promise<InvitationsResponse> {
     const { address, name, takeoverSeconds, lifetimeSeconds = 3600, dryRun = false } = request;
     const expiresAtMs = Date.now() + lifetimeSeconds * 1000;
     const pair = this.#pair();
@@ -70,34 +71,39 @@ export class HeadUseCases {
     const roles = response.invitations.map(({ role }) => role);
     if (dryRun) return { ...response, invitations: roles.map((role) => ({ role, invitation: "" })) };
     await this.#actions.record({ summary: `invite a ${roles.join(" and a ")}` }, author);
-    start?.();
+    if (start !== undefined) addAbortListener(responded, start);
     return response;
   }
 
-  async handover(dryRun: boolean, author: Author): Promise<HandoverResponse> {
+  async handover(dryRun: boolean, author: Author, responded: AbortSignal): Promise<HandoverResponse> {
     const { from, to, start } = this.#requirePair().planHandover();
     if (!dryRun) {
       await this.#actions.record({ summary: `hand over from ${from} to ${to}` }, author);
-      start();
+      addAbortListener(responded, start);
     }
     return { dryRun, from, to };
   }
 
-  async remove(name: string, dryRun: boolean, author: Author): Promise<RemovalResponse> {
+  async remove(
+    name: string,
+    dryRun: boolean,
+    author: Author,
+    responded: AbortSignal,
+  ): Promise<RemovalResponse> {
     const pair = this.#requirePair();
-    const planned = await pair.remove(name, true);
+    const planned = await pair.remove(name, true, responded);
     if (dryRun) return planned;
     // The last member restarts when it is removed, so the history gets its entry first.
     const record = (): Promise<void> =>
       this.#actions.record({ summary: `remove the member ${name}` }, author);
     if (planned.remaining.length === 0) await record();
-    const response = await pair.remove(name, false);
+    const response = await pair.remove(name, false, responded);
     if (planned.remaining.length > 0) await record();
     return response;
   }
 
-  force(dryRun: boolean): Promise<RemovalResponse> {
-    return this.#requirePair().force(dryRun);
+  force(dryRun: boolean, responded: AbortSignal): Promise<RemovalResponse> {
+    return this.#requirePair().force(dryRun, responded);
   }
 
   async #planConversion(

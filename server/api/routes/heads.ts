@@ -30,14 +30,14 @@ export const pairRoutes = {
       dryRun,
     }),
     response: invitationsSchema,
-    handler: (request, { heads, author }) => heads.invite(request, author),
+    handler: (request, { heads, author, signal }) => heads.invite(request, author, signal),
   }),
   "POST /api/v1/heads/handover": jsonRoute({
     summary: "Start a handover to the standby",
     role: "admin",
     request: z.strictObject({ dryRun }),
     response: handoverSchema,
-    handler: (request, { heads, author }) => heads.handover(request.dryRun === true, author),
+    handler: (request, { heads, author, signal }) => heads.handover(request.dryRun === true, author, signal),
   }),
   "POST /api/v1/heads/force": jsonRoute({
     summary: "Make a head without a majority continue alone",
@@ -45,13 +45,14 @@ export const pairRoutes = {
     localOnly: true,
     request: z.strictObject({ dryRun }),
     response: removalSchema,
-    handler: (request, { heads }) => heads.force(request.dryRun === true),
+    handler: (request, { heads, signal }) => heads.force(request.dryRun === true, signal),
   }),
   "DELETE /api/v1/heads/:name": jsonRoute({
     summary: "Remove the standby or the witness; removing the last head makes it a single head",
     role: "admin",
     request: nameSchema.extend({ dryRun }),
     response: removalSchema,
-    handler: (request, { heads, author }) => heads.remove(request.name, request.dryRun === true, author),
+    handler: (request, { heads, author, signal }) =>
+      heads.remove(request.name, request.dryRun === true, author, signal),
   }),
 } satisfies RouteTable;
