@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { execa } from "execa";
+import { bootLab, checkout, command, eventually, imageStore } from "../support/boot-lab.ts";
+import { labBuild, writeProgram } from "../support/lab-build.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
+
+// All sixteen nodes of vagrant/cabinet.yaml. They boot debian-13, because the busybox image cannot set up bonds or arrays.
+const cluster = bootLab(`cabinet-${process.pid}`);
+const { lab, name, nodeOf, on, paths } = cluster;
+const names = Array.from({ length: 16 }, (_, index) => `n${String(index + 1).padStart(3, "0")}`);
+after(() => lab("down"));
+
+/** The disks are smaller than in the file, because an emulated machine needs hours to synchronize a RAID 5 of 24 GB. */
+const cabinet = readFileSync(join(checkout, "vagrant/cabinet.yaml"), "utf8")
+  .replace("size: 17GB-19GB", "size: 134MB")
+  .replace("size: 6GB", "size: 40MB");
+
+test("all nodes are up at once, with their bonds and arrays", { timeout: 4_000_000 }, async (t) => {
+  const file = join(temporaryDirectory(t), "cabinet.yaml");
+  writeFileSync(file, cabinet);
+  const flags = ["--nodes", "16", "--at-once", "2", "--timeout", "3600", "--image-store", imageStore];
+  await execa(command, ["lab", "up", "--name", name, file, ...flags]);
+
+  const expected = names.map((node, index) =>
+    [node, "up", "bond0", ...(index < 8 ? ["fast 0", "safe 5", "/data", "/scratch"] : [])].join(),
+  );
+  let found;
+  await eventually(
+    "every node is up, with its bond and arrays",
+    120,
+    async () => {
+      found = (await Promise.all(names.map(nodeOf))).map((node) =>
+        [
+          node.name,
+          node.phase,
+          ...(node.bonds ?? []).filter((bond) => bond.active).map((bond) => bond.name),
+          ...(node.storage?.arrays ?? []).map((array) => `${array.name} ${array.level}`),
+          ...(node.storage?.filesystems ?? [])
+            .filter((each) => each.mounted)
+            .map((each) => each.target)
+            .sort(),
+        ].join(),
+      );
+      return found.join() === expected.join() || undefined;
+    },
+    async () => found.join("\n"),
+  );
+});
+
+test("mpmake spreads one build over at least 14 nodes", { timeout: 2_000_000 }, async (t) => {
+  const build = labBuild(cluster);
+  writeProgram(build.tree, 48, 10);
+  await build.prepare();
+  const expected = await build.expectedDigest();
+  const recording = join(paths.shared, "load.jsonl");
+  await on("n009", "systemd-run sh -c 'mon --json --interval 3 >/shared/load.jsonl'");
+  await build.start("n001");
+
+  assert.equal(await build.exitStatus(1500), "0", build.log());
+  assert.equal(build.digest(), expected);
+  const hosts = [...build.compiledOn()].filter((host) => names.includes(host)).sort();
+  t.diagnostic(`compiled on ${hosts.join(" ")}`);
+  assert.ok(hosts.length >= 14, build.log());
+
+  // The README shows this picture: the sample in which most nodes are busy.
+  const busy = (line) => JSON.parse(line).members.filter(({ runnable }) => runnable >= 80).length;
+  const samples = readFileSync(recording, "utf8").split("\n").slice(0, -1);
+  const sample = join(paths.shared, "sample.jsonl");
+  writeFileSync(sample, `${samples.toSorted((one, other) => busy(other) - busy(one))[0]}\n`);
+  const env = { LC_ALL: "C", COLUMNS: "100", LINES: "14" };
+  const picture = await execa(join(checkout, "scripts/mon"), ["--once", "--from", sample], { env });
+  t.diagnostic(`\n${picture.stdout}`);
+});
