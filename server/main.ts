@@ -32,7 +32,7 @@ export async function serve(
   const stopping = new AbortController();
   void stopped.promise.then((signal) => {
     log.info({ signal }, "the head is shutting down");
-    stopping.abort();
+    return stopping.abort();
   });
   const readConfig = (): Config => (proxy ? asProxy(loadConfig(configFile)) : loadConfig(configFile));
   // The listener closes the inherited socket when it stops, so only the first head of this process gets it.

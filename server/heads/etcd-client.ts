@@ -135,7 +135,7 @@ export class EtcdClient {
         (response) => {
           pending.delete(controller);
           if (!isSettled) this.#preferred = endpoint;
-          resolve(response);
+          return resolve(response);
         },
         (error: EtcdError) => {
           pending.delete(controller);

@@ -63,9 +63,9 @@ const afterTakeover = await waiting;
 const resumedMs = Math.round(performance.now() - startedMs);
 
 const check = rootDamage();
-const problemsBefore = await check(false);
+const problemsBefore = check(false);
 const damaged = await lastLineOf("d");
-const problems = await check(false);
+const problems = check(false);
 
 await shell("umount /sysroot; DM_DISABLE_UDEV=1 dmsetup remove provision-root");
 await second.server.stop();

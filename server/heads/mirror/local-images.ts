@@ -70,9 +70,15 @@ export class LocalImages implements LocalItems {
   async apply(name: string, item: Item | undefined): Promise<string | undefined> {
     if (isVersion(name)) return item === undefined ? await this.#remove(name) : this.#copy(item);
     const path = join(this.#deps.store(), name);
-    if (item === undefined) return void rmSync(path, { force: true });
+    if (item === undefined) {
+      rmSync(path, { force: true });
+      return undefined;
+    }
     mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-    if (partsOf(name).version === historyFile) return void replaceFile(path, item.content);
+    if (partsOf(name).version === historyFile) {
+      replaceFile(path, item.content);
+      return undefined;
+    }
     const target = Buffer.from(item.content).toString();
     if (!existsSync(join(dirname(path), target))) return `its version ${target} is missing`;
     replaceWith(path, (draft) => symlinkSync(target, draft));
@@ -120,7 +126,7 @@ export class LocalImages implements LocalItems {
     })
       .then(() => {
         this.#failures.delete(name);
-        log.info({ version }, "copied an image version from the other head");
+        return log.info({ version }, "copied an image version from the other head");
       })
       .catch((error: unknown) => {
         const reason = messageOf(error);
