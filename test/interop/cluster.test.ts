@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { chmodSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -9,6 +9,7 @@ import { guestLimit } from "../../agent/placement/choose.ts";
 import { makeAuthority } from "../../server/trust/authority.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { identity } from "../support/mesh-scene.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
 
 /** Four whole agents, each in a network namespace of its own. Needs root, cgroup v2 and a C compiler. */
 let cluster: ClusterRack;
@@ -53,8 +54,12 @@ describe("whole agents", { timeout: 160_000 }, () => {
     for (const id of [1, 2, 3, 4]) assert.match(best.stderr, new RegExp(`\\bn00${id}\\b`));
   });
 
-  it("spread commands that are started at once: no node takes more of others than is good for it", async () => {
-    const sleeper = ["sh", "-c", `${whereAmI.join(" ")}; sleep 1`];
+  it("spread commands that are started at once: no node takes more of others than is good for it", async (t) => {
+    // Each job waits for all others, because a job that ends early would let its node take another one.
+    const started = temporaryDirectory(t);
+    chmodSync(started, 0o777);
+    const wait = `cd ${started}; mktemp -p . >/dev/null; until [ $(ls | wc -l) = 20 ]; do sleep 0.5; done`;
+    const sleeper = ["sh", "-c", `${whereAmI.join(" ")}; timeout 30 sh -c '${wait}'`];
     const all = await Promise.all(
       Array.from({ length: 20 }, () => cluster.run(1, "mexec", ["-n", "n[002-004]", ...sleeper], user)),
     );

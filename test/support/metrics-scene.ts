@@ -94,6 +94,7 @@ export async function fillMetrics(core: Core): Promise<void> {
       "heartbeats.accepted": 9,
     },
     nfs: { restarts: 2 },
+    caches: { "up.10.9.0.5:8080": 1 },
     accounts: { users: 7, groups: 8, changes: 1 },
   };
   const member = { role: "head", address: "10.9.0.2", votes: true, lag: 0, etcdBytes: 4096 } as const;

@@ -47,6 +47,7 @@ test("the metrics show boots, nodes, DHCP and components, and names from nodes s
     boot_queue_machines{state="waiting"} 4
     service_state{service="web",state="stopped"} 1
     service_backends{service="web",state="up"} 0
+    rack_cache_up{cache="10.9.0.5:8080"} 1
     heartbeats_total{outcome="accepted"} 9
     live_updates_total{outcome="sent"} 3
     accounts{kind="users"} 7
