@@ -94,7 +94,8 @@ export function readFetch(words: readonly string[]): {
     if (word === "--name" || word === "-n") {
       at += 1;
       name = words[at] ?? "";
-    } else if (word === "--replace" || word === "-r") replace = true;
+    } else if (word === "--timeout") at += 1;
+    else if (word === "--replace" || word === "-r") replace = true;
     else if (word !== "--autofree" && word !== "-a")
       throw new BootFailure(`\`${words[0]} ${word}\` is not simulated`);
   }

@@ -29,6 +29,11 @@ function withWholeKey<T extends { step: Step }>(steps: readonly T[]): T[] {
   );
 }
 
+/** The releases refused `root: disk`, which is valid now. Another invalid word of the same length keeps the errors' columns. */
+function withInvalidRoot<T>(steps: readonly T[]): T[] {
+  return JSON.parse(JSON.stringify(steps).replaceAll("root: disk }", "root: tape }")) as T[];
+}
+
 for (const release of readReleases()) {
   test(`${release.name}: every command and flag exists and takes the same arguments`, async () => {
     const commands = await listCommands(checkout);
@@ -46,7 +51,7 @@ for (const release of readReleases()) {
   test(`${release.name}: recorded steps give the same results`, async (context) => {
     assert.equal(process.getuid?.(), 0, "the compatibility tests need root");
     const recorded = Object.entries(release.suites).map(
-      ([name, steps]) => [name, withWholeKey(steps)] as const,
+      ([name, steps]) => [name, withInvalidRoot(withWholeKey(steps))] as const,
     );
     const suites = Object.fromEntries(recorded.map(([name, steps]) => [name, steps.map(({ step }) => step)]));
     const { results } = await runInSandbox({

@@ -17,7 +17,7 @@ export const invalidClusterFile = `version: 1
 groups:
   a: { groups: [a], loader: lilo, colour: red }
 nodes:
-  x[1-2]: { macs: [bad], ip: nonsense, uuid: bad, options: { ntp-servers: x }, settings: { root: disk } }
+  x[1-2]: { macs: [bad], ip: nonsense, uuid: bad, options: { ntp-servers: x }, settings: { root: tape } }
 `;
 
 export const conflictingClusterFile = `version: 1

@@ -12,7 +12,8 @@ const templates = createTemplates(join(import.meta.dirname, "../../../templates/
 const base = "http://10.77.0.1:8080";
 const scriptUrl = `${base}/boot/script.ipxe`;
 
-const bootScript = templates.render("boot.ipxe", {
+const bootView = {
+  cache: false,
   head: base,
   scriptUrl,
   mac: "52:54:00:00:04:01",
@@ -23,7 +24,8 @@ const bootScript = templates.render("boot.ipxe", {
   initrdUrl: `${base}/initrd`,
   overlayUrl: `${base}/overlay`,
   arguments: "root=nfs4:10.77.0.1:/images:ro BOOTIF=01-52-54-00-00-04-01",
-});
+};
+const bootScript = templates.render("boot.ipxe", bootView);
 
 /** Answers by URL; a list is given away one by one, the last for ever. */
 function web(pages: Record<string, Event | Event[]>): (effect: Effect) => Event | undefined {
@@ -59,6 +61,21 @@ test("the boot script is followed to the kernel, with its command line and every
   );
   const phases = effects.flatMap((effect) => (effect.kind === "phase" ? [effect.phase] : []));
   assert.deepEqual(phases, ["script", "kernel", "initrd", "overlay"]);
+});
+
+test("a script that names a rack cache loads the kernel from there", () => {
+  const cache = {
+    name: "rack1",
+    kernelUrl: `${base}/cached`,
+    initrdUrl: `${base}/initrd`,
+    overlayUrl: `${base}/overlay`,
+  };
+  const script = textReply(templates.render("boot.ipxe", { ...bootView, cache }));
+  const { result } = drive(
+    runScripts(machineOf("bios"), scriptUrl),
+    web({ ...files, "/boot/script.ipxe": script, "/cached": textReply("kk"), "/overlay": textReply("a") }),
+  );
+  assert.equal(result.kernel.bytes, 2);
 });
 
 test("a script that makes the machine wait and ask again is obeyed, until the head has something else to say", () => {
