@@ -149,7 +149,7 @@ const wrong: readonly (readonly [string, string, RegExp])[] = [
   ["a setting", "#!ipxe\nkernel ${base}/kernel\n", /line 2 .* uses an iPXE variable/],
   ["a label that is not there", "#!ipxe\ngoto away\n", /line 2 .* label :away not found/],
   ["no time to sleep", "#!ipxe\nsleep soon\n", /line 2 .* expects a whole number of seconds/],
-  ["an option that is not known", "#!ipxe\nkernel --timeout 5 x\n", /--timeout` is not simulated/],
+  ["an option that is not known", "#!ipxe\nkernel --verbose x\n", /--verbose` is not simulated/],
   ["nothing to fetch", "#!ipxe\nkernel --name x\n", /has no URL/],
   ["booting without a kernel", "#!ipxe\nboot\n", /before loading a kernel/],
   ["an end without a boot", "#!ipxe\necho done\n", /ends without booting/],

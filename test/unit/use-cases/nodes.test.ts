@@ -89,7 +89,7 @@ test("reports all errors at once, each at its field", async (t) => {
       ],
       settingEdits: [
         { op: "unset", path: ["nothing"] },
-        { op: "set", path: ["root"], value: "disk" },
+        { op: "set", path: ["root"], value: "tape" },
       ],
     }),
   );

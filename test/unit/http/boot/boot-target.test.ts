@@ -55,7 +55,7 @@ test("a segment leads nowhere: what is decoded in it stays in it", () => {
     "/boot/",
     `/boot/${machine}`,
     `/boot/${machine}/0af3/shadow`,
-    `/boot/${machine}/0af3/debian-13/1-a/overlay`,
+    `/boot/${machine}/0af3/debian-13/1-a/shadow`,
     `/boot/${machine}/0af3/debian-13/1-a/kernel/x`,
   ])
     assert.deepEqual(readBootTarget(path), { kind: "nothing" }, path);
