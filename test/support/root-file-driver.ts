@@ -53,8 +53,9 @@ await first.server.stop();
 rmSync(first.squashfs);
 // The other machine has no record of this client.
 rmSync("/var/lib/nfs/nfsdcld", { recursive: true, force: true });
+// The very end of d shares a page with the squashfs's tables, which the guest has cached since the mount.
 const bytes = readFileSync(second.squashfs);
-bytes.write("D", bytes.indexOf("end of d") + "end of ".length);
+bytes.write("X", bytes.indexOf("end of d") - 20_000);
 writeFileSync(second.squashfs, bytes);
 const waiting = lastLineOf("c");
 await second.server.start();

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, describe, it } from "node:test";
+import { longTest } from "../../support/long-test.ts";
 import { bundleDriver, compileNfsPairs, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
 import { smallRootFile } from "../../support/root-file.ts";
 
@@ -33,21 +34,19 @@ describe("the kernel's NFS server", () => {
     assert.equal(verdict.passed, true, JSON.stringify(verdict));
   });
 
-  it("serves a root file through a restart and from another head's copy, in which a changed byte is refused", (t) => {
-    const { resumedMs, damaged, problems, ...seen } = jsonAfter(console, "root-file ") as Record<
-      string,
-      unknown
-    >;
-    assert.deepEqual(seen, {
-      atFirst: "end of a",
-      afterRestart: "end of b",
-      afterTakeover: "end of c",
-      problemsBefore: [],
-      left: [],
-    });
+  const rootFile = (): Record<string, unknown> => jsonAfter(console, "root-file ") as Record<string, unknown>;
+
+  it("serves a root file through a restart and from another head's copy", (t) => {
+    const { atFirst, afterRestart, afterTakeover, problemsBefore, left, resumedMs } = rootFile();
+    assert.deepEqual([atFirst, afterRestart, afterTakeover], ["end of a", "end of b", "end of c"]);
+    assert.deepEqual([problemsBefore, left], [[], []]);
+    t.diagnostic(`the read resumed ${Number(resumedMs)} ms after the second server had started`);
+  });
+
+  longTest("a client refuses a changed byte of a root file, and the agent names the block", {}, async () => {
+    const { damaged, problems } = rootFile();
     assert.match(String(damaged), /Input\/output error/);
     assert.match(JSON.stringify(problems), /damaged: data block \d+ does not match its checksum/);
-    t.diagnostic(`the read resumed ${Number(resumedMs)} ms after the second server had started`);
   });
 
   it("has what one node made for the next node's line, which without our care would not find it", () => {
