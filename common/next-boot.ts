@@ -1,7 +1,7 @@
 import type { ProcessorArchitecture } from "./architecture.ts";
 
 /**
- * How a node that is about to reboot learns whether to use kexec. The agent sends this request with its credential:
+ * Before a reboot, the agent asks the head whether to use kexec. It sends this request with its credential:
  *
  *     POST /next-boot    NextBootRequest    200: NextBoot; 404 from a head of an earlier release
  */

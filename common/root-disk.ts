@@ -26,7 +26,7 @@ export type RootDownload = { rootHash: string; dataBytes: number; bytes: number;
 export type RootDiskConfig = { mountPoint: string; image: string; file?: RootDownload };
 
 export type RootDiskReport = {
-  /** Where this boot reads its root file. Absent if the node was booted with another `root` setting. */
+  /** The source of this boot's root file. Absent if the node was booted with another `root` setting. */
   source?: "disk" | "nfs";
   /** Why this boot does not use the disk, and any damage that was found during it. */
   notes: readonly string[];

@@ -4,7 +4,7 @@ import { shorten } from "../../common/shorten.ts";
 import { RootCopies } from "./copies.ts";
 import { download } from "./download.ts";
 
-/** What the initrd has recorded about this boot: the hash of the copy that it mounted, or why it used NFS. */
+/** The initrd's record of this boot: the hash of the copy that it mounted, or why it used NFS. */
 export type RootSource = { source: "disk"; rootHash: string } | { source: "nfs"; reason: string };
 
 export type KeeperDeps = {

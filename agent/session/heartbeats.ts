@@ -5,7 +5,7 @@ import type { HeadResponse } from "./head-client.ts";
 import type { HeartbeatClient, HeartbeatSender } from "./heartbeat-client.ts";
 
 /**
- * What follows a heartbeat. `report`: the report must be sent too. `complete-report`: so must the hardware, because the head has restarted.
+ * The agent's next step after a heartbeat. `report`: the report must be sent too. `complete-report`: so must the hardware, because the head has restarted.
  * `current`: the head has replied, and `response` stands for its response to the report. `nothing`: the next heartbeat follows.
  */
 export type AfterHeartbeat =

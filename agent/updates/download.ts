@@ -28,7 +28,7 @@ export type UpdateAccess = {
 
 const idleLimitMs = 20_000;
 
-/** What makes the next download cheaper: the node's parsed keys, and the TLS session of the last download. */
+/** The node's parsed keys and the last TLS session are cached, because they make the next download cheaper. */
 export type TlsState = { context: SecureContext; session?: Buffer | undefined };
 
 export function newTlsState({ authority, certificate, key }: UpdateAccess): TlsState {

@@ -4,7 +4,7 @@ import { cacheCheckPath, cacheName, type RackCache } from "../model/rack-cache.t
 import { templateDirectory } from "../paths.ts";
 import { createTemplates } from "../template/engine.ts";
 
-/** Where a cache stores its files, and how much space they may take. */
+/** The directory of a cache's files, and the limit on their size. */
 export type CacheStorage = { directory: string; maxBytes: number };
 
 /** Returns a complete nginx.conf. A file for conf.d would not do, because it cannot raise the limits on connections and open files. */

@@ -100,7 +100,7 @@ export type Config = {
     backend: "auto" | "ganesha" | "kernel" | "none";
     /** Who may mount: the nodes of the inventory, or every host in `networks`. */
     clients: "nodes" | "subnet";
-    /** Whether root files are exported so that another head can take over the nodes' reads. */
+    /** True if root files are exported so that another head can take over the nodes' reads. */
     portableRoots?: boolean;
   };
   /** The head's optional services. `networks`, `options` and `ipv6` already direct clients to those that are on. */

@@ -1,4 +1,4 @@
-// What the running cluster would lose in a takeover, however well the standby is prepared.
+// This module finds what the running cluster would lose in a takeover, however well the standby is prepared.
 import { foldNames } from "../../common/fold-names.ts";
 import { rootFormOf } from "../boot/root-arguments.ts";
 import { isOnSharedStorage } from "../heads/mirror/machine-checks.ts";

@@ -35,7 +35,7 @@ export type JoinResponse = {
   granted?: { credentials: Credentials; membership: Membership };
 };
 
-/** What only the active head knows. */
+/** Only the active head knows these facts. */
 export type Site = {
   config: Config;
   /** Returns why no member may have an address, such as a node that has it. */

@@ -7,10 +7,10 @@ import { replaceFile } from "../os/files.ts";
 import { certifyMachine, makeAuthority } from "../trust/authority.ts";
 import { memberFiles, type RosterMember } from "./membership.ts";
 
-/** What only heads have. */
+/** Only heads have this; the witness does not. */
 export type HeadSecrets = { authorityKey: string; dataKey: string };
 
-/** What a head gives to a new member. */
+/** The data that a head gives to a new member. */
 export type Credentials = { authority: string; certificate: string; secrets?: HeadSecrets | undefined };
 
 /** The options of `node:tls` for the members' connections, in both directions. */

@@ -14,7 +14,7 @@ import {
   type Storage,
 } from "./snapshot.ts";
 
-/** What a head knows about the log. The follower builds it, and the publisher continues it after a takeover. */
+/** A head's view of the log. The follower builds it, and the publisher continues it after a takeover. */
 export type LogState = {
   snapshot: Snapshot | undefined;
   /** The number of the next entry. */

@@ -50,7 +50,7 @@ export class LogDecoder {
   /** Yields the changes that the entry completes. */
   *decode(entry: Buffer): Generator<Change> {
     if (entry[0] === 1) {
-      // What is left belongs to a change that a deposed head did not finish, and never acknowledged.
+      // Any remaining entries belong to a change that a deposed head did not finish, and never acknowledged.
       this.#partialLine = [];
       this.#writes = [];
     }

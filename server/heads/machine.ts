@@ -25,7 +25,7 @@ import {
   writeMembership,
 } from "./membership.ts";
 
-/** What a member reports about its machine. */
+/** A member's report about its machine. */
 export type MachineReport = {
   version: string;
   nowMs: number;
@@ -54,7 +54,7 @@ const pollMs = 1000;
 const pollTimeoutMs = 2000;
 const maintenanceMs = 2000;
 
-/** What runs on every member: the channel, etcd and its maintenance, and the exchange of rosters and reports. */
+/** Runs the parts that every member has: the channel, etcd and its maintenance, and the exchange of rosters and reports. */
 export class MemberMachine {
   readonly channel: Channel;
   readonly etcd: EtcdClient;

@@ -20,7 +20,7 @@ import { noMajorityError, notActiveError } from "./term.ts";
 /** A head that steps down keeps the term for at most this many takeover times. */
 const maxStopTakeovers = 5;
 
-/** What the active head of a pair has in addition to a single head. */
+/** The dependencies that the active head of a pair has in addition to those of a single head. */
 export type ActiveHead = {
   member: Member;
   fence: Fence;

@@ -46,7 +46,7 @@ export const rosterSchema = z.object({
   generation: z.int(),
   /** Increases with each change. The members of revision 0 create the etcd cluster. */
   revision: z.int(),
-  /** How long the standby waits for a silent active head. */
+  /** The time that the standby waits for a silent active head. */
   takeoverMs: z.int(),
   members: z.array(memberSchema),
   /** The members' addresses before a removal. No node gets one until the replacements, which may want them, have joined. */

@@ -27,7 +27,7 @@ export const manifestSchema = z.object({
   squashfsBytes: z.int().exactOptional(),
   /** Present if the version's initrd and kernel can open the root file under dm-verity. */
   verity: rootVeritySchema.exactOptional(),
-  /** What the version's initrd can do, such as `root-file`. Versions of earlier releases have no list. */
+  /** The features of the version's initrd, such as `root-file`. Versions of earlier releases have no list. */
   initrdFeatures: z.array(z.string()).exactOptional(),
   /** The digest of images/common that the version's initrd was built from. Only versions that built it themselves have one. */
   commonDigest: z.string().exactOptional(),

@@ -46,7 +46,7 @@ export type LabStatus = {
   namespace: string;
   directory: string;
   head: "running" | "stopped";
-  /** Whether each member of a lab with two heads is running. */
+  /** In a lab with two heads, this shows which members are running. */
   members?: Record<string, "running" | "stopped">;
   accelerator: string;
   acceleratorReason: string;

@@ -107,7 +107,7 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
 /** How long a reboot may take. It includes the timeout of a hanging shutdown (nodeconfig/shutdown.ts) and a large server's self-test. */
 const rebootPatienceMs = 20 * 60_000;
 
-/** How long a node may be silent between two kernels. By then, the watchdog would have ended a hanging shutdown (nodeconfig/shutdown.ts). */
+/** The time that a node may be silent between two kernels. By then, the watchdog would have ended a hanging shutdown (nodeconfig/shutdown.ts). */
 export const kexecPatienceMs = 11 * 60_000;
 
 export function fallbackText(reason: string): string {

@@ -9,7 +9,7 @@
  */
 export type MemberRole = "loading" | "standby" | "taking-over" | "active" | "stepping-down";
 
-/** What a head has last reported about itself through etcd. */
+/** A head's last report about itself, read from etcd. */
 export type HeadReport = {
   name: string;
   role: MemberRole;

@@ -98,7 +98,7 @@ export const diskContentSchema = z.strictObject({
 });
 
 const rootDiskSchema = z.strictObject({
-  source: z.enum(["disk", "nfs"]).exactOptional().describe("Where this boot reads its root file."),
+  source: z.enum(["disk", "nfs"]).exactOptional().describe("The source of this boot's root file."),
   notes: z.array(reason).max(16).describe("Why this boot does not use the disk, and any damage found."),
   next: z
     .strictObject({

@@ -38,7 +38,7 @@ export function cacheDirectoryOf({ name, version, builtAtMs }: ImageBuild): stri
 /** The path with which the head tests a cache. The cache passes it on and never stores the response. */
 export const cacheCheckPath = "/images/check";
 
-/** Where a cache stores its files unless the administrator chooses another directory. */
+/** The default directory of a cache's files. */
 export const defaultCacheDirectory = "/var/cache/provision-rack";
 
 /** Returns the remedy for a damaged file in a cache. nginx downloads a missing file again and needs no restart. */

@@ -3,7 +3,7 @@ import { z } from "zod";
 /** The size of the data blocks and hash blocks of dm-verity. */
 export const verityBlockBytes = 4096;
 
-/** What a node needs to check its root file, which is a squashfs followed by a dm-verity hash tree. */
+/** The values with which a node checks its root file, which is a squashfs followed by a dm-verity hash tree. */
 export const rootVeritySchema = z.object({
   rootHash: z
     .string()

@@ -1,7 +1,7 @@
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber, type Subnet, subnetContains } from "../lib/ipv4.ts";
 import { reconcile } from "../lib/reconcile.ts";
 
-/** What changes while the server runs: who may mount, how many connections it must hold, and the mount points of root files. */
+/** These change while the server runs: the allowed clients, the number of connections, and the mount points of root files. */
 export type NfsClients = { subnets: readonly Subnet[]; connections: number; roots?: readonly string[] };
 
 /** What the NFS server needs to know about the inventory. */

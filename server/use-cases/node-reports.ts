@@ -24,7 +24,7 @@ type Deps = Pick<
 /** The versions of the member list and of the files that a node should have. */
 type Versions = { membersVersion: string; filesVersion: string | undefined };
 
-/** What a node is asked to do. Only the response to a report carries it, so a node with orders sends a report in every interval. */
+/** The orders for a node. Only the response to a report carries them, so a node with orders sends a report in every interval. */
 type Orders = { reboot: RebootWhen | undefined };
 
 /** A node's last report, which its heartbeats continue. `hadOrders` is true unless the response is known to have had none. */

@@ -15,7 +15,7 @@ import { cpuSecondsIn, type Workplace } from "./workplace.ts";
 const rootSettings = { file: "nfs", directory: "nfs-directory", disk: "disk" } as const;
 export type RootName = keyof typeof rootSettings;
 
-/** What one real boot cost, from power-on until the node was up. */
+/** The cost of one real boot, from power-on until the node was up. */
 export type BootCost = { seconds: number; nfsCpuSeconds: number; sentBytes: number; nfsRequests: number };
 
 /** The files from which the storm replays real boots. The traces contain file handles, which are valid only with `handleKey`. */

@@ -151,7 +151,7 @@ export async function loadHttp(
   return result;
 }
 
-/** What nfs-load.c prints. */
+/** The output of nfs-load.c. */
 export type NfsResult = { seconds: number; loadCpuSeconds: number; requests: number; bytes: number };
 
 export async function loadNfs(

@@ -59,7 +59,7 @@ export async function openBootRack(
     /** The rack cache of n1's network. The test starts the checks with `caches.start()`. */
     cache?: RackCache;
     cacheTiming?: Partial<typeof defaultCacheTiming>;
-    /** Whether the head accepts heartbeats on UDP. */
+    /** True if the head accepts heartbeats on UDP. */
     heartbeats?: boolean;
     /** The HTTP port, for a head that restarts. */
     port?: number;

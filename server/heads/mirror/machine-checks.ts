@@ -1,4 +1,4 @@
-// What a head needs from its own machine, because no copy can provide it.
+// This module checks what a head needs from its own machine, because no copy can provide it.
 import { hash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { firstRegularId } from "../../../common/accounts.ts";

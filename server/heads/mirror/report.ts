@@ -1,7 +1,7 @@
 import type { PairProblem } from "../../model/responses/heads.ts";
 import type { Difference } from "./synchronizer.ts";
 
-/** What a head stores in etcd about its copies of the files. The other head thus has it also while this one is off. */
+/** The state of a head's copies of the files. It is stored in etcd, so that the other head has it while this one is off. */
 export type MirrorReport = {
   /** The digest of each image version, by `NAME@VERSION`. */
   versions: Readonly<Record<string, string>>;

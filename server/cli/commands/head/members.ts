@@ -1,4 +1,4 @@
-// What the subcommands of `provision head` share.
+// The subcommands of `provision head` share these functions.
 import { setTimeout as sleep } from "node:timers/promises";
 import { InvalidArgumentError } from "commander";
 import { AppError, messageOf } from "../../../lib/errors.ts";
