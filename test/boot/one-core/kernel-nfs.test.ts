@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, describe, it } from "node:test";
-import { longTest } from "../../support/long-test.ts";
 import { bundleDriver, compileNfsPairs, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
 import { smallRootFile } from "../../support/root-file.ts";
 
@@ -43,7 +42,7 @@ describe("the kernel's NFS server", () => {
     t.diagnostic(`the read resumed ${Number(resumedMs)} ms after the second server had started`);
   });
 
-  longTest("a client refuses a changed byte of a root file, and the agent names the block", {}, async () => {
+  it("has a client that refuses a changed byte of a root file, and the agent names the block", () => {
     const { damaged, problems } = rootFile();
     assert.match(String(damaged), /Input\/output error/);
     assert.match(JSON.stringify(problems), /damaged: data block \d+ does not match its checksum/);
