@@ -31,7 +31,7 @@ function withWholeKey<T extends { step: Step }>(steps: readonly T[]): T[] {
 
 /** The releases refused `root: disk`, which is valid now. Another invalid word of the same length keeps the errors' columns. */
 function withInvalidRoot<T>(steps: readonly T[]): T[] {
-  return JSON.parse(JSON.stringify(steps).replaceAll("root: disk }", "root: tape }")) as T[];
+  return JSON.parse(JSON.stringify(steps).replaceAll(/\b(root=|root: )disk\b/g, "$1tape")) as T[];
 }
 
 for (const release of readReleases()) {

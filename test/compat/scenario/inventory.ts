@@ -24,7 +24,7 @@ const cases = [
   "!add-group g1 --loader lilo",
   "!add-group g1 --kernel-argument 'two words'",
   "!add-group g1 --option no-such-option=1",
-  "!add-group g1 --setting root=disk",
+  "!add-group g1 --setting root=tape",
   "!add-group 'Bad Name' --image 'Bad Image' --loader lilo --kernel-argument 'a b' --option ntp-servers=x --group missing --setting nothing=1",
 
   // add-node
@@ -93,7 +93,7 @@ const cases = [
     "--setting bonds.bond0.ports=lan0,lan1",
     "--setting 'interfaces.lan0={'",
     "--setting files./etc/motd.template=missing",
-    "--setting vlans.v.id=5000 --setting root=disk --setting disks.d.bus=ide",
+    "--setting vlans.v.id=5000 --setting root=tape --setting disks.d.bus=ide",
   ].map((flags) => `!add-node x1 --mac ${mac("09:01")} ${flags}`),
   ...[
     "--ip 10.77.0.60",
@@ -168,7 +168,7 @@ const cases = [
     "--option bad=1",
     "--rename n001",
     "--rename Bad_Name",
-    "--setting root=disk",
+    "--setting root=tape",
     "--setting arrays.a.level=5",
     "--unset nothing",
     "--mac bad --add-mac worse --ip bad --uuid bad --client-id zz --relay-port bad --group 'Bad Group' --image 'Bad Image' --loader lilo --kernel-argument 'a b' --option bad=1 --rename Bad_Name --setting bad=1 --unset worse",
