@@ -13,6 +13,7 @@
  *
  * While a report would differ from the last one only in its load, the agent sends a datagram instead (heartbeat.ts).
  */
+import type { GpuReport } from "./gpus.ts";
 import type { RootDiskReport } from "./root-disk.ts";
 import type { UpdatesReport } from "./updates.ts";
 
@@ -127,6 +128,8 @@ export type Hardware = {
   memoryBytes: number;
   nics: readonly NicReport[];
   disks: readonly DiskReport[];
+  /** Ordered by PCI address. Absent if the node has none, or if its agent is from a release that does not report them. */
+  gpus?: readonly GpuReport[];
   kernel: string;
   /** SMBIOS UUID, lower case. */
   uuid?: string;

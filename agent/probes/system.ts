@@ -7,21 +7,24 @@ import { FailoverCount, parseBond } from "./bonds.ts";
 import type { BondReport, DiskReport, Hardware, Load } from "../../common/contract.ts";
 import { parseCpu, type ThreadPlace } from "./cpu.ts";
 import { type DiskFiles, diskReport, type NicFiles, nicReport, type PciIds } from "./devices.ts";
+import { GpuProbe } from "./gpus.ts";
 import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "./load.ts";
 import { shortText } from "./short-text.ts";
 
 /** The parts of the hardware that cannot change while the kernel runs, and so are read once. */
-type FixedHardware = Omit<Hardware, "nics" | "disks">;
+type FixedHardware = Omit<Hardware, "nics" | "disks" | "gpus">;
 
 /** Reads machine information from /proc and /sys under `root` and passes it to the parsers. */
 export class System {
   readonly #root: string;
   readonly #failovers = new FailoverCount();
+  readonly #gpus: GpuProbe;
   #before: CpuTimes = { busy: 0, total: 0 };
   #fixed: FixedHardware | undefined;
 
   constructor(root = "/") {
     this.#root = root;
+    this.#gpus = new GpuProbe(root);
   }
 
   /** Processor time is counted from the call before; at first, from the kernel's start. */
@@ -39,7 +42,8 @@ export class System {
   hardware(): Hardware {
     this.#fixed ??= this.#readFixed();
     const nics = this.#list("sys/class/net").flatMap((name) => nicReport(this.#nicFiles(name)) ?? []);
-    return { ...this.#fixed, nics, disks: this.disks() };
+    const gpus = this.#gpus.read();
+    return { ...this.#fixed, nics, disks: this.disks(), ...(gpus.length > 0 && { gpus }) };
   }
 
   disks(): readonly DiskReport[] {
@@ -74,7 +78,12 @@ export class System {
       (name) => `${name}=${this.#text(`sys/class/net/${name}/carrier`) ?? ""}`,
     );
     // udev makes the links some time after the disk is there.
-    return [...nics, ...this.#list("sys/block"), ...this.#list("dev/disk/by-path")].join(" ");
+    return [
+      ...nics,
+      ...this.#list("sys/block"),
+      ...this.#list("dev/disk/by-path"),
+      this.#gpus.outline(),
+    ].join(" ");
   }
 
   #readFixed(): FixedHardware {

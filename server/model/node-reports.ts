@@ -63,11 +63,26 @@ const disk = z.strictObject({
   path: word.exactOptional(),
 });
 
+const gpu = z.strictObject({
+  vendor: z.enum(["nvidia", "amd"]),
+  pciAddress: word,
+  pciId: word,
+  model: word.exactOptional(),
+  driver: word.exactOptional().describe("The kernel driver that is bound to the GPU."),
+  driverVersion: word.exactOptional(),
+  deviceFile: z
+    .string()
+    .regex(/^\/dev\/(?:nvidia|dri\/renderD)\d{1,7}$/, "expected /dev/nvidiaN or /dev/dri/renderDN")
+    .exactOptional()
+    .describe("The file through which jobs use the GPU. Absent if they cannot use it."),
+});
+
 export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   cpu: z.strictObject({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
   memoryBytes: size,
   nics: z.array(nic).max(256),
   disks: z.array(disk).max(1024),
+  gpus: z.array(gpu).max(256).exactOptional(),
   kernel: word,
   uuid: word.exactOptional(),
   vendor: word.exactOptional(),
