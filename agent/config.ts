@@ -1,14 +1,21 @@
 import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import type { AgentConfig } from "../common/contract.ts";
+import { authorityFileName } from "../common/head-tls.ts";
 
 /** Reads and validates /etc/provision/agent.json. Throws an Error that lists every problem. */
 export function loadConfig(file: string): AgentConfig {
   return parseConfig(readFileSync(file, "utf8"), file);
 }
 
+/** Returns a function that reads the certificate with which the node verifies the head, or undefined if the node does not use TLS. */
+export function authorityOf({ tls }: AgentConfig, configFile: string): (() => string) | undefined {
+  return tls === true ? () => readFileSync(join(dirname(configFile), authorityFileName), "utf8") : undefined;
+}
+
 export function parseConfig(text: string, file: string): AgentConfig {
   const value = parseObject(text, file);
-  const { url, node, token, ports } = value;
+  const { url, node, token, ports, tls } = value;
   const faults = [
     isHttpUrl(url) ? [] : ["url: expected http://HOST:PORT/PATH"],
     isText(node) ? [] : ["node: missing"],
@@ -16,9 +23,16 @@ export function parseConfig(text: string, file: string): AgentConfig {
     ports === undefined || (Array.isArray(ports) && ports.every(isText))
       ? []
       : ["ports: expected a list of interface names"],
+    tls === undefined || typeof tls === "boolean" ? [] : ["tls: expected true or false"],
   ].flat();
   if (faults.length > 0) throw new Error(`${file}: ${faults.join("; ")}`);
-  return { url, node, token, ...(ports === undefined ? {} : { ports }) } as AgentConfig;
+  return {
+    url,
+    node,
+    token,
+    ...(ports === undefined ? {} : { ports }),
+    ...(tls === true && { tls }),
+  } as AgentConfig;
 }
 
 function parseObject(text: string, file: string): Partial<Record<keyof AgentConfig, unknown>> {

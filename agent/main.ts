@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../common/errors.ts";
 import { readText } from "./lib/files.ts";
 import { startCluster } from "./membership/cluster.ts";
-import { loadConfig } from "./config.ts";
+import { authorityOf, loadConfig } from "./config.ts";
 import type { JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
 import { connectHead } from "./session/head-client.ts";
 import { connectHeartbeats } from "./session/heartbeat-client.ts";
@@ -68,7 +68,7 @@ async function run(): Promise<void> {
   const config = loadConfig(configFile);
   say(`agent started on ${config.node}, reporting to ${config.url}`);
 
-  const head = connectHead(config.url);
+  const head = connectHead(config.url, authorityOf(config, configFile));
   const members = new Members();
   const joining = new Joining({ head, members, keyFile: join(stateDirectory, "member-key"), say });
   const cluster = startCluster({
@@ -81,7 +81,9 @@ async function run(): Promise<void> {
   const credentialFile = join(stateDirectory, "credential");
   const credential = (): string => openCredential(credentialFile, config.token).secret;
   const isStopping = (): Promise<boolean> => machineStops(say, join(stateDirectory, "stopping"));
-  const kexec = machineKexec(nativeProgram, isStopping);
+  // Downloads begin in plain text, where a node that uses TLS must not show its credential.
+  const sendsCredential = config.tls !== true;
+  const kexec = machineKexec(nativeProgram, isStopping, sendsCredential);
   const order = new RebootOrder({
     members,
     jobs: cluster.jobs,
@@ -90,6 +92,7 @@ async function run(): Promise<void> {
   });
   const updater = new Updater({
     url: config.url,
+    sendsCredential,
     root,
     initrdProblems: join(stateDirectory, "problems/initrd"),
     identity: () => members.own,

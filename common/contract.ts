@@ -2,14 +2,15 @@
  * The HTTP protocol between a node and the head.
  *
  * Every request of a node goes below `PROVISION_URL` (`http://HEAD:PORT/node/ID`, whatever the node is called by then) and carries
- * `Authorization: Bearer SECRET`.
+ * `Authorization: Bearer SECRET`. Requests use TLS (head-tls.ts), unless the node has booted an image version whose initrd lacks it.
  *
- *     POST /phase        boot token or credential   PhaseReport          204
+ *     POST /phase        boot token or credential   PhaseReport          204; the initrd sends its public boot ID instead
+ *     POST /overlay      boot ID, only over TLS     OverlayRequest       200: the private part of the overlay; 503: repeat it
  *     POST /credential   boot token                 CredentialRequest    204; 403 when the token is spent
  *     POST /report       credential                 NodeReport           204; 403 when the credential is not this boot's
  *     POST /wipe         boot token, spent or not   WipeRequest          204: spent, wipe now; 403: never
  *     POST /next-boot    credential                 see next-boot.ts
- *     GET  /updates      credential, then TLS       see updates.ts
+ *     GET  /updates      its own TLS                see updates.ts
  *
  * While a report would differ from the last one only in its load, the agent sends a datagram instead (heartbeat.ts).
  */
@@ -36,6 +37,9 @@ export type PhaseReport = {
   /** Seconds since the node's kernel started. */
   uptimeSeconds?: number;
 };
+
+/** `report` saves the initrd a second TLS connection. `identity` is the machine's proof that it is the node, if it has one. */
+export type OverlayRequest = { report?: PhaseReport; identity?: unknown };
 
 /**
  * Exchanges the single-use boot token for a credential. The node makes the credential itself and sends only its
@@ -172,6 +176,8 @@ export type AgentConfig = {
   token: string;
   /** What the ports are called that are described for this node. Absent: none are. */
   ports?: readonly string[];
+  /** If true, all requests use TLS. */
+  tls?: boolean;
 };
 
 /** /etc/provision/storage.json on a node; the overlay brings it, where disks are described or are to be wiped. */

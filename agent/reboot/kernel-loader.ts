@@ -12,7 +12,8 @@ export type KernelLoad = {
   program: string;
   urls: BootFileUrls;
   commandLine: string;
-  credential: string;
+  /** The head needs it only for the whole overlay of an image version without TLS. */
+  credential?: string;
   availableBytes: number;
 };
 
@@ -80,7 +81,10 @@ async function sendFiles(load: KernelLoad, kernel: Writable, initrd: Writable): 
     const failed = (error: unknown): never => {
       throw new Error(`the download of the ${file} failed: ${messageOf(error)}`);
     };
-    const headers = file === "overlay" ? { authorization: `Bearer ${load.credential}` } : {};
+    const headers =
+      file === "overlay" && load.credential !== undefined
+        ? { authorization: `Bearer ${load.credential}` }
+        : {};
     const response = await download(load.urls[file], headers).catch(failed);
     const bytes = Number(response.headers["content-length"]);
     neededBytes += copies * bytes;

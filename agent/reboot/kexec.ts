@@ -19,7 +19,11 @@ const inittab = "/etc/inittab";
 const limitMs = 60_000;
 
 /** Returns kexec for the machine that runs this agent. `program` is the native program, and `isStopping` detects a shutdown. */
-export function machineKexec(program: string, isStopping: () => Promise<boolean>): Kexec {
+export function machineKexec(
+  program: string,
+  isStopping: () => Promise<boolean>,
+  sendsCredential: boolean,
+): Kexec {
   const hasSystemd = (): boolean => existsSync("/run/systemd/system");
   return {
     obstacle: () => {
@@ -30,7 +34,13 @@ export function machineKexec(program: string, isStopping: () => Promise<boolean>
       return hasSystemd() || hasBusyBoxInit() ? undefined : "the image's init is neither systemd nor BusyBox";
     },
     load: (urls, commandLine, credential) =>
-      loadKernel({ program, urls, commandLine, credential, availableBytes: freemem() }),
+      loadKernel({
+        program,
+        urls,
+        commandLine,
+        ...(sendsCredential && { credential }),
+        availableBytes: freemem(),
+      }),
     unload: async () => {
       if (readText("/sys/kernel/kexec_loaded") === "1" && existsSync(program))
         await runProgram([program, "--kexec", "unload"], { limitMs });

@@ -1,5 +1,6 @@
 import type { Agent as HttpAgent, ClientRequest, IncomingMessage } from "node:http";
 import { rebootHeader, type RebootWhen } from "../../common/contract.ts";
+import { useHeadTls } from "../../common/head-tls.ts";
 import { heartbeatsHeader } from "../../common/heartbeat.ts";
 import { membersHeader } from "../../common/membership.ts";
 import { updatesHeader } from "../../common/updates.ts";
@@ -45,8 +46,10 @@ const defaultLimitMs = 3000;
 /** The list of the largest cluster is a quarter of this, in bytes. */
 const bodyLimit = 64 << 20;
 
-export function connectHead(url: string): HeadClient {
+/** With `authority`, which returns the certificate to trust, all requests use TLS. */
+export function connectHead(url: string, authority?: () => string): HeadClient {
   const agent = new Agent({ keepAlive: true, maxFreeSockets: 1 });
+  if (authority !== undefined) useHeadTls(agent, () => ({ url, authority: authority() }));
   const base = url.replace(/\/+$/, "");
   const ask = async (
     path: string,
@@ -94,14 +97,18 @@ function askOnce(
     },
     ...(signal === undefined ? {} : { signal }),
   });
-  const limit = setTimeout(() => outgoing.destroy(new Error(`no response within ${limitMs} ms`)), limitMs);
+  // A request that is destroyed during the TLS handshake reports that only when the handshake has ended.
+  const giveUp = (error: Error): void => {
+    reject(error);
+    outgoing.destroy(error);
+  };
+  const onAbort = (): void => giveUp(signal?.reason as Error);
+  signal?.addEventListener("abort", onAbort);
+  const limit = setTimeout(() => giveUp(new Error(`no response within ${limitMs} ms`)), limitMs);
   outgoing.on("error", (error) =>
     reject(wasStale(outgoing, error) ? new StaleConnection(error.message) : error),
   );
-  outgoing.on("close", () => {
-    clearTimeout(limit);
-    reject(new Error("the head closed the connection without a response"));
-  });
+  outgoing.on("close", () => reject(new Error("the head closed the connection without a response")));
   outgoing.on("response", (answer: IncomingMessage) => {
     const chunks: Buffer[] = [];
     let bytes = 0;
@@ -128,7 +135,10 @@ function askOnce(
     });
   });
   outgoing.end(sent.method === "GET" ? undefined : sent.body);
-  return promise;
+  return promise.finally(() => {
+    clearTimeout(limit);
+    signal?.removeEventListener("abort", onAbort);
+  });
 }
 
 function wasStale(outgoing: ClientRequest, error: NodeJS.ErrnoException): boolean {

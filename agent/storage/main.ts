@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { loadConfig } from "../config.ts";
+import { authorityOf, loadConfig } from "../config.ts";
 import type { StorageConfig, WipeRequest } from "../../common/contract.ts";
 import { connectHead } from "../session/head-client.ts";
 import { calendarOf } from "../../common/calendar.ts";
@@ -88,12 +88,12 @@ async function spend(order: string): Promise<boolean> {
 const spent = new Map<string, Promise<boolean>>();
 
 async function askHead(request: WipeRequest): Promise<boolean> {
-  const { url, token } = loadConfig(agentConfigFile);
-  const head = connectHead(url);
+  const config = loadConfig(agentConfigFile);
+  const head = connectHead(config.url, authorityOf(config, agentConfigFile));
   try {
     for (let attempt = 0; attempt < 10; attempt++) {
       try {
-        const { status } = await head.post("/wipe", token, request);
+        const { status } = await head.post("/wipe", config.token, request);
         if (status < 500) return status === 204;
       } catch (error) {
         say(`cannot confirm the wipe request with the head: ${String(error)}`);

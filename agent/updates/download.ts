@@ -20,7 +20,7 @@ export type Download = Manifest & { contents: ReadonlyMap<string, Buffer> };
 /** What the node needs to reach the head. `authority`, `certificate` and `key` are in PEM. */
 export type UpdateAccess = {
   url: string;
-  credential: string;
+  credential?: string;
   authority: string;
   certificate: string;
   key: string;
@@ -77,7 +77,11 @@ function upgrade({ url, credential }: UpdateAccess): Promise<Upgraded> {
   const outgoing = request(`${url.replace(/\/+$/, "")}/updates`, {
     agent: false,
     timeout: idleLimitMs,
-    headers: { Authorization: `Bearer ${credential}`, Connection: "Upgrade", Upgrade: updatesProtocol },
+    headers: {
+      ...(credential && { Authorization: `Bearer ${credential}` }),
+      Connection: "Upgrade",
+      Upgrade: updatesProtocol,
+    },
   });
   outgoing.on("upgrade", ({ headers }: IncomingMessage, socket: Socket) =>
     resolve({ plain: socket.setTimeout(0).setNoDelay(), resumes: resumptionHeader.toLowerCase() in headers }),

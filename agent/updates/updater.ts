@@ -12,6 +12,8 @@ import { UnitActions } from "./units.ts";
 export type UpdaterDeps = {
   /** The node's URL on the head. */
   url: string;
+  /** Whether the request for a download, which is plain text, carries the credential. Heads of earlier releases require it. */
+  sendsCredential: boolean;
   /** The node's root directory. */
   root: string;
   /** The file in which the initrd records its problems (problems/recorded.ts). */
@@ -84,7 +86,7 @@ export class Updater {
         certificate: own.certificate,
         key: own.key,
         url,
-        credential,
+        ...(this.#deps.sendsCredential && { credential }),
         authority: installed.authority,
       };
       if (this.#tls?.certificate !== own.certificate)

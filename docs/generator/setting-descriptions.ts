@@ -11,6 +11,8 @@ function addressing(section: string): Record<string, string> {
 /** The Markdown description of each per-node setting, by path. The code that applies a setting chooses its default. */
 export const settingDescriptions: Readonly<Record<string, string>> = {
   boot: "What the node starts: its image from the head (`network`) or the system on its own disk (`local`). Default: `network`.",
+  allowPlainBoot:
+    "Lets a node that has used TLS boot an image version from a release without TLS, and get its secrets in plain text. It has no effect if `requireTls` is true. Default: false.",
   root: "Where the root file system is: the image's root file on the head (`nfs`), its directory on the head (`nfs-directory`), the root file in the node's memory (`ram`), or a copy of it on the node's disk (`disk`). Default: `nfs`.",
   rootDisk:
     "For `root=disk`: the mount point of the file system that holds the copies. Default: the only ext4 file system on a single disk.",

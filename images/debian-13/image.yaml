@@ -19,6 +19,7 @@ packages:
   - dracut
   - dracut-network
   - dmsetup # sets up dm-verity in the initrd
+  - openssl # TLS to the head, in the initrd and for the journal
   - nfs-common
   - nfs-kernel-server # installed, not enabled
   - openssh-server

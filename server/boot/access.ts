@@ -50,7 +50,7 @@ export class BootAccess {
    * applies just after a restart of the head, until the node has had time to send a report.
    */
   denyBoot(node: ClusterNode, caller: Caller): DenialReason | undefined {
-    const isUp = this.#deps.stateOf(node).phase === "up" || this.#previousSystemRuns(node);
+    const isUp = this.#deps.stateOf(node).phase === "up" || this.previousSystemRuns(node);
     const reason = this.#denyAddress(node, caller) ?? (isUp ? "running" : undefined);
     if (reason !== undefined) this.#record(node, caller, "script", reason);
     return reason;
@@ -71,8 +71,19 @@ export class BootAccess {
     const { phase, lastHeartbeatMs = -Infinity } = this.#deps.stateOf(node);
     const isReporting = phase === "up" && this.#deps.clock.nowMs() - lastHeartbeatMs < lostAfterMs;
     // The kernel that kexec starts may send its token at once. That is safe, because the token came with the overlay.
-    if (isReporting || (step === "overlay" && this.#previousSystemRuns(node)))
+    if (isReporting || (step === "overlay" && this.previousSystemRuns(node)))
       throw this.#error(node, caller, step, "running");
+  }
+
+  /** Rejects a request in plain text if there is an `obstacle` to that. @throws AppError "forbidden" */
+  refusePlain(node: ClusterNode, { address }: Caller, step: Step, obstacle: string | undefined): void {
+    if (obstacle === undefined) return;
+    this.#deps.refuse(node, {
+      step,
+      address,
+      message: `${address} sent a request without TLS, but ${obstacle}`,
+    });
+    throw new AppError("forbidden", "this node must use TLS");
   }
 
   /** Records that a system still runs on the node, although its next boot has started. The node is protected as if it were up. */
@@ -91,7 +102,8 @@ export class BootAccess {
       this.#deps.addresses.confirm(node, address);
   }
 
-  #previousSystemRuns({ id }: ClusterNode): boolean {
+  /** Returns true if a system that is loading its successor with kexec has reported recently. */
+  previousSystemRuns({ id }: ClusterNode): boolean {
     return this.#deps.clock.nowMs() - (this.#previousSystemMs.get(id) ?? -Infinity) < lostAfterMs;
   }
 

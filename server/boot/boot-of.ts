@@ -1,12 +1,10 @@
 import { AppError } from "../lib/errors.ts";
-import type { Rope } from "../lib/rope.ts";
 import type { Subject } from "../model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../model/boot-identity.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { BootAccess } from "./access.ts";
-import type { AddressBook } from "./address-book.ts";
 import type { BootFile } from "./boot-urls.ts";
 import type { Credentials } from "./credentials.ts";
 
@@ -14,7 +12,6 @@ export type BootOfDeps = {
   directory: Directory;
   credentials: Credentials;
   access: BootAccess;
-  addresses: AddressBook;
 };
 
 /** A request for one of a node's files. `address` is its source address. */
@@ -67,26 +64,4 @@ export function imageOf(catalog: Pick<ImageCatalog, "find">, reference: string):
     "not-found",
     `image ${reference} was removed from the image store during this boot; the next boot script will use another version`,
   );
-}
-
-/**
- * Returns the node's overlay (the archive of its configuration files) for this boot. A running node gets it only with its credential
- * (`bearer`), which its agent sends when it loads the next kernel.
- * @throws AppError "forbidden" if the boot token has been used, or the node is still up and sending reports
- */
-export async function overlayOf(
-  deps: BootOfDeps & { overlay: (node: ClusterNode, token: string) => Promise<Rope> },
-  node: ClusterNode,
-  { nonce, address, bearer }: { nonce: string; address: string; bearer?: string | undefined },
-): Promise<Rope> {
-  const isAgent = bearer !== undefined && deps.credentials.prove(node, bearer) === "credential";
-  if (!isAgent) deps.access.requireSilence(node, { address }, "overlay");
-  if (deps.credentials.stateOfBoot(node, nonce) === "spent") {
-    throw new AppError(
-      "forbidden",
-      "the node's overlay cannot be downloaded again because the one-time boot token has already been used; reboot the node",
-    );
-  }
-  if (!isAgent) deps.addresses.beginBoot(node);
-  return await deps.overlay(node, deps.credentials.tokenOf(node, nonce));
 }

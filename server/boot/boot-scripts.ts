@@ -7,7 +7,7 @@ import type { Record as RecordEvent } from "../model/boot-event.ts";
 import { type BootIdentity, identityOf, nodeOfIdentity, subjectOf } from "../model/boot-identity.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
-import { cachedFind, type ImageCatalog, type ImageVersion } from "../model/image.ts";
+import { cachedFind, hasTlsInitrd, type ImageCatalog, type ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
 import type { RackCache } from "../model/rack-cache.ts";
@@ -28,6 +28,7 @@ import {
 } from "./boot-urls.ts";
 import { scriptArguments } from "./command-line.ts";
 import type { Credentials } from "./credentials.ts";
+import type { Exchanges } from "./exchanges.ts";
 import { rootArguments, type RootForm } from "./root-arguments.ts";
 import { ScriptCache } from "./script-cache.ts";
 
@@ -48,6 +49,7 @@ export type BootScriptsDeps = {
   catalog: ImageCatalog;
   credentials: Credentials;
   access: BootAccess;
+  exchanges: Pick<Exchanges, "imageObstacle" | "hasUsedTls">;
   templates: Readonly<Record<Dialect, Templates>>;
   /** `ipv6` is undefined if the head has no IPv6 address. No request arrives over IPv6 then. */
   urls: Readonly<{ ipv4: BootUrls; ipv6: BootUrls | undefined }>;
@@ -85,7 +87,7 @@ const placeholder = randomBytes(20).toString("hex");
 const previewNumber = "0".repeat(placeholder.length);
 
 /** In these phases, a node has fetched the kernel of its current boot and may still fetch its overlay. */
-const loadingPhases: ReadonlySet<Phase> = new Set(["kernel", "initrd", "overlay", "starting"]);
+const loadingPhases: ReadonlySet<Phase> = new Set(["kernel", "initrd", "overlay", "starting", "root"]);
 
 /** In these boot phases the node has started its image, which proves that the image has the right architecture. */
 const runningPhases: ReadonlySet<Phase> = new Set(["root", "up", "lost", "down"]);
@@ -236,6 +238,12 @@ export class BootScripts {
       record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: reason });
       return text;
     }
+    const obstacle = this.#deps.exchanges.imageObstacle(node, image);
+    if (obstacle !== undefined) {
+      record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: obstacle });
+      const text = "this node must use TLS, but its image was built without it";
+      return this.#render({ kind: "denied", machine: asked, reason: text, seconds: 10 }, asker);
+    }
     const turn = admission.ask(node.id, elapsedMs());
     if (turn.kind === "wait") {
       if (turn.joined) record({ kind: "waiting", ...subject, atMs: clock.nowMs(), before: turn.before });
@@ -258,6 +266,9 @@ export class BootScripts {
       const reason = `image ${image.name} is built for ${image.architecture}, but the node runs ${architecture}`;
       return { kind: "refused", reason };
     }
+    // The whole overlay of such a version needs the credential, which an agent with TLS does not send in plain text.
+    if (!hasTlsInitrd(image) && this.#deps.exchanges.hasUsedTls(node))
+      return { kind: "refused", reason: `image ${image.name}@${image.version} was built without TLS` };
     if (admission.ask(node.id, elapsedMs()).kind === "wait") return { kind: "queued" };
     const machine = identityOf(mac, node);
     const nonce = this.#newBoot(node, image);

@@ -12,8 +12,11 @@ export type SecretStore = {
   headKey: (make: () => string) => Promise<string>;
 };
 
-/** The kind of a request's bearer token: an unused boot token, a used one (`spent-token`), the node's credential, or invalid (`nothing`). */
-export type Proof = "boot-token" | "spent-token" | "credential" | "nothing";
+/**
+ * The kind of a request's bearer token: the ID of a boot whose token is unused, which is no secret; an unused boot token; a used one
+ * (`spent-token`); the node's credential; or invalid (`nothing`).
+ */
+export type Proof = "boot-id" | "boot-token" | "spent-token" | "credential" | "nothing";
 
 /** New boot IDs are collected for this long and then written in one batch. */
 const saveAfterMs = 200;
@@ -72,6 +75,7 @@ export class Credentials {
   }
 
   prove(node: ClusterNode, bearer: string): Proof {
+    if (sequenceOf(bearer) >= 0 && this.stateOfBoot(node, bearer) === "current") return "boot-id";
     const number = readToken(this.#headKey, node.id, bearer);
     if (number !== undefined) {
       const state = this.stateOfBoot(node, number);
@@ -92,9 +96,12 @@ export class Credentials {
     return this.#headKey.of(`storage ${machineId}`);
   }
 
-  /** Returns the token that authenticates a node's journal uploads. It permits nothing else, and is the same for every boot. */
-  logToken({ id, machineId }: ClusterNode): string {
-    return this.#headKey.of(`logs ${id} ${machineId}`);
+  /**
+   * Returns the token that authenticates a node's journal uploads. It permits nothing else, and is the same for every boot. Uploads over TLS
+   * have their own token, because the other one may have been captured.
+   */
+  logToken({ id, machineId }: ClusterNode, overTls = false): string {
+    return this.#headKey.of(`${overTls ? "tls-logs" : "logs"} ${id} ${machineId}`);
   }
 
   /**

@@ -5,10 +5,9 @@ import { messageOf } from "../lib/errors.ts";
 import type { Record as RecordEvent, Subject } from "../model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../model/boot-identity.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
-import type { ClusterNode } from "../model/node.ts";
 import type { BootScripts } from "./boot-scripts.ts";
 import type { Asker } from "./boot-script.ts";
-import { bootOf, type BootOfDeps, type FileRequest, imageOf, overlayOf } from "./boot-of.ts";
+import { bootOf, type BootOfDeps, type FileRequest, imageOf } from "./boot-of.ts";
 import {
   type BootFile,
   familyOf,
@@ -17,6 +16,7 @@ import {
   readOwnPath,
   readPxelinuxConfig,
 } from "./boot-urls.ts";
+import type { Overlays } from "./overlays.ts";
 
 export type TftpFilesDeps<File> = BootOfDeps & {
   bootScripts: BootScripts;
@@ -30,8 +30,7 @@ export type TftpFilesDeps<File> = BootOfDeps & {
   /** Opens an image file by its absolute path. It must call `onProgress` as the client downloads the file. */
   openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
   fromBytes: (bytes: Uint8Array | Rope) => File;
-  /** Builds a node's overlay, which contains its boot token. */
-  overlay: (node: ClusterNode, token: string) => Promise<Rope>;
+  overlays: Pick<Overlays, "forLoader">;
 };
 
 export type TftpFiles<File> = {
@@ -106,7 +105,9 @@ class Files<File> {
       }
       case "overlay": {
         const { node } = this.#begun({ machine, address, file: "overlay" }, file.nonce);
-        return this.#deps.fromBytes(await overlayOf(this.#deps, node, { nonce: file.nonce, address }));
+        return this.#deps.fromBytes(
+          await this.#deps.overlays.forLoader(node, { bootId: file.nonce, address }),
+        );
       }
       case "image-file": {
         return await this.#openImageFile(machine, address, file);

@@ -135,6 +135,8 @@ export type Config = {
   };
   /** Whether running nodes receive changes to their files and accounts. */
   liveUpdates: boolean;
+  /** If true, no node gets its secrets in plain text, so image versions without TLS cannot boot. */
+  requireTls: boolean;
   /** `bootServer`: PXE's own port for boot servers and proxyDHCP, 4011. */
   ports: { dhcp: number; bootServer: number; tftp: number; http: number; nfs: number; logs: number };
 };

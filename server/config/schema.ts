@@ -297,6 +297,7 @@ export const configSchema = z.strictObject({
     })
     .prefault({}),
   liveUpdates: z.boolean({ error: "expected true or false" }).exactOptional(),
+  requireTls: z.boolean({ error: "expected true or false" }).default(false),
   ports: z
     .strictObject({
       dhcp: port.default(67),

@@ -35,6 +35,7 @@ export type ConfigValues = {
   nfsBackend?: string;
   accounts?: boolean;
   liveUpdates?: boolean;
+  requireTls?: boolean;
   ports?: { dhcp?: number; bootServer?: number; tftp?: number; http?: number; nfs?: number };
 };
 
@@ -392,6 +393,14 @@ function entriesOf(values: ConfigValues): Entry[] {
       comment:
         "Whether running nodes receive changes to accounts, host names, SSH keys and the `files` setting within seconds.\n" +
         "If false, these changes wait for a reboot. If unset, it has the value of accounts.enabled.",
+    },
+    {
+      key: "requireTls",
+      value: values.requireTls,
+      fallback: false,
+      comment:
+        "Whether all nodes must use TLS for their secrets, reports and logs. If true, image versions and running agents from\n" +
+        "releases without TLS are refused. `provision doctor` lists the nodes that have them. `provision init` writes true.",
     },
     {
       key: "ports",

@@ -1,6 +1,7 @@
 import { basename, dirname } from "node:path";
 import { openConfined, openLoader } from "../boot/confined-file.ts";
 import { loaderDirectories } from "../boot/loader-directories.ts";
+import { Overlays } from "../boot/overlays.ts";
 import { tftpContact } from "../boot/tftp-contact.ts";
 import { createTftpFiles } from "../boot/tftp-files.ts";
 import type { Config } from "../config/config.ts";
@@ -16,12 +17,12 @@ import { createDeviceHttpServer } from "../http/server.ts";
 import { systemClock as clock } from "../lib/clock.ts";
 import { type Ip, prefixOf } from "../lib/ipv6.ts";
 import type { Log } from "../lib/log.ts";
-import type { Rope } from "../lib/rope.ts";
 import { nodeOfIdentity } from "../model/boot-identity.ts";
-import type { ClusterNode } from "../model/node.ts";
+import { hasTlsInitrd } from "../model/image.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
 import type { DeviceAddress } from "../net/device-socket.ts";
 import { overlayArchive } from "../nodeconfig/overlay.ts";
+import { isPublic } from "../nodeconfig/public-part.ts";
 import { flatCounters, type Component, sumCounters } from "../system/components.ts";
 import { watchingRivals } from "../system/interface-binding.ts";
 import { fileInMemory } from "../tftp/served-file.ts";
@@ -33,8 +34,8 @@ import type { Core } from "./core.ts";
 // The servers that a node boots from, as components of the head.
 
 export function httpComponent(core: Core, log: Log): Component {
-  const { config, directory, catalog, tracker, bootScripts, liveUpdates, overlay } = core;
-  const { credentials, access, addresses, refusals, registry } = core;
+  const { config, directory, catalog, tracker, bootScripts, liveUpdates } = core;
+  const { credentials, access, exchanges, refusals, registry, acceptTls } = core;
   const { interface: device, address, ipv6, ports } = config;
   const port = ports.http;
   const { nodeReports } = core.useCases;
@@ -47,7 +48,8 @@ export function httpComponent(core: Core, log: Log): Component {
       caches: core.caches,
       credentials,
       access,
-      addresses,
+      exchanges,
+      acceptTls,
       refusals,
       registry,
       nodeReports,
@@ -56,7 +58,7 @@ export function httpComponent(core: Core, log: Log): Component {
       log,
       record: tracker.record,
       loaderPlaces: (file) => loaderDirectories(config, catalog, file),
-      overlay: overlayArchiver(overlay),
+      overlays: overlaysOf(core),
     },
     { ...defaultNodeFacingLimits, cacheBytes: config.boot.cacheMebibytes * 1024 * 1024 },
   );
@@ -89,7 +91,7 @@ export function httpComponent(core: Core, log: Log): Component {
 
 /** Runs one TFTP server for each address family. */
 export function tftpComponent(core: Core, log: Log): Component {
-  const { config, bootScripts, directory, tracker, credentials, catalog, overlay } = core;
+  const { config, bootScripts, directory, tracker, credentials, catalog } = core;
   const directories = (path: string): string[] =>
     [...loaderDirectories(config, catalog, path), config.raspberryPiDirectory ?? []].flat();
   const files = createTftpFiles({
@@ -99,7 +101,6 @@ export function tftpComponent(core: Core, log: Log): Component {
     record: tracker.record,
     credentials,
     access: core.access,
-    addresses: core.addresses,
     catalog,
     firmwareOf: (machine) => {
       const node = nodeOfIdentity(machine, directory);
@@ -110,7 +111,7 @@ export function tftpComponent(core: Core, log: Log): Component {
     openLoader: shareOpens((path) => openLoader(directories(path), path), clock),
     openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), clock),
     fromBytes: fileInMemory,
-    overlay: overlayArchiver(overlay),
+    overlays: overlaysOf(core),
   });
   const addresses = [config.address, config.ipv6?.address ?? []].flat();
   const note = (fetch: Fetch): void => tracker.contacts.note(tftpContact(fetch, clock.nowMs()));
@@ -237,8 +238,21 @@ export function dhcpComponent(config: Config, server: DhcpServer, log: Log): Com
   return watchingRivals(component, { device: config.interface, port: config.ports.dhcp }, log);
 }
 
-function overlayArchiver(overlay: Core["overlay"]): (node: ClusterNode, token: string) => Promise<Rope> {
-  return async (node, token) => overlayArchive(await overlay(node, token));
+function overlaysOf(core: Core): Overlays {
+  const { credentials, access, addresses, exchanges, bootScripts, nodeFiles, directory } = core;
+  return new Overlays({
+    credentials,
+    access,
+    addresses,
+    exchanges,
+    scriptedImage: (node) => bootScripts.scriptedImage(node),
+    publicArchive: (node, bootId, image) =>
+      overlayArchive(nodeFiles.publicPart(node, directory, bootId, image)),
+    secretArchive: async (node, token, image) => {
+      const files = await core.overlay(node, token, image);
+      return overlayArchive(hasTlsInitrd(image) ? files.filter((file) => !isPublic(file)) : files);
+    },
+  });
 }
 
 /** Formats where a server listens: `10.0.0.1:69 on eth1`. */

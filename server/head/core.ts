@@ -5,10 +5,12 @@ import { HeadAccounts } from "../accounts/head-accounts.ts";
 import { BootAccess } from "../boot/access.ts";
 import { AddressBook } from "../boot/address-book.ts";
 import { Admission, defaultTurnLimits } from "../boot/admission.ts";
+import { bootOfToken } from "../boot/boot-number.ts";
 import { BootScripts } from "../boot/boot-scripts.ts";
 import { type BootUrls, bootUrls } from "../boot/boot-urls.ts";
 import { commandLineMeter } from "../boot/command-line-meter.ts";
 import { Credentials } from "../boot/credentials.ts";
+import { Exchanges } from "../boot/exchanges.ts";
 import { newRootErrors } from "../boot/root-fit.ts";
 import { RackCaches } from "../caches/rack-caches.ts";
 import type { Config } from "../config/config.ts";
@@ -29,7 +31,7 @@ import { type Log, withoutRepeatedErrors } from "../lib/log.ts";
 import { JournalStore } from "../logs/store.ts";
 import { identityOf } from "../model/boot-identity.ts";
 import { hostArchitecture } from "../model/image-architecture.ts";
-import type { ImageVersion } from "../model/image.ts";
+import { hasTlsInitrd, type ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import type { Restart } from "../model/member.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -64,6 +66,7 @@ import { createTemplates, type Templates } from "../template/engine.ts";
 import { RefusalLog } from "../tracker/refusal-log.ts";
 import { StorageWatch } from "../tracker/storage-watch.ts";
 import { Tracker } from "../tracker/tracker.ts";
+import { type AcceptTls, headTls } from "../trust/head-tls.ts";
 import { Registry } from "../trust/registry.ts";
 import type { RunningHead, UseCaseDeps } from "../use-cases/deps.ts";
 import { createUseCases, type UseCases } from "../use-cases/use-cases.ts";
@@ -73,6 +76,7 @@ export type Core = UseCaseDeps & {
   useCases: UseCases;
   directory: LiveDirectory;
   refusals: RefusalLog;
+  acceptTls: AcceptTls;
   portableRoots: PortableRoots;
   /** The boot URLs for IPv6, if the site has it. */
   urls6: BootUrls | undefined;
@@ -177,6 +181,11 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     refuse: refusals.record,
     clock,
   });
+  const exchanges = new Exchanges({
+    directory,
+    store: new NodeValuesStore(database, "node_exchanges"),
+    requireTls: config.requireTls,
+  });
 
   // These distribute work over the running nodes.
   const slurm = new SlurmCluster({
@@ -203,7 +212,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
 
   // These render what a node boots.
   const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
-  const nodeFiles = new NodeFiles(config, urls.base);
+  const authority = (): string => registry.authorityCertificate();
+  const nodeFiles = new NodeFiles(config, urls.base, authority);
   if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
   nodeFiles.addSource(slurm.fileSource);
   const caches: RackCaches = new RackCaches({
@@ -226,6 +236,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     catalog,
     credentials,
     access,
+    exchanges,
     urls: { ipv4: urls, ipv6: urls6 },
     clock,
     templates: { ipxe: templatesOf("ipxe"), grub: templatesOf("grub"), pxelinux: templatesOf("pxelinux") },
@@ -255,7 +266,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     planOf: (node) => bootScripts.planOf(node),
     bootedImage: (node) => tracker.bootFactsOf(node).image,
     phaseOf,
-    authority: () => registry.authorityCertificate(),
+    authority,
   });
   const overlay: Core["overlay"] = async (node, token, given) => {
     const image =
@@ -263,8 +274,9 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     const files = await nodeFiles.of(node, directory, {
       ...(image && { image }),
       token: token ?? "0".repeat(64),
+      bootId: bootOfToken(token ?? "0".repeat(64)),
       sshHostKey: await nodeStore.sshHostKey(node.id),
-      logToken: credentials.logToken(node),
+      logToken: credentials.logToken(node, hasTlsInitrd(image)),
       storage: {
         mark: credentials.storageMark(node.machineId),
         wipe: token === undefined ? undefined : await wipeOrders.carry(node.id, token),
@@ -307,6 +319,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     inventory,
     credentials,
     addresses,
+    exchanges,
     tokenStore,
     tracker,
     storage,
@@ -317,6 +330,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     registry,
   ]);
   inventory.onCommit(() => void frontend.sync());
+  inventory.onCommit(() => exchanges.prune());
 
   let running: RunningHead | undefined;
   const core: Omit<Core, "useCases"> = {
@@ -341,6 +355,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     credentials,
     addresses,
     access,
+    exchanges,
+    acceptTls: headTls(registry),
     slurm,
     registry,
     frontend,

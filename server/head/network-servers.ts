@@ -147,14 +147,17 @@ function ntpComponent(config: Config, searchPath: string, log: Log): Component {
 }
 
 /** Receives the nodes' journals. */
-function logsComponent({ config, directory, journals, credentials, access }: Core, log: Log): Component {
+function logsComponent(core: Core, log: Log): Component {
+  const { config, directory, journals, credentials, access, exchanges, acceptTls } = core;
   const { interface: device, address, ports } = config;
   const receiver = new JournalReceiver({
     listener: { device, address, port: ports.logs },
     store: journals,
-    authenticate: (nodeId, token, client) => {
+    acceptTls,
+    authenticate: (nodeId, token, client, overTls) => {
       const node = directory.byId(nodeId);
-      if (node === undefined || !equal(token, credentials.logToken(node))) return undefined;
+      if (node === undefined || !equal(token, credentials.logToken(node, overTls))) return undefined;
+      if (!overTls && exchanges.plainObstacle(node) !== undefined) return undefined;
       return access.isNode(node, { address: client }) ? node : undefined;
     },
     exists: ({ id, machineId }) => directory.byId(id)?.machineId === machineId,

@@ -6,3 +6,8 @@ export function clientAddress({ socket }: IncomingMessage): string {
   const zone = address.indexOf("%");
   return zone === -1 ? address : address.slice(0, zone);
 }
+
+/** Returns true if a request arrived over TLS. */
+export function isEncrypted({ socket }: IncomingMessage): boolean {
+  return "encrypted" in socket;
+}

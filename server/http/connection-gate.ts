@@ -21,6 +21,8 @@ export class ConnectionGate {
   watch(server: Server): void {
     server.maxConnections = this.#limit + excessConnections;
     server.on("connection", (socket: Socket) => {
+      // A TLS socket runs on a connection that is counted already.
+      if ("encrypted" in socket) return;
       this.#counters.connections += 1;
       if (this.#counters.connections > this.#limit) {
         this.#counters.turnedAway += 1;

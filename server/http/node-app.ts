@@ -2,6 +2,9 @@ import type { IncomingMessage, RequestListener, Server } from "node:http";
 import express, { type Express } from "express";
 import { AppError } from "../lib/errors.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
+import type { AcceptTls } from "../trust/head-tls.ts";
+import { serveTunnels } from "./agent/tls-tunnel.ts";
+import { isEncrypted } from "./client-address.ts";
 import { bootHandler, type BootHandlerDeps } from "./boot/boot-handler.ts";
 import { ConnectionGate } from "./connection-gate.ts";
 import { FileCache, type FileCacheLimits } from "./boot/file-cache.ts";
@@ -14,7 +17,7 @@ export type NodeFacingDeps = Omit<
   BootHandlerDeps,
   "files" | "scripts" | "transfers" | "isExcess" | "excessText"
 > &
-  NodeRouteDeps;
+  Omit<NodeRouteDeps, "transfers"> & { acceptTls: AcceptTls };
 
 export type NodeFacingLimits = FileCacheLimits & {
   /** A client that takes nothing for so long is cut off. 256 KiB in that time is the slowest that is served. */
@@ -45,13 +48,15 @@ export function nodeFacing(deps: NodeFacingDeps, limits: NodeFacingLimits): Node
   const isExcess = ({ socket }: IncomingMessage): boolean => gate.isExcess(socket);
   const excessText = `too many connections (limit: ${limits.connections}); retry in 5 seconds`;
   const boot = bootHandler({ ...deps, files, scripts: new ScriptBatch(), transfers, isExcess, excessText });
-  const others = nodeApp(deps, { isExcess, excessText });
+  const others = nodeApp({ ...deps, transfers }, { isExcess, excessText });
   return {
     listener: (request, response) => {
-      if (!boot(request, response)) others(request, response);
+      // Boot files are sent by the kernel, which would bypass the encryption.
+      if (isEncrypted(request) || !boot(request, response)) others(request, response);
     },
     watch: (server) => {
       gate.watch(server);
+      serveTunnels(server, deps.acceptTls, isExcess);
       // Else Node drops the answer to a client that has closed its sending half, as `nc -N` does; it documents no option for this.
       Object.assign(server, { httpAllowHalfOpen: true });
     },

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Counters } from "../lib/counters.ts";
@@ -11,7 +12,8 @@ import { parseJournalLine, type ReceivedEntry } from "./journal-json.ts";
 import type { JournalStore } from "./store.ts";
 
 /*
- * The protocol has lines of text on one TCP connection; templates/node/send-journal.hbs is the client.
+ * The protocol has lines of text on one TCP connection; templates/node/send-journal.hbs is the client. It starts TLS
+ * first, unless the node's image version has none.
  *
  *     node   provision-journal 1 NODE-ID TOKEN BOOT-ID
  *     head   ok [CURSOR]                 the last stored entry of this boot; or "denied"
@@ -22,13 +24,17 @@ import type { JournalStore } from "./store.ts";
 export type JournalReceiverDeps = {
   listener: DeviceAddress;
   store: JournalStore;
-  /** Returns the node if both the token and the source address are its own. */
-  authenticate: (nodeId: number, token: string, address: Ip) => ClusterNode | undefined;
+  /** Starts TLS as the server. */
+  acceptTls: (socket: Socket) => Socket;
+  /** Returns the node if both the token and the source address are its own, and it uses TLS where it must. */
+  authenticate: (nodeId: number, token: string, address: Ip, overTls: boolean) => ClusterNode | undefined;
   exists: (node: ClusterNode) => boolean;
   log: Log;
 };
 
 const greeting = /^provision-journal 1 (\d{1,15}) ([0-9a-f]{64}) ([0-9a-f]{32})$/;
+/** The first byte of a TLS connection: the record type `handshake` (RFC 8446 section 5.1). */
+const tlsHandshake = 22;
 const greetingMs = 10_000;
 const maxGreetingBytes = 256;
 const keepAliveMs = 10_000;
@@ -81,12 +87,26 @@ export class JournalReceiver {
     return this.#counters.all();
   }
 
-  async #serve(socket: Socket, client: Ip): Promise<void> {
-    const chunks = socket.iterator({ destroyOnReturn: false }) as AsyncIterableIterator<Buffer>;
-    const deadline = setTimeout(() => socket.destroy(), greetingMs);
-    const { line, rest } = await readGreeting(chunks).finally(() => clearTimeout(deadline));
+  /** Starts TLS if the client does, and reads the client's first line. */
+  async #open(
+    plain: Socket,
+  ): Promise<{ socket: Socket; chunks: AsyncIterator<Buffer>; line: string; rest: Buffer }> {
+    await once(plain, "readable");
+    const first = plain.read() as Buffer | null;
+    if (first !== null) plain.unshift(first);
+    const socket = first?.[0] === tlsHandshake ? this.#deps.acceptTls(plain) : plain;
+    const chunks = socket.iterator({ destroyOnReturn: false }) as AsyncIterator<Buffer>;
+    return { socket, chunks, ...(await readGreeting(chunks)) };
+  }
+
+  async #serve(plain: Socket, client: Ip): Promise<void> {
+    const deadline = setTimeout(() => plain.destroy(), greetingMs);
+    plain.once("close", () => clearTimeout(deadline));
+    const { socket, chunks, line, rest } = await this.#open(plain);
+    clearTimeout(deadline);
     const [, id, token = "", boot = ""] = greeting.exec(line) ?? [];
-    const node = id === undefined ? undefined : this.#deps.authenticate(Number(id), token, client);
+    const node =
+      id === undefined ? undefined : this.#deps.authenticate(Number(id), token, client, socket !== plain);
     if (node === undefined) {
       this.#counters.add("denied");
       socket.write("denied\n");

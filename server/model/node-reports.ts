@@ -8,6 +8,7 @@ import {
   type Hardware,
   type NodeProblem,
   type NodeReport,
+  type OverlayRequest,
   type PhaseReport,
   problemLimits,
   type StorageReport,
@@ -26,6 +27,11 @@ export const phaseReportSchema: z.ZodType<PhaseReport> = z.strictObject({
   phase: z.enum(["starting", "root", "waiting", "up", "stopping", "failed"]),
   message: z.string().max(8000).exactOptional(),
   uptimeSeconds: size.exactOptional(),
+});
+
+export const overlayRequestSchema: z.ZodType<OverlayRequest> = z.strictObject({
+  report: phaseReportSchema.exactOptional(),
+  identity: z.unknown().exactOptional(),
 });
 
 export const certificateRequestSchema: z.ZodType<CertificateRequest> = z.strictObject({

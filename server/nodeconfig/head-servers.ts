@@ -1,12 +1,14 @@
+import { headTlsName } from "../../common/head-tls.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { ImageSystem } from "../model/image-system.ts";
 import type { Templates } from "../template/engine.ts";
 import { type OverlayFile, symbolicLink, textFile } from "./overlay-file.ts";
+import { authorityOnRoot } from "./public-part.ts";
 
 /** How a node reaches the head's network servers. A server that is off is absent. */
 export type HeadServers = {
   ntpServers?: readonly Ipv4[];
-  logs?: { address: Ipv4; port: number; nodeId: number; token: string };
+  logs?: { address: Ipv4; port: number; nodeId: number; token: string; overTls?: boolean };
 };
 
 const logUnit = "provision-logs.service";
@@ -28,7 +30,8 @@ export function headServerFiles(
     files.push(textFile("/etc/systemd/timesyncd.conf.d/provision.conf", text));
   }
   if (logs !== undefined) {
-    const environment = `HEAD=${logs.address}\nPORT=${logs.port}\nNODE_ID=${logs.nodeId}\nTOKEN=${logs.token}\n`;
+    const tls = logs.overTls === true ? `AUTHORITY=${authorityOnRoot}\nTLS_NAME=${headTlsName}\n` : "";
+    const environment = `HEAD=${logs.address}\nPORT=${logs.port}\nNODE_ID=${logs.nodeId}\nTOKEN=${logs.token}\n${tls}`;
     const unit = `/usr/lib/systemd/system/${logUnit}`;
     files.push(
       { ...textFile("/etc/provision/logs.env", environment), mode: 0o600, secret: true },

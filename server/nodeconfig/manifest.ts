@@ -37,7 +37,7 @@ export function updateOf(overlay: readonly OverlayFile[], keep: readonly string[
 const subjects: readonly (readonly [RegExp, string | undefined])[] = [
   // They depend on the boot or on a pending wipe, or follow from the live files.
   [/^\/provision\/owners$|^\/etc\/ssh\/ssh_host_|\/provision\/storage\.(?:json|mjs)$/, undefined],
-  [/^\/provision\/root-disk\.env$/, undefined],
+  [/^\/provision\/(?:root-disk|boot)\.env$|\/provision\/authority\.pem$/, undefined],
   [/^\/etc\/hostname$/, "name"],
   [/^\/provision\/network\/|^\/etc\/(?:network|NetworkManager)\//, "network"],
   [/^\/etc\/fstab$/, "mounts"],

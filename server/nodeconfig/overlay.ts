@@ -3,9 +3,9 @@ import type { Templates } from "../template/engine.ts";
 import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "../lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
-import { networkFiles } from "./network/files.ts";
 import { enablingLink, type OverlayFile, publicFile, symbolicLink, textFile } from "./overlay-file.ts";
 import { ownersList, ownFiles } from "./custom-files.ts";
+import { nodeNetworkFiles, tlsFiles } from "./public-part.ts";
 import { rootDiskFiles } from "./root-disk.ts";
 import { shutdownFiles } from "./shutdown.ts";
 import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
@@ -31,7 +31,13 @@ const forUsers = {
 
 /** The rendered files. The keys and the agent are not rendered: they are what they are. */
 const rows: readonly Row[] = [
-  { path: "/provision/boot.env", template: "boot.env", place: "initrd", secret: true },
+  {
+    path: "/provision/boot.env",
+    template: "boot.env",
+    place: "initrd",
+    secret: true,
+    when: ({ tls }) => !tls,
+  },
   { path: "/etc/hostname", template: "hostname" },
   { path: "/etc/hosts", template: "hosts", common: true, live: true },
   { path: "/etc/machine-id", template: "machine-id", mode: 0o444 },
@@ -101,17 +107,11 @@ export function overlayFiles(
       };
     });
   const { privateKey, publicKey } = input.sshHostKey;
-  const network = networkFiles(templates, withRendererOfImage(input), {
-    macs: input.node.macs,
-    head: input.head.address,
-  });
+  const { tls } = input;
   const made: OverlayFile[] = [
     ...rendered,
-    ...network.map(({ text, ...file }): OverlayFile => ({
-      ...file,
-      content: Buffer.from(text),
-      secret: false,
-    })),
+    ...(tls === undefined ? [] : tlsFiles(templates, { ...input, tls })),
+    ...nodeNetworkFiles(templates, input),
     {
       place: "root",
       path: "/etc/ssh/ssh_host_ed25519_key",
@@ -155,12 +155,6 @@ export function overlayFiles(
   return [...files, ...ownersList(files)];
 }
 
-/** Makes the image's own network renderer the default. Without one, the initrd uses the files for systemd-networkd. */
-function withRendererOfImage({ settings, image }: OverlayInput): OverlayInput["settings"] {
-  const renderer = image?.system?.networkRenderer ?? "none";
-  return renderer === "none" ? settings : { ...settings, network: { renderer, ...settings.network } };
-}
-
 /**
  * Off is what systemctl(1) calls masked: nothing starts it. What is on is wanted by the system as a whole; where the image has it masked, the
  * initrd takes that away.
@@ -190,7 +184,7 @@ function command(path: string, program: string): OverlayFile {
   return { ...publicFile(path, Buffer.from(script)), mode: 0o755 };
 }
 
-/** Packs the files as an additional initrd, which the kernel unpacks over the image's initrd. */
+/** Packs the files as a cpio archive, which the kernel or the initrd unpacks over the image's initrd. */
 export function overlayArchive(files: readonly OverlayFile[]): Rope {
   const entries: CpioEntry[] = files.map(({ place, path: name, mode, content, link }) => {
     const path = place === "root" ? rootInArchive + name : name;

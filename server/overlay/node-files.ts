@@ -8,7 +8,7 @@ import { inSlices, mapInSteps, pollSockets } from "../lib/steps.ts";
 import type { Owner } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { hostArchitecture } from "../model/image-architecture.ts";
-import type { ImageVersion } from "../model/image.ts";
+import { hasTlsInitrd, type ImageVersion } from "../model/image.ts";
 import { similarityKey } from "../model/inventory-errors.ts";
 import { namesText } from "../model/names-text.ts";
 import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
@@ -26,6 +26,7 @@ import {
   renderOwnTemplate,
 } from "../nodeconfig/custom-files.ts";
 import { commonTemplates, overlayFiles } from "../nodeconfig/overlay.ts";
+import { publicPart } from "../nodeconfig/public-part.ts";
 import { storageConfig } from "../nodeconfig/storage.ts";
 import { listedNodes, nodeView, type NodeView, type OverlayInput } from "../nodeconfig/view.ts";
 import { templateDirectory } from "../paths.ts";
@@ -37,6 +38,7 @@ import { RenderInputs } from "./render-inputs.ts";
 type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs" | "image"> & {
   storage: Parameters<typeof storageConfig>[1];
   logToken?: string;
+  bootId?: string;
 };
 
 /** Files that list more nodes than this are rendered in slices. */
@@ -88,6 +90,7 @@ async function makePrograms(stateDirectory: string): Promise<Programs> {
 export class NodeFiles {
   readonly #config: Config;
   readonly #url: string;
+  readonly #authority: () => string;
   readonly #headName: string;
   readonly #sharedMount: OverlayInput["sharedMount"];
   readonly #templates = createTemplates(templateDirectory("node"), "templates/node");
@@ -98,8 +101,9 @@ export class NodeFiles {
   readonly crossPrograms: CrossPrograms;
   #programs: Promise<Programs> | undefined;
 
-  /** `url`: the head's, by HTTP. */
-  constructor(config: Config, url: string) {
+  /** `url` is the head's HTTP URL, and `authority` returns the certificate of the cluster's authority. */
+  constructor(config: Config, url: string, authority: () => string) {
+    this.#authority = authority;
     this.#config = config;
     this.#url = url;
     this.#headName = headName(config);
@@ -160,6 +164,22 @@ export class NodeFiles {
         : input;
     const contributed = contributedFiles(this.#sources, node, directory).files;
     return overlayFiles(this.#templates, { ...prepared, contributed }, this.#common);
+  }
+
+  /** Renders only the public part of an overlay, which is much cheaper than the whole. */
+  publicPart(node: ClusterNode, directory: Directory, bootId: string, image?: ImageVersion): OverlayFile[] {
+    return publicPart(this.#templates, {
+      node,
+      settings: effectiveSettings(node, directory),
+      ...(image && { image }),
+      head: this.#head(),
+      tls: { bootId, authority: this.#authority() },
+    });
+  }
+
+  #head(): OverlayInput["head"] {
+    const { address, domain } = this.#config;
+    return { name: this.#headName, address, domain, url: this.#url };
   }
 
   /** In a large inventory, caches the files that list all nodes without holding up the event loop. Returns the node's view. */
@@ -270,9 +290,9 @@ export class NodeFiles {
   #input(
     node: ClusterNode,
     directory: Directory,
-    { storage, logToken = "", ...own }: OverlayIdentity,
+    { storage, logToken = "", bootId = "", ...own }: OverlayIdentity,
   ): OverlayInput {
-    const { address, domain, accounts, networkServices: servers, ports } = this.#config;
+    const { address, accounts, networkServices: servers, ports } = this.#config;
     const settings = effectiveSettings(node, directory);
     const ntpServers = ntpServersOf(node, this.#config, directory);
     // Only systemd-networkd passes on the servers in the boot NIC's lease, and only to systemd-timesyncd.
@@ -281,14 +301,16 @@ export class NodeFiles {
       ntpServers.length > 0 &&
       system !== undefined &&
       (system.networkRenderer !== "networkd" || system.timeService === "chrony");
+    const overTls = hasTlsInitrd(own.image);
     return {
       ...own,
+      ...(overTls && { tls: { bootId, authority: this.#authority() } }),
       node,
       settings,
       storage: storageConfig(settings, storage),
       nodes: directory.nodes(),
       directory,
-      head: { name: this.#headName, address, domain, url: this.#url },
+      head: this.#head(),
       authorizedKeys: this.#inputs.authorizedKeys(),
       accounts: accounts.enabled,
       sharedMount: this.#sharedMount,
@@ -297,7 +319,9 @@ export class NodeFiles {
       ...resolverOf(node, this.#config, directory),
       headServers: {
         ...(servers.ntp || needsNtpServers ? { ntpServers } : {}),
-        ...(servers.logs ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken } } : {}),
+        ...(servers.logs
+          ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken, overTls } }
+          : {}),
       },
       ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),
     };

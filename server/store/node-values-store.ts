@@ -3,7 +3,13 @@ import { pagesOf } from "./pages.ts";
 import { onConflict } from "./statements.ts";
 
 /** Tables that have at most one JSON value for each node. */
-type Table = "node_storage" | "wipe_orders" | "member_keys" | "job_rules" | "node_addresses";
+type Table =
+  | "node_storage"
+  | "wipe_orders"
+  | "member_keys"
+  | "job_rules"
+  | "node_addresses"
+  | "node_exchanges";
 
 /** Stores at most one JSON value per node. Writes are on disk when their promise resolves. */
 export class NodeValuesStore<T> {

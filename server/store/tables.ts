@@ -85,6 +85,8 @@ export type Tables = {
   job_rules: { node_id: number; value: string };
   /** JSON: SeenAddresses */
   node_addresses: { node_id: number; value: string };
+  /** JSON: "tls" */
+  node_exchanges: { node_id: number; value: string };
   history: {
     number: number;
     bytes: number;

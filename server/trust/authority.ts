@@ -6,6 +6,7 @@ import {
   randomBytes,
   sign,
 } from "node:crypto";
+import { headTlsName } from "../../common/head-tls.ts";
 import {
   bits,
   element,
@@ -57,6 +58,16 @@ export function certify(
     extension(extensionIds.basicConstraints, sequence(), true),
     extension(extensionIds.keyUsage, keyUsages.member, true),
     extension(extensionIds.subjectAltName, sequence(uri), false),
+  ]);
+}
+
+/** Returns the PEM certificate with which the head serves nodes over TLS (common/head-tls.ts). */
+export function certifyServer(publicKey: string, { key }: Pick<Authority, "key">): string {
+  const dnsName = element(0x82, Buffer.from(headTlsName));
+  return signed(headTlsName, createPublicKey(publicKey), createPrivateKey(key), [
+    extension(extensionIds.basicConstraints, sequence(), true),
+    extension(extensionIds.keyUsage, keyUsages.member, true),
+    extension(extensionIds.subjectAltName, sequence(dnsName), false),
   ]);
 }
 

@@ -13,7 +13,7 @@ import { reconcile } from "../lib/reconcile.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Authority, KeptKey, KeptKeys, MemberBinding } from "../model/trust.ts";
-import { certify, isMemberKey, makeAuthority } from "./authority.ts";
+import { certify, certifyServer, isMemberKey, makeAuthority } from "./authority.ts";
 
 export type TrustStore = {
   authority: (make: () => Authority) => Promise<Authority>;
@@ -115,19 +115,21 @@ export class Registry {
 
   /** Creates a key and a certificate by which nodes recognize the head's own process: member 0, without a boot. */
   headIdentity(): { key: string; cert: string } {
-    const { privateKey, publicKey } = generateKeyPairSync("ec", {
-      namedCurve: "prime256v1",
-      publicKeyEncoding: { type: "spki", format: "pem" },
-      privateKeyEncoding: { type: "pkcs8", format: "pem" },
-    });
+    const { privateKey, publicKey } = newKeyPair();
     const holder = { id: 0, name: this.#deps.head.name, boot: 0 };
     return { key: privateKey, cert: certify(holder, publicKey, this.#authority as Authority) };
   }
 
-  /** Returns true if `key` is the one that was certified for this credential of the node. */
-  holdsKey(nodeId: number, credential: string, key: KeyObject): boolean {
+  /** Creates the key and the certificate with which the head serves overlays, reports and journals over TLS. */
+  serverIdentity(): { key: string; cert: string } {
+    const { privateKey, publicKey } = newKeyPair();
+    return { key: privateKey, cert: certifyServer(publicKey, this.#authority as Authority) };
+  }
+
+  /** Returns true if `key` is the one that was certified for the node's credential with this digest. */
+  holdsKey(nodeId: number, credentialDigest: string, key: KeyObject): boolean {
     const binding = this.#bindings.get(nodeId);
-    if (binding?.credentialDigest !== digest(credential)) return false;
+    if (binding?.credentialDigest !== credentialDigest) return false;
     const certified = this.#parsedKeys.get(binding) ?? createPublicKey(binding.publicKey);
     this.#parsedKeys.set(binding, certified);
     return certified.equals(key);
@@ -281,6 +283,14 @@ function jobsOfMember({
     ...(drained?.evicts === true ? { evicts: true } : {}),
     ...(limit === undefined ? {} : { jobLimit: limit }),
   };
+}
+
+function newKeyPair(): { privateKey: string; publicKey: string } {
+  return generateKeyPairSync("ec", {
+    namedCurve: "prime256v1",
+    publicKeyEncoding: { type: "spki", format: "pem" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
 }
 
 function digest(text: string): string {

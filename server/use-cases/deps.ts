@@ -3,6 +3,7 @@ import type { AddressBook } from "../boot/address-book.ts";
 import type { BootScripts } from "../boot/boot-scripts.ts";
 import type { BootUrls } from "../boot/boot-urls.ts";
 import type { Credentials } from "../boot/credentials.ts";
+import type { Exchanges } from "../boot/exchanges.ts";
 import type { RackCaches } from "../caches/rack-caches.ts";
 import type { Config } from "../config/config.ts";
 import type { Frontend } from "../frontend/frontend.ts";
@@ -75,6 +76,7 @@ export type UseCaseDeps = {
   credentials: Credentials;
   access: BootAccess;
   addresses: AddressBook;
+  exchanges: Exchanges;
   registry: Registry;
   frontend: Frontend;
   /** Returns the loader of a node, or the one for unknown machines. */

@@ -9,6 +9,8 @@ import { Admission, type AdmissionLimits, defaultTurnLimits } from "../../server
 import { BootScripts } from "../../server/boot/boot-scripts.ts";
 import { bootUrls } from "../../server/boot/boot-urls.ts";
 import { Credentials } from "../../server/boot/credentials.ts";
+import { Exchanges } from "../../server/boot/exchanges.ts";
+import { Overlays } from "../../server/boot/overlays.ts";
 import { defaultCacheTiming, RackCaches } from "../../server/caches/rack-caches.ts";
 import type { RackCache } from "../../server/model/rack-cache.ts";
 import { HeartbeatServer } from "../../server/http/agent/heartbeat-server.ts";
@@ -34,6 +36,7 @@ import { createTemplates } from "../../server/template/engine.ts";
 import { RefusalLog } from "../../server/tracker/refusal-log.ts";
 import { StorageWatch } from "../../server/tracker/storage-watch.ts";
 import { Tracker } from "../../server/tracker/tracker.ts";
+import { headTls } from "../../server/trust/head-tls.ts";
 import { Registry } from "../../server/trust/registry.ts";
 import { FastRebootUseCases } from "../../server/use-cases/fast-reboots.ts";
 import { NodeReportUseCases } from "../../server/use-cases/node-reports.ts";
@@ -148,6 +151,12 @@ export async function openBootRack(
   });
   const credentials = new Credentials(new SecretStore(database));
   await credentials.load();
+  const exchanges = new Exchanges({
+    directory,
+    store: new NodeValuesStore(database, "node_exchanges"),
+    requireTls: false,
+  });
+  await exchanges.load();
   const server = createBoundedServer(() => undefined, { ...defaultConnectionLimits, ...options.connections });
   server.listen(options.port ?? 0, "127.0.0.1");
   await once(server, "listening");
@@ -172,6 +181,7 @@ export async function openBootRack(
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     credentials,
     access,
+    exchanges,
     urls: { ipv4: urls, ipv6: urls6 },
     clock,
     catalog,
@@ -253,7 +263,17 @@ export async function openBootRack(
       record: tracker.record,
       log: silentLog,
       loaderPlaces: () => [files],
-      overlay: (_, token) => Promise.resolve(new Rope([options.overlay ?? Buffer.from(`token=${token}`)])),
+      exchanges,
+      acceptTls: headTls(registry),
+      overlays: new Overlays({
+        credentials,
+        access,
+        addresses,
+        exchanges,
+        scriptedImage: (node) => bootScripts.scriptedImage(node),
+        publicArchive: (_, bootId) => new Rope([Buffer.from(`boot=${bootId}`)]),
+        secretArchive: async (_, token) => new Rope([options.overlay ?? Buffer.from(`token=${token}`)]),
+      }),
     },
     { ...defaultNodeFacingLimits, cacheBytes: 1024 * 1024, ...options.limits },
   );

@@ -5,7 +5,7 @@ import { NodeFiles } from "../../server/overlay/node-files.ts";
 
 /** Renders a node's overlay with empty programs, which saves the seconds that it takes to build them. */
 export function overlayWithoutPrograms(core: Core, node: ClusterNode): Promise<readonly OverlayFile[]> {
-  const files = new NodeFiles(core.config, core.urls.base);
+  const files = new NodeFiles(core.config, core.urls.base, () => core.registry.authorityCertificate());
   const empty = new Uint8Array();
   files.programs = async () => ({ agent: empty, storage: empty, mon: empty, head: empty, migration: empty });
   return files.of(node, core.directory, {

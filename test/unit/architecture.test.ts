@@ -214,7 +214,7 @@ const ioPackages =
 
 /** Folders of pure logic, each with the only files in it that may import an I/O module. */
 const ioFiles: Readonly<Record<string, readonly string[]>> = {
-  common: [],
+  common: ["head-tls.ts"],
   "server/lib": [],
   "server/model": [],
   "server/config": ["export-directory.ts", "head-name.ts", "load.ts", "machine.ts"],

@@ -1,11 +1,13 @@
 import { createHash } from "node:crypto";
 import { json, Router, type Request } from "express";
-import { rebootHeader } from "../../../common/contract.ts";
+import { type PhaseReport, rebootHeader } from "../../../common/contract.ts";
 import { heartbeatsHeader } from "../../../common/heartbeat.ts";
 import { membersHeader } from "../../../common/membership.ts";
 import { updatesHeader } from "../../../common/updates.ts";
 import type { BootAccess } from "../../boot/access.ts";
 import type { Credentials, Proof } from "../../boot/credentials.ts";
+import type { Exchanges } from "../../boot/exchanges.ts";
+import type { InitrdCaller, Overlays } from "../../boot/overlays.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { AppError } from "../../lib/errors.ts";
 import type { Log } from "../../lib/log.ts";
@@ -14,13 +16,17 @@ import type { ClusterNode } from "../../model/node.ts";
 import type { RefusalLog } from "../../tracker/refusal-log.ts";
 import type { Registry } from "../../trust/registry.ts";
 import type { NodeReportUseCases } from "../../use-cases/node-reports.ts";
+import { sendBytes } from "../boot/boot-response.ts";
+import { memoryFile } from "../boot/open-file.ts";
+import type { Transfers } from "../boot/transfers.ts";
 import { checked } from "../checked.ts";
-import { clientAddress } from "../client-address.ts";
+import { clientAddress, isEncrypted } from "../client-address.ts";
 import {
   certificateRequestSchema,
   credentialRequestSchema,
   nextBootRequestSchema,
   nodeReportSchema,
+  overlayRequestSchema,
   phaseReportSchema,
   wipeRequestSchema,
 } from "../../model/node-reports.ts";
@@ -30,6 +36,9 @@ export type NodeRouteDeps = {
   directory: Directory;
   credentials: Credentials;
   access: BootAccess;
+  exchanges: Pick<Exchanges, "plainObstacle">;
+  overlays: Pick<Overlays, "forInitrd">;
+  transfers: Transfers;
   refusals: RefusalLog;
   registry: Registry;
   nodeReports: NodeReportUseCases;
@@ -47,9 +56,20 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const { node, proof } = senderOf(deps, request);
     if (proof === "nothing")
       throw refusal(deps, request, node, "a phase report with an invalid token or credential");
-    const reboot = deps.nodeReports.phase(node, checked(phaseReportSchema, request.body));
+    const report = checked(phaseReportSchema, request.body);
+    if (proof === "boot-id") requireInitrdPhase(report);
+    const reboot = deps.nodeReports.phase(node, report);
     if (reboot !== undefined) response.set(rebootHeader, reboot);
     response.status(204).end();
+  });
+
+  router.post("/node/:id/overlay", json({ limit: "16kb" }), async (request, response) => {
+    const { node, ...caller } = initrdOf(deps, request);
+    const { report, identity } = checked(overlayRequestSchema, request.body);
+    if (report !== undefined) deps.nodeReports.phase(node, requireInitrdPhase(report));
+    const archive = await deps.overlays.forInitrd(node, { ...caller, identity });
+    const sending = { transfers: deps.transfers, nowMs: deps.clock.nowMs(), onSent: () => undefined };
+    sendBytes(request, response, memoryFile(archive), sending);
   });
 
   router.post("/node/:id/credential", body, async (request, response) => {
@@ -154,10 +174,18 @@ function senderOf(
   }
   const senders = nodes.map((node) => ({ node, bearer, proof: deps.credentials.prove(node, bearer) }));
   const sender = senders.find(({ proof }) => proof !== "nothing");
-  if (sender === undefined) return { node: first, bearer, proof: "nothing" };
+  if (sender === undefined || (sender.proof === "boot-id" && !isEncrypted(request)))
+    return { node: first, bearer, proof: "nothing" };
+  if (!isEncrypted(request))
+    deps.access.refusePlain(
+      sender.node,
+      { address },
+      "credential",
+      deps.exchanges.plainObstacle(sender.node),
+    );
   if (sender.proof !== "credential") {
     deps.access.requireAddress(sender.node, { address }, "credential");
-    if (sender.proof === "boot-token") deps.access.requireSilence(sender.node, { address }, "credential");
+    if (sender.proof !== "spent-token") deps.access.requireSilence(sender.node, { address }, "credential");
     deps.access.confirm(sender.node, address);
   }
   return sender;
@@ -168,6 +196,19 @@ function memberOf(deps: NodeRouteDeps, request: Request): { node: ClusterNode; b
   const sender = senderOf(deps, request);
   if (sender.proof === "credential") return sender;
   throw refusal(deps, request, sender.node, "a credential that does not match the node's current boot");
+}
+
+/** Checks a request of a node's initrd: it uses TLS, has the ID of the current boot and the node's address, and the node is silent. */
+function initrdOf(deps: NodeRouteDeps, request: Request): InitrdCaller & { node: ClusterNode } {
+  const { node, bearer, proof } = senderOf(deps, request);
+  if (proof === "boot-id") return { node, bootId: bearer, address: clientAddress(request) };
+  throw refusal(deps, request, node, "a request without TLS, or for a boot that has ended or was superseded");
+}
+
+/** A boot ID is public, so it cannot mark a node as up or down. */
+function requireInitrdPhase(report: PhaseReport): PhaseReport {
+  if (["starting", "root", "failed"].includes(report.phase)) return report;
+  throw new AppError("forbidden", `the phase ${report.phase} needs the boot token or the credential`);
 }
 
 function refusal(deps: NodeRouteDeps, request: Request, node: ClusterNode, what: string): AppError {

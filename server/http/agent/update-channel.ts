@@ -19,7 +19,7 @@ import type { Registry } from "../../trust/registry.ts";
 
 export type UpdateChannelDeps = {
   directory: Pick<Directory, "byId">;
-  credentials: Pick<Credentials, "prove">;
+  credentials: Pick<Credentials, "prove" | "digestOf">;
   registry: Pick<Registry, "headIdentity" | "holdsKey">;
   refusals: Pick<RefusalLog, "warn">;
   liveUpdates: Pick<LiveUpdates, "update">;
@@ -68,8 +68,9 @@ export class UpdateChannel {
     const ip = request.socket.remoteAddress ?? "";
     socket.on("error", () => undefined);
     const node = directory.byId(Number(/^\/node\/(\d+)\/updates$/.exec(request.url ?? "")?.[1]));
-    const bearer = /^Bearer (\S{1,200})$/.exec(request.headers.authorization ?? "")?.[1] ?? "";
-    if (node === undefined || credentials.prove(node, bearer) !== "credential") {
+    // An agent that uses TLS for its reports sends no credential here, because this request is plain text.
+    const bearer = request.headers.authorization?.replace(/^Bearer /, "");
+    if (node === undefined || (bearer !== undefined && credentials.prove(node, bearer) !== "credential")) {
       refusals.warn({ ip }, "rejected a request for updates without a valid credential");
       socket.end("HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-length: 0\r\n\r\n", () =>
         socket.destroy(),
@@ -94,19 +95,19 @@ export class UpdateChannel {
     secure.on("close", () => this.#sockets.delete(secure));
     secure.on("error", () => undefined);
     secure.setTimeout(idleLimitMs, () => secure.destroy());
-    this.#serve(node, bearer, secure).catch((error: unknown) => {
+    this.#serve(node, secure).catch((error: unknown) => {
       this.#counters["updates.failed"] += 1;
       refusals.warn({ node: node.name, ip, error: messageOf(error) }, "could not send a live update");
       secure.destroy();
     });
   }
 
-  async #serve(node: ClusterNode, credential: string, socket: TLSSocket): Promise<void> {
-    const { registry, liveUpdates } = this.#deps;
+  async #serve(node: ClusterNode, socket: TLSSocket): Promise<void> {
+    const { credentials, registry, liveUpdates } = this.#deps;
     const line = await readLine(socket);
     const key = socket.getPeerX509Certificate()?.publicKey;
-    // The credential alone is not enough, because it travels in plain text. A resumed session has the certificate of its first handshake.
-    if (key === undefined || !registry.holdsKey(node.id, credential, key))
+    // A resumed session has the certificate of its first handshake.
+    if (key === undefined || !registry.holdsKey(node.id, credentials.digestOf(node) ?? "", key))
       throw new Error("the client does not have the key of the node's current boot");
     const have = new Set(requestSchema.parse(JSON.parse(line)).have);
     const { manifest, contents } = await liveUpdates.update(node);

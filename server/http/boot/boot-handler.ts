@@ -1,13 +1,13 @@
 import { statSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { BootScripts } from "../../boot/boot-scripts.ts";
-import { bootOf, type BootOfDeps, imageOf, nodeOf, overlayOf } from "../../boot/boot-of.ts";
+import { bootOf, type BootOfDeps, imageOf, nodeOf } from "../../boot/boot-of.ts";
 import type { Asker } from "../../boot/boot-script.ts";
 import { type Dialect, readIdentity } from "../../boot/boot-urls.ts";
+import type { Overlays } from "../../boot/overlays.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { AppError, errnoOf, httpStatusOf, messageOf } from "../../lib/errors.ts";
 import type { Log } from "../../lib/log.ts";
-import type { Rope } from "../../lib/rope.ts";
 import { loaderFiles, placesOfLoader } from "../../model/arch.ts";
 import type { Record as RecordEvent, Subject } from "../../model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../model/boot-identity.ts";
@@ -39,8 +39,7 @@ export type BootHandlerDeps = BootOfDeps & {
   isExcess: (request: IncomingMessage) => boolean;
   /** The response to such a request. It names the limit. */
   excessText: string;
-  /** Builds a node's overlay, which contains its boot token. */
-  overlay: (node: ClusterNode, token: string) => Promise<Rope>;
+  overlays: Pick<Overlays, "forLoader">;
 };
 
 /** Handles a boot request. Returns false if the path belongs to another handler. */
@@ -273,7 +272,7 @@ async function sendOverlay(
     recordCached(deps, subject, node, target.cached);
   const sending = sendingOf(deps, subject, "overlay", "overlay");
   const bearer = request.headers.authorization?.replace(/^Bearer /, "");
-  const archive = await overlayOf(deps, node, { nonce, address, bearer });
+  const archive = await deps.overlays.forLoader(node, { bootId: nonce, address, bearer });
   const onProgress = (): void => bootScripts.progress(node);
   const onSent = (bytes: number): void => {
     sending.onSent(bytes);

@@ -83,7 +83,10 @@ export class Transfer {
 
   /** Resets the connection: what the client has not taken is thrown away by the kernel too. */
   cut(): void {
-    this.#response.socket?.resetAndDestroy();
+    const { socket } = this.#response;
+    // Node cannot reset a TLS socket.
+    if (socket !== null && "encrypted" in socket) socket.destroy();
+    else socket?.resetAndDestroy();
   }
 
   close(): void {

@@ -16,8 +16,9 @@ export function installNodeFiles(tree: Tree, drivers: readonly string[]): void {
     // The checkout's umask must not decide the modes.
     if (!directory) tree.copy(source, `/${name}`, (lstatSync(source).mode & 0o100) === 0 ? 0o644 : 0o755);
   }
-  const report = path.join(commonImageFiles, "dracut/96provision/provision-report.sh");
-  tree.copy(report, "/usr/lib/provision/report", 0o755);
+  const scripts = path.join(commonImageFiles, "dracut/96provision");
+  tree.copy(path.join(scripts, "provision-report.sh"), "/usr/lib/provision/report", 0o755);
+  tree.copy(path.join(scripts, "provision-head.sh"), "/usr/lib/provision-head.sh", 0o644);
   // Enterprise Linux reads this file instead of /etc/mdadm/mdadm.conf.
   if (tree.has("/etc/mdadm.conf")) tree.link("/etc/mdadm.conf", "mdadm/mdadm.conf");
 

@@ -392,6 +392,8 @@ export const settingsSchema = z.strictObject(
   {
     /** What the node starts: its image from the head (`network`) or the system on its own disk (`local`). Default: `network`. */
     boot: choice(["network", "local"]).exactOptional(),
+    /** Lets a node that has used TLS boot an image version without it, and get its secrets in plain text. Default: false. */
+    allowPlainBoot: flag.exactOptional(),
     /**
      * Where the root file system is: `nfs` reads the image's root file from the head, `nfs-directory` mounts the image's directory
      * instead, `ram` downloads the root file into memory, and `disk` keeps a copy of it on the node's disk. Default: `nfs`.

@@ -21,6 +21,7 @@ import * as nodeAddresses from "./0012-node-addresses.ts";
 import * as apiTokens from "./0013-api-tokens.ts";
 import * as services from "./0014-services.ts";
 import * as actions from "./0015-actions.ts";
+import * as nodeExchanges from "./0016-node-exchanges.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -39,6 +40,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0013-api-tokens": apiTokens,
     "0014-services": services,
     "0015-actions": actions,
+    "0016-node-exchanges": nodeExchanges,
   };
 }
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import http from "node:http";
 import type { AddressInfo } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -32,7 +32,7 @@ test("a report sets the machine's clock by the head's where it is far off, and n
   writeFileSync(join(directory, "date"), stub, { mode: 0o755 });
   const report = async (headMs: number): Promise<void> => {
     date = new Date(headMs).toUTCString();
-    const env = { PROVISION: directory, PATH: `${directory}:${process.env["PATH"]}` };
+    const env = { PROVISION: directory, LIB: dirname(script), PATH: `${directory}:${process.env["PATH"]}` };
     await execa("bash", [script, "starting", "network up"], { env, stdio: "ignore" });
   };
   await report(Date.now());

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The root file system is mounted and writable: report that, and copy the node overlay onto it. The overlay arrived as an additional
-# initrd, which the kernel unpacked to /provision/root.
+# The root file system is mounted and writable: report that, and copy the node overlay onto it. Its files are in
+# /provision/root (private-overlay.sh).
 command -v getarg >/dev/null || . /lib/dracut-lib.sh
 PROVISION=${PROVISION:-/provision}
 RUN=${RUN:-/run}
@@ -14,7 +14,7 @@ record_problems() {
     done
 }
 
-REPORT_SECONDS=3 /usr/bin/provision-report root "root mounted" </dev/null >/dev/null 2>&1 &
+[ -e "$PROVISION/root-reported" ] || REPORT_SECONDS=3 /usr/bin/provision-report root "root mounted" </dev/null >/dev/null 2>&1 &
 _report=$!
 
 if [ -d "$PROVISION/root" ]; then

@@ -14,17 +14,21 @@ install() {
     inst_multiple awk dmesg dmsetup losetup umount
     inst_multiple bash cat chmod chown chroot cp cut date find grep head ip journalctl kill ln mkdir modprobe mount mv readlink rm sed sleep stat tail timeout touch tr uniq
     inst_multiple blkid dd e2fsck sha256sum sync # disk-root.sh
+    # systemd has brought libcrypto already, so openssl is the TLS client that adds least.
+    inst_multiple cpio openssl
     inst_multiple -o systemd-sysusers
     # kmod loads these only when it meets a compressed module, so dracut does not see that they are needed.
     inst_libdir_file 'liblzma.so.*' 'libzstd.so.*'
     inst_script "$moddir/provision-report.sh" /usr/bin/provision-report
     inst_script "$moddir/provision-fetch.sh" /usr/bin/provision-fetch
+    inst_script "$moddir/fetch-overlay.sh" /usr/bin/provision-overlay
     inst_script "$moddir/watch-boot.sh" /usr/bin/provision-watch-boot
     inst_script "$moddir/ram-root.sh" /sbin/ramroot
     inst_script "$moddir/nfs-file-root.sh" /sbin/nfsfileroot
     inst_script "$moddir/disk-root.sh" /usr/bin/provision-disk-root
     inst_script "$moddir/describe-network.sh" /usr/bin/provision-describe-network
     inst_simple "$moddir/provision-lib.sh" /usr/lib/provision-lib.sh
+    inst_simple "$moddir/provision-head.sh" /usr/lib/provision-head.sh
     inst_simple "$moddir/provision-root.sh" /usr/lib/provision-root.sh
     inst_simple "$moddir/provision-ports.sh" /usr/lib/provision-ports.sh
     # Waits before the initqueue, which knows better what to do when nothing comes up.
@@ -37,7 +41,8 @@ install() {
     inst_hook initqueue/settled 97 "$moddir/network-fallback.sh"
     inst_hook initqueue/settled 98 "$moddir/retry-root.sh"
     inst_hook pre-mount 00 "$moddir/overlay-memory.sh" # before prepare-overlayfs (01)
-    inst_hook pre-pivot 18 "$moddir/check-root.sh" # after mount-overlayfs (10)
+    inst_hook pre-pivot 17 "$moddir/check-root.sh" # after mount-overlayfs (10)
+    inst_hook pre-pivot 18 "$moddir/private-overlay.sh"
     inst_hook pre-pivot 19 "$moddir/lay-network.sh"
     inst_hook pre-pivot 20 "$moddir/lay-overlay.sh"
     inst_hook emergency 50 "$moddir/emergency.sh"

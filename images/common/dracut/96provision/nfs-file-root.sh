@@ -9,6 +9,15 @@ _options=${_source##*:}
 _source=${_source%:*}
 
 [ -d "$3/proc" ] && exit 0
+# The private part of the overlay identifies the node's disk. If the head is unavailable, dracut runs this script again.
+if grep -qs '^PROVISION_ROOT_DISK=' /provision/boot.env && [ ! -d /provision/root ]; then
+    _reason=$(PATIENCE_SECONDS=20 provision-overlay </dev/null)
+    case $? in
+        0) ;;
+        75) echo "provision: $_reason" >&2 && exit 1 ;;
+        *) provision_give_up "$_reason" ;;
+    esac
+fi
 if [ -e /provision/root-disk.env ] && provision-disk-root "$3"; then
     [ -e /dev/root ] || ln -s null /dev/root
     exit 0
