@@ -3,6 +3,7 @@ import { uptime } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../common/errors.ts";
+import { type AgentChecks, agentChecks } from "./health/agent-checks.ts";
 import { readText } from "./lib/files.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { authorityOf, loadConfig } from "./config.ts";
@@ -100,7 +101,12 @@ async function run(): Promise<void> {
     nowMs: () => performance.now(),
     say,
   });
-  const problems = problemMonitor(updater);
+  const checks: AgentChecks = agentChecks(
+    root,
+    localMountPoints,
+    () => void problems.query(checks.siteSource),
+  );
+  const { problems, pendingChecks } = problemMonitor(updater, checks);
   const rootKeeper = machineRootKeeper(stateDirectory, say);
   const session = new Session(
     {
@@ -108,7 +114,12 @@ async function run(): Promise<void> {
       credentialFile,
       head,
       heartbeats: connectHeartbeats(config.url),
-      machine: new NodeMachine(config.ports ?? [], order.report, () => currentProblems(problems), rootKeeper),
+      machine: new NodeMachine(
+        config.ports ?? [],
+        order.report,
+        { problems: () => currentProblems(problems), pendingChecks },
+        rootKeeper,
+      ),
       waitingFor: () => mountWait(missingNetworkMounts(), problems.current(), performance.now()),
       waited: (answer) => void order.heard(answer.reboot),
       clock: {
@@ -137,6 +148,7 @@ async function run(): Promise<void> {
     if (!stop.signal.aborted) throw error;
   }
 
+  checks.site.stop();
   const stops = await isStopping();
   await Promise.all([
     cluster.stop({ leaving: stops }),
@@ -152,16 +164,18 @@ class NodeMachine extends System {
   readonly #rootKeeper: RootKeeper;
   readonly jobs: () => JobsReport | undefined;
   readonly problems: () => readonly NodeProblem[];
+  readonly pendingChecks: () => readonly string[];
 
   constructor(
     ports: readonly string[],
     jobs: () => JobsReport | undefined,
-    problems: () => readonly NodeProblem[],
+    { problems, pendingChecks }: Pick<NodeMachine, "problems" | "pendingChecks">,
     rootKeeper: RootKeeper,
   ) {
     super();
     this.#rootKeeper = rootKeeper;
     this.problems = problems;
+    this.pendingChecks = pendingChecks;
     this.jobs = jobs;
     this.#ports = ports;
   }
@@ -221,31 +235,42 @@ function missingNetworkMounts(): readonly MountEntry[] {
   return missingMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "");
 }
 
-/** Returns the local file systems that storage setup mounted and that are no longer mounted. */
-function missingLocalMounts(): readonly string[] {
-  const targets = (readStatus()?.report.filesystems ?? [])
+/** Returns the local file systems that storage setup mounted. */
+function localMountPoints(): readonly string[] {
+  return (readStatus()?.report.filesystems ?? [])
     .filter(({ type, mounted }) => mounted && type !== "swap")
     .map(({ target }) => target);
+}
+
+function missingLocalMounts(): readonly string[] {
+  const targets = localMountPoints();
   return targets.length === 0 ? [] : notMounted(targets, readText("/proc/self/mounts") ?? "");
 }
 
-function problemMonitor(updater: Updater): ProblemMonitor {
+function problemMonitor(
+  updater: Updater,
+  checks: AgentChecks,
+): { problems: ProblemMonitor; pendingChecks: () => string[] } {
   const missing = (): string[] => [
     ...missingNetworkMounts().map(({ target }) => target),
     ...missingLocalMounts(),
   ];
   const direct = new DirectMounts(runBriefly);
+  const mounts = mountsAndUnits({
+    missing,
+    failed: new FailedUnits(runBriefly),
+    run: runBriefly,
+    errorOf: (target) => direct.errorOf(target),
+  });
+  // The health checks are first, because a report has room for only the first problems.
   const sources = [
+    checks.siteSource,
+    checks.spaceSource,
     () => {
       if (!existsSync("/run/systemd/system")) direct.start(missingNetworkMounts().filter(isSupervised));
       return [];
     },
-    mountsAndUnits({
-      missing,
-      failed: new FailedUnits(runBriefly),
-      run: runBriefly,
-      errorOf: (target) => direct.errorOf(target),
-    }),
+    mounts,
     nfsHealth(() => supervisedMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "")),
     pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
     () => recordedProblems(join(stateDirectory, "problems")),
@@ -253,7 +278,14 @@ function problemMonitor(updater: Updater): ProblemMonitor {
     ...(readText("/proc/cmdline")?.includes(" provision.verity=") === true ? [rootDamage()] : []),
     () => updater.problems(),
   ];
-  return new ProblemMonitor(sources, say);
+  const problems = new ProblemMonitor(sources, say);
+  // Until these have a result, the head keeps the failures from before a restart of the agent or the node.
+  const pendingChecks = (): string[] => [
+    ...checks.site.pending(),
+    ...(problems.hasResultOf(checks.spaceSource) ? [] : ["disk-space"]),
+    ...(problems.hasResultOf(mounts) ? [] : ["mounts"]),
+  ];
+  return { problems, pendingChecks };
 }
 
 /** Drops the mounts that have appeared since the last check, as the one that delayed the first report has. */

@@ -65,11 +65,13 @@ export type NodeReport = {
   jobs?: JobsReport;
   /** Everything that is wrong on the node now, in every report. Absent: nothing is. */
   problems?: readonly NodeProblem[];
+  /** The health checks that have no result since the agent started. Absent if the agent is from a release without health checks. */
+  pendingChecks?: readonly string[];
   /** Absent if the agent is from a release without live updates. */
   updates?: UpdatesReport;
 };
 
-/** A failure on a running node. `kind` is `mount`, `unit` or `file`; the head accepts and shows other kinds too. */
+/** A failure on a running node. `kind` is `mount`, `unit`, `file` or `check`; the head accepts and shows other kinds too. */
 export type NodeProblem = { kind: string; subject: string; message: string };
 
 /** The most problems in one report, and the longest texts of each, in characters. */
@@ -131,6 +133,8 @@ export type Hardware = {
   cpu: { model: string; sockets: number; cores: number; threads: number; mhz: number };
   memoryBytes: number;
   nics: readonly NicReport[];
+  /** The active InfiniBand ports, such as `mlx5_0/1`. Absent if there are none. */
+  infinibandLinks?: readonly string[];
   disks: readonly DiskReport[];
   /** Ordered by PCI address. Absent if the node has none, or if its agent is from a release that does not report them. */
   gpus?: readonly GpuReport[];

@@ -25,6 +25,8 @@ export type Heartbeat = {
   load: Load;
   /** Replaces `updates.version` of that report. */
   filesVersion?: string | undefined;
+  /** The node's wall clock, for the health check `clock`. Absent if the agent is from a release without health checks. */
+  clockMs?: number | undefined;
 };
 
 export type HeartbeatReply = {

@@ -32,6 +32,11 @@ export function notMounted(targets: readonly string[], mounts: string): readonly
   return targets.filter((target) => !mounted.has(target) && !mounted.has(realPath(target)));
 }
 
+/** Returns the file system type of each mount point in /proc/self/mounts. Of several mounts at one point, the top one counts. */
+export function mountedTypes(mounts: string): ReadonlyMap<string, string> {
+  return new Map(entries(mounts).map(({ target, type }) => [target, type]));
+}
+
 function entries(table: string): readonly MountEntry[] {
   return table.split("\n").flatMap((line) => {
     const [source = "", target, type, options = ""] = line.trim().split(/\s+/);

@@ -21,6 +21,7 @@ export type Machine = {
   /** Undefined while no jobs can be run here. */
   jobs: () => JobsReport | undefined;
   problems: () => readonly NodeProblem[];
+  pendingChecks?: () => readonly string[];
 };
 
 /** How often all of the hardware is read for what its outline does not show; a busy emulated node takes seconds for it. */
@@ -55,6 +56,7 @@ export class Sampler {
     const storage = this.#machine.storage();
     const jobs = this.#machine.jobs();
     const problems = this.#machine.problems();
+    const pendingChecks = this.#machine.pendingChecks?.();
     this.#storageSent = storage === undefined ? "" : JSON.stringify(storage);
     this.#complete = hardware.json !== this.#headHas;
     return {
@@ -66,6 +68,7 @@ export class Sampler {
       ...(storage === undefined || this.#storageSent === this.#storageHas ? {} : { storage }),
       ...(jobs === undefined ? {} : { jobs }),
       ...(problems.length === 0 ? {} : { problems }),
+      ...(pendingChecks && { pendingChecks }),
     };
   }
 

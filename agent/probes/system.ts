@@ -12,7 +12,7 @@ import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory 
 import { shortText } from "./short-text.ts";
 
 /** The parts of the hardware that cannot change while the kernel runs, and so are read once. */
-type FixedHardware = Omit<Hardware, "nics" | "disks" | "gpus">;
+type FixedHardware = Omit<Hardware, "nics" | "infinibandLinks" | "disks" | "gpus">;
 
 /** Reads machine information from /proc and /sys under `root` and passes it to the parsers. */
 export class System {
@@ -43,7 +43,14 @@ export class System {
     this.#fixed ??= this.#readFixed();
     const nics = this.#list("sys/class/net").flatMap((name) => nicReport(this.#nicFiles(name)) ?? []);
     const gpus = this.#gpus.read();
-    return { ...this.#fixed, nics, disks: this.disks(), ...(gpus.length > 0 && { gpus }) };
+    const infinibandLinks = this.#infinibandLinks();
+    return {
+      ...this.#fixed,
+      nics,
+      ...(infinibandLinks.length > 0 && { infinibandLinks }),
+      disks: this.disks(),
+      ...(gpus.length > 0 && { gpus }),
+    };
   }
 
   disks(): readonly DiskReport[] {
@@ -106,6 +113,17 @@ export class System {
       ...(product === undefined ? {} : { product }),
       firmware: existsSync(join(this.#root, "sys/firmware/efi")) ? "uefi" : "bios",
     };
+  }
+
+  /** The Ethernet ports of an RDMA card are also in this class, but they count as NICs. */
+  #infinibandLinks(): string[] {
+    return this.#list("sys/class/infiniband").flatMap((card) => {
+      const ports = `sys/class/infiniband/${card}/ports`;
+      return this.#list(ports)
+        .filter((port) => this.#text(`${ports}/${port}/link_layer`) === "InfiniBand")
+        .filter((port) => this.#text(`${ports}/${port}/state`)?.endsWith(" ACTIVE"))
+        .map((port) => `${card}/${port}`);
+    });
   }
 
   #threadPlaces(): ThreadPlace[] {

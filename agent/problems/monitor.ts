@@ -40,21 +40,29 @@ export class ProblemMonitor {
     }));
   }
 
-  /** Queries every source and logs the changes. A source that fails keeps its previous problems. */
+  /** Queries every source. */
   async check(): Promise<void> {
     const recheck = this.#checks % checksPerRecheck === 0;
     this.#checks += 1;
-    for (const source of this.#sources) {
-      try {
-        const problems = await source(recheck);
-        const before = new Set(this.#found.get(source)?.map(problemText));
-        const after = new Set(problems.map(problemText));
-        for (const line of before.difference(after)) this.#say(`no longer reported: ${line}`);
-        for (const line of after.difference(before)) this.#say(`problem: ${line}`);
-        this.#found.set(source, problems);
-      } catch (error) {
-        this.#say(`cannot check for problems: ${String(error)}`);
-      }
+    for (const source of this.#sources) await this.query(source, recheck);
+  }
+
+  /** Queries one source and logs the changes. A source that fails keeps its previous problems. */
+  async query(source: ProblemSource, recheck = false): Promise<void> {
+    try {
+      const problems = await source(recheck);
+      const before = new Set(this.#found.get(source)?.map(problemText));
+      const after = new Set(problems.map(problemText));
+      for (const line of before.difference(after)) this.#say(`no longer reported: ${line}`);
+      for (const line of after.difference(before)) this.#say(`problem: ${line}`);
+      this.#found.set(source, problems);
+    } catch (error) {
+      this.#say(`cannot check for problems: ${String(error)}`);
     }
+  }
+
+  /** Returns true once a source has returned its problems. */
+  hasResultOf(source: ProblemSource): boolean {
+    return this.#found.has(source);
   }
 }

@@ -106,6 +106,7 @@ export class Heartbeats {
       uptimeSeconds,
       load,
       filesVersion: updates?.version,
+      clockMs: Date.now(),
     });
     if (reply === undefined) this.#misses += 1;
     else [this.#run, this.#misses, this.#reportsWithoutReply] = [reply.run, 0, 0];

@@ -108,6 +108,19 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "files.NAME.secret":
     "Hides the content in command output. See [Security](security.md) for who can still obtain it. Default: `false`.",
 
+  healthChecks: "[Health checks](health.md) by name: the site's own, and changes to the built-in ones.",
+  "healthChecks.NAME.command":
+    "The shell command of a site's own check. It runs as root, and the check fails unless it exits with 0.",
+  "healthChecks.NAME.intervalSeconds":
+    "The time between two runs of the command, from 5 to 86400. Default: 60.",
+  "healthChecks.NAME.timeoutSeconds":
+    "The time after which the command is killed and the check fails, from 1 to 600. Default: 30.",
+  "healthChecks.NAME.limit":
+    "The threshold of `memory` and `disk-space` in percent, or of `clock` in seconds. Defaults: 1.5, 95 and 30.",
+  "healthChecks.NAME.enabled": "Set to `false` to skip the check. Default: `true`.",
+  "healthChecks.NAME.drain":
+    "Set to `false` to only report a failure. Default: `true` for a command, otherwise the value of `health.drain`.",
+
   slurm: "The node's part in [Slurm](slurm.md). It takes effect after `provision slurm enable`.",
   "slurm.enabled":
     "Makes the node a Slurm node. Default: `true` after `provision slurm enable all`, otherwise `false`.",

@@ -12,7 +12,7 @@ groups:
           description: Run provision status on the head. If it is running, check with provision list-tokens that the token has not expired.
 
       - alert: ProvisionComponentDown
-        expr: provision_component_up{component!~"caches|heads|schedules|image-builds"} == 0
+        expr: provision_component_up{component!~"caches|heads|health|schedules|image-builds"} == 0
         for: 2m
         labels:
           severity: critical
@@ -138,6 +138,24 @@ groups:
         annotations:
           summary: "Node {{ $labels.node }} reports a problem ({{ $labels.kind }})"
           description: "Run provision why {{ $labels.node }}."
+
+      - alert: ProvisionNodeUnhealthy
+        expr: provision_node_unhealthy unless on (job, instance, node) provision_node_drained
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.node }} fails the health check {{ $labels.check }} and takes no new work"
+          description: "Run provision why {{ $labels.node }}."
+
+      - alert: ProvisionHealthAlarm
+        expr: provision_health_alarm_nodes > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The health check {{ $labels.check }} fails on {{ $value }} nodes, which still take work"
+          description: Run provision status. Look for a common cause, such as a file server or the check itself.
 
       - alert: ProvisionDhcpPoolNearlyFull
         expr: provision_dhcp_pool_used_addresses / provision_dhcp_pool_addresses > 0.9

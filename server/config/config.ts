@@ -133,6 +133,8 @@ export type Config = {
     checkAccess: boolean;
     pollSeconds: number;
   };
+  /** `drain`: whether a node that fails a built-in health check takes no new work. */
+  health: { drain: boolean };
   /** Whether running nodes receive changes to their files and accounts. */
   liveUpdates: boolean;
   /** If true, no node gets its secrets in plain text, so image versions without TLS cannot boot. */

@@ -296,6 +296,9 @@ export const configSchema = z.strictObject({
         .default(2),
     })
     .prefault({}),
+  health: z
+    .strictObject({ drain: z.boolean({ error: "expected true or false" }).default(false) })
+    .prefault({}),
   liveUpdates: z.boolean({ error: "expected true or false" }).exactOptional(),
   requireTls: z.boolean({ error: "expected true or false" }).default(false),
   ports: z

@@ -403,6 +403,13 @@ function entriesOf(values: ConfigValues): Entry[] {
         "releases without TLS are refused. `provision doctor` lists the nodes that have them. `provision init` writes true.",
     },
     {
+      key: "health",
+      value: { drain: true },
+      comment:
+        "drain: whether a node that fails a built-in health check takes no new jobs or HTTP requests. If `false`, the failure\n" +
+        "  is only reported. `provision init` writes `true`.",
+    },
+    {
       key: "ports",
       value: values.ports === undefined ? undefined : ports,
       fallback: ports,

@@ -225,7 +225,7 @@ export class Frontend {
   }
 }
 
-function drainOf({ drained, rebooting }: JobRules): WeightedBackend["drain"] {
+function drainOf({ drained, rebooting, unhealthy }: JobRules): WeightedBackend["drain"] {
   if (drained?.evicts === true || rebooting?.evicts === true) return "close";
-  return (drained ?? rebooting) === undefined ? undefined : "finish";
+  return (drained ?? rebooting ?? unhealthy) === undefined ? undefined : "finish";
 }

@@ -17,6 +17,8 @@ import type { Config } from "../config/config.ts";
 import { headName } from "../config/head-name.ts";
 import { initializedMarker } from "../config/load.ts";
 import { Frontend } from "../frontend/frontend.ts";
+import { HealthDrains } from "../health/drains.ts";
+import { NodeChecks } from "../health/node-checks.ts";
 import type { ActiveHead } from "../heads/member.ts";
 import { readMembership, reservedAddresses } from "../heads/membership.ts";
 import type { Pair } from "../heads/pair.ts";
@@ -152,6 +154,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     store: bootStore,
     clock,
     log: retryLog,
+    foundProblems: (nodeId) => nodeChecks.problemsOf(nodeId),
     onOffered: (event, node) => addresses.observe(event, node),
   });
   const { record } = tracker;
@@ -159,6 +162,29 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const phaseOf = (node: ClusterNode): Phase => tracker.stateOf(node).phase;
   const storage = new StorageWatch({ store: storageStore, record, subjectOf, clock, log });
   const refusals = new RefusalLog({ record, subjectOf, clock, log });
+
+  // These take a node that fails a health check out of service.
+  const isUp = (node: ClusterNode): boolean => phaseOf(node) === "up";
+  const nodeChecks: NodeChecks = new NodeChecks({
+    directory,
+    config,
+    store: new NodeValuesStore(database, "expected_hardware"),
+    reportOf: (node) => tracker.reportOf(node),
+    storageOf: (nodeId) => storage.stateOf(nodeId),
+    rulesOf: jobRules.of,
+    onUnsaved: (error) => retryLog.error({ error: messageOf(error) }, "cannot save node hardware; retrying"),
+    clock,
+  });
+  const healthDrains = new HealthDrains({
+    checks: nodeChecks,
+    directory,
+    jobRules,
+    isUp,
+    record,
+    subjectOf,
+    clock,
+    log: retryLog,
+  });
 
   // These decide which client may boot as a node.
   const credentials = new Credentials(new SecretStore(database), (error) =>
@@ -300,7 +326,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     rootErrors: (nodes, proposed) =>
       newRootErrors({ directory, catalog, defaultImage: config.image, tracker }, nodes, proposed),
     checkServers: (proposed) => checkSlurmInventory({ cluster: slurm, directory, catalog }, proposed),
-    isUp: (node) => phaseOf(node) === "up",
+    isUp,
     view: () => ({
       directory,
       site,
@@ -325,6 +351,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     storage,
     wipeOrders,
     jobRules,
+    nodeChecks,
+    healthDrains,
     rolloutStore,
     slurm,
     registry,
@@ -351,6 +379,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     journals,
     tracker,
     storage,
+    nodeChecks,
+    healthDrains,
     refusals,
     credentials,
     addresses,
@@ -381,6 +411,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
       await tracker.flush();
       await credentials.stop();
       await addresses.stop();
+      await nodeChecks.stop();
       await leaseLog.close();
       await database.close();
     },

@@ -138,6 +138,7 @@ export async function createHead(
       slurm.component,
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
       { name: "tracker", start: async () => {}, stop: () => tracker.stop() },
+      { ...componentOf("health", core.healthDrains), isShown: () => core.healthDrains.hasAlarms },
       rebootComponent(core, log),
       natComponent(config, searchPath, log),
       ...servers.map(([start]) => start),

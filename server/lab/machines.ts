@@ -115,6 +115,17 @@ export async function labPower(name: string, machineName: string, action: PowerA
   return turn(paths, () => resetMachine(paths, machine));
 }
 
+/** Changes the memory or the CPUs of a machine. Takes effect at the next power-on. */
+export function labResize(
+  name: string,
+  machineName: string,
+  size: Partial<Pick<LabMachine, "memoryMiB" | "cpus">>,
+): Promise<LabMachine> {
+  const paths = labPaths(name);
+  const machine = findMachine(paths, machineName);
+  return turn(paths, () => Promise.resolve({ ...machine, ...size }));
+}
+
 /** @throws AppError("not-found") */
 export function findMachine(paths: LabPaths, name: string): LabMachine {
   const { machines } = openState(paths);

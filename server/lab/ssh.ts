@@ -35,13 +35,14 @@ export function knownHosts(nodes: readonly Pick<NodeResponse, "ip" | "sshHostKey
   return nodes.map(({ ip, sshHostKey }) => `${ip} ${sshHostKey.split(" ").slice(0, 2).join(" ")}\n`).join("");
 }
 
-/** Runs a command or a shell on a node, using this process's standard streams. @returns the exit status of ssh */
+/** Runs a command or a shell on a node, using this process's standard streams, or `input` as its input. @returns the exit status of ssh */
 export async function labSsh(
   name: string,
   node: string,
   words: readonly string[],
   connect: ConnectHead,
   user = "root",
+  input?: string,
 ): Promise<number> {
   const paths = labPaths(name);
   const { machines } = openState(paths);
@@ -56,7 +57,8 @@ export async function labSsh(
   }
   if (known !== undefined) writeFileSync(paths.knownHosts, knownHosts(known));
   const [file = "", ...args] = inNamespace(paths.namespace, sshArguments(paths, target.ip, words, user));
-  const result = await execa(file, args, { stdio: "inherit", reject: false });
+  const stdin = input === undefined ? "inherit" : Buffer.from(input);
+  const result = await execa(file, args, { stdin, stdout: "inherit", stderr: "inherit", reject: false });
   return result.exitCode ?? 255;
 }
 

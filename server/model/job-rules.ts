@@ -4,8 +4,11 @@ import type { Phase } from "./phase.ts";
 import type { JobRulesChange } from "./requests.ts";
 import type { NodeJobsResponse } from "./responses/jobs.ts";
 
-/** The administrator's rules for jobs from other nodes (remote jobs). A node without rules accepts as many as it has capacity for. */
-export type JobRules = Pick<NodeJobsResponse, "drained" | "rebooting" | "blocked" | "limit">;
+/**
+ * The rules for jobs from other nodes (remote jobs). The health checks set `unhealthy`, and the administrator sets the others. A node
+ * without rules accepts as many jobs as it has capacity for.
+ */
+export type JobRules = Pick<NodeJobsResponse, "drained" | "rebooting" | "unhealthy" | "blocked" | "limit">;
 
 /** The highest allowed limit on remote jobs, because the field in a gossip message (agent/gossip/entry.ts) holds no larger number. */
 export const mostGuestJobs = 1023;
@@ -131,7 +134,13 @@ export function withConnections(jobs: NodeJobsResponse, connections: number | un
 }
 
 /** Returns a short job status for tables, or undefined if the node has no rules. */
-export function jobsWord({
+export function jobsWord(jobs: NodeJobsResponse): string | undefined {
+  const [word, checks] = [administratorsRuleWord(jobs), jobs.unhealthy?.map(({ check }) => check)];
+  if (checks === undefined) return word;
+  return `${word === undefined ? "" : `${word}; `}unhealthy: ${checks.join(", ")}`;
+}
+
+function administratorsRuleWord({
   drained,
   rebooting,
   reboot,

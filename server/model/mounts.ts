@@ -72,3 +72,14 @@ export function mountsOf(
   }
   return all;
 }
+
+/** Returns true for a file system that a node must have: /shared, a required mount, or a file system on its disks. */
+export function isRequiredMount(
+  target: string,
+  settings: EffectiveSettings,
+  exports: readonly HeadExport[],
+): boolean {
+  const mount = mountsOf(settings, exports).get(target);
+  if (mount !== undefined) return mount.required !== false;
+  return target === "/shared" || Object.hasOwn(settings.filesystems ?? {}, target);
+}

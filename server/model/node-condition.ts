@@ -21,8 +21,8 @@ export type ConditionFacts = {
   /** Problems that a running node reports about its links, disks, mounts and units. */
   problems: readonly string[];
   updates: NodeUpdates | undefined;
-  /** Set if the node is drained or about to reboot. */
-  restriction: "drained" | "rebooting" | undefined;
+  /** Set if the node is drained, about to reboot, or out of service for a failed health check. */
+  restriction: "drained" | "rebooting" | "unhealthy" | undefined;
   /** The reason why the head refused a step of the current boot. */
   refusal: string | undefined;
   /** The time limit of the current boot step. Set only if the node has been silent for longer than that. */
@@ -44,6 +44,7 @@ export function conditionOf(facts: ConditionFacts): Condition {
     ...(behind ? ["behind: the latest files and accounts are not applied"] : []),
     ...(rebootFor.length === 0 ? [] : [`reboot needed to apply: ${rebootFor.join(", ")}`]),
   ];
+  if (restriction === "unhealthy") return { state: "degraded", label: restriction, issues };
   if (problems.length + errors.length > 0) return { state: "degraded", label: "degraded", issues };
   return { state: restriction === undefined ? "up" : "drained", label: restriction ?? "up", issues };
 }

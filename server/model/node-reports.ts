@@ -87,6 +87,7 @@ export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   cpu: z.strictObject({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
   memoryBytes: size,
   nics: z.array(nic).max(256),
+  infinibandLinks: z.array(word).max(256).exactOptional().describe("The active InfiniBand ports."),
   disks: z.array(disk).max(1024),
   gpus: z.array(gpu).max(256).exactOptional(),
   kernel: word,
@@ -183,6 +184,7 @@ export const heartbeatSchema: z.ZodType<Heartbeat> = z.object({
   uptimeSeconds: size,
   load: loadSchema,
   filesVersion: word.optional(),
+  clockMs: z.number().optional(),
 });
 
 export const rebootReportSchema = z.strictObject({ jobsLeft: count, fault: word.exactOptional() });
@@ -204,6 +206,7 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   bonds: z.array(bondReportSchema).max(64).exactOptional(),
   missingPorts: z.array(word).max(256).exactOptional(),
   problems: problemsSchema.exactOptional(),
+  pendingChecks: z.array(word).max(256).exactOptional(),
   updates: z
     .strictObject({
       version: word,

@@ -60,6 +60,7 @@ export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
     case "image":
     case "refused":
     case "bond":
+    case "health":
     case "powered-on":
     case "waiting": {
       return phase;

@@ -24,6 +24,9 @@ export const wipeRequestSchema = z.strictObject({
 });
 export type WipeDisksRequest = z.output<typeof wipeRequestSchema>;
 
+export const acceptHardwareRequestSchema = z.strictObject({ range: text, dryRun });
+export type AcceptHardwareRequest = z.output<typeof acceptHardwareRequestSchema>;
+
 const now = z.boolean().describe("Stop running jobs.");
 const fast = flag.describe("Load the next kernel with kexec and skip the firmware, where that is possible.");
 

@@ -12,6 +12,8 @@ export type WaveNode = {
   image: string | undefined;
   /** The subjects of its problems. They do not count against the new boot. */
   problems: readonly string[];
+  /** Set if its agent ran health checks. Otherwise a problem that only they find may be an old one. */
+  hadChecks?: true;
 };
 
 /** The stored state of a reboot in waves. Nodes are identified by ID, so that they can be renamed meanwhile. */
@@ -73,7 +75,7 @@ export type NodeObservation = {
   boots: number;
   /** The time since the node left its earlier boot, without the boot queue and the download of its root. */
   tryingMs: number;
-  /** True if the node is up, but the head has no report of its problems. */
+  /** True if the node is up, but the head has no report of its problems, or a health check has no result yet. */
   isUnknown: boolean;
   /** The node was last known to be in order at this time, for example because it was downloading. */
   excusedMs: number;

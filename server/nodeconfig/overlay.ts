@@ -1,3 +1,4 @@
+import { healthChecksFile } from "../../common/health-checks.ts";
 import type { Rope } from "../lib/rope.ts";
 import type { Templates } from "../template/engine.ts";
 import { ClusterFiles } from "./cluster-files.ts";
@@ -130,6 +131,7 @@ export function overlayFiles(
     // PAM logs an error at every login if the image has no locale. This creates the file only if it is missing.
     textFile("/usr/lib/tmpfiles.d/provision-locale.conf", "f /etc/locale.conf - - - - LANG=C.UTF-8\\n\n"),
     ...shutdownFiles,
+    ...healthCheckFiles(input.settings),
     ...rootDiskFiles(templates, input),
     ...headServerFiles(templates, input.headServers ?? {}, input.image?.system),
     ...(input.storage === undefined
@@ -153,6 +155,13 @@ export function overlayFiles(
   const all = [...made, ...own, ...unitLinks(services)];
   const files = [...new Map(all.map((file) => [`${file.place} ${file.path}`, file])).values()];
   return [...files, ...ownersList(files)];
+}
+
+/** Only root can read the file, because a command may name an internal server. */
+function healthCheckFiles({ healthChecks }: OverlayInput["settings"]): OverlayFile[] {
+  if (healthChecks === undefined) return [];
+  const text = `${JSON.stringify(healthChecks, undefined, 2)}\n`;
+  return [{ ...textFile(healthChecksFile, text), mode: 0o600, live: true }];
 }
 
 /**

@@ -1,5 +1,6 @@
 import { foldNames } from "../../common/fold-names.ts";
 import { messageOf } from "../lib/errors.ts";
+import { failuresText } from "../model/health.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { RunSlurm } from "./client.ts";
 import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "./queries.ts";
@@ -10,6 +11,11 @@ type States = ReadonlyMap<string, SlurmNodeDetails>;
 
 /** Marks the drains that Provision may undo. A node that an administrator has drained in Slurm has another reason. */
 const drainReason = "provision drain or reboot";
+
+/** Marks a drain for a failed health check, which Provision may undo too. The failures follow it. */
+const healthPrefix = "provision health: ";
+
+const maxReasonLength = 200;
 
 /**
  * Slurm drains a node that registers with less hardware than slurm.conf lists, and replaces any earlier reason, including
@@ -24,10 +30,10 @@ const mismatch =
  */
 const replaceableReason = "Not responding";
 
-/** Slurm is asked this often while no node drains, because a node can register at any time. */
+/** Slurm is asked this often while no command waits for a drain, because a node can register at any time. */
 const idleIntervalMs = 10_000;
 
-/** Applies `drain` and `reboot` to Slurm, and counts the jobs that they wait for. */
+/** Applies `drain`, `reboot` and failed health checks to Slurm, and counts the jobs that the commands wait for. */
 export class SlurmDrains {
   /** Why Slurm does not show the drains that Provision has requested. */
   problem: string | undefined;
@@ -36,6 +42,8 @@ export class SlurmDrains {
   /** The reasons of the administrator's own drains, by node, to restore one that Slurm has replaced. */
   readonly #foreignReasons = new Map<string, string>();
   #idleUntilMs = -Infinity;
+  /** The unhealthy nodes and their reasons at the last call. A change ends the idle time. */
+  #unhealthy = "";
   #hasController = true;
 
   /** Returns the number of jobs on a node that drains, or undefined if Slurm has not confirmed the drain yet. */
@@ -55,17 +63,26 @@ export class SlurmDrains {
 
   async apply(nodes: readonly DrainedNode[], run: RunSlurm, nowMs: number): Promise<void> {
     const draining = nodes.filter(({ rules }) => (rules.drained ?? rules.rebooting) !== undefined);
-    if (draining.length === 0 && nowMs < this.#idleUntilMs) return;
+    const unhealthy = nodes.filter(({ rules }) => rules.unhealthy !== undefined);
+    const before = this.#unhealthy;
+    this.#unhealthy = unhealthy.map((node) => `${node.name} ${reasonOf(node)}`).join("\n");
+    if (draining.length === 0 && this.#unhealthy === before && nowMs < this.#idleUntilMs) return;
     this.#idleUntilMs = -Infinity;
     let states: States = await nodeStates(run);
     await this.#keepForeignDrains(states, run);
-    const wanted = new Set(draining);
+    const wanted = new Set([...draining, ...unhealthy]);
     const isHeld = ({ name }: DrainedNode): boolean =>
       isReleasable(states.get(name)) && !this.#foreignReasons.has(name);
     // A reboot is over for Provision's rules as soon as the next boot starts, but slurmd is not running then.
     const released = nodes.filter((node) => isHeld(node) && !wanted.has(node) && node.isUp);
     const isOpen = ({ name }: DrainedNode): boolean => states.has(name) && !isDrained(states.get(name));
-    const added = draining.filter(isOpen);
+    const hasOldReason = (node: DrainedNode): boolean => {
+      const [shown, reason] = [firstReason(states.get(node.name) ?? {}), reasonOf(node)];
+      return (
+        isHeld(node) && shown !== reason && [shown, reason].some((each) => each.startsWith(healthPrefix))
+      );
+    };
+    const added = [...wanted].filter((node) => isOpen(node) || hasOldReason(node));
     const { idle = [], busy = [] } = Object.groupBy(released, ({ name }) =>
       states.get(name)?.state.startsWith("draining") === true ? "busy" : "idle",
     );
@@ -73,8 +90,9 @@ export class SlurmDrains {
     const errors = [
       await update(run, idle, "State=UNDRAIN"),
       await update(run, busy, "State=UNDRAIN", `Reason=${replaceableReason}`),
-      await update(run, added, "State=DRAIN", `Reason=${drainReason}`),
     ];
+    for (const [reason, same] of Map.groupBy(added, reasonOf))
+      errors.push(await update(run, same, "State=DRAIN", `Reason=${reason}`));
     if (released.length + added.length > 0) states = await nodeStates(run);
     const failed = [...released.filter(isHeld), ...added.filter(isOpen)].map(({ name }) => name);
     this.problem =
@@ -82,14 +100,15 @@ export class SlurmDrains {
         ? undefined
         : `Slurm has not changed the drain of ${foldNames(failed)}: ${errors.find(Boolean) ?? "scontrol reported no error"}`;
     if (draining.length > 0) await this.#countJobs(draining, isOpen, run);
-    else if (!nodes.some(isHeld)) this.#idleUntilMs = nowMs + idleIntervalMs;
+    else if (failed.length === 0 && !nodes.some((node) => isHeld(node) && !wanted.has(node)))
+      this.#idleUntilMs = nowMs + idleIntervalMs;
   }
 
   /** Remembers the drains that others have set, and gives them their reason back after a mismatch of the hardware. */
   async #keepForeignDrains(states: States, run: RunSlurm): Promise<void> {
     for (const [name, node] of states) {
       const former = this.#foreignReasons.get(name);
-      if (!isDrained(node) || firstReason(node) === drainReason) this.#foreignReasons.delete(name);
+      if (!isDrained(node) || hasOwnReason(node)) this.#foreignReasons.delete(name);
       else if (!isMismatch(node)) this.#foreignReasons.set(name, firstReason(node));
       else if (node.flags.includes("invalid_reg")) continue;
       else if (former !== undefined) await update(run, [{ name }], "State=DRAIN", `Reason=${former}`);
@@ -128,7 +147,21 @@ function isDrained(node: SlurmNodeDetails | undefined): boolean {
 
 function isReleasable(node: SlurmNodeDetails | undefined): boolean {
   if (node === undefined || !node.flags.includes("drain") || node.flags.includes("invalid_reg")) return false;
-  return firstReason(node) === drainReason || isMismatch(node);
+  return hasOwnReason(node) || isMismatch(node);
+}
+
+function hasOwnReason(node: SlurmNodeDetails): boolean {
+  const reason = firstReason(node);
+  return reason === drainReason || reason.startsWith(healthPrefix);
+}
+
+/** A check's output is reduced to characters that scontrol and sinfo pass on unchanged, and to nothing like Slurm's separator. */
+function reasonOf({ rules: { unhealthy } }: DrainedNode): string {
+  if (unhealthy === undefined) return drainReason;
+  const text = failuresText(unhealthy)
+    .replaceAll(/[^\w .,:;%/+()<>-]/g, "?")
+    .replaceAll(/ +(?=[ :])/g, "");
+  return `${healthPrefix}${text}`.slice(0, maxReasonLength).replace(/[ :]+$/, "");
 }
 
 function isMismatch(node: SlurmNodeDetails): boolean {
@@ -138,7 +171,7 @@ function isMismatch(node: SlurmNodeDetails): boolean {
 }
 
 /** Slurm appends its own reasons, as in "bad fan : Not responding". */
-function firstReason({ reason = "none" }: SlurmNodeDetails): string {
+function firstReason({ reason = "none" }: Pick<SlurmNodeDetails, "reason">): string {
   return reason.split(" : ")[0] ?? "";
 }
 

@@ -9,7 +9,11 @@ export type JobRulesStore = {
 };
 
 const none: JobRules = {};
-const listed = (rules: JobRules): JobRules => without(rules, "rebooting");
+/** Returns the part of the rules that the member list shows. */
+const listed = (rules: JobRules): object => ({
+  ...without(rules, "rebooting"),
+  unhealthy: rules.unhealthy !== undefined,
+});
 
 /** The rules for remote jobs on every node. The in-memory copy is updated only after the database write. */
 export class JobRulesTable {
@@ -53,13 +57,13 @@ export class JobRulesTable {
    */
   change(
     nodeIds: readonly number[],
-    change: (rules: JobRules) => JobRules,
+    change: (rules: JobRules, nodeId: number) => JobRules,
     { dryRun = false }: { dryRun?: boolean } = {},
   ): Promise<ReadonlySet<number>> {
     return this.#serially(async () => {
       const changed = nodeIds.flatMap((id) => {
         const before = this.of(id);
-        const after = change(before);
+        const after = change(before, id);
         return after === before ? [] : [[id, after] as const];
       });
       if (!dryRun && changed.length > 0) {

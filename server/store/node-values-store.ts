@@ -5,6 +5,7 @@ import { onConflict } from "./statements.ts";
 /** Tables that have at most one JSON value for each node. */
 type Table =
   | "node_storage"
+  | "expected_hardware"
   | "wipe_orders"
   | "member_keys"
   | "job_rules"

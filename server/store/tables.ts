@@ -81,6 +81,8 @@ export type Tables = {
   wipe_orders: { node_id: number; value: string };
   /** JSON: MemberBinding */
   member_keys: { node_id: number; value: string };
+  /** JSON: HardwareRecord */
+  expected_hardware: { node_id: number; value: string };
   /** JSON: JobRules */
   job_rules: { node_id: number; value: string };
   /** JSON: SeenAddresses */

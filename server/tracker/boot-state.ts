@@ -36,6 +36,7 @@ const ownWords: ReadonlySet<BootEvent["kind"]> = new Set([
   "stopping",
   "failed",
   "bond",
+  "health",
   "storage",
 ]);
 

@@ -68,6 +68,7 @@ export function textOf(event: BootEvent): string {
     case "failed": {
       return `failed: ${event.message}`;
     }
+    case "health":
     case "storage": {
       return event.message;
     }

@@ -1,4 +1,10 @@
-import type { BondReport, Load, NodeProblem, NodeReport } from "../../common/contract.ts";
+import {
+  type BondReport,
+  type Load,
+  type NodeProblem,
+  type NodeReport,
+  problemLimits,
+} from "../../common/contract.ts";
 import type { BootFacts } from "../model/boot-record.ts";
 import type { HeardJobs } from "../model/job-rules.ts";
 import { type BootState, newBootState } from "./boot-state.ts";
@@ -48,14 +54,16 @@ export function reportOfBoot({ latest, boot }: NodeBootState): NodeReport | unde
   return latest?.bootId === boot?.id ? latest?.report : undefined;
 }
 
-export function nodeStatus(state: NodeBootState | undefined): NodeStatus {
+/** `found` are the problems that the head has found on the node. */
+export function nodeStatus(state: NodeBootState | undefined, found?: readonly NodeProblem[]): NodeStatus {
   const latest = state?.latest;
   const current = state?.phase === "up" ? reportOfBoot(state) : undefined;
+  const reported = current?.problems ?? [];
   return {
     load: latest?.report.load,
     bonds: current?.bonds ?? [],
     missingPorts: current?.missingPorts ?? [],
-    problems: current?.problems ?? [],
+    problems: current && found ? [...found, ...reported].slice(0, problemLimits.count) : reported,
     jobs: latest?.isOutdated === false ? latest.report : undefined,
     wait: state?.wait,
   };

@@ -1,4 +1,4 @@
-import { type Hardware, lostAfterMs, type NodeReport } from "../../common/contract.ts";
+import { type Hardware, lostAfterMs, type NodeProblem, type NodeReport } from "../../common/contract.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { Mac } from "../lib/mac.ts";
@@ -58,6 +58,8 @@ type TrackerDeps = {
   clock: Clock;
   log: Log;
   unknownMachineLimits?: UnknownMachineLimits;
+  /** Returns the problems that the head has found on a node, such as missing hardware. */
+  foundProblems?: (nodeId: number) => readonly NodeProblem[] | undefined;
   /** Called for every DHCP offer, even if its event is delayed (HeldEvents) or dropped by a rate limit. */
   onOffered?: (event: BootEvent & { kind: "offered" }, node: ClusterNode | undefined) => void;
 };
@@ -240,13 +242,18 @@ export class Tracker {
   }
 
   statusOf(node: ClusterNode): NodeStatus {
-    return nodeStatus(this.#nodes.get(node.id));
+    return nodeStatus(this.#nodes.get(node.id), this.#deps.foundProblems?.(node.id));
   }
 
   /** Returns true if the head has a full report of the node's current boot. Until then, the node's status shows no problems. */
   hasReportOf(node: ClusterNode): boolean {
+    return this.reportOf(node) !== undefined;
+  }
+
+  /** Returns the latest full report of the node's current boot. */
+  reportOf(node: ClusterNode): NodeReport | undefined {
     const state = this.#nodes.get(node.id);
-    return state !== undefined && reportOfBoot(state) !== undefined && state.latest?.hasOnlyLoad !== true;
+    return state === undefined || state.latest?.hasOnlyLoad === true ? undefined : reportOfBoot(state);
   }
 
   /** Marks the job data in the node's latest report as outdated. Called when the node's job rules change. */

@@ -274,12 +274,13 @@ export class Registry {
 
 function jobsOfMember({
   drained,
+  unhealthy,
   blocked,
   limit,
 }: JobRules): Pick<Member, "guests" | "drained" | "evicts" | "jobLimit"> {
   return {
     guests: blocked !== true,
-    drained: drained !== undefined,
+    drained: (drained ?? unhealthy) !== undefined,
     ...(drained?.evicts === true ? { evicts: true } : {}),
     ...(limit === undefined ? {} : { jobLimit: limit }),
   };

@@ -12,6 +12,7 @@ import type { SlurmChangeResponse } from "../model/responses/slurm.ts";
 import type { DisableSlurmRequest, EnableSlurmRequest } from "../model/slurm.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
 import type { DiskWipeUseCases } from "./disk-wipes.ts";
+import type { HealthUseCases } from "./health.ts";
 import type { ImageUseCases } from "./images.ts";
 import type { JobRuleUseCases } from "./job-rules.ts";
 import type { PowerUseCases } from "./power.ts";
@@ -21,6 +22,7 @@ import type { SlurmUseCases } from "./slurm.ts";
 type Deps = {
   history: HistoryStore;
   jobRules: JobRuleUseCases;
+  health: HealthUseCases;
   rollouts: RolloutUseCases;
   power: PowerUseCases;
   diskWipes: DiskWipeUseCases;
@@ -77,6 +79,17 @@ export class ActionUseCases {
         ...changed.map((name) => ({ name })),
         ...failed.map(({ name, message }) => ({ name, error: message })),
       ]),
+    );
+  }
+
+  acceptHardware(request: requests.AcceptHardwareRequest, author: Author): Promise<ChangeResponse> {
+    const verb = "accept the hardware of";
+    const work = () => this.#deps.health.acceptHardware(request);
+    return this.#run(`${verb} ${request.range}`, request, author, work, ({ changed }) =>
+      nodesReport(
+        verb,
+        changed.map((name) => ({ name })),
+      ),
     );
   }
 

@@ -7,6 +7,8 @@ import type { Exchanges } from "../boot/exchanges.ts";
 import type { RackCaches } from "../caches/rack-caches.ts";
 import type { Config } from "../config/config.ts";
 import type { Frontend } from "../frontend/frontend.ts";
+import type { HealthDrains } from "../health/drains.ts";
+import type { NodeChecks } from "../health/node-checks.ts";
 import type { Pair } from "../heads/pair.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import type { ListenerStatus, ComponentStatus } from "../model/responses/head.ts";
@@ -68,6 +70,8 @@ export type UseCaseDeps = {
   leaseLog: LeaseLog;
   bootStore: BootStore;
   storage: StorageWatch;
+  nodeChecks: NodeChecks;
+  healthDrains: HealthDrains;
   wipeOrders: WipeOrders;
   jobRules: JobRulesTable;
   rolloutStore: RolloutStore;

@@ -20,6 +20,7 @@ import { isAccessRefusal, withAccessFindings } from "../tracker/access-findings.
 import { linkTroubles } from "../tracker/bond-changes.ts";
 import { withCacheFindings } from "../tracker/cache-findings.ts";
 import { diagnose } from "../tracker/diagnosis.ts";
+import { withHealthFindings } from "../tracker/health-findings.ts";
 import { withNodeFindings } from "../tracker/node-findings.ts";
 import { withUpdateFindings } from "../tracker/update-findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
@@ -33,6 +34,7 @@ type Deps = Pick<
   | "directory"
   | "tracker"
   | "jobRules"
+  | "healthDrains"
   | "bootStore"
   | "bootScripts"
   | "storage"
@@ -112,12 +114,14 @@ export class DiagnoseUseCases {
     const withCaches = withCacheFindings({ ...answer, findings }, timeline, cacheProblems);
     const withPower = await this.#power.withPowerState(withCaches, node, powerOf);
     const { problems, wait } = tracker.statusOf(node);
-    return withNodeFindings(withUpdateFindings(withPower, updates), {
+    const withProblems = withNodeFindings(withUpdateFindings(withPower, updates), {
       ip: node.ip,
       problems,
       wait,
       nowMs: systemClock.nowMs(),
     });
+    const { unhealthy } = deps.jobRules.of(node.id);
+    return withHealthFindings(withProblems, unhealthy, deps.healthDrains.alarmsOf(node.id));
   }
 
   async #mexecFindings(architecture: ImageArchitecture = hostArchitecture): Promise<string[]> {

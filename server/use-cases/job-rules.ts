@@ -10,6 +10,7 @@ import {
   withConnections,
   withSlurmJobs,
 } from "../model/job-rules.ts";
+import { unhealthyText } from "../model/health.ts";
 import type { JobRulesRequest } from "../model/requests.ts";
 import type { JobStatusResponse, NodeJobsResponse } from "../model/responses/jobs.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -53,6 +54,10 @@ export class JobRuleUseCases {
     const names = (wanted: boolean): string[] =>
       nodes.filter(({ id }) => changed.has(id) === wanted).map(({ name }) => name);
     const text = changeText(change);
+    const stillUnhealthy = (change.kind === "undrain" ? nodes : []).flatMap(({ id, name }) => {
+      const { unhealthy } = jobRules.of(id);
+      return unhealthy === undefined ? [] : `${name}: ${unhealthyText(unhealthy)}`;
+    });
     return {
       dryRun,
       changed: names(true),
@@ -61,7 +66,7 @@ export class JobRuleUseCases {
         name,
         message: "is not up, so it cannot receive the reboot request; power-cycle it instead",
       })),
-      lines: await mapInSlices(names(true), (name) => `${name}: ${text}`),
+      lines: [...(await mapInSlices(names(true), (name) => `${name}: ${text}`)), ...stillUnhealthy],
     };
   }
 

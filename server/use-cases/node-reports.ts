@@ -16,6 +16,8 @@ type Deps = Pick<
   "tracker" | "storage" | "jobRules" | "wipeOrders" | "credentials" | "access" | "addresses" | "registry"
 > & {
   fastReboots: FastRebootUseCases;
+  nodeChecks: Pick<UseCaseDeps["nodeChecks"], "reported" | "observeClock">;
+  healthDrains: Pick<UseCaseDeps["healthDrains"], "failed">;
   liveUpdates: Pick<UseCaseDeps["liveUpdates"], "reported">;
   frontend: Pick<UseCaseDeps["frontend"], "connectionsOf">;
   slurm: Pick<UseCaseDeps["slurm"], "jobsOn">;
@@ -87,6 +89,8 @@ export class NodeReportUseCases {
     const { uptimeSeconds, updates } = report;
     const last: LastReport = { uptimeSeconds, ...(updates && { updates }), address, hadOrders: true };
     this.#lastReports.set(node.id, last);
+    // A node joins the cluster after this response, so its first member list already shows a drain for missing hardware.
+    await this.#deps.healthDrains.failed(this.#deps.nodeChecks.reported(node, report));
     const versions = await this.#versionsFor(node, address, updates);
     const orders = this.#ordersOf(node);
     last.hadOrders = hasAny(orders);
@@ -96,6 +100,7 @@ export class NodeReportUseCases {
   /** Records a heartbeat from `address`, and decides whether the node must send a report. */
   async heartbeat(node: ClusterNode, heartbeat: Heartbeat, address: string): Promise<HeartbeatOutcome> {
     const isKnown = this.#deps.tracker.stillAlive(node, heartbeat);
+    if (heartbeat.clockMs !== undefined) this.#deps.nodeChecks.observeClock(node, heartbeat.clockMs);
     const last = this.#lastReports.get(node.id);
     if (hasAny(this.#ordersOf(node))) return { next: "report" };
     if (last === undefined) return { next: this.#firstReports.take(this.#clock.nowMs()) ? "report" : "wait" };

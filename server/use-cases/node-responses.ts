@@ -1,4 +1,5 @@
 import type { BondReport, Hardware, StorageReport } from "../../common/contract.ts";
+import { gpuName } from "../../common/gpus.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { secretFiles, withoutSecrets } from "../model/settings/hidden.ts";
@@ -90,10 +91,13 @@ export function briefNodeResponse(node: NodeResponse): BriefNodeResponse {
   if (node.storage !== undefined) brief.storage = storageWord(node.storage);
   if (lastHeartbeatMs !== undefined) brief.lastHeartbeatMs = lastHeartbeatMs;
   if (hardware !== undefined) {
-    const { cpu, memoryBytes, nics } = hardware;
+    const { cpu, memoryBytes, gpus, nics } = hardware;
     brief.hardware = {
       cpu: { model: cpu.model, threads: cpu.threads },
       memoryBytes,
+      ...(gpus && {
+        gpus: gpus.map((gpu) => ({ name: gpuName(gpu), usable: gpu.deviceFile !== undefined })),
+      }),
       nics: nics.map((nic) => ({ name: nic.name, linkUp: nic.linkUp })),
     };
   }

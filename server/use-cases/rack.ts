@@ -174,7 +174,7 @@ export class RackUseCases {
       phase,
       problems: phase === "up" ? this.#problemsOf(node) : [],
       updates: this.#updates.of(node),
-      restriction: rules.rebooting ? "rebooting" : rules.drained ? "drained" : undefined,
+      restriction: (["rebooting", "unhealthy", "drained"] as const).find((rule) => rules[rule] !== undefined),
       refusal: progress?.refusal?.message,
       stalledAfterMs: this.#exceededPatience(node, nodeState, progress, nowMs),
     });

@@ -34,10 +34,12 @@ export class StatusUseCases {
     const { config, directory, tracker } = deps;
     const nodes: Record<string, number> = {};
     const degraded: string[] = [];
+    const unhealthy: string[] = [];
     for (const node of directory.nodes()) {
       const { phase } = tracker.stateOf(node);
       nodes[phase] = (nodes[phase] ?? 0) + 1;
       if (linkTroubles(tracker.statusOf(node)).length > 0) degraded.push(node.name);
+      if (deps.jobRules.of(node.id).unhealthy !== undefined) unhealthy.push(node.name);
     }
     const api = this.listener();
     return {
@@ -67,6 +69,7 @@ export class StatusUseCases {
         .nodes()
         .filter(({ id }) => deps.jobRules.of(id).drained !== undefined)
         .map(({ name }) => name),
+      ...(unhealthy.length === 0 ? {} : { unhealthy }),
       unknownMachines: tracker.discovered().length,
       leases,
       images: deps.catalog.list().length,

@@ -11,6 +11,7 @@ import { EventUseCases } from "./events.ts";
 import { FastRebootUseCases } from "./fast-reboots.ts";
 import { GroupUseCases } from "./groups.ts";
 import { HeadUseCases } from "./heads.ts";
+import { HealthUseCases } from "./health.ts";
 import { HttpServiceUseCases } from "./http-services.ts";
 import { ImageUseCases } from "./images.ts";
 import { InventoryQueryUseCases } from "./inventory-queries.ts";
@@ -49,8 +50,18 @@ export function createUseCases(deps: UseCaseDeps) {
   const diagnose = new DiagnoseUseCases(deps, power);
   const fastReboots = new FastRebootUseCases(deps, power, systemClock);
   const rollouts = new RolloutUseCases(deps, { jobRules, diagnose }, systemClock);
+  const health = new HealthUseCases(deps);
   const { history } = deps;
-  const actions = new ActionUseCases({ history, jobRules, rollouts, power, diskWipes, slurm, images });
+  const actions = new ActionUseCases({
+    history,
+    jobRules,
+    health,
+    rollouts,
+    power,
+    diskWipes,
+    slurm,
+    images,
+  });
   return {
     actions,
     heads: new HeadUseCases(deps, actions),

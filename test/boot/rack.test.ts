@@ -21,6 +21,7 @@ import { longTest } from "../support/long-test.ts";
 import { compileNfsPairs } from "../support/nfs-guest.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 import { testAccounts } from "./rack/accounts.ts";
+import { testHealth } from "./rack/health.ts";
 import { heartbeatTests } from "./rack/heartbeats.ts";
 import { testLocks } from "./rack/locks.ts";
 import { testMounts } from "./rack/mounts.ts";
@@ -412,6 +413,7 @@ longTest(
   },
 );
 
+testHealth(rack);
 heartbeatTests(rack);
 
 test("a node whose power is cut is lost, and why says what that may be", async (t) => {

@@ -239,6 +239,8 @@ export async function openBootRack(
       liveUpdates: { reported: async () => undefined },
       frontend: { connectionsOf: () => undefined },
       slurm: { jobsOn: () => undefined },
+      nodeChecks: { reported: () => [], observeClock: () => undefined },
+      healthDrains: { failed: async () => undefined },
     },
     clock,
   );

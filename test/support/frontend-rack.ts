@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { execa, type ResultPromise } from "execa";
 import { readIdentity } from "../../agent/peers/verify.ts";
 import type { CertificateResponse, Membership } from "../../common/membership.ts";
+import type { ConfigValues } from "../../server/config/template.ts";
 import type { ServiceResponse } from "../../server/model/responses/services.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
 import { provisionInProcess } from "../unit/cli/in-process.ts";
@@ -25,7 +26,7 @@ export class FrontendRack {
   readonly #credentials = new Map<string, string>();
   readonly #agents = new Map<string, ResultPromise>();
 
-  private constructor(rack: Rack) {
+  private constructor(rack: Rack, config: Partial<ConfigValues>) {
     this.rack = rack;
     this.directory = mkdtempSync(join(tmpdir(), "frontend-"));
     chmodSync(this.directory, 0o755);
@@ -33,16 +34,18 @@ export class FrontendRack {
       headAgent: true,
       rootJobs: true,
       nfsBackend: "none",
+      ...config,
     });
   }
 
-  static async start(count: number): Promise<FrontendRack> {
+  static async start(count: number, config: Partial<ConfigValues> = {}): Promise<FrontendRack> {
     const nodes = Array.from({ length: count }, (_, at) => ({
       name: `n${at + 1}`,
       address: `10.77.0.${at + 11}/24`,
     }));
     const rack = new FrontendRack(
       await createRack({ clients: [...nodes, { name: "client", address: "10.77.0.99/24" }] }),
+      config,
     );
     try {
       writeSyntheticImage(join(rack.directory, "images"), "debian-13", 4096);

@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import type { Core } from "../../server/head/core.ts";
 import type { Ipv4 } from "../../server/lib/ipv4.ts";
 import type { Mac } from "../../server/lib/mac.ts";
+import { hardwareWith } from "./health-scene.ts";
 
 /** A bond name that needs every escape of the text format. */
 export const awkwardName = 'b"0\\\n# x';
 
 /**
- * Gives an empty head a value for every metric. n1 boots in 30 s and reports a degraded bond and array, n2 has failed, and
- * n3 is drained.
+ * Gives an empty head a value for every metric. n1 boots in 30 s and reports a degraded bond and array and a GPU, n2 has failed, and
+ * n3 is drained and unhealthy.
  */
 export async function fillMetrics(core: Core): Promise<void> {
   const { useCases, tracker, directory, storage } = core;
@@ -61,6 +62,12 @@ export async function fillMetrics(core: Core): Promise<void> {
     problems: ["/home", "/opt"].map((subject) => ({ kind: "mount", subject, message: "not mounted" })),
     jobs: { guests: 2, drained: false },
   });
+  core.nodeChecks.reported(node, {
+    ...(tracker.reportOf(node) ?? assert.fail()),
+    hardware: hardwareWith({ gpus: 1 }),
+  });
+  const unhealthy = [{ check: "memory", message: "1 GiB instead of 2 GiB", sinceMs: startMs }];
+  await core.jobRules.change([directory.byName("n3")?.id ?? 0], (rules) => ({ ...rules, unhealthy }));
   const array = {
     name: "data",
     level: 5,
@@ -94,6 +101,7 @@ export async function fillMetrics(core: Core): Promise<void> {
       "heartbeats.accepted": 9,
     },
     nfs: { restarts: 2 },
+    health: { "alarm.mounts": 3 },
     caches: { "up.10.9.0.5:8080": 1 },
     accounts: { users: 7, groups: 8, changes: 1 },
   };

@@ -113,6 +113,15 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
       secret: fc.boolean(),
     }),
   ),
+  healthChecks: named(
+    ["fans", "disk-space"],
+    fields({
+      command: fc.constantFrom("true", "test -e /a,b"),
+      intervalSeconds: fc.integer({ min: 5, max: 600 }),
+      limit: fc.constantFrom(1.5, 90),
+      drain: fc.boolean(),
+    }),
+  ),
   slurm: fields({ enabled: fc.boolean(), parameters: fc.constant(["Weight=10"]) }),
   services: named(["ssh.service", "cron.timer"], fc.constantFrom("on", "off")),
 });

@@ -1,5 +1,9 @@
 import { nameSchema, rangeFilterSchema } from "../request-schemas.ts";
-import { jobRulesRequestSchema, wipeRequestSchema } from "../../model/requests.ts";
+import {
+  acceptHardwareRequestSchema,
+  jobRulesRequestSchema,
+  wipeRequestSchema,
+} from "../../model/requests.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
 import { changeSchema } from "../../model/responses/changes.ts";
 import { nodeJobRulesSchema, wipeDisksSchema } from "../../model/responses/jobs.ts";
@@ -18,6 +22,13 @@ export const jobRoutes = {
     request: jobRulesRequestSchema,
     response: changeSchema,
     handler: (request, { actions, author }) => actions.changeJobRules(request, author),
+  }),
+  "POST /api/v1/accept-hardware": jsonRoute({
+    summary: "Expect the hardware that a range of nodes reported last, so that they pass their health checks",
+    role: "operator",
+    request: acceptHardwareRequestSchema,
+    response: changeSchema,
+    handler: (request, { actions, author }) => actions.acceptHardware(request, author),
   }),
   "POST /api/v1/nodes/:name/wipe-disks": jsonRoute({
     summary: "Request or cancel wiping a node's disks at its next boot",

@@ -8,6 +8,7 @@ import { isDeafToFirmware } from "./bonds.ts";
 import { checkDisks } from "./disks.ts";
 import { checkFiles } from "./files.ts";
 import { checkFileSystems } from "./filesystems.ts";
+import { checkHealthChecks } from "./health-checks.ts";
 import { checkInfiniband } from "./infiniband.ts";
 import { entriesOf, type Report } from "./report.ts";
 import { checkLinks, portsOf } from "./links.ts";
@@ -47,6 +48,7 @@ function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationE
   checkFileSystems(settings, report);
   checkRootDisk(settings, report);
   checkMounts(settings, site, report);
+  checkHealthChecks(settings, report);
   checkFiles(settings, [...mountsOf(settings, site.exports ?? []).keys()], report);
   return findings;
 }

@@ -105,6 +105,10 @@ const variants = [
       .describe("Another NIC became active, some NICs have no link, or all have a link again."),
     message: text.describe("The change as text."),
   }),
+  event(["health"], "The health checks for which a node is drained have changed.", {
+    change: z.enum(["failed", "recovered"]).describe("Whether the node is now drained for a health check."),
+    message: text.describe("The change as text."),
+  }),
   event(["refused"], "The head could not serve a request.", {
     step: z
       .enum(["offered", "loader", "script", "kernel", "initrd", "overlay", "image", "credential"])

@@ -21,6 +21,15 @@ const rebootOrder = drain.extend({
 export const nodeJobs = z.strictObject({
   drained: drain.exactOptional().describe("Set if the node is being taken out of service."),
   rebooting: rebootOrder.exactOptional().describe("Set if the node reboots once all its jobs have finished."),
+  unhealthy: list(
+    z.strictObject({
+      check: text.describe("The name of the health check."),
+      message: text.describe("Why it fails."),
+      sinceMs: number.describe("When it began to fail."),
+    }),
+  )
+    .exactOptional()
+    .describe("Set while the node takes no new work because it fails these health checks."),
   blocked: z.literal(true).exactOptional().describe("Set if the node runs only its local users' jobs."),
   limit: optionalNumber.describe("The maximum number of remote jobs."),
   guests: optionalNumber.describe("The number of remote jobs in the node's latest report."),

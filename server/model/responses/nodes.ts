@@ -88,6 +88,7 @@ export type NodesResponse = { nodes: readonly NodeResponse[] };
 const briefHardware = z.strictObject({
   cpu: z.strictObject({ model: text, threads: number }),
   memoryBytes: number,
+  gpus: rows({ name: text, usable: flag }).exactOptional(),
   nics: rows({ name: text, linkUp: flag }),
 });
 

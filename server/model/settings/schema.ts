@@ -371,6 +371,28 @@ const bmc = thing({
   recordConsole: flag.exactOptional(),
 });
 
+const healthCheck = thing({
+  /** The shell command of a site's own check. It runs as root, and the check fails unless it exits with 0. */
+  command: words(
+    /^[^\p{Cc}]{1,1000}$/u,
+    "a shell command on one line, of at most 1000 characters",
+  ).exactOptional(),
+  /** The time between two runs of the command. Default: 60. */
+  intervalSeconds: whole(5, 86_400, "a number of seconds").exactOptional(),
+  /** The time after which the command is killed and the check fails. Default: 30. */
+  timeoutSeconds: whole(1, 600, "a number of seconds").exactOptional(),
+  /** The threshold of `memory` and `disk-space` in percent, or of `clock` in seconds. */
+  limit: z
+    .number("expected a number")
+    .min(1, "must be at least 1")
+    .max(86_400, "must be at most 86400")
+    .exactOptional(),
+  /** Set to false to skip the check. Default: true. */
+  enabled: flag.exactOptional(),
+  /** Set to false to only report a failure. Default: true for a command, otherwise `health.drain` of the head's configuration. */
+  drain: flag.exactOptional(),
+});
+
 const cleanPath = read(
   (text) => isCleanPath(text) || undefined,
   "a normalized absolute path (no `.`, `..`, `//`, control characters or trailing slash)",
@@ -432,6 +454,8 @@ export const settingsSchema = z.strictObject(
     mounts: named(cleanPath, mount, "mounts"),
     /** Files to install on the node, keyed by absolute path. Each needs either `template` or `content`. */
     files: named(cleanPath, file, "files"),
+    /** Health checks, keyed by name: the site's own, and changes to the built-in ones. */
+    healthChecks: named(name, healthCheck, "health checks"),
     /** The node's part in Slurm. It takes effect after `provision slurm enable`. */
     slurm: thing({
       /** Makes the node a Slurm node. Default: true after `provision slurm enable all`, otherwise false. */

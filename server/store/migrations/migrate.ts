@@ -22,6 +22,7 @@ import * as apiTokens from "./0013-api-tokens.ts";
 import * as services from "./0014-services.ts";
 import * as actions from "./0015-actions.ts";
 import * as nodeExchanges from "./0016-node-exchanges.ts";
+import * as expectedHardware from "./0017-expected-hardware.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -41,6 +42,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0014-services": services,
     "0015-actions": actions,
     "0016-node-exchanges": nodeExchanges,
+    "0017-expected-hardware": expectedHardware,
   };
 }
 

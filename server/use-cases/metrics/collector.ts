@@ -17,7 +17,16 @@ import { serviceFamilies } from "./service-metrics.ts";
 
 export type MetricsDeps = Pick<
   UseCaseDeps,
-  "config" | "directory" | "tracker" | "storage" | "jobRules" | "frontend" | "slurm" | "running" | "pair"
+  | "config"
+  | "directory"
+  | "tracker"
+  | "storage"
+  | "jobRules"
+  | "nodeChecks"
+  | "frontend"
+  | "slurm"
+  | "running"
+  | "pair"
 >;
 
 /** Nodes whose series are rendered between two pauses for the event loop. */

@@ -125,6 +125,12 @@ export const componentFamilies: readonly Family<Statuses>[] = [
     /^up\.(?<cache>.+)/,
   ),
   family(
+    "provision_health_alarm_nodes",
+    "Nodes that fail a health check but are not drained, because most nodes fail it.",
+    /^health$/,
+    /^alarm\.(?<check>.+)/,
+  ),
+  family(
     "provision_heartbeats_total",
     "Heartbeat datagrams from running nodes by outcome.",
     http,

@@ -1,4 +1,5 @@
 import type { ArrayReport, BondReport, Load, NodeProblem } from "../../../common/contract.ts";
+import { gpuName, type GpuReport } from "../../../common/gpus.ts";
 import type { NodeJobsResponse } from "../../model/responses/jobs.ts";
 import type { ClusterNode } from "../../model/node.ts";
 import { bootSteps, type Phase } from "../../model/phase.ts";
@@ -15,12 +16,13 @@ export type NodeSnapshot = {
   bonds: readonly BondReport[];
   arrays: readonly ArrayReport[];
   missingNics: number;
+  gpus: readonly GpuReport[];
   problems: readonly NodeProblem[];
   jobs: NodeJobsResponse;
 };
 
 export function nodeSnapshot(
-  deps: Pick<UseCaseDeps, "tracker" | "storage" | "jobRules" | "frontend" | "slurm">,
+  deps: Pick<UseCaseDeps, "tracker" | "storage" | "jobRules" | "nodeChecks" | "frontend" | "slurm">,
   node: ClusterNode,
 ): NodeSnapshot {
   const { tracker, storage } = deps;
@@ -33,6 +35,7 @@ export function nodeSnapshot(
     bonds,
     arrays: storage.stateOf(node.id)?.arrays ?? [],
     missingNics: missingPorts.length,
+    gpus: deps.nodeChecks.hardwareOf(node.id)?.reported.gpus ?? [],
     problems,
     jobs: jobsOfNode(deps, node),
   };
@@ -52,6 +55,17 @@ function sum(nodes: readonly NodeSnapshot[], valueOf: (node: NodeSnapshot) => nu
   return [[nodes.reduce((total, node) => total + valueOf(node), 0)]];
 }
 
+/** Counts the GPUs first, because a large cluster has many and few kinds. */
+function gpuSamples(gpus: readonly GpuReport[]): Sample[] {
+  const labels = gpus.map((gpu) => ({
+    model: gpuName(gpu),
+    driver: gpu.driver ?? "none",
+    usable: String(gpu.deviceFile !== undefined),
+  }));
+  const kinds = Map.groupBy(labels, ({ model, driver, usable }) => `${usable} ${driver} ${model}`);
+  return [...kinds.values()].map((same) => [same.length, same[0] ?? {}]);
+}
+
 /** Totals over all nodes. */
 export const totalFamilies: readonly Family<readonly NodeSnapshot[]>[] = [
   {
@@ -66,6 +80,16 @@ export const totalFamilies: readonly Family<readonly NodeSnapshot[]>[] = [
     name: "provision_drained_nodes",
     help: "Nodes that are drained or draining.",
     samples: (nodes) => sum(nodes, ({ jobs }) => Number(jobs.drained !== undefined)),
+  },
+  {
+    name: "provision_unhealthy_nodes",
+    help: "Nodes that take no new work because they fail a health check.",
+    samples: (nodes) => sum(nodes, ({ jobs }) => Number(jobs.unhealthy !== undefined)),
+  },
+  {
+    name: "provision_gpus",
+    help: "GPUs that the nodes reported last, by model, driver and whether jobs can use them.",
+    samples: (nodes) => gpuSamples(nodes.flatMap(({ gpus }) => gpus)),
   },
   {
     name: "provision_degraded_bonds",
@@ -85,10 +109,11 @@ export const totalFamilies: readonly Family<readonly NodeSnapshot[]>[] = [
 ];
 
 /** Returns true if a node's own series are exported even in a cluster that is too large for those of all nodes. */
-export function needsAttention({ phase, bonds, arrays, missingNics, problems }: NodeSnapshot): boolean {
+export function needsAttention({ phase, bonds, arrays, missingNics, problems, jobs }: NodeSnapshot): boolean {
   const hasFailed = phase === "lost" || phase === "failed";
   return (
     hasFailed ||
+    jobs.unhealthy !== undefined ||
     missingNics > 0 ||
     problems.length > 0 ||
     bonds.some(isDegradedBond) ||
@@ -111,6 +136,16 @@ export const nodeFamilies: readonly Family<NodeSnapshot>[] = [
     name: "provision_node_drained",
     help: "1 if the node is drained or draining.",
     samples: ({ jobs }) => (jobs.drained === undefined ? [] : [[1]]),
+  },
+  {
+    name: "provision_node_unhealthy",
+    help: "1 for each failed health check for which the node takes no new work.",
+    samples: ({ jobs }) => (jobs.unhealthy ?? []).map(({ check }) => [1, { check }]),
+  },
+  {
+    name: "provision_node_gpus",
+    help: "GPUs that the node reported last, by model, driver and whether jobs can use them.",
+    samples: ({ gpus }) => gpuSamples(gpus),
   },
   {
     name: "provision_node_bond_degraded",

@@ -19,6 +19,9 @@ type Watched = {
   trying: { spentMs: number; checkedMs: number | undefined };
 };
 
+/** The agent of an earlier release did not look for these problems, so the first reboot after an upgrade can reveal old ones. */
+const kindsOfNewAgents = /^(?:gpu|disk-space|clock) /;
+
 const newWatched = (): Watched => ({
   boots: new Set(),
   loadingMs: 0,
@@ -50,6 +53,11 @@ export class NodeHealth {
     return tracker.stateOf(node).phase === "up" && !tracker.hasReportOf(node);
   }
 
+  #awaitsChecks(node: ClusterNode): boolean {
+    const { tracker } = this.#deps;
+    return tracker.stateOf(node).phase === "up" && (tracker.reportOf(node)?.pendingChecks?.length ?? 0) > 0;
+  }
+
   /** Returns the state of a node that is about to receive its reboot order. */
   baselineOf(node: ClusterNode): WaveNode {
     const { tracker } = this.#deps;
@@ -59,6 +67,7 @@ export class NodeHealth {
       bootId: tracker.stateOf(node).bootId,
       image: tracker.bootFactsOf(node).image,
       problems: [...this.#problemsOf(node).keys()],
+      ...(tracker.reportOf(node)?.pendingChecks !== undefined && { hadChecks: true }),
     };
   }
 
@@ -81,11 +90,13 @@ export class NodeHealth {
       state,
       rules: jobRules.of(node.id),
       newProblems: [...this.#problemsOf(node)].flatMap(([subject, text]) =>
-        before.problems.includes(subject) ? [] : text,
+        before.problems.includes(subject) || (!before.hadChecks && kindsOfNewAgents.test(subject))
+          ? []
+          : text,
       ),
       boots: watched.boots.size,
       tryingMs: trying.spentMs,
-      isUnknown: this.#isUnknown(node),
+      isUnknown: this.#isUnknown(node) || (state.bootId !== before.bootId && this.#awaitsChecks(node)),
       // No node can boot or report while the head is stopped.
       excusedMs: Math.max(watched.loadingMs, running()?.startedAtMs ?? 0),
       nowMs,

@@ -96,6 +96,14 @@ export const operationActions: Readonly<Record<string, Action>> = {
     options: rebootOptions,
     isDestructive: true,
   }),
+  "accept-hardware": {
+    route: "POST /api/v1/accept-hardware",
+    verb: "Accept",
+    subject: "range",
+    title: (values) => `Accept the changed hardware of ${values("range")}`,
+    run: (values, { useCases, author, dryRun }) =>
+      useCases.actions.acceptHardware({ range: values("range"), dryRun }, author),
+  },
   rollout,
   "power-on": power("Power on", "on"),
   "power-off": power("Power off", "off"),

@@ -22,6 +22,7 @@ function stateOf(event: EventResponse): RackState {
     case "refused":
       return "failed";
     case "bond":
+    case "health":
     case "storage":
       return ["recovered", "rebuilt", "created"].includes(event.change) ? "up" : "degraded";
     case "stopping":

@@ -64,6 +64,7 @@ async function nodeView(why: WhyResponse, request: PageRequest): Promise<PageVie
     node,
     condition,
     isUp: why.phase === "up",
+    hasLessHardware: node.problems?.some(({ kind }) => kind === "hardware") === true,
     why: whyView(why),
     boot: bootTimeline(why.steps, nowMs),
     charts: loadCharts(useCases.rack.loadHistory(name), condition, { memoryBytes, nowMs }),

@@ -144,6 +144,7 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   check("GET /api/v1/events/stream", (await stream.next()).value);
 
   await call("POST /api/v1/job-rules", { range: "n1", change: { kind: "drain", now: false } });
+  await call("POST /api/v1/accept-hardware", { range: "n1" });
   await call("POST /api/v1/nodes/:name/wipe-disks", { name: "n1", disks: ["sda"] });
   const [node] = (await call("GET /api/v1/nodes")).items;
   assert.ok(node?.hardware && node.load && node.bonds && node.storage && node.toBeWiped && node.jobs.drained);

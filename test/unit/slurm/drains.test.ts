@@ -123,3 +123,42 @@ it("asks Slurm only every ten seconds while nothing drains", async () => {
   }
   assert.deepEqual(counts, [1, 0, 1]);
 });
+
+const failing = (message: string): JobRules => ({ unhealthy: [{ check: "fans", message, sinceMs: 1 }] });
+
+it("drains an unhealthy node with its reason, keeps the reason current, and releases the node", async () => {
+  const slurm = slurmWith({ n1: "idle|none" });
+  await slurm.apply(node("n1", failing("fan 2 has stopped")));
+  assert.equal(slurm.nodes["n1"], "idle+drain|provision health: fans: fan 2 has stopped");
+  await slurm.apply(node("n1", failing("fan 2 has stopped")));
+  assert.deepEqual(
+    slurm.commands,
+    [],
+    "a node that stays unhealthy does not make the head poll Slurm faster",
+  );
+  await slurm.apply(node("n1", failing("fan 3 has stopped")));
+  assert.equal(slurm.nodes["n1"], "idle+drain|provision health: fans: fan 3 has stopped");
+  await slurm.apply(node("n1", { drained: drain }));
+  assert.equal(slurm.nodes["n1"], `idle+drain|${ours}`);
+  await slurm.apply(node("n1", failing("again")));
+  await slurm.apply(node("n1"));
+  assert.equal(slurm.nodes["n1"], "idle|none");
+});
+
+it("neither replaces nor releases an administrator's drain of an unhealthy node", async () => {
+  const slurm = slurmWith({ n1: "idle+drain|new board on Monday" });
+  assert.deepEqual(await slurm.apply(node("n1", failing("stopped"))), []);
+  assert.deepEqual(await slurm.apply(node("n1")), []);
+});
+
+it("passes a check's output to Slurm as plain text of limited length", async () => {
+  const slurm = slurmWith({ n1: "idle|none" });
+  const unhealthy = node("n1", failing(`"a" : b|c State=RESUME ${"x ".repeat(200)}`));
+  await slurm.apply(unhealthy);
+  assert.match(
+    slurm.nodes["n1"] ?? "",
+    /^idle\+drain\|provision health: fans: \?a\?: b\?c State\?RESUME( x){1,80}$/,
+  );
+  slurm.nowMs += 10_000;
+  assert.deepEqual(await slurm.apply(unhealthy), []);
+});

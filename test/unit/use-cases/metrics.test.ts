@@ -31,6 +31,11 @@ test("the metrics show boots, nodes, DHCP and components, and names from nodes s
     nodes{phase="lost"} 0
     node_phase{node="n2",phase="failed"} 1
     node_drained{node="n3"} 1
+    unhealthy_nodes 1
+    node_unhealthy{node="n3",check="memory"} 1
+    health_alarm_nodes{check="mounts"} 3
+    gpus{model="NVIDIA A100",driver="nvidia",usable="true"} 1
+    node_gpus{node="n1",model="NVIDIA A100",driver="nvidia",usable="true"} 1
     degraded_bonds 1
     node_bond_degraded{node="n1",bond="b\"0\\\n# x"} 1
     node_bond_degraded{node="n1",bond="bond1"} 0

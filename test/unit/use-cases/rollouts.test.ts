@@ -39,8 +39,13 @@ async function openHead(t: TestContext, state: string) {
   const nodeOf = (name: string) => directory.byName(name) ?? assert.fail(name);
   const record = (name: string, event: object): void =>
     tracker.record({ ...tracker.subjectOf(nodeOf(name)), atMs: Date.now(), ...event } as BootEvent);
-  const report = (name: string, problems: NodeProblem[] = []): void =>
-    tracker.heartbeat(nodeOf(name), { uptimeSeconds: 1, load, problems });
+  const report = (name: string, problems: NodeProblem[] = [], pendingChecks?: string[]): void =>
+    tracker.heartbeat(nodeOf(name), {
+      uptimeSeconds: 1,
+      load,
+      problems,
+      ...(pendingChecks && { pendingChecks }),
+    });
   const beginBoot = (name: string): void => {
     const { image } = core.bootScripts.planOf(nodeOf(name));
     const transfer = { file: `debian-13@${image?.version}`, bytes: 1, durationMs: 1, via: "http" };
@@ -118,6 +123,29 @@ test("a wave starts only when all nodes of the previous one have reported for a 
   assert.deepEqual(head.ordered(), ["n3", "n4"]);
   for (const name of ["n3", "n4"]) await head.boot(name);
   assert.deepEqual([head.rollout().state, head.rollout().healthy], ["done", ["n1", "n2", "n3", "n4"]]);
+});
+
+test("a wave waits for the first result of each health check", async (t) => {
+  const head = await rack(t);
+  await head.start(1);
+  await head.boot("n1", [], 0);
+  t.mock.timers.tick(rolloutLimits.settleMs);
+  head.report("n1", [], ["burn-in"]);
+  await head.advance();
+  assert.deepEqual(head.ordered(), []);
+  head.report("n1", [], []);
+  await head.advance();
+  assert.deepEqual(head.ordered(), ["n2"]);
+});
+
+test("a problem that the previous agent could not see does not stop a rollout", async (t) => {
+  const head = await rack(t);
+  const problem = { kind: "gpu", subject: "0000:3b:00.0", message: "has no driver" };
+  head.report("n2", [], []);
+  await head.start(1);
+  await head.boot("n1", [problem]);
+  await head.boot("n2", [problem], rolloutLimits.problemMs + 1);
+  assert.deepEqual([head.rollout().healthy, head.rollout().failure?.why.subject], [["n1"], "n2"]);
 });
 
 const failures: readonly [RegExp, (head: Head) => unknown, number][] = [

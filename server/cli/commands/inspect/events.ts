@@ -77,7 +77,8 @@ function eventLine(event: EventResponse, { paint }: Terminal): string {
 
 function kindStyle(event: EventResponse): Style {
   const { kind } = event;
-  if (event.kind === "bond") return event.change === "recovered" ? "green" : "yellow";
+  if (event.kind === "bond" || event.kind === "health")
+    return event.change === "recovered" ? "green" : "yellow";
   if (kind === "failed" || kind === "refused" || kind === "lost") return "red";
   return kind === "up" || kind === "returned" ? "green" : "cyan";
 }

@@ -32,10 +32,13 @@ export const describedFlags = {
   bootPort: "--boot-port",
 } as const;
 
+export const memorySize = wholeNumber(320, 1_048_576);
+export const cpuCount = wholeNumber(1, 64);
+
 export function addSizeFlags(command: Command): Command {
   return command
-    .option("--memory <MiB>", "memory per machine (default: 512)", wholeNumber(320, 1_048_576), 512)
-    .option("--cpus <count>", "CPUs per machine (default: 1)", wholeNumber(1, 64), 1);
+    .option("--memory <MiB>", "memory per machine (default: 512)", memorySize, 512)
+    .option("--cpus <count>", "CPUs per machine (default: 1)", cpuCount, 1);
 }
 
 export function addHardwareFlags(command: Command): Command {

@@ -2,16 +2,20 @@ import type { Command } from "commander";
 import type { CableAction } from "../../../lab/cables.ts";
 import { portName } from "../../../lab/hardware.ts";
 import { type CommandText, define } from "../../define.ts";
-import { actOnLab, labName, type LabOptions } from "./lab-context.ts";
+import { usageError } from "../../output/problem.ts";
+import { cpuCount, memorySize } from "./hardware-flags.ts";
+import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
 import type { CliContext } from "../../run.ts";
 
-/** Adds the commands that change the cables, boot order and disks of a lab machine. */
+/** Adds the commands that change the cables, boot order, disks, size and GPUs of a lab machine. */
 export function addLabHardwareCommands(lab: Command, cli: CliContext): void {
   addCable(lab, "cut", cli);
   addCable(lab, "reconnect", cli).alias("mend");
   addBootPort(lab, cli);
   addPullDisk(lab, cli);
   addInsertDisk(lab, cli);
+  addResize(lab, cli);
+  addGpus(lab, cli);
 }
 
 const portWords = `Specify a NIC by card and number (onboard/1, znyx/3), by its interface name in the cluster file, by its position among all NICs of the machine (6), or by its MAC address.`;
@@ -129,4 +133,60 @@ function addInsertDisk(lab: Command, cli: CliContext): void {
       run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) inserted`);
     },
   );
+}
+
+const resizeText: CommandText = {
+  summary: "change the memory or the CPUs of a machine",
+  description:
+    "Changes the memory or the number of CPUs of a machine. The change takes effect at the next power-on (lab power NAME off, then on).",
+  examples: [["sudo provision lab resize n001 --memory 384", "simulate a failed memory module"]],
+};
+
+function addResize(lab: Command, cli: CliContext): void {
+  const command = define(lab, "resize", resizeText)
+    .argument("<machine>", "machine name, as shown by lab status")
+    .option("--memory <MiB>", "memory of the machine", memorySize)
+    .option("--cpus <count>", "CPUs of the machine", cpuCount)
+    .addOption(labName());
+  actOnLab<LabOptions & { memory?: number; cpus?: number }>(
+    command,
+    resizeText,
+    "other",
+    cli,
+    async (run, machine = "") => {
+      const { name, memory, cpus } = run.options;
+      if ((memory ?? cpus) === undefined) throw usageError("--memory", "specify --memory, --cpus or both");
+      const { labResize } = await import("../../../lab/machines.ts");
+      const size = await labResize(name, machine, {
+        ...(memory && { memoryMiB: memory }),
+        ...(cpus && { cpus }),
+      });
+      run.terminal.out(
+        `${machine} will have ${size.memoryMiB} MiB and ${size.cpus} CPU${size.cpus === 1 ? "" : "s"} at the next power-on`,
+      );
+    },
+  );
+}
+
+const gpusText: CommandText = {
+  summary: "give a running node stand-in GPUs",
+  description:
+    "Gives a node that is up stand-in NVIDIA GPUs until it reboots. A lower count removes the last ones. They consist of PCI data, the driver's information and device files, so the agent and Slurm treat them as real, but they cannot compute.",
+  examples: [
+    ["sudo provision lab gpus n001 2", "add /dev/nvidia0 and /dev/nvidia1"],
+    ["sudo provision lab gpus n001 1", "remove the second GPU; the node fails a health check"],
+  ],
+};
+
+function addGpus(lab: Command, cli: CliContext): void {
+  const command = define(lab, "gpus", gpusText)
+    .argument("<node>", "node name")
+    .argument("<count>", "number of GPUs, from 0 to 8")
+    .addOption(labName());
+  actOnLab<LabOptions>(command, gpusText, "other", cli, async (run, node = "", count = "") => {
+    if (!/^[0-8]$/.test(count)) throw usageError("count", `${count}: expected a number from 0 to 8`);
+    const { labGpus } = await import("../../../lab/gpus.ts");
+    await labGpus(run.options.name, node, Number(count), labContext(run).connectHead);
+    run.terminal.out(`${node} has ${count} stand-in GPU${count === "1" ? "" : "s"}`);
+  });
 }

@@ -15,13 +15,15 @@ const text: CommandText = {
 
 PHASE is the state of the node. A node that has never booted is "new". A boot passes through offered, loader, script, kernel, initrd, overlay, starting, root and up. The other phases are "lost" (no heartbeat for more than 8 s), "down" (reported a shutdown, or was powered off), "local" (boots from its own disk) and "failed" (the node reported an error; see provision why). "up, degraded" means that a bond member has no link, a configured interface is missing, or the node reports a problem such as a missing mount or a failed unit; see provision show-node.
 
+GPUS appears if any node has an NVIDIA or AMD GPU. "unusable" marks those that lack a driver or a device file.
+
 NICS lists the network interfaces of the node. A "-" after a name means no link.
 
 DISKS appears if any node has storage configured. It shows "ok" or the most serious problem; see provision show-node.
 
 UPDATES appears if any running node is not "current". "behind" means that the node has not applied the latest files and accounts yet, "reboot needed" lists the changes that only a reboot applies, and "error" means that the head cannot read a template or an account source; see provision why.
 
-JOBS appears if any node is drained, rebooting, blocked or limited, and shows that restriction on remote jobs.`,
+JOBS appears if any node is drained, rebooting, blocked or limited, and shows that restriction on remote jobs. "unhealthy" lists the failed health checks for which the node takes no new work.`,
   examples: [
     ["provision list-nodes", "list all nodes"],
     ["provision list-nodes 'n[001-004],@gpu'", "list the nodes in a range"],
@@ -80,6 +82,7 @@ function nodeColumns(
       value: (node) => (node.hardware === undefined ? "-" : formatBytes(node.hardware.memoryBytes)),
       align: "right",
     },
+    ...(nodes.some(({ hardware }) => hardware?.gpus !== undefined) ? [gpusColumn] : []),
     { title: "NICS", value: nicsOf, least: 6 },
     ...(nodes.some(({ storage }) => storage !== undefined) ? [disksColumn] : []),
     ...(nodes.some(isOutdated) ? [updatesColumn] : []),
@@ -91,6 +94,8 @@ function nodeColumns(
     },
   ];
 }
+
+const gpusColumn: Column<BriefNodeResponse> = { title: "GPUS", value: gpusOf, least: 12 };
 
 /** Shown only if some node has storage configured. */
 const disksColumn: Column<BriefNodeResponse> = {
@@ -121,6 +126,11 @@ function isOutdated({ updates }: BriefNodeResponse): boolean {
 
 function cpuOf({ hardware }: BriefNodeResponse): string {
   return hardware === undefined ? "-" : `${hardware.cpu.threads} × ${hardware.cpu.model}`;
+}
+
+function gpusOf({ hardware }: BriefNodeResponse): string {
+  const kinds = Map.groupBy(hardware?.gpus ?? [], ({ name, usable }) => (usable ? name : `unusable ${name}`));
+  return [...kinds].map(([name, { length }]) => `${length} × ${name}`).join(", ") || "-";
 }
 
 function nicsOf({ hardware }: BriefNodeResponse): string {

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { withEscapedControls } from "../../../../common/escape-controls.ts";
+import { gpuName, type GpuReport } from "../../../../common/gpus.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
 import type {
   BondResponse,
@@ -7,6 +8,7 @@ import type {
   OriginResponse,
   NodeOriginsResponse,
 } from "../../../model/responses/nodes.ts";
+import { failuresText } from "../../../model/health.ts";
 import { jobsWord } from "../../../model/job-rules.ts";
 import type { NodeJobsResponse } from "../../../model/responses/jobs.ts";
 import { updatesText } from "../../../model/node-updates.ts";
@@ -151,7 +153,7 @@ function storageFields({
   ];
 }
 
-function jobFields(jobs: NodeJobsResponse, nowMs: number): (readonly [string, string])[] {
+function jobFields({ unhealthy, ...jobs }: NodeJobsResponse, nowMs: number): (readonly [string, string])[] {
   const { blocked, limit, guests } = jobs;
   const drained = jobs.rebooting ?? jobs.drained;
   const words = [
@@ -162,7 +164,12 @@ function jobFields(jobs: NodeJobsResponse, nowMs: number): (readonly [string, st
     ...(blocked === true ? ["blocked: accepts no remote jobs"] : []),
     ...(limit === undefined ? [] : [`limit: ${plural(limit, "remote job")}`]),
   ];
-  return words.length === 0 ? [] : [["jobs", words.join("; ")]];
+  return [
+    ...(words.length === 0 ? [] : [["jobs", words.join("; ")] as const]),
+    ...(unhealthy === undefined
+      ? []
+      : [["unhealthy", `takes no new work: ${failuresText(unhealthy)}`] as const]),
+  ];
 }
 
 function loadFields(load: NonNullable<NodeResponse["load"]>): (readonly [string, string])[] {
@@ -176,7 +183,7 @@ function loadFields(load: NonNullable<NodeResponse["load"]>): (readonly [string,
 }
 
 function hardwareFields(hardware: Hardware): (readonly [string, string])[] {
-  const { cpu } = hardware;
+  const { cpu, gpus, infinibandLinks } = hardware;
   const maker = [hardware.vendor, hardware.product].filter((word) => word !== undefined).join(" ");
   return [
     [
@@ -189,7 +196,9 @@ function hardwareFields(hardware: Hardware): (readonly [string, string])[] {
       `${cpu.model}, ${cpu.mhz} MHz; ${plural(cpu.sockets, "socket")}, ${plural(cpu.cores, "core")}, ${plural(cpu.threads, "thread")}`,
     ],
     ["memory", formatBytes(hardware.memoryBytes)],
+    ...(gpus === undefined ? [] : [["gpus", gpus.map(gpuLine).join("\n")] as const]),
     ["network interfaces", hardware.nics.map(nicLine).join("\n") || "none"],
+    ...(infinibandLinks === undefined ? [] : [["infiniband links", infinibandLinks.join(", ")] as const]),
     ["disks", hardware.disks.map(diskLine).join("\n") || "none"],
   ];
 }
@@ -213,6 +222,11 @@ function bondLine({ name, mode, active, ports, failovers, trouble }: BondRespons
     plural(failovers, "failover"),
     shown.join(", ") || "no member interfaces",
   ].join("; ");
+}
+
+function gpuLine(gpu: GpuReport): string {
+  const driver = [gpu.driver ?? "no driver", gpu.driverVersion].filter(Boolean).join(" ");
+  return [gpuName(gpu), driver, gpu.deviceFile ?? "unusable", gpu.pciAddress, gpu.pciId].join("  ");
 }
 
 function nicLine(nic: NicReport): string {

@@ -9,6 +9,7 @@ import { type Check, fail } from "../../../doctor/check.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
 import { heartbeatChecks } from "../../../doctor/heartbeat-check.ts";
+import { healthWarnings } from "../../../doctor/health-checks.ts";
 import { machineChecks } from "../../../doctor/machine-checks.ts";
 import { failoverChecks, memberChecks } from "../../../doctor/pair-checks.ts";
 import { serverChecks } from "../../../doctor/server-checks.ts";
@@ -28,7 +29,7 @@ import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
-  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, rack caches, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, rack caches, the nodes' health checks, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
 
 Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [
@@ -98,6 +99,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     ...("status" in store ? heartbeatChecks(config.ports.http, store.status, Date.now()) : []),
     ...accountChecks("status" in store ? store.status.parts : []),
     ...cacheChecks("status" in store ? store.status.parts : []),
+    ...healthWarnings(config, "status" in store ? store.status : undefined),
     ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
     ...(local === config || isRunning
       ? await serverChecks(config, "status" in store ? store.status.parts : [], searchPath)

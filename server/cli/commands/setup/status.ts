@@ -77,6 +77,9 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ...(answer.drained.length === 0
       ? []
       : [["drained", paint("yellow", foldNames(answer.drained))] as const]),
+    ...(answer.unhealthy === undefined
+      ? []
+      : [["unhealthy", paint("yellow", foldNames(answer.unhealthy))] as const]),
     ["unknown machines", String(answer.unknownMachines)],
     ["leases", String(answer.leases)],
     ["image versions", String(answer.images)],
@@ -85,11 +88,11 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
   return [renderFields(fields, paint), ...parts].join("\n");
 }
 
-/** Returns the table of components. The findings about accounts and rack caches follow it, because a cell would cut them off. */
+/** Returns the table of components. The findings about accounts, rack caches and health checks follow it, because a cell would cut them off. */
 function describeComponents(components: readonly ComponentStatus[], terminal: Terminal): string[] {
   const lines: string[] = [];
   const rows = components.map((each) => {
-    if (each.name !== "accounts" && each.name !== "caches") return each;
+    if (!["accounts", "caches", "health"].includes(each.name)) return each;
     const [summary = "", ...findings] = each.detail?.split("; ") ?? [];
     lines.push(...findings.map((finding) => `${terminal.paint("yellow", `${each.name}:`)} ${finding}`));
     return { ...each, detail: summary };

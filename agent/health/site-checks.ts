@@ -1,0 +1,104 @@
+import type { NodeProblem } from "../../common/contract.ts";
+import { messageOf } from "../../common/errors.ts";
+import { type HealthChecks, siteCheckDefaults } from "../../common/health-checks.ts";
+import { type CheckResult, type CheckRun, runCheck } from "./run-check.ts";
+
+type Deps = {
+  settings: () => HealthChecks;
+  /** Called when a check has its first result or a different one. */
+  onChange: () => void;
+  /** The wall clock. */
+  nowMs: () => number;
+  run?: typeof runCheck;
+};
+
+type Command = { command: string; intervalSeconds: number; timeoutSeconds: number };
+
+type CheckState = {
+  /** The command and its time limit. A change of either starts a run at once. */
+  definition: string;
+  /** The number of the interval in which the last run started. */
+  slot: number | undefined;
+  run: CheckRun | undefined;
+  /** Undefined until the first run has ended. */
+  result: CheckResult | undefined;
+};
+
+/** Runs the commands of the `healthChecks` setting. It has no timer of its own, and does nothing on a node without such checks. */
+export class SiteChecks {
+  readonly #deps: Deps;
+  readonly #states = new Map<string, CheckState>();
+  #wanted: ReadonlyMap<string, Command>;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#wanted = commandsOf(deps.settings());
+  }
+
+  /**
+   * Starts the checks that are due. Intervals are counted from the epoch, so that all nodes run a check at the same time. The head
+   * then sees a common failure at once, and parallel jobs are interrupted once instead of on one node after another.
+   */
+  startDue(): void {
+    this.#wanted = commandsOf(this.#deps.settings());
+    for (const [name, { run }] of this.#states) {
+      if (this.#wanted.has(name)) continue;
+      run?.kill();
+      this.#states.delete(name);
+    }
+    for (const [name, { command, intervalSeconds, timeoutSeconds }] of this.#wanted) {
+      const definition = JSON.stringify([command, timeoutSeconds]);
+      let state = this.#states.get(name);
+      if (state?.definition !== definition) {
+        state?.run?.kill();
+        state = { definition, slot: undefined, run: undefined, result: state?.result };
+        this.#states.set(name, state);
+      }
+      const slot = Math.floor(this.#deps.nowMs() / (intervalSeconds * 1000));
+      // Without this wait, a command that cannot be killed would leave another process behind in each interval.
+      if (slot === state.slot || state.run?.isAlive() === true) continue;
+      state.slot = slot;
+      this.#start(state, command, timeoutSeconds);
+    }
+  }
+
+  problems(): NodeProblem[] {
+    return [...this.#states].flatMap(([subject, { result }]) =>
+      result?.kind === "failed" ? [{ kind: "check", subject, message: result.message }] : [],
+    );
+  }
+
+  /** Returns the checks that have not passed or failed since the agent started. */
+  pending(): string[] {
+    return [...this.#wanted.keys()].filter((name) => this.#states.get(name)?.result === undefined);
+  }
+
+  stop(): void {
+    for (const { run } of this.#states.values()) run?.kill();
+    this.#states.clear();
+  }
+
+  #start(state: CheckState, command: string, timeoutSeconds: number): void {
+    const { run = runCheck, onChange } = this.#deps;
+    const record = (result: CheckResult): void => {
+      if (result.kind === "undecided" || JSON.stringify(result) === JSON.stringify(state.result)) return;
+      state.result = result;
+      onChange();
+    };
+    try {
+      state.run = run(command, timeoutSeconds);
+      void state.run.result.then(record);
+    } catch (error) {
+      // Node throws some errors of a start, such as ENOMEM, instead of emitting them.
+      record({ kind: "failed", message: `cannot start: ${messageOf(error)}` });
+    }
+  }
+}
+
+function commandsOf(checks: HealthChecks): Map<string, Command> {
+  return new Map(
+    Object.entries(checks).flatMap(([name, { command, enabled = true, ...rest }]) =>
+      command !== undefined && enabled ? [[name, { ...siteCheckDefaults, ...rest, command }] as const] : [],
+    ),
+  );
+}

@@ -1,0 +1,28 @@
+import type { Command } from "commander";
+import { act, type CommandText, define } from "../../define.ts";
+import { reportChange } from "../../output/changes.ts";
+import type { CliContext } from "../../run.ts";
+
+const text: CommandText = {
+  summary: "accept that nodes have less memory or fewer CPUs, GPUs or links",
+  description: `A node that has less memory or fewer CPUs, GPUs or network links than at its last good boot fails a health check. This command makes the hardware that the node reported last the expected one. The node then takes work again, unless it fails another check or was drained with provision drain.
+
+Added hardware needs no command.`,
+  examples: [
+    ["provision accept-hardware n003", "return n003 to service after a memory module was removed"],
+    ["provision accept-hardware all --dry-run", "show what is missing on which nodes"],
+  ],
+};
+
+/** `provision accept-hardware` */
+export function addAcceptHardware(program: Command, context: CliContext): void {
+  const command = define(program, "accept-hardware", text).argument(
+    "<range>",
+    "nodes whose hardware has changed (see provision help ranges)",
+  );
+  act(command, text, "changes", context, async (run, range = "") => {
+    const request = { range, dryRun: run.options.dryRun };
+    const answer = await run.head((head) => head.call("POST /api/v1/accept-hardware", request));
+    return reportChange(run, { done: "accepted", wouldBe: "would accept" }, answer);
+  });
+}

@@ -1,0 +1,60 @@
+import { type ArrayReport, type NodeProblem, problemLimits } from "../../common/contract.ts";
+import { escapeControls } from "../../common/escape-controls.ts";
+import { builtInChecks, type HealthChecks, isEnabled, isOneOf } from "../../common/health-checks.ts";
+import { shorten } from "../../common/shorten.ts";
+import type { FailedCheck } from "../model/health.ts";
+import { arrayText } from "../model/storage-word.ts";
+
+/** What the head knows about a node. */
+export type Evidence = {
+  checks: HealthChecks | undefined;
+  /** The problems that the node reports, and those that the head has found. */
+  problems: readonly NodeProblem[];
+  arrays: readonly ArrayReport[];
+  /** The configured local file systems that are not mounted. */
+  unmounted: readonly string[];
+  isRequiredMount: (target: string) => boolean;
+  /** Returns true for a check without a result since the node or the head started. Its earlier failure still counts. */
+  isPending: (check: string) => boolean;
+};
+
+/** An array that is being rebuilt is on its way back, and that can take many hours. */
+const failingArrayStates: readonly ArrayReport["state"][] = ["degraded", "failed", "absent"];
+
+/** Returns the checks that a node fails, by name. A failure that continues keeps its start. */
+export function failedChecks(
+  evidence: Evidence,
+  before: readonly FailedCheck[],
+  nowMs: number,
+): FailedCheck[] {
+  const found = Map.groupBy(symptomsOf(evidence), ([check]) => check);
+  const current = [...found].map(([check, symptoms]): FailedCheck => {
+    const text = [...new Set(symptoms.map(([, message]) => message))].join(", ");
+    const sinceMs = before.find((each) => each.check === check)?.sinceMs ?? nowMs;
+    return { check, message: shorten(escapeControls(text), problemLimits.message), sinceMs };
+  });
+  const undecided = before.filter(({ check }) => !found.has(check) && evidence.isPending(check));
+  return [...current, ...undecided]
+    .filter(({ check }) => isEnabled(evidence.checks, check))
+    .toSorted((one, other) => one.check.localeCompare(other.check, "en"));
+}
+
+type Symptom = readonly [check: string, message: string];
+
+function symptomsOf({ problems, arrays, unmounted, isRequiredMount }: Evidence): Symptom[] {
+  const ofProblem = ({ kind, subject, message }: NodeProblem): Symptom[] => {
+    if (kind === "hardware") return [[subject, message]];
+    if (kind === "check") return isOneOf(builtInChecks, subject) ? [] : [[subject, message]];
+    if (kind === "clock") return [["clock", message]];
+    if (kind === "disk-space") return [["disk-space", `${subject} is ${message}`]];
+    if ((kind !== "mount" && kind !== "nfs") || !isRequiredMount(subject)) return [];
+    return [["mounts", `${subject} ${kind === "mount" ? "is not mounted" : "cannot be accessed"}`]];
+  };
+  return [
+    ...problems.flatMap(ofProblem),
+    ...unmounted.map((target): Symptom => ["mounts", `${target} is not mounted`]),
+    ...arrays
+      .filter(({ state }) => failingArrayStates.includes(state))
+      .map(({ percent: _percent, ...array }): Symptom => ["arrays", arrayText(array)]),
+  ];
+}

@@ -1,0 +1,27 @@
+import type { GpuReport } from "../../common/gpus.ts";
+import type { NodeJobsResponse } from "./responses/jobs.ts";
+
+/** A health check that a node fails. A check that fails for several reasons, such as two mounts, has one message for all. */
+export type FailedCheck = NonNullable<NodeJobsResponse["unhealthy"]>[number];
+
+/** The part of a node's hardware that the health checks compare. `links` names the NICs and InfiniBand ports that have a link. */
+export type HardwareSummary = {
+  memoryBytes: number;
+  cpus: number;
+  gpus: readonly GpuReport[];
+  links: readonly string[];
+};
+
+/** The hardware that a node is expected to have, and the hardware that it reported last. */
+export type HardwareRecord = { expected: HardwareSummary; reported: HardwareSummary };
+
+/** Describes failed checks in one line: `memory: 384 MiB instead of 512 MiB; fans: fan 2 has stopped (exit status 1)`. */
+export function failuresText(failures: readonly FailedCheck[]): string {
+  return failures.map(({ check, message }) => `${check}: ${message}`).join("; ");
+}
+
+/** Explains why a node takes no new work. */
+export function unhealthyText(failures: readonly FailedCheck[]): string {
+  const names = failures.map(({ check }) => check).join(", ");
+  return `takes no new work until it passes the health check${failures.length === 1 ? "" : "s"} ${names}`;
+}

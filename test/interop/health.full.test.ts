@@ -1,0 +1,172 @@
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { execa, type ResultPromise } from "execa";
+import type { NodeResponse } from "../../server/model/responses/nodes.ts";
+import { templateDirectory } from "../../server/paths.ts";
+import { FrontendRack, headAddress } from "../support/frontend-rack.ts";
+import { readFromHead } from "../support/head-socket.ts";
+import { imageFiles, layRoot, writeTree } from "../support/node-root.ts";
+import { until } from "../support/until.ts";
+
+/** A real head with HAProxy, and three whole agents from their overlays. Each agent has its own network, /dev, /run and /proc/meminfo. */
+let cluster: FrontendRack;
+const names = ["n1", "n2", "n3"];
+const agents = new Map<string, ResultPromise>();
+const servers: ResultPromise[] = [];
+let boots = 0;
+
+/** The arguments are the node's root and Node. */
+const startAgent = `set -e
+mount -t tmpfs none /run
+mkdir /run/provision /run/dev
+cp -a /dev/null /dev/zero /dev/urandom /run/dev
+mount --bind /run/dev /dev
+echo 1 >/run/events
+mount --bind /run/events /sys/kernel/uevent_seqnum
+mount --bind "$1/meminfo" /proc/meminfo
+mount --bind /dev/null /etc/fstab
+mount -t overlay -o "lowerdir=$1/usr/lib:/usr/lib" none /usr/lib
+exec "$2" --no-warnings /usr/lib/provision/agent.mjs "$1/etc/provision/agent.json" /run/provision "$1"`;
+
+async function boot(name: string, gibibytes: number): Promise<void> {
+  const root = join(cluster.directory, `boot-${(boots += 1)}`);
+  const mac = cluster.rack.client(name).mac.replaceAll(":", "-");
+  const script = await cluster.curl(name, `http://${headAddress}:8080/boot/${mac}/script.ipxe`);
+  await cluster.curl(name, "-o", `${root}.cpio`, /http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script));
+  layRoot(root, join(cluster.directory, "image"), readFileSync(`${root}.cpio`));
+  writeFileSync(join(root, "meminfo"), `MemTotal: ${gibibytes * 2 ** 20} kB\nMemAvailable: ${2 ** 20} kB\n`);
+  const argv = ["unshare", "--mount", "sh", "-c", startAgent, "sh", root, process.execPath];
+  agents.set(name, cluster.spawn([...cluster.inside(name), ...argv]));
+  await until(`${name} is up`, async () => {
+    const { phase, hardware } = await nodeOf(name);
+    return phase === "up" && hardware?.memoryBytes === gibibytes * 2 ** 30;
+  });
+}
+
+/** Runs a shell script in the mount namespace of an agent. */
+async function on(name: string, input: string, ...words: string[]): Promise<void> {
+  await execa("nsenter", [`--target=${agents.get(name)?.pid}`, "--mount", "sh", "-s", ...words], { input });
+}
+
+function nodeOf(name: string): Promise<NodeResponse> {
+  return readFromHead(join(cluster.directory, "api.sock"), `/api/v1/nodes/${name}`);
+}
+
+/** Waits until mexec on the head prints this for the node. */
+async function untilMexec(name: string, expected: RegExp): Promise<void> {
+  const env = { PROVISION_AGENT_SOCKET: join(cluster.directory, "agent.sock") };
+  const program = join(cluster.directory, "state/native/bin/mexec");
+  let output: string | undefined;
+  await until(`mexec on ${name} prints ${expected}`, async () => {
+    output = (await execa(program, ["-n", name, "echo", "ran"], { env, cwd: "/", all: true, reject: false }))
+      .all;
+    return expected.test(output ?? "");
+  }).catch((error: unknown) => assert.fail(`${String(error)}: ${output}`));
+}
+
+before(async () => {
+  cluster = await FrontendRack.start(3, { liveUpdates: true });
+  mkdirSync(join(cluster.directory, "image"));
+  writeTree(join(cluster.directory, "image"), imageFiles);
+  for (const name of names) {
+    servers.push(
+      cluster.spawn([
+        ...cluster.inside(name),
+        "busybox",
+        "httpd",
+        "-f",
+        "-p",
+        "8000",
+        "-h",
+        join(cluster.directory, "image"),
+      ]),
+    );
+    await boot(name, 8);
+  }
+  await cluster.run("add-service", "web", "--nodes", "@web", "--port", "8000", "--listen", ":8081");
+});
+
+after(async () => {
+  const children = [...agents.values(), ...servers];
+  for (const child of children) child.kill("SIGTERM");
+  await Promise.all(children);
+  await cluster.dispose();
+});
+
+/** Waits until the backends of exactly these nodes are drained. */
+async function untilDrained(...drained: string[]): Promise<void> {
+  await until(`HAProxy has drained ${drained.join(", ") || "no node"}`, async () => {
+    const { backends } = await cluster.service();
+    return names.every(
+      (name) => (backends.find(({ node }) => node === name)?.state === "drained") === drained.includes(name),
+    );
+  });
+}
+
+test("a node that loses a GPU takes no jobs and no requests, and returns with the GPU", async () => {
+  const script = readFileSync(join(templateDirectory("lab"), "stand-in-gpus.sh"), "utf8");
+  await on("n1", script, "2");
+  await until(
+    "the head has the GPUs",
+    async () => (await nodeOf("n1")).hardware?.gpus?.[1]?.deviceFile === "/dev/nvidia1",
+  );
+  await untilMexec("n1", /^ran$/);
+  await on("n1", script, "1");
+  await untilMexec("n1", /drained/);
+  await untilDrained("n1");
+  assert.match(
+    await cluster.run("why", "n1"),
+    /hardware gpus: 1 instead of 2, missing or unusable: 0000:e1:00.0/,
+  );
+  await on("n1", script, "2");
+  await untilMexec("n1", /^ran$/);
+  await untilDrained();
+});
+
+test("a node that boots with less memory takes no jobs until the change is accepted", async () => {
+  await on("n2", "touch /run/provision/stopping");
+  agents.get("n2")?.kill("SIGTERM");
+  await agents.get("n2");
+  await boot("n2", 6);
+  await untilMexec("n2", /drained/);
+  await untilDrained("n2");
+  assert.match(await cluster.run("accept-hardware", "n2"), /n2: memory: 6144 MiB instead of 8192 MiB/);
+  await untilMexec("n2", /^ran$/);
+  await untilDrained();
+});
+
+test("a site check that hangs drains its node, and one that fails everywhere raises an alarm and drains none", async () => {
+  const set = (range: string, name: string, check: object) =>
+    cluster.run("set-node", range, "--setting", `healthChecks.${name}=${JSON.stringify(check)}`);
+  await set("all", "license", {
+    command: "test -e /run/license || { echo no license; false; }",
+    intervalSeconds: 5,
+  });
+  await set("n3", "slow", {
+    command: "test -e /run/fast || sleep 600",
+    intervalSeconds: 5,
+    timeoutSeconds: 1,
+  });
+  await untilDrained("n3");
+  assert.deepEqual(
+    (await nodeOf("n3")).jobs.unhealthy?.map(({ message }) => message),
+    ["timed out after 1 s"],
+  );
+  const status = await cluster.head.provision("status");
+  assert.equal(status.exitCode, 1);
+  assert.match(status.stdout, /^health: the check license fails on most nodes, so it drains none: n\[1-3]$/m);
+  await untilMexec("n1", /^ran$/);
+  assert.doesNotMatch(await cluster.run("events"), /takes no new work: license/);
+
+  for (const name of names) await on(name, "touch /run/license /run/fast");
+  await untilDrained();
+  await until("the alarm has ended", async () => {
+    const { parts } = await readFromHead<{ parts: { name: string }[] }>(
+      join(cluster.directory, "api.sock"),
+      "/api/v1/status",
+    );
+    return parts.every(({ name }) => name !== "health");
+  });
+});
