@@ -48,6 +48,8 @@ export class NodeChecks {
   // These two have entries only for nodes in trouble.
   readonly #failures = new Map<number, readonly FailedCheck[]>();
   readonly #problems = new Map<number, readonly NodeProblem[]>();
+  /** The nodes of which `retain` has discarded failures since their last evaluation. */
+  readonly #incomplete = new Set<number>();
   readonly #clocks = new Clocks();
   readonly #writer: DelayedWriter<number>;
   #gpuRevision = 0;
@@ -111,10 +113,17 @@ export class NodeChecks {
     return (this.#failures.get(node.id) ?? []).map(({ check }) => check).filter((name) => !before.has(name));
   }
 
-  /** Compares the time in a node's heartbeat with the head's. */
-  observeClock(node: ClusterNode, clockMs: number): void {
-    const offsetMs = clockMs - this.#deps.clock.nowMs();
-    if (this.#clocks.observe(node.id, offsetMs, limitOf(this.#checksOf(node), "clock"))) this.evaluate(node);
+  /** Processes a heartbeat. `clockMs` is the node's time, if its agent sends it. */
+  heard(node: ClusterNode, clockMs: number | undefined): void {
+    const hasChanged =
+      clockMs !== undefined &&
+      this.#clocks.observe(
+        node.id,
+        clockMs - this.#deps.clock.nowMs(),
+        limitOf(this.#checksOf(node), "clock"),
+      );
+    // A node that was lost returns without a report.
+    if (hasChanged || this.#incomplete.has(node.id)) this.evaluate(node);
   }
 
   /** Returns what `accept` would accept for a node. */
@@ -167,8 +176,11 @@ export class NodeChecks {
         checks,
         // Only the head compares the hardware.
         problems: [...found, ...(report?.problems ?? []).filter(({ kind }) => kind !== "hardware")],
-        arrays: storage?.arrays ?? [],
-        unmounted: storage?.unmounted ?? [],
+        // A node stops reporting its storage when the settings for it are removed, so the last report can be out of date.
+        arrays: (storage?.arrays ?? []).filter(({ name }) => Object.hasOwn(settings.arrays ?? {}, name)),
+        unmounted: (storage?.unmounted ?? []).filter((target) =>
+          Object.hasOwn(settings.filesystems ?? {}, target),
+        ),
         isRequiredMount: (target) => isRequiredMount(target, settings, config.exports),
         isPending: (check) =>
           !isOneOf(hardwareChecks, check) &&
@@ -179,17 +191,19 @@ export class NodeChecks {
     );
     setUnlessEmpty(this.#problems, node.id, found);
     setUnlessEmpty(this.#failures, node.id, failures);
+    this.#incomplete.delete(node.id);
   }
 
   /** Discards some failures of a node. If the node reports one of them again, it counts as new. */
   retain(nodeId: number, isKept: (check: string) => boolean): void {
     const kept = (this.#failures.get(nodeId) ?? []).filter(({ check }) => isKept(check));
     setUnlessEmpty(this.#failures, nodeId, kept);
+    this.#incomplete.add(nodeId);
   }
 
   /** Forgets a node that was removed from the inventory. */
   forget(nodeId: number): void {
-    for (const map of [this.#records, this.#failures, this.#problems]) map.delete(nodeId);
+    for (const map of [this.#records, this.#failures, this.#problems, this.#incomplete]) map.delete(nodeId);
   }
 
   #findProblems(node: ClusterNode, checks: HealthChecks | undefined): NodeProblem[] {

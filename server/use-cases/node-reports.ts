@@ -16,7 +16,7 @@ type Deps = Pick<
   "tracker" | "storage" | "jobRules" | "wipeOrders" | "credentials" | "access" | "addresses" | "registry"
 > & {
   fastReboots: FastRebootUseCases;
-  nodeChecks: Pick<UseCaseDeps["nodeChecks"], "reported" | "observeClock">;
+  nodeChecks: Pick<UseCaseDeps["nodeChecks"], "reported" | "heard">;
   healthDrains: Pick<UseCaseDeps["healthDrains"], "failed">;
   liveUpdates: Pick<UseCaseDeps["liveUpdates"], "reported">;
   frontend: Pick<UseCaseDeps["frontend"], "connectionsOf">;
@@ -100,7 +100,7 @@ export class NodeReportUseCases {
   /** Records a heartbeat from `address`, and decides whether the node must send a report. */
   async heartbeat(node: ClusterNode, heartbeat: Heartbeat, address: string): Promise<HeartbeatOutcome> {
     const isKnown = this.#deps.tracker.stillAlive(node, heartbeat);
-    if (heartbeat.clockMs !== undefined) this.#deps.nodeChecks.observeClock(node, heartbeat.clockMs);
+    this.#deps.nodeChecks.heard(node, heartbeat.clockMs);
     const last = this.#lastReports.get(node.id);
     if (hasAny(this.#ordersOf(node))) return { next: "report" };
     if (last === undefined) return { next: this.#firstReports.take(this.#clock.nowMs()) ? "report" : "wait" };

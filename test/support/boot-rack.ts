@@ -239,7 +239,7 @@ export async function openBootRack(
       liveUpdates: { reported: async () => undefined },
       frontend: { connectionsOf: () => undefined },
       slurm: { jobsOn: () => undefined },
-      nodeChecks: { reported: () => [], observeClock: () => undefined },
+      nodeChecks: { reported: () => [], heard: () => undefined },
       healthDrains: { failed: async () => undefined },
     },
     clock,

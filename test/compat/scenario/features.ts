@@ -34,6 +34,12 @@ const metrics: Step[] = [
   apiAs("viewer", "GET /metrics"),
 ];
 
+const health: Step[] = [
+  cli("accept-hardware n001 --dry-run --json"),
+  fails(cli("accept-hardware missing")),
+  apiAs("operator", "POST /api/v1/accept-hardware", { range: "n001" }),
+];
+
 const logs: Step[] = [
   cli("logs n001 --limit 1 --unit unit1 --priority warning --boot -1 --json"),
   cli("logs n001 -u unit0 -p err -b 0 --json"),
@@ -118,6 +124,7 @@ export const features: Step[] = [
   // The state of a backend depends on when HAProxy checks it.
   shapeOnly(apiAs("viewer", "GET /api/v1/services")),
   shapeOnly(apiAs("viewer", "GET /api/v1/services/web")),
+  ...health,
   ...logs,
   ...power,
   ...services,

@@ -23,6 +23,7 @@ exports:
   /opt: { access: ro, mountPoint: /home, required: false, rootSquash: false }
 accounts: { enabled: true, extraUsers: [archiver], extraGroups: [physics], pollSeconds: 5 }
 liveUpdates: true
+health: { drain: false }
 boot: { natAddresses: [10.77.0.250, 10.77.9.0/24] }
 nfs: { clients: nodes }
 ports: { logs: 8515 }
@@ -50,6 +51,9 @@ nodes:
         /home: { enabled: false }
       files:
         /etc/binary: { content: { base64: AAECAwo= }, reload: chrony.service }
+      healthChecks:
+        fans: { command: check-fans, intervalSeconds: 30, timeoutSeconds: 10, drain: true }
+        disk-space: { limit: 99, enabled: true }
       slurm: { allowMexec: true, parameters: [Weight=10] }
       bmc: { driver: command, command: pdu, address: "pdu-{name}", port: 23, user: admin, password: "pa55 word", system: outlet6 }
   n007:

@@ -141,6 +141,14 @@ test("required mounts, degraded arrays and full disks drain, and other problems 
     "mounts./opt.source=files:/opt",
     "mounts./opt.required=false",
   );
+  await head.set(
+    "n[3-4]",
+    "disks.all.count=3",
+    "arrays.data.level=5",
+    "arrays.data.disks=all",
+    "filesystems./scratch.on=array:data",
+    "filesystems./scratch.type=ext4",
+  );
   const problem = (kind: string, subject: string) => ({ problems: [{ kind, subject, message: "x" }] });
   const array = { name: "data", level: 5, devices: 3, working: 2, bytes: 1, created: false };
   const storage = (state: "degraded" | "rebuilding"): StorageReport => ({
@@ -154,7 +162,7 @@ test("required mounts, degraded arrays and full disks drain, and other problems 
   await head.report("n2", problem("nfs", "/shared"));
   await head.report("n3", { ...problem("mount", "/opt"), storage: storage("rebuilding") });
   await head.report("n4", { ...problem("unit", "cron.service"), storage: storage("degraded") });
-  await head.report("n5", problem("disk-space", "/scratch"));
+  await head.report("n5", { ...problem("disk-space", "/"), storage: storage("degraded") });
   assert.deepEqual(await head.after(), ["n1:mounts", "n2:mounts", "n4:arrays", "n5:disk-space"]);
 });
 
@@ -182,6 +190,17 @@ test("a node stays drained through a reboot until its site check has passed, or 
   await head.report("n1", { pendingChecks: [] });
   await head.set("n2", "healthChecks.fans=null");
   assert.deepEqual(await head.after(0), []);
+});
+
+test("a failure is not forgotten while its node is lost for a moment", async (t) => {
+  const head = await rack(t);
+  const { tracker, directory } = head.core;
+  await head.report("n1", { problems: [fans] });
+  const subject = tracker.subjectOf(directory.byName("n1") ?? assert.fail()) ?? assert.fail();
+  tracker.record({ kind: "lost", ...subject, atMs: Date.now(), silentMs: 9000 });
+  assert.deepEqual(await head.after(), []);
+  await head.heartbeat("n1", Date.now());
+  assert.deepEqual(await head.after(), ["n1:fans"]);
 });
 
 test("a recovery leaves the administrator's drain, and undrain leaves an unhealthy node drained", async (t) => {
