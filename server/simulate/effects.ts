@@ -49,6 +49,8 @@ export type HttpRequest = {
   url: string;
   headers: Readonly<Record<string, string>>;
   body?: string;
+  /** If set, the request uses TLS, and this certificate verifies the head. */
+  authority?: string;
   /** Of the answer's body, what is wanted: `count` only takes it in. */
   want: "text" | "bytes" | "count";
 };

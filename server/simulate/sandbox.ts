@@ -153,7 +153,7 @@ function inventedStore(
     notes.push(`the kernel and initrd are dummy files of ${bytes} bytes in total`);
     imageStore = path.join(directory, "images");
     image = imageNameOf(image);
-    writeSyntheticImage(imageStore, image, bytes);
+    writeSyntheticImage(imageStore, image, bytes, { tls: true });
   }
   let loaderDirectory = config?.loaderDirectory ?? "/usr/lib/ipxe";
   if (!["undionly.kpxe", "snponly.efi"].every((name) => existsSync(path.join(loaderDirectory, name)))) {

@@ -6,8 +6,8 @@ export const defaultFileBytes = 48 * 2 ** 20;
 
 const version = "20260101-00000000";
 
-/** What an image store has of one version (image/manifest.ts), with files of zeros: a kernel of a quarter of the size. */
-export function writeSyntheticImage(store: string, name: string, bytes: number): void {
+/** Writes an image version with files of zeros, a quarter of them in the kernel. Without `tls`, it boots as one of an earlier release. */
+export function writeSyntheticImage(store: string, name: string, bytes: number, { tls = false } = {}): void {
   const directory = path.join(store, name, version);
   mkdirSync(path.join(directory, "rootfs", "usr"), { recursive: true });
   const kernelBytes = Math.ceil(bytes / 4);
@@ -26,6 +26,7 @@ export function writeSyntheticImage(store: string, name: string, bytes: number):
     bytes,
     node: { sha256: "0".repeat(64) },
     packages: {},
+    ...(tls && { initrdFeatures: ["tls"] }),
   };
   writeFileSync(path.join(directory, "manifest.json"), JSON.stringify(manifest));
   symlinkSync(version, path.join(store, name, "current"));

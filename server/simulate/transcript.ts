@@ -17,8 +17,9 @@ export function entryOfEffect(effect: Effect): TranscriptEntry | undefined {
       return words === undefined ? undefined : { mark: ">", title: `TFTP ${words}` };
     }
     case "http": {
-      const { method, url, body } = effect.request;
-      return { mark: ">", title: `HTTP ${method} ${url}`, ...(body === undefined ? {} : { text: body }) };
+      const { method, url, body, authority } = effect.request;
+      const title = `HTTP ${method} ${url}${authority === undefined ? "" : ", over TLS"}`;
+      return { mark: ">", title, ...(body === undefined ? {} : { text: body }) };
     }
     case "address":
       return { mark: "-", title: `configured address ${effect.ip}/${effect.bits}` };

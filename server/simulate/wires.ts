@@ -1,5 +1,6 @@
 import type dgram from "node:dgram";
 import { Agent, type IncomingMessage, request as httpRequest } from "node:http";
+import { useHeadTls } from "../../common/head-tls.ts";
 import { decode as decodeDhcp } from "../dhcp/decode.ts";
 import { encode as encodeDhcp } from "../dhcp/encode.ts";
 import { bootReply } from "../dhcp/packet.ts";
@@ -9,7 +10,7 @@ import { macToBytes } from "../lib/mac.ts";
 import { deviceUdpSocket } from "../net/device-socket.ts";
 import { encode as encodeTftp } from "../tftp/codec.ts";
 import type { Addresses } from "./addresses.ts";
-import type { Effect, Event, HttpReply } from "./effects.ts";
+import type { Effect, Event, HttpReply, HttpRequest } from "./effects.ts";
 import { TftpPort } from "./tftp-port.ts";
 
 /** One DHCP socket for all simulated machines: an answer is a machine's by transaction number and hardware address. */
@@ -80,6 +81,7 @@ const errorTextBytes = 2048;
 export class MachineWire {
   readonly #options: MachineWireOptions;
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 1, maxFreeSockets: 1 });
+  #tlsAgent: Agent | undefined;
   #address: string | undefined;
   #dhcpDeadlineMs = 0;
   #dhcpKey = "";
@@ -116,6 +118,13 @@ export class MachineWire {
     this.#options.dhcp.forget(this.#dhcpKey);
     this.#tftp?.close();
     this.#agent.destroy();
+    this.#tlsAgent?.destroy();
+  }
+
+  #agentFor({ url, authority }: HttpRequest): Agent {
+    if (authority === undefined) return this.#agent;
+    const target = () => ({ url, authority, localAddress: this.#address });
+    return (this.#tlsAgent ??= useHeadTls(new Agent({ keepAlive: true, maxFreeSockets: 1 }), target));
   }
 
   #dhcp(effect: Effect & { kind: "dhcp" }): Promise<Event> {
@@ -166,7 +175,7 @@ export class MachineWire {
     const { method, url, headers, body, want } = request;
     const outgoing = httpRequest(url, {
       method,
-      agent: this.#agent,
+      agent: this.#agentFor(request),
       ...(this.#address === undefined ? {} : { localAddress: this.#address }),
       headers: { ...headers, ...(body === undefined ? {} : { "Content-Length": Buffer.byteLength(body) }) },
     });

@@ -26,8 +26,8 @@ export type Head = {
   start: () => Promise<StartedHead>;
   /** Starts the head with the state that it had when it stopped. */
   resume: () => Promise<StartedHead>;
-  /** Writes a tiny version of `debian-13`, in the format of the head's own source. */
-  writeSyntheticImage: () => Promise<void>;
+  /** Writes a tiny version of `debian-13`, in the format of the head's own source. It has TLS unless the source is too old. */
+  writeSyntheticImage: (options?: { bytes: number; tls: boolean }) => Promise<void>;
 };
 
 /** `startSeconds`: until it says that it serves. */
@@ -106,11 +106,11 @@ export async function prepareHead(
       return await resume();
     },
     resume,
-    writeSyntheticImage: async () => {
+    writeSyntheticImage: async ({ bytes, tls } = { bytes: 4096, tls: true }) => {
       const { writeSyntheticImage } = (await import(
         join(checkout, "server/simulate/synthetic-image.ts")
       )) as typeof syntheticImage;
-      writeSyntheticImage(place("images"), "debian-13", 4096);
+      writeSyntheticImage(place("images"), "debian-13", bytes, { tls });
     },
   };
 }

@@ -5,13 +5,14 @@ import { connectHead, type HeadClient } from "../../agent/session/head-client.ts
 import { runSimulatedAgent } from "../support/simulated-agent.ts";
 
 /**
- * idle-agents-driver.ts HEAD-URL COUNT DIRECTORY
+ * idle-agents-driver.ts HEAD-URL COUNT AUTHORITY DIRECTORY
  *
  * Runs the agent's session for the nodes 1 to COUNT, whose credentials the head already knows as `secret-ID`. The agents do not gossip,
  * and they take over each version of the files without a download. Prints `ready` when the head has announced a version to all of them.
- * Then, for each line on standard input, prints how many reports and heartbeats the head has answered.
+ * Then, for each line on standard input, prints how many reports and heartbeats the head has answered. AUTHORITY is the certificate for
+ * TLS, or empty for a head without it.
  */
-const [base = "", count = "", directory = ""] = process.argv.slice(2);
+const [base = "", count = "", authority = "", directory = ""] = process.argv.slice(2);
 const subjects = ["name", "network", "mounts", "agent", "services", "image", "root", "address", "disks"];
 const boot = Object.fromEntries(subjects.map((subject) => [subject, "0".repeat(22)]));
 
@@ -44,7 +45,7 @@ function startAgent(id: number): Promise<void> {
   void runSimulatedAgent({
     config,
     credentialFile,
-    head: sharingRefusals(connectHead(config.url)),
+    head: sharingRefusals(connectHead(config.url, authority === "" ? undefined : () => authority)),
     updates: () => ({ version, boot }),
     reported: (_secret, { updates }) => {
       answered += 1;

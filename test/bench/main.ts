@@ -26,6 +26,7 @@ import { startupSuite } from "./startup-suite.ts";
 import { stormSuite } from "./storm-suite.ts";
 import { type Machine, renderReport } from "./table.ts";
 import { tftpSuite } from "./tftp-suite.ts";
+import { tlsSuite } from "./tls-suite.ts";
 import { updatesSuite } from "./updates-suite.ts";
 import { cacheDirectory, openWorkplace } from "./workplace.ts";
 
@@ -36,6 +37,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   dns: dnsSuite,
   root: rootSuite,
   storm: stormSuite,
+  tls: tlsSuite,
   scale: scaleSuite,
   import: importSuite,
   gossip: gossipSuite,

@@ -60,11 +60,12 @@ async function measureIdle(
     subject.checkout,
   );
   await head.writeSyntheticImage();
+  const authority = subject.name === ours ? authorityOf(head) : "";
   let running = await head.start();
   try {
     // The head's own share is subtracted before a figure is scaled.
     const withoutNodes = await pause(2000).then(() => coreShare(running, 2000));
-    await using agents = await startIdleAgents(workplace, nodes);
+    await using agents = await startIdleAgents(workplace, nodes, authority);
     // The connections of the first reports are closed by then.
     await pause(subject.name === ours ? 10_000 : reportIntervalMs);
     const answered = async (): Promise<number> => {
@@ -158,6 +159,12 @@ function storeCredentials(stateDirectory: string, nodes: number): void {
     insert.run(id, digest, digest);
   }
   database.exec("commit");
+}
+
+function authorityOf(head: Head): string {
+  using database = new DatabaseSync(join(head.directory, "state/provision.db"));
+  const row = database.prepare("select value from settings where key = 'cluster-authority'").get();
+  return (JSON.parse(String(row?.["value"])) as { certificate: string }).certificate;
 }
 
 async function requireAllUp(head: Head, nodes: number): Promise<void> {

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { loadConfig } from "../../agent/config.ts";
+import { authorityOf, loadConfig } from "../../agent/config.ts";
 import { Joining } from "../../agent/membership/joining.ts";
 import { Members } from "../../agent/membership/members.ts";
 import { connectHead } from "../../agent/session/head-client.ts";
@@ -10,6 +10,7 @@ import { runProgram } from "../../agent/storage/command.ts";
 import { Updater } from "../../agent/updates/updater.ts";
 import { reportIntervalMs } from "../../common/contract.ts";
 import { layRoot } from "../support/node-root.ts";
+import { privateOverlay } from "../support/private-overlay.ts";
 import { runSimulatedAgent } from "../support/simulated-agent.ts";
 import { firstNodeMac } from "./head.ts";
 
@@ -27,18 +28,20 @@ async function boot(index: number, root: string, files?: RegExp): Promise<void> 
   const mac = (firstNodeMac + index).toString(16).match(/../g)?.join("-");
   const script = await (await fetch(`${base}/boot/${mac}/script.ipxe`)).text();
   const overlay = await fetch(/http\S+\/overlay/.exec(script)?.[0] ?? "");
-  layRoot(root, image, new Uint8Array(await overlay.arrayBuffer()), files);
+  layRoot(root, image, await privateOverlay(await overlay.bytes()), files);
 }
 
 /** Resolves when the agent has its certificate. */
 async function startAgent(root: string): Promise<void> {
-  const config = loadConfig(join(root, "etc/provision/agent.json"));
-  const head = connectHead(config.url);
+  const configFile = join(root, "etc/provision/agent.json");
+  const config = loadConfig(configFile);
+  const head = connectHead(config.url, authorityOf(config, configFile));
   const members = new Members();
   const say = (): void => undefined;
   const joining = new Joining({ head, members, keyFile: join(root, "member-key"), say });
   const updater = new Updater({
     url: config.url,
+    sendsCredential: config.tls !== true,
     root,
     initrdProblems: join(root, "problems"),
     identity: () => members.own,
