@@ -24,6 +24,7 @@ import { NodeReportUseCases } from "./node-reports.ts";
 import { NodeUseCases } from "./nodes.ts";
 import { PowerTargets } from "./power-targets.ts";
 import { PowerUseCases } from "./power.ts";
+import { PlainNodeUseCases } from "./plain-nodes.ts";
 import { RackUseCases } from "./rack.ts";
 import { RenderUseCases } from "./render.ts";
 import { RolloutUseCases } from "./rollouts/rollouts.ts";
@@ -72,6 +73,7 @@ export function createUseCases(deps: UseCaseDeps) {
     queries: new InventoryQueryUseCases(deps),
     diagnose,
     status,
+    plainNodes: new PlainNodeUseCases(deps),
     rack: new RackUseCases(deps),
     runningJobs: new RunningJobUseCases(deps),
     logins: new LoginUseCases(status, tokens),

@@ -1,6 +1,7 @@
 import * as requests from "../../model/requests.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
 import { imageChangeSchema, imageSchema, unreadableImageSchema } from "../../model/responses/images.ts";
+import { plainNodeSchema } from "../../model/responses/plain-nodes.ts";
 
 export const imageRoutes = {
   "GET /api/v1/images": pageRoute({
@@ -14,6 +15,12 @@ export const imageRoutes = {
     role: "viewer",
     item: unreadableImageSchema,
     items: (_, { images }) => images.unreadable(),
+  }),
+  "GET /api/v1/plain-nodes": pageRoute({
+    summary: "List the nodes that run or would boot an image version without TLS",
+    role: "viewer",
+    item: plainNodeSchema,
+    items: (_, { plainNodes }) => plainNodes.list(),
   }),
   "POST /api/v1/images/promote": jsonRoute({
     summary: "Move a tag to an image version",

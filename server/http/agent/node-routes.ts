@@ -36,7 +36,7 @@ export type NodeRouteDeps = {
   directory: Directory;
   credentials: Credentials;
   access: BootAccess;
-  exchanges: Pick<Exchanges, "plainObstacle">;
+  exchanges: Pick<Exchanges, "plainObstacle" | "recordTls">;
   overlays: Pick<Overlays, "forInitrd">;
   transfers: Transfers;
   refusals: RefusalLog;
@@ -79,6 +79,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
       !(await deps.nodeReports.exchangeToken(node, bearer, proof, credentialDigest, clientAddress(request)))
     )
       throw refusal(deps, request, node, "a boot token that is invalid or already used");
+    // A database that was restored from a backup may have missed the node's boot.
+    if (isEncrypted(request)) await deps.exchanges.recordTls(node);
     response.status(204).end();
   });
 
@@ -201,8 +203,12 @@ function memberOf(deps: NodeRouteDeps, request: Request): { node: ClusterNode; b
 /** Checks a request of a node's initrd: it uses TLS, has the ID of the current boot and the node's address, and the node is silent. */
 function initrdOf(deps: NodeRouteDeps, request: Request): InitrdCaller & { node: ClusterNode } {
   const { node, bearer, proof } = senderOf(deps, request);
-  if (proof === "boot-id") return { node, bootId: bearer, address: clientAddress(request) };
-  throw refusal(deps, request, node, "a request without TLS, or for a boot that has ended or was superseded");
+  const address = clientAddress(request);
+  if (proof === "boot-id") return { node, bootId: bearer, address };
+  const error = refusal(deps, request, node, "a request without TLS, or for a boot that is not current");
+  // The initrd shows the message on the console. Other clients must not learn which nodes exist.
+  if (!deps.access.isNode(node, { address })) throw error;
+  throw new AppError("forbidden", "this boot has ended or was superseded by a newer one");
 }
 
 /** A boot ID is public, so it cannot mark a node as up or down. */

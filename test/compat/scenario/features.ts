@@ -71,6 +71,7 @@ const power: Step[] = [
   api("POST /api/v1/nodes/n006/console/input", { data: btoa("typed\n") }),
   api("GET /api/v1/nodes/n006/console?after={{position}}"),
   api("GET /api/v1/nodes/n006/console/log"),
+  api("GET /api/v1/plain-nodes"),
   withText(cli("console n006 --log")),
   exec("provision console n006 --force"),
   fails(cli("console missing --log")),

@@ -24,6 +24,7 @@ exports:
 accounts: { enabled: true, extraUsers: [archiver], extraGroups: [physics], pollSeconds: 5 }
 liveUpdates: true
 health: { drain: false }
+requireTls: false
 boot: { natAddresses: [10.77.0.250, 10.77.9.0/24] }
 nfs: { clients: nodes }
 ports: { logs: 8515 }
@@ -36,6 +37,7 @@ nodes:
     ip: 10.77.0.16
     settings:
       boot: network
+      allowPlainBoot: true
       interfaces:
         lan0: { mac: "52:54:00:00:00:06" }
       infiniband:

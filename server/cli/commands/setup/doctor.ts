@@ -13,10 +13,12 @@ import { healthWarnings } from "../../../doctor/health-checks.ts";
 import { machineChecks } from "../../../doctor/machine-checks.ts";
 import { failoverChecks, memberChecks } from "../../../doctor/pair-checks.ts";
 import { serverChecks } from "../../../doctor/server-checks.ts";
+import { tlsChecks } from "../../../doctor/tls-checks.ts";
 import { readMembership } from "../../../heads/membership.ts";
 import { AppError, formatError, orUndefined } from "../../../lib/errors.ts";
 import type { Ipv4 } from "../../../lib/ipv4.ts";
 import type { HeadsResponse } from "../../../model/responses/heads.ts";
+import type { PlainNodeResponse } from "../../../model/responses/plain-nodes.ts";
 import { chooseBackend } from "../../../nfs/choice.ts";
 import { kernelListensOn } from "../../../nfs/kernel.ts";
 import { findServers, withSystemDirectories } from "../../../nfs/servers-found.ts";
@@ -29,7 +31,7 @@ import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
-  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, rack caches, the nodes' health checks, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, rack caches, the nodes that do not use TLS, the nodes' health checks, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
 
 Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [
@@ -100,6 +102,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     ...accountChecks("status" in store ? store.status.parts : []),
     ...cacheChecks("status" in store ? store.status.parts : []),
     ...healthWarnings(config, "status" in store ? store.status : undefined),
+    ...(store.plainNodes === undefined ? [] : tlsChecks(config, store.plainNodes)),
     ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
     ...(local === config || isRunning
       ? await serverChecks(config, "status" in store ? store.status.parts : [], searchPath)
@@ -134,7 +137,9 @@ function headsOf(run: Run): Promise<HeadsResponse | undefined> {
     .catch(() => undefined);
 }
 
-async function storeOf(run: Run): Promise<HeadFacts["store"]> {
+async function storeOf(
+  run: Run,
+): Promise<HeadFacts["store"] & { plainNodes?: readonly PlainNodeResponse[] }> {
   try {
     return await run.head(async (head) => {
       const [status, images, { faults, problems = [] }] = await Promise.all([
@@ -142,7 +147,9 @@ async function storeOf(run: Run): Promise<HeadFacts["store"]> {
         head.list("GET /api/v1/images"),
         head.call("GET /api/v1/check"),
       ]);
-      return { status, images, faults, problems };
+      // A running head of an earlier release does not have this route.
+      const plainNodes = await head.list("GET /api/v1/plain-nodes").catch(() => undefined);
+      return { status, images, faults, problems, ...(plainNodes && { plainNodes }) };
     });
   } catch (problem) {
     return { problem };
