@@ -27,6 +27,7 @@ import { testLocks } from "./rack/locks.ts";
 import { testMounts } from "./rack/mounts.ts";
 import { networkServiceTests } from "./rack/network-services.ts";
 import { testRoots } from "./rack/root.ts";
+import { wireWatch } from "./rack/wire.ts";
 
 /** One rack for all: two nodes are booted once, and everything is asked of them in the order of this file. */
 const rack = bootLab();
@@ -35,6 +36,7 @@ const nodes = [
   { name: "n001", ip: "10.77.0.11", mac: "52:54:00:77:00:01", firmware: "bios" },
   { name: "n002", ip: "10.77.0.12", mac: "52:54:00:77:00:02", firmware: "uefi" },
 ];
+const wire = wireWatch(rack, "n002", "52:54:00:77:00:02", "n001");
 const machine = machineBefore();
 let images: BrokenImages | undefined;
 let inode: number | undefined;
@@ -49,6 +51,7 @@ before(
     );
     expectSuccess(await lab("power", "n002", "off"), ["power off"]);
     expectSuccess(await provision("set-node", "n002", "--setting", "root=nfs-directory"), ["set-node"]);
+    await wire.begin();
     expectSuccess(await lab("power", "n002", "on"), ["power on"]);
     await Promise.all(nodes.map(({ name }) => waitForPhase(name, 480, "up")));
     inode = namespaceInode(paths);
@@ -231,6 +234,7 @@ test("two nodes are one machine: each hears of the other, and runs a user's comm
 });
 
 networkServiceTests(rack);
+wire.declareTest();
 
 test("a node whose clock jumps loses no job, and stays a member", async () => {
   const names = nodes.map(({ name }) => name);

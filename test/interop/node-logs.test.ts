@@ -10,13 +10,14 @@ import { silentLog } from "../../server/lib/log.ts";
 import type { LogEntryResponse } from "../../server/model/responses/logs.ts";
 import type { ComponentStatus, StatusResponse } from "../../server/model/responses/head.ts";
 import { provisionCommand } from "../../server/paths.ts";
+import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { createRack, type Rack } from "../support/netns.ts";
 import { overlayWithoutPrograms } from "../support/overlay-files.ts";
 import { until } from "../support/until.ts";
 
-// The node runs the sender of its overlay beside a real journald, in a mount namespace of its own.
+// The node runs the sender of its overlay beside a real journald, in a mount namespace of its own. It uses TLS; `send` does not.
 
 const directory = mkdtempSync(join(tmpdir(), "provision-test-"));
 const socket = join(directory, "api.sock");
@@ -24,6 +25,7 @@ let rack: Rack;
 let head: HeadProcess;
 let nodePid = 0;
 let token = "";
+let tokensOfFirst: string[] = [];
 
 const nodeSystem = `
   mount -t cgroup2 none /sys/fs/cgroup
@@ -33,7 +35,7 @@ const nodeSystem = `
   mkdir -p /etc/provision /etc/systemd /run/log/journal /run/systemd/journal
   echo 0123456789abcdef0123456789abcdef >/etc/machine-id
   printf '[Journal]\\nReadKMsg=no\\nAudit=\\nForwardToWall=no\\n' >/etc/systemd/journald.conf
-  cp logs.env /etc/provision
+  cp logs.env authority.pem /etc/provision
   /lib/systemd/systemd-journald &
   until echo before the head | systemd-cat -t test; do sleep 0.1; done
   exec bash send-journal`;
@@ -75,13 +77,16 @@ before(async () => {
     ],
   });
   head = createHeadProcess(rack, directory, { nfsBackend: "none", networkServices: { logs: true } });
+  writeSyntheticImage(join(directory, "images"), "debian-13", 4096, { tls: true });
   await head.provision("add-node", "n[001-002]", "--mac", "52:54:00:77:00:01+", "--ip", "10.77.0.11+");
   const core = await openCore(loadConfig(head.config), { log: silentLog });
   const [first, second] = core.directory.nodes();
   assert.ok(first && second);
   token = core.credentials.logToken(second);
+  tokensOfFirst = [false, true].map((overTls) => core.credentials.logToken(first, overTls));
+  await core.exchanges.recordTls(first);
   const files = (await overlayWithoutPrograms(core, first)).filter(({ path }) =>
-    /logs\.env|send-journal/.test(path),
+    /logs\.env|send-journal|authority\.pem/.test(path),
   );
   await core.close();
   mkdirSync(join(directory, "node"));
@@ -134,6 +139,8 @@ test("only a node's own address and token are accepted, and bad lines are skippe
     `${JSON.stringify({ __REALTIME_TIMESTAMP: "1", SYSLOG_IDENTIFIER: "test", MESSAGE })}\n`;
   assert.equal(await send("n001", greeting(token), ""), "denied");
   assert.equal(await send("n001", greeting(token, 1), ""), "denied");
+  // n001 has used TLS, so none of its tokens is accepted in plain text.
+  for (const own of tokensOfFirst) assert.equal(await send("n001", greeting(own, 1), ""), "denied");
   assert.equal(await send("n002", greeting("0".repeat(64)), ""), "denied");
   assert.equal(await send("n002", "GET / HTTP/1.1", ""), "denied");
   assert.equal(
@@ -143,7 +150,7 @@ test("only a node's own address and token are accepted, and bad lines are skippe
   await until("the last line is stored", async () => (await messages("n002")).includes("last"));
   assert.deepEqual(await messages("n002"), ["first", "last"]);
   assert.partialDeepStrictEqual((await status())?.counters, {
-    denied: 4,
+    denied: 6,
     "dropped.malformed": 1,
     "dropped.too-long": 1,
   });

@@ -312,6 +312,8 @@ export async function openBootRack(
     credentials,
     access,
     addresses,
+    exchanges,
+    registry,
     clock,
     catalog,
     images,

@@ -1,4 +1,5 @@
 import type { Core } from "../../server/head/core.ts";
+import { hasTlsInitrd } from "../../server/model/image.ts";
 import type { ClusterNode } from "../../server/model/node.ts";
 import type { OverlayFile } from "../../server/nodeconfig/overlay-file.ts";
 import { NodeFiles } from "../../server/overlay/node-files.ts";
@@ -8,10 +9,12 @@ export function overlayWithoutPrograms(core: Core, node: ClusterNode): Promise<r
   const files = new NodeFiles(core.config, core.urls.base, () => core.registry.authorityCertificate());
   const empty = new Uint8Array();
   files.programs = async () => ({ agent: empty, storage: empty, mon: empty, head: empty, migration: empty });
+  const { image } = core.bootScripts.planOf(node);
   return files.of(node, core.directory, {
+    ...(image && { image }),
     token: "0".repeat(64),
     sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
     storage: { mark: "0".repeat(64), wipe: undefined },
-    logToken: core.credentials.logToken(node),
+    logToken: core.credentials.logToken(node, hasTlsInitrd(image)),
   });
 }

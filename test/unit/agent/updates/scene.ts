@@ -73,6 +73,7 @@ export async function updateScene(t: TestContext, config = "liveUpdates: true\n"
     const start = (): Updater =>
       new Updater({
         url: access.url,
+        sendsCredential: false,
         root,
         initrdProblems: join(root, "run/initrd-problems"),
         identity: () => access,
