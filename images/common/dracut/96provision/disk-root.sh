@@ -29,7 +29,7 @@ copy=$directory/$HASH.root
 
 report() {
     echo "provision: $1" >&2
-    REPORT_SECONDS=3 provision-report starting "$1" </dev/null >/dev/null 2>&1
+    provision-report starting "$1" </dev/null >/dev/null 2>&1
 }
 
 # Storage setup can check and repair the file system only if it is not mounted.

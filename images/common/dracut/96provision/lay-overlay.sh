@@ -14,7 +14,7 @@ record_problems() {
     done
 }
 
-[ -e "$PROVISION/root-reported" ] || REPORT_SECONDS=3 /usr/bin/provision-report root "root mounted" </dev/null >/dev/null 2>&1 &
+[ -e "$PROVISION/root-reported" ] || /usr/bin/provision-report root "root mounted" </dev/null >/dev/null 2>&1 &
 _report=$!
 
 if [ -d "$PROVISION/root" ]; then
