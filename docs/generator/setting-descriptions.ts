@@ -130,6 +130,14 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   services:
     "systemd units to start or to keep from starting, by full name, such as `services.ssh.service=off`.",
 
+  tpm: "How the node's TPM identifies it; see [Node identity](identity.md).",
+  "tpm.required":
+    "Gives the node's secrets only to a machine with a TPM, even before one is enrolled. Default: `false`.",
+  "tpm.enrol":
+    "When a node without an enrolled TPM gets one: at its first boot, after `provision enrol-tpm`, or never. With `never`, its initrd does not use the TPM. Default: `first-boot`.",
+  "tpm.fingerprint":
+    "The fingerprint of the only TPM that is accepted. It takes precedence over an enrolment.",
+
   bmc: "The machine's management controller; see [Power and console](power.md).",
   "bmc.driver":
     "How the head switches the power. `wol` is Wake-on-LAN. Default: `ipmi`, or `redfish` if the address is a URL.",

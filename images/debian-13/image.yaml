@@ -22,6 +22,7 @@ packages:
   - openssl # TLS to the head, in the initrd and for the journal
   - nfs-common
   - nfs-kernel-server # installed, not enabled
+  - tpm2-tools # proves the node's identity in the initrd
   - openssh-server
   - login # console login; root has no password, so console access must be enabled on the head
   - iproute2

@@ -6,6 +6,7 @@ import { dashboardRoutes } from "./routes/dashboard.ts";
 import { groupRoutes } from "./routes/groups.ts";
 import { headRoutes } from "./routes/head.ts";
 import { pairRoutes } from "./routes/heads.ts";
+import { identityRoutes } from "./routes/identities.ts";
 import { imageRoutes } from "./routes/images.ts";
 import { jobRoutes } from "./routes/jobs.ts";
 import { logRoutes } from "./routes/logs.ts";
@@ -24,6 +25,7 @@ export const routes = {
   ...headRoutes,
   ...pairRoutes,
   ...nodeRoutes,
+  ...identityRoutes,
   ...groupRoutes,
   ...serviceRoutes,
   ...clusterRoutes,

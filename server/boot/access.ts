@@ -24,7 +24,7 @@ export type Caller = { address: string; mac?: Mac };
 /** Why a request is denied. `head`: sent from the head. `address`: not sent from the node's address. `running`: the node is still up. */
 export type DenialReason = "head" | "address" | "running";
 
-type Step = Exclude<AccessRefusal["step"], "offered" | "loader">;
+type Step = Exclude<AccessRefusal["step"], "offered" | "loader" | "tpm">;
 
 const requests: Readonly<Record<Step, string>> = {
   script: "requested the boot script",

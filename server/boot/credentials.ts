@@ -104,6 +104,11 @@ export class Credentials {
     return this.#headKey.of(`${overTls ? "tls-logs" : "logs"} ${id} ${machineId}`);
   }
 
+  /** Returns the secret that is sealed in a TPM's challenge. `subject` names the boot and the TPM. */
+  tpmSecret(subject: string): string {
+    return this.#headKey.of(`tpm ${subject}`);
+  }
+
   /**
    * Uses up the boot token (`bearer`) and stores the digest of the node's new credential. A retry with the same digest is accepted, because
    * the first response may have been lost.

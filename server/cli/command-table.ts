@@ -31,6 +31,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     console: async () => (await import("./commands/power/console.ts")).addConsole,
     "wipe-disks": async () => (await import("./commands/nodes/wipe-disks.ts")).addWipeDisks,
     "accept-hardware": async () => (await import("./commands/nodes/accept-hardware.ts")).addAcceptHardware,
+    "enrol-tpm": async () => (await import("./commands/nodes/enrol-tpm.ts")).addEnrolTpm,
     "add-group": async () => (await import("./commands/nodes/add-group.ts")).addAddGroup,
     "set-group": async () => (await import("./commands/nodes/set-group.ts")).addSetGroup,
     "remove-group": async () => (await import("./commands/nodes/remove-group.ts")).addRemoveGroup,

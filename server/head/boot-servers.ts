@@ -21,6 +21,7 @@ import { nodeOfIdentity } from "../model/boot-identity.ts";
 import { hasTlsInitrd } from "../model/image.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
 import type { DeviceAddress } from "../net/device-socket.ts";
+import { textFile } from "../nodeconfig/overlay-file.ts";
 import { overlayArchive } from "../nodeconfig/overlay.ts";
 import { isPublic } from "../nodeconfig/public-part.ts";
 import { flatCounters, type Component, sumCounters } from "../system/components.ts";
@@ -29,6 +30,7 @@ import { fileInMemory } from "../tftp/served-file.ts";
 import { createTftpServer } from "../tftp/server.ts";
 import { shareOpens } from "../tftp/shared-open.ts";
 import type { Fetch } from "../tftp/transfers.ts";
+import { initrdSettings } from "../tpm/decide.ts";
 import type { Core } from "./core.ts";
 
 // The servers that a node boots from, as components of the head.
@@ -50,6 +52,7 @@ export function httpComponent(core: Core, log: Log): Component {
       access,
       exchanges,
       acceptTls,
+      identities: core.identities,
       refusals,
       registry,
       nodeReports,
@@ -246,8 +249,12 @@ function overlaysOf(core: Core): Overlays {
     addresses,
     exchanges,
     scriptedImage: (node) => bootScripts.scriptedImage(node),
+    identify: (node, { identity, ...caller }) => core.identities.admit(node, caller, identity),
     publicArchive: (node, bootId, image) =>
-      overlayArchive(nodeFiles.publicPart(node, directory, bootId, image)),
+      overlayArchive([
+        ...nodeFiles.publicPart(node, directory, bootId, image),
+        { ...textFile("/provision/tpm.env", initrdSettings(core.identities.rulesOf(node))), place: "initrd" },
+      ]),
     secretArchive: async (node, token, image) => {
       const files = await core.overlay(node, token, image);
       return overlayArchive(hasTlsInitrd(image) ? files.filter((file) => !isPublic(file)) : files);

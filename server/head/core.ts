@@ -5,7 +5,7 @@ import { HeadAccounts } from "../accounts/head-accounts.ts";
 import { BootAccess } from "../boot/access.ts";
 import { AddressBook } from "../boot/address-book.ts";
 import { Admission, defaultTurnLimits } from "../boot/admission.ts";
-import { bootOfToken } from "../boot/boot-number.ts";
+import { bootOfToken, sequenceOf } from "../boot/boot-number.ts";
 import { BootScripts } from "../boot/boot-scripts.ts";
 import { type BootUrls, bootUrls } from "../boot/boot-urls.ts";
 import { commandLineMeter } from "../boot/command-line-meter.ts";
@@ -51,6 +51,7 @@ import { SlurmCluster } from "../slurm/cluster.ts";
 import { checkSlurmInventory } from "../slurm/inventory-check.ts";
 import { BootStore } from "../store/boot-store.ts";
 import { type Database, openDatabase } from "../store/database.ts";
+import { EnrolmentStore } from "../store/enrolment-store.ts";
 import { HistoryStore } from "../store/history-store.ts";
 import { JobRulesTable } from "../store/job-rules-table.ts";
 import { LeaseLog } from "../store/leases/lease-log.ts";
@@ -65,6 +66,7 @@ import { TrustStore } from "../store/trust-store.ts";
 import { WipeOrders } from "../store/wipe-orders.ts";
 import { ownAddressCheck } from "../system/own-addresses.ts";
 import { createTemplates, type Templates } from "../template/engine.ts";
+import { Identities } from "../tpm/identities.ts";
 import { RefusalLog } from "../tracker/refusal-log.ts";
 import { StorageWatch } from "../tracker/storage-watch.ts";
 import { Tracker } from "../tracker/tracker.ts";
@@ -211,6 +213,15 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     directory,
     store: new NodeValuesStore(database, "node_exchanges"),
     requireTls: config.requireTls,
+    otherObstacle: (node) => (identities.needsTpm(node) ? "the node needs its TPM to boot" : undefined),
+  });
+  const identities = new Identities({
+    directory,
+    store: new EnrolmentStore(database),
+    secretOf: (text) => credentials.tpmSecret(text),
+    isKexec: (node, bootId) => jobRules.of(node.id).rebooting?.kexec?.atMs === sequenceOf(bootId),
+    refuse: refusals.record,
+    clock,
   });
 
   // These distribute work over the running nodes.
@@ -347,6 +358,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     addresses,
     exchanges,
     tokenStore,
+    identities,
     tracker,
     storage,
     wipeOrders,
@@ -387,6 +399,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     access,
     exchanges,
     acceptTls: headTls(registry),
+    identities,
     slurm,
     registry,
     frontend,

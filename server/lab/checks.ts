@@ -104,9 +104,10 @@ export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
   ];
 }
 
-/** Returns a fault for each QEMU program and firmware file that the machines need and the host lacks. */
+/** Returns a fault for each emulator and firmware file that the machines need and the host lacks. */
 export function emulatorFaults(machines: readonly LabHardware[], has: LabHost): ValidationError[] {
-  return architecturesOf(machines).flatMap((architecture) => {
+  const lacksTpm = machines.some(({ tpm }) => tpm === true) && has.findProgram("swtpm") === undefined;
+  const faults = architecturesOf(machines).flatMap((architecture) => {
     const own = machines.filter((machine) => machine.architecture === architecture);
     const program = qemuProgram(architecture);
     return [
@@ -116,6 +117,7 @@ export function emulatorFaults(machines: readonly LabHardware[], has: LabHost): 
       ...missingFirmware(own, own.map(bootMethod), has.exists),
     ].map(({ file, debianPackage }) => notInstalled(file, debianPackage, architecture === "amd64"));
   });
+  return lacksTpm ? [...faults, notInstalled("swtpm", "swtpm", false)] : faults;
 }
 
 function architecturesOf(machines: readonly LabHardware[]): ImageArchitecture[] {

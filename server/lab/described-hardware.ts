@@ -14,7 +14,7 @@ import {
 export type DescribedMachine = { macs: readonly Mac[]; settings: EffectiveSettings };
 
 /** What the description does not say. */
-export type HardwareDefaults = Platform & { memoryMiB: number; cpus: number };
+export type HardwareDefaults = Platform & { memoryMiB: number; cpus: number; tpm?: boolean | undefined };
 
 /** Of a disk whose size nobody says. */
 const defaultDiskBytes = 4e9;
@@ -42,6 +42,7 @@ export function describedHardware(
       firmware: defaults.firmware,
       memoryMiB: settings.root === "ram" ? Math.max(defaults.memoryMiB, ramRootMiB) : defaults.memoryMiB,
       cpus: defaults.cpus,
+      ...((defaults.tpm === true || settings.tpm?.required === true) && { tpm: true }),
       // The UEFI firmware (EDK2) has no driver for e1000 NICs.
       onboard: Array.from({ length: cards.onboard }, () =>
         defaults.firmware === "bios" ? "e1000" : "virtio",

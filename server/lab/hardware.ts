@@ -55,6 +55,8 @@ export const hardwareFields = {
   /** Names of ports, in the order in which the firmware tries them. */
   bootPorts: z.array(z.string()).min(1),
   disks: z.array(disk),
+  /** Set if the machine has a software TPM. */
+  tpm: z.literal(true).exactOptional(),
 };
 
 export type LabPort = Readonly<z.output<typeof port>>;

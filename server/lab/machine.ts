@@ -11,6 +11,7 @@ import { diskFile, type LabPaths, machinePaths } from "./paths.ts";
 import { isRunning, lastLines, signalProcess, startDetached, waitForEnd } from "../os/processes.ts";
 import { acceleratorOf, qemuArguments, qemuProgram } from "./qemu.ts";
 import type { LabMachine, LabState } from "./state.ts";
+import { startTpm } from "./tpm.ts";
 
 /** Switches a machine on. @throws AppError with what QEMU said when it does not run */
 export async function switchOn(paths: LabPaths, state: LabState, machine: LabMachine): Promise<LabMachine> {
@@ -30,9 +31,12 @@ export async function switchOn(paths: LabPaths, state: LabState, machine: LabMac
       files,
     }),
   ];
+  // If QEMU has crashed, its TPM may still be running and hold the lock on the state.
+  const off = await switchOff(machine);
   const startedAtMs = Date.now();
+  const tpm = machine.tpm === true && { tpmProcess: await startTpm(paths, files) };
   const process = await startDetached(inNamespace(paths.namespace, argv), files.log);
-  const switched = { ...machine, process, startedAtMs };
+  const switched = { ...off, ...tpm, process, startedAtMs };
   await waitForControl(paths, switched);
   // Long before firmware looks at its cables.
   for (const [at, { cut }] of machine.ports.entries()) if (cut) await setCable(paths, machine, at, false);
@@ -71,11 +75,14 @@ async function waitForControl(paths: LabPaths, machine: LabMachine): Promise<voi
 
 /** Cuts the power: what the machine was doing, it has no time to end. */
 export async function switchOff(machine: LabMachine): Promise<LabMachine> {
-  const { process, ...off } = machine;
-  if (process !== undefined) {
-    signalProcess(process, "SIGKILL");
-    await waitForEnd([process], 10_000);
-  }
+  const { process, tpmProcess, ...off } = machine;
+  if (process !== undefined) signalProcess(process, "SIGKILL");
+  // SIGKILL could interrupt swtpm while it rewrites its state file.
+  if (tpmProcess !== undefined) signalProcess(tpmProcess, "SIGTERM");
+  await waitForEnd(
+    [process, tpmProcess].filter((each) => each !== undefined),
+    10_000,
+  );
   return off;
 }
 

@@ -16,7 +16,7 @@ import { changeState, freeIndex, type LabMachine, type LabState, openState, with
 import { buildHardware, type WantedHardware } from "./wanted-hardware.ts";
 
 /** A machine before it was ever switched on. */
-export type NewMachine = Omit<LabMachine, "process" | "startedAtMs">;
+export type NewMachine = Omit<LabMachine, "process" | "tpmProcess" | "startedAtMs">;
 
 /** A machine that a lab is to have. `ip`: absent, what the head gives it. */
 export type WantedMachine = { name: string; ip?: Ipv4; hardware: WantedHardware };

@@ -103,6 +103,9 @@ export type MachinePaths = {
   /** What the machine's own iPXE does, and the ROM that leaves it one port (boot-loader.ts). */
   bootScript: string;
   hidingRom: string;
+  /** The directory with the state of the software TPM, and the socket on which QEMU reaches it. */
+  tpmState: string;
+  tpmSocket: string;
 };
 
 export function machinePaths(paths: LabPaths, machine: string): MachinePaths {
@@ -115,6 +118,8 @@ export function machinePaths(paths: LabPaths, machine: string): MachinePaths {
     variables: file("variables.fd"),
     bootScript: file("ipxe"),
     hidingRom: file("rom"),
+    tpmState: file("tpm"),
+    tpmSocket: file("tpm.sock"),
   };
 }
 

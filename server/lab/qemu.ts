@@ -66,6 +66,7 @@ export function qemuArguments(machine: QemuMachine): string[] {
     portArguments(hardware, machine.tapOf),
     machineIpxe(hardware, files),
     diskArguments(hardware.disks, machine.diskFileOf),
+    tpmArguments(hardware, files),
     // EDK2's PXE client has no random numbers without it, and a kernel waits less for its own.
     ["-device", "virtio-rng-pci"],
     ["-chardev", `${console},logfile=${files.consoleLog},logappend=on`, "-serial", "chardev:console"],
@@ -111,6 +112,15 @@ function board({ architecture, firmware }: Platform, files: MachinePaths): strin
       return assertNever(firmware);
     }
   }
+}
+
+function tpmArguments({ tpm, architecture }: LabHardware, files: MachinePaths): string[] {
+  if (tpm !== true) return [];
+  return [
+    ["-chardev", `socket,id=swtpm,path=${files.tpmSocket}`],
+    ["-tpmdev", "emulator,id=tpm,chardev=swtpm"],
+    ["-device", `${architecture === "amd64" ? "tpm-tis" : "tpm-tis-device"},tpmdev=tpm`],
+  ].flat();
 }
 
 function machineIpxe(hardware: LabHardware, files: MachinePaths): string[] {

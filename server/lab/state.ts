@@ -24,6 +24,8 @@ const machine = z.strictObject({
     .exactOptional(),
   /** QEMU; absent: never started, or switched off. */
   process: processIdentity.exactOptional(),
+  /** swtpm, if the machine has a TPM and is switched on. */
+  tpmProcess: processIdentity.exactOptional(),
   /** When it was switched on last. */
   startedAtMs: z.number(),
 });

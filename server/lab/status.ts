@@ -31,6 +31,7 @@ export type LabNode = {
   ports: readonly (LabPort & { name: string })[];
   bootPorts: readonly string[];
   disks: readonly LabDisk[];
+  tpm: boolean;
   /** The inventory's name and address for it; absent: it is in no node. */
   node?: string;
   ip?: string;
@@ -103,6 +104,7 @@ function nodeOf(machine: LabMachine, seen: Seen | undefined): LabNode {
     ports: machine.ports.map((port) => ({ ...port, name: portName(port) })),
     bootPorts: machine.bootPorts,
     disks: machine.disks,
+    tpm: machine.tpm === true,
     ...(node === undefined ? {} : { node: node.name, ip: node.ip }),
     ...(machine.process === undefined || !isRunning(machine.process) ? {} : { pid: machine.process.pid }),
     memoryMiB: machine.memoryMiB,

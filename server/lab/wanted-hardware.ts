@@ -23,6 +23,7 @@ export type WantedHardware = Platform & {
   /** Cards of four ports each. */
   znyxCards: number;
   disks: readonly WantedDisk[];
+  tpm?: boolean | undefined;
   /** `onboard/1`; absent: the first port. */
   bootPorts?: readonly string[];
   /** In the order of the ports; those that are missing are made up. */
@@ -65,6 +66,7 @@ export function buildHardware(wanted: WantedHardware, index: number): LabHardwar
     ports,
     bootPorts: [...(wanted.bootPorts ?? ports.slice(0, 1).map(portName))],
     disks: wanted.disks.map((each, at) => buildDisk(each, index, at + 1)),
+    ...(wanted.tpm === true && { tpm: true }),
   };
 }
 

@@ -33,6 +33,7 @@ export type ConditionFacts = {
 export function conditionOf(facts: ConditionFacts): Condition {
   const { phase, problems, updates, restriction } = facts;
   if (phase === "lost") return failed(phase, "no heartbeat: powered off, crashed or disconnected");
+  if (phase === "failed" && facts.refusal !== undefined) return bootCondition(facts);
   if (phase === "failed") return failed(phase, "failed to mount the root file system");
   if (phase === "local") return { state: "local", label: "local disk", issues: [] };
   if (stepIndex(phase) < 0) return { state: "off", label: phase, issues: [] };

@@ -34,6 +34,8 @@ export const overlayRequestSchema: z.ZodType<OverlayRequest> = z.strictObject({
   identity: z.unknown().exactOptional(),
 });
 
+export const tpmChallengeRequestSchema = z.strictObject({ evidence: z.base64() });
+
 export const certificateRequestSchema: z.ZodType<CertificateRequest> = z.strictObject({
   publicKey: z.string().max(1000),
   architecture: z.enum(architectures).exactOptional(),

@@ -26,6 +26,15 @@ export type WipeDisksRequest = z.output<typeof wipeRequestSchema>;
 
 export const acceptHardwareRequestSchema = z.strictObject({ range: text, dryRun });
 export type AcceptHardwareRequest = z.output<typeof acceptHardwareRequestSchema>;
+export const enrolTpmSchema = z.strictObject({
+  range: text.describe("The nodes, as a range."),
+  fingerprint: optionalText.describe(
+    "The TPM of a single node. Default: the TPM that waits for approval as each node.",
+  ),
+  forget: flag.describe("Remove the enrolment."),
+  dryRun,
+});
+export type EnrolTpmRequest = z.output<typeof enrolTpmSchema>;
 
 const now = z.boolean().describe("Stop running jobs.");
 const fast = flag.describe("Load the next kernel with kexec and skip the firmware, where that is possible.");

@@ -132,9 +132,24 @@ async function prepareStore(
     const snapshot = await store.take();
     copyFileSync(snapshot, path.join(stateDirectory, "provision.db"));
     rmSync(snapshot);
+    await forgetTpms(path.join(stateDirectory, "provision.db"));
     return { text: sandboxConfig(readFileSync(config.file, "utf8"), places), notes: [] };
   }
   return inventedStore(config, store, directory, places);
+}
+
+/** Simulated machines have no TPM, so the sandbox's copy of the database must not require one. */
+async function forgetTpms(file: string): Promise<void> {
+  const { DatabaseSync } = await import("node:sqlite");
+  using database = new DatabaseSync(file);
+  // The copy may come from a running head of an earlier release.
+  if (database.prepare("select 1 from sqlite_master where name = 'tpm_enrolments'").get() === undefined)
+    return;
+  database.exec("delete from tpm_enrolments");
+  for (const table of ["nodes", "groups"])
+    database.exec(
+      `update ${table} set settings = json_remove(settings, '$.tpm') where settings like '%"tpm"%'`,
+    );
 }
 
 function inventedStore(

@@ -89,6 +89,8 @@ export type Tables = {
   node_addresses: { node_id: number; value: string };
   /** JSON: "tls" */
   node_exchanges: { node_id: number; value: string };
+  /** JSON: Enrolment */
+  tpm_enrolments: { id: number; machine_id: string; value: string };
   history: {
     number: number;
     bytes: number;

@@ -17,7 +17,11 @@ export function withAccessFindings(
   events: readonly BootEvent[],
   nowMs: number,
 ): WhyResponse {
-  const refusals = events.filter(isAccessRefusal).toReversed();
+  // identity-findings.ts explains the refusals that concern a TPM.
+  const refusals = events
+    .filter(isAccessRefusal)
+    .filter(({ step }) => step !== "tpm")
+    .toReversed();
   const latest = [...Map.groupBy(refusals, ({ message }) => message).values()]
     .flatMap((same) => same.slice(0, 1))
     .slice(0, maxFindings);

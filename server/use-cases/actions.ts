@@ -13,6 +13,7 @@ import type { DisableSlurmRequest, EnableSlurmRequest } from "../model/slurm.ts"
 import type { Author, HistoryStore } from "../store/history-store.ts";
 import type { DiskWipeUseCases } from "./disk-wipes.ts";
 import type { HealthUseCases } from "./health.ts";
+import type { IdentityUseCases } from "./identities.ts";
 import type { ImageUseCases } from "./images.ts";
 import type { JobRuleUseCases } from "./job-rules.ts";
 import type { PowerUseCases } from "./power.ts";
@@ -26,6 +27,7 @@ type Deps = {
   rollouts: RolloutUseCases;
   power: PowerUseCases;
   diskWipes: DiskWipeUseCases;
+  identities: IdentityUseCases;
   slurm: SlurmUseCases;
   images: ImageUseCases;
 };
@@ -124,6 +126,18 @@ export class ActionUseCases {
     return this.#run(what, request, author, work, ({ disks }) => ({
       summary: disks.length === 0 ? what : `${what}: ${disks.map(({ name }) => name).join(", ")}`,
     }));
+  }
+
+  enrolTpm(request: requests.EnrolTpmRequest, author: Author): Promise<ChangeResponse> {
+    const { range, forget, fingerprint } = request;
+    const verb = forget === true ? "forget the TPM of" : `enrol ${fingerprint ?? "the waiting TPM"} for`;
+    const work = () => this.#deps.identities.enrol(request);
+    return this.#run(`${verb} ${range}`, request, author, work, ({ changed }) =>
+      nodesReport(
+        verb,
+        changed.map((name) => ({ name })),
+      ),
+    );
   }
 
   enableSlurm(request: EnableSlurmRequest, author: Author): Promise<SlurmChangeResponse> {

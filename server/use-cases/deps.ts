@@ -31,6 +31,7 @@ import type { LeaseLog } from "../store/leases/lease-log.ts";
 import type { RolloutStore } from "../store/rollout-store.ts";
 import type { TokenStore } from "../store/token-store.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
+import type { Identities } from "../tpm/identities.ts";
 import type { StorageWatch } from "../tracker/storage-watch.ts";
 import type { Tracker } from "../tracker/tracker.ts";
 import type { CrossPrograms } from "../overlay/cross-programs.ts";
@@ -79,6 +80,7 @@ export type UseCaseDeps = {
   liveUpdates: LiveUpdates;
   credentials: Credentials;
   access: BootAccess;
+  identities: Identities;
   addresses: AddressBook;
   exchanges: Exchanges;
   registry: Registry;

@@ -21,6 +21,7 @@ import { linkTroubles } from "../tracker/bond-changes.ts";
 import { withCacheFindings } from "../tracker/cache-findings.ts";
 import { diagnose } from "../tracker/diagnosis.ts";
 import { withHealthFindings } from "../tracker/health-findings.ts";
+import { withIdentityFindings } from "../tracker/identity-findings.ts";
 import { withNodeFindings } from "../tracker/node-findings.ts";
 import { withUpdateFindings } from "../tracker/update-findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
@@ -35,6 +36,7 @@ type Deps = Pick<
   | "tracker"
   | "jobRules"
   | "healthDrains"
+  | "identities"
   | "bootStore"
   | "bootScripts"
   | "storage"
@@ -98,8 +100,15 @@ export class DiagnoseUseCases {
       headRuns: running !== undefined,
       nowMs: systemClock.nowMs(),
     });
-    const answer = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
-    if (node === undefined) return answer;
+    const withAccess = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
+    if (node === undefined) return withAccess;
+    const answer = withIdentityFindings(withAccess, {
+      identity: deps.identities.of(node),
+      isPinned: deps.identities.rulesOf(node).settings.fingerprint !== undefined,
+      refused: deps.identities.refusalsOf(node),
+      bootStartedAtMs: boot?.startedAtMs ?? 0,
+      nowMs: systemClock.nowMs(),
+    });
     const storage = deps.storage.stateOf(node.id);
     const findings = [
       ...answer.findings,

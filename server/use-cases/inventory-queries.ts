@@ -27,6 +27,7 @@ type Deps = Pick<
   | "storage"
   | "wipeOrders"
   | "jobRules"
+  | "identities"
   | "frontend"
   | "slurm"
   | "liveUpdates"
@@ -135,6 +136,7 @@ async function nodeResponses(deps: Deps, nodes: readonly ClusterNode[]): Promise
       storage: reports.get(node.id),
       toBeWiped: deps.wipeOrders.pending(node.id)?.disks.map(({ serial, path }) => serial ?? path ?? "?"),
       jobs: jobsOfNode(deps, node),
+      identity: deps.identities.of(node),
       state: tracker.stateOf(node),
       status: tracker.statusOf(node),
       hardware: hardware.get(node.id),

@@ -5,6 +5,7 @@ import type { ImageVersion } from "../model/image.ts";
 import { secretFiles, withoutSecrets } from "../model/settings/hidden.ts";
 import type { Inherited } from "../model/inherited.ts";
 import { jobsWord } from "../model/job-rules.ts";
+import type { IdentityResponse } from "../model/responses/identities.ts";
 import type { NodeJobsResponse } from "../model/responses/jobs.ts";
 import type { Lineage } from "../model/lineage.ts";
 import { optionNameAndText } from "../dhcp/option-text.ts";
@@ -18,6 +19,7 @@ import type {
 import type { NodeState } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
+import { identityText } from "../model/node-identity.ts";
 import type { NodeUpdates } from "../model/node-updates.ts";
 import type { ClusterNode, DhcpOption, Group } from "../model/node.ts";
 import type { Settings } from "../model/settings/settings.ts";
@@ -35,6 +37,7 @@ export type NodeFacts = {
   storage?: StorageReport | undefined;
   toBeWiped?: readonly string[] | undefined;
   jobs: NodeJobsResponse;
+  identity: IdentityResponse;
   plan: { reference: string; from: string; image?: ImageVersion };
   loader: Inherited<LoaderKind>;
   lineage: Lineage;
@@ -58,6 +61,7 @@ export function nodeResponse(node: ClusterNode, facts: NodeFacts): NodeResponse 
     ...(node.loader === undefined ? {} : { loader: node.loader }),
     effectiveLoader: loader.value,
     loaderFrom: loader.from,
+    identity: facts.identity,
     kernelArguments: node.kernelArguments,
     options: optionResponses(node.options),
     ...shownSettings(node.settings, lineage),
@@ -88,6 +92,7 @@ function bondResponse(bond: BondReport): BondResponse {
 export function briefNodeResponse(node: NodeResponse): BriefNodeResponse {
   const { name, macs, ip, groups, effectiveImage, phase, lastHeartbeatMs, hardware } = node;
   const brief: BriefNodeResponse = { name, macs, ip, groups, effectiveImage, phase };
+  if (node.identity !== undefined) brief.identity = identityText(node.identity);
   if (node.storage !== undefined) brief.storage = storageWord(node.storage);
   if (lastHeartbeatMs !== undefined) brief.lastHeartbeatMs = lastHeartbeatMs;
   if (hardware !== undefined) {

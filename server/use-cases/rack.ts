@@ -5,6 +5,7 @@ import { inBatches, pollSockets } from "../lib/steps.ts";
 import type { NodeState } from "../model/boot-record.ts";
 import { inherited } from "../model/inherited.ts";
 import { type Condition, conditionOf } from "../model/node-condition.ts";
+import { identityText, refusalSummary } from "../model/node-identity.ts";
 import { nodeNamed, nodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
@@ -25,6 +26,7 @@ type Deps = Pick<
   | "tracker"
   | "storage"
   | "jobRules"
+  | "identities"
   | "bootScripts"
   | "running"
   | "catalog"
@@ -36,6 +38,8 @@ type Capacity = { threads: number; memoryBytes: number };
 export type RackNode = Pick<ClusterNode, "name" | "ip" | "macs" | "groups"> &
   Condition & {
     image: string;
+    /** How the node is identified, such as `TPM`. */
+    identity: string;
     /** Start of the current phase. */
     sinceMs: number;
     /** Set while the node is up and has sent a report. */
@@ -164,7 +168,7 @@ export class RackUseCases {
   }
 
   #rackNode(node: ClusterNode, nowMs: number): RackNode {
-    const { tracker, jobRules, directory, config } = this.#deps;
+    const { tracker, jobRules, identities, directory, config } = this.#deps;
     const nodeState = tracker.stateOf(node);
     const { phase, bootId } = nodeState;
     const rules = jobRules.of(node.id);
@@ -175,7 +179,7 @@ export class RackUseCases {
       problems: phase === "up" ? this.#problemsOf(node) : [],
       updates: this.#updates.of(node),
       restriction: (["rebooting", "unhealthy", "drained"] as const).find((rule) => rules[rule] !== undefined),
-      refusal: progress?.refusal?.message,
+      refusal: progress?.refusal?.message ?? this.#tpmRefusalOf(node),
       stalledAfterMs: this.#exceededPatience(node, nodeState, progress, nowMs),
     });
     const load = this.#loadOf(node);
@@ -190,9 +194,17 @@ export class RackUseCases {
       label,
       issues,
       image: inherited("image", node, directory, config).value,
+      identity: identityText(identities.of(node)),
       sinceMs: nodeState.phaseSinceMs,
       usage: load && { load, threads: Math.max(1, threads), memoryBytes, remoteJobs },
     };
+  }
+
+  #tpmRefusalOf(node: ClusterNode): string | undefined {
+    const { identities, tracker } = this.#deps;
+    const [latest] = identities.refusalsOf(node);
+    const isCurrent = latest?.isOpen === true && latest.atMs >= (tracker.lastBootOf(node)?.startedAtMs ?? 0);
+    return isCurrent ? refusalSummary(latest.refusal) : undefined;
   }
 
   #loadOf(node: ClusterNode): Load | undefined {

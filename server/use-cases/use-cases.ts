@@ -13,6 +13,7 @@ import { GroupUseCases } from "./groups.ts";
 import { HeadUseCases } from "./heads.ts";
 import { HealthUseCases } from "./health.ts";
 import { HttpServiceUseCases } from "./http-services.ts";
+import { IdentityUseCases } from "./identities.ts";
 import { ImageUseCases } from "./images.ts";
 import { InventoryQueryUseCases } from "./inventory-queries.ts";
 import { JobRuleUseCases } from "./job-rules.ts";
@@ -48,6 +49,7 @@ export function createUseCases(deps: UseCaseDeps) {
   const jobRules = new JobRuleUseCases(deps);
   const slurm = new SlurmUseCases(deps);
   const diskWipes = new DiskWipeUseCases(deps);
+  const identities = new IdentityUseCases(deps);
   const diagnose = new DiagnoseUseCases(deps, power);
   const fastReboots = new FastRebootUseCases(deps, power, systemClock);
   const rollouts = new RolloutUseCases(deps, { jobRules, diagnose }, systemClock);
@@ -60,6 +62,7 @@ export function createUseCases(deps: UseCaseDeps) {
     rollouts,
     power,
     diskWipes,
+    identities,
     slurm,
     images,
   });
@@ -86,6 +89,7 @@ export function createUseCases(deps: UseCaseDeps) {
     consoles: new ConsoleUseCases(deps, powerTargets),
     slurm,
     diskWipes,
+    identities,
     leases,
     discovery: new DiscoveryUseCases(deps),
     events: new EventUseCases(deps),

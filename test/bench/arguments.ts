@@ -25,11 +25,11 @@ downloaded from the Debian archive into a cache and are not installed. Requires 
   --trees TREES   in the mpmake suite, build only these source trees: ${treeNames.join(",")}; each takes a few minutes
   --roots ROOTS   in the root suite, boot a lab node only with these roots: ${rootNames.join(",")}
   --machines N    in the storm suite, run only the storm with real files and roots, with N machines instead of 500
-  --rounds N      the number of rounds of the root and tls suites and of that storm
+  --rounds N      the number of rounds of the root, tls and tpm suites and of that storm
   --quick         run for only a few minutes; results vary more
   --json          {"machine":…,"rows":[{"suite","case","ours","rival","rivalName","unit","ratio","spread"}]}
 
-The root and storm suites need the image debian-13 in PROVISION_TEST_IMAGES (default: /var/lib/provision/images). The storm
+The root, tpm and storm suites need the image debian-13 in PROVISION_TEST_IMAGES (default: /var/lib/provision/images). The storm
 replays the NFS requests of the root suite's last boots, and boots a lab node itself if the cache has none for that image.
 
 A ratio above 1 means that Provision is better, whether the unit is a rate or a cost. The spread is the smallest and largest

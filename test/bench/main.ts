@@ -27,6 +27,7 @@ import { stormSuite } from "./storm-suite.ts";
 import { type Machine, renderReport } from "./table.ts";
 import { tftpSuite } from "./tftp-suite.ts";
 import { tlsSuite } from "./tls-suite.ts";
+import { tpmSuite } from "./tpm-suite.ts";
 import { updatesSuite } from "./updates-suite.ts";
 import { cacheDirectory, openWorkplace } from "./workplace.ts";
 
@@ -36,6 +37,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   http: httpSuite,
   dns: dnsSuite,
   root: rootSuite,
+  tpm: tpmSuite,
   storm: stormSuite,
   tls: tlsSuite,
   scale: scaleSuite,

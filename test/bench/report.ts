@@ -6,6 +6,7 @@ export const suites = [
   "http",
   "dns",
   "root",
+  "tpm",
   "storm",
   "tls",
   "scale",

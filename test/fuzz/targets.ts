@@ -12,6 +12,7 @@ import { nodeReport } from "./targets/node-report.ts";
 import { probeAnswer } from "./targets/probe.ts";
 import { bootPath, configuration, nodeRange, nodeSettings, rpcReply } from "./targets/text.ts";
 import { tftpCodec, tftpTransfer } from "./targets/tftp.ts";
+import { tpmEvidence } from "./targets/tpm.ts";
 
 /** Everything that reads what comes from outside. */
 export const fuzzTargets: readonly FuzzTarget[] = [
@@ -35,6 +36,7 @@ export const fuzzTargets: readonly FuzzTarget[] = [
   simulatedNode,
   nodeReport,
   heartbeatDatagram,
+  tpmEvidence,
   gossipMessage,
   ...importerTargets,
   leaseLog,

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
@@ -267,6 +268,7 @@ export async function openBootRack(
       loaderPlaces: () => [files],
       exchanges,
       acceptTls: headTls(registry),
+      identities: { challenge: () => assert.fail("this rack has no TPMs") },
       overlays: new Overlays({
         credentials,
         access,

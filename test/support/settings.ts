@@ -37,6 +37,11 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
   allowPlainBoot: fc.boolean(),
   root: fc.constantFrom("nfs", "nfs-directory", "ram", "disk"),
   rootDisk: fc.constantFrom("/scratch", "/data"),
+  tpm: fields({
+    required: fc.boolean(),
+    enrol: fc.constantFrom("first-boot", "approval", "never"),
+    fingerprint: fc.constant(`ecc:${"5a".repeat(32)}`),
+  }),
   network: fields({ renderer: fc.constantFrom("networkd", "ifupdown") }),
   interfaces: named(
     links,

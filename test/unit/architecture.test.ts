@@ -54,7 +54,7 @@ const dhcpOptionText = "dhcp/option-text.ts";
 
 const unversioned = "server/api/unversioned";
 
-const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust"];
+const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust", "tpm"];
 const networkServers = ["dns", "nat", "ntp", "logs"];
 const belowUseCases = [
   "power",
@@ -124,6 +124,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/nodeconfig": server("model", "template", "system/cross-compiler.ts"),
   "server/tracker": server("model"),
   "server/trust": server("model"),
+  "server/tpm": server("model"),
   "server/slurm": server("model", "config", "image", "nodeconfig/file-sources.ts"),
   "server/accounts": server("model", "config", "system"),
   "server/overlay": server(
@@ -163,6 +164,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
     "boot",
     "tracker",
     "trust",
+    "tpm",
     "overlay/live-updates.ts",
     "use-cases",
   ),
@@ -243,6 +245,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "server/dns": ["forwarder.ts", "server.ts", "system-resolvers.ts"],
   "server/tracker": [],
   "server/health": [],
+  "server/tpm": [],
   "server/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts"],
   "server/simulate": [
     "addresses.ts",

@@ -13,6 +13,7 @@ import { AppError } from "../../lib/errors.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Directory } from "../../model/directory.ts";
 import type { ClusterNode } from "../../model/node.ts";
+import type { Identities } from "../../tpm/identities.ts";
 import type { RefusalLog } from "../../tracker/refusal-log.ts";
 import type { Registry } from "../../trust/registry.ts";
 import type { NodeReportUseCases } from "../../use-cases/node-reports.ts";
@@ -28,6 +29,7 @@ import {
   nodeReportSchema,
   overlayRequestSchema,
   phaseReportSchema,
+  tpmChallengeRequestSchema,
   wipeRequestSchema,
 } from "../../model/node-reports.ts";
 import type { HeartbeatServer } from "./heartbeat-server.ts";
@@ -38,6 +40,7 @@ export type NodeRouteDeps = {
   access: BootAccess;
   exchanges: Pick<Exchanges, "plainObstacle" | "recordTls">;
   overlays: Pick<Overlays, "forInitrd">;
+  identities: Pick<Identities, "challenge">;
   transfers: Transfers;
   refusals: RefusalLog;
   registry: Registry;
@@ -61,6 +64,12 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const reboot = deps.nodeReports.phase(node, report);
     if (reboot !== undefined) response.set(rebootHeader, reboot);
     response.status(204).end();
+  });
+
+  router.post("/node/:id/tpm-challenge", json({ limit: "2kb" }), (request, response) => {
+    const { node, ...caller } = initrdOf(deps, request);
+    const evidence = Buffer.from(checked(tpmChallengeRequestSchema, request.body).evidence, "base64");
+    response.type("text").send(`${deps.identities.challenge(node, caller, evidence)}\n`);
   });
 
   router.post("/node/:id/overlay", json({ limit: "16kb" }), async (request, response) => {

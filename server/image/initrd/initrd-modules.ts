@@ -18,6 +18,7 @@ const supportModules = [
   ...rootModules,
   verityModule,
   ..."sha256_generic sha256_ssse3 sha2_ce".split(" "),
+  ..."tpm_tis tpm_crb tpm_tis_spi tpm_tis_i2c tpm_ftpm_tee xen_tpmfront".split(" "),
   ..."unix af_packet ipv6 autofs4 efivarfs dmi_sysfs bonding 8021q bridge macvlan ipvlan".split(" "),
   ..."crc32c_generic crc32c_intel crc32_generic vmxnet3 virtio_net hv_netvsc xen_netfront pci_hyperv".split(
     " ",

@@ -111,7 +111,7 @@ const variants = [
   }),
   event(["refused"], "The head could not serve a request.", {
     step: z
-      .enum(["offered", "loader", "script", "kernel", "initrd", "overlay", "image", "credential"])
+      .enum(["offered", "loader", "script", "kernel", "initrd", "overlay", "image", "tpm", "credential"])
       .describe("The boot step that was requested."),
     message: text.describe("The reason."),
     address: optionalText.describe("The source address, if the head did not accept the sender as the node."),

@@ -17,6 +17,7 @@ import {
   text,
   texts,
 } from "./fields.ts";
+import { identitySchema } from "./identities.ts";
 import { nodeJobs } from "./jobs.ts";
 
 const loader = z.enum(loaderKinds);
@@ -69,6 +70,9 @@ export const nodeSchema = named("Node", "A node with its own settings, its state
   imageFrom: text.describe("The level that sets the image: `node`, `group NAME` or `site`."),
   effectiveLoader: loader.describe("The loader after inheritance. It is used if the firmware can run it."),
   loaderFrom: text.describe("The level that sets the loader."),
+  identity: identitySchema
+    .exactOptional()
+    .describe("How the head recognizes the machine that boots as the node."),
   bootsLocally: optionalFlag.describe("Set if the node has or inherits the setting `boot: local`."),
   phaseSinceMs: optionalNumber.describe("When the node entered its phase."),
   hardware: reports.hardwareSchema.exactOptional().describe("The hardware that the node reported last."),
@@ -95,6 +99,7 @@ const briefHardware = z.strictObject({
 /** The subset of a node's fields that node lists show. All fields would take 200 MB for 100,000 nodes. */
 export const briefNodeSchema = z.strictObject({
   ...summary,
+  identity: optionalText.describe("How the node is identified, such as `TPM` or `address`."),
   storage: optionalText.describe("A summary of the disk problems, or `ok`. Absent without configured disks."),
   hardware: briefHardware.exactOptional().describe("A summary of the hardware that the node reported last."),
   linkTroubles: optionalTexts.describe("One message for each degraded bond or missing NIC."),

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { readMac } from "../../lib/read-address.ts";
 import { parseBmcAddress } from "./bmc-address.ts";
 import { listSyntax } from "../../lib/yaml-by-schema.ts";
+import { fingerprintForm, fingerprintPattern } from "../node-identity.ts";
 import { contentError } from "./file-content.ts";
 import { mountOptionSyntax } from "./mount-options.ts";
 import {
@@ -482,6 +483,15 @@ export const settingsSchema = z.strictObject(
     services: named(unit, choice(["on", "off"]), "services"),
     /** The management controller through which `provision power` and `provision console` reach the machine. */
     bmc: bmc.exactOptional(),
+    /** How the node's TPM identifies it. */
+    tpm: thing({
+      /** Gives the node's secrets only to a machine with a TPM, even before one is enrolled. Default: false. */
+      required: flag.exactOptional(),
+      /** When a TPM is enrolled: at the `first-boot`, after an `approval`, or `never`. Default: `first-boot`. */
+      enrol: choice(["first-boot", "approval", "never"]).exactOptional(),
+      /** The fingerprint of the only TPM that is accepted. It takes precedence over an enrolment. */
+      fingerprint: words(fingerprintPattern, fingerprintForm).exactOptional(),
+    }).exactOptional(),
   },
   "expected a map of settings",
 );

@@ -23,6 +23,7 @@ import * as services from "./0014-services.ts";
 import * as actions from "./0015-actions.ts";
 import * as nodeExchanges from "./0016-node-exchanges.ts";
 import * as expectedHardware from "./0017-expected-hardware.ts";
+import * as tpmEnrolments from "./0018-tpm-enrolments.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -43,6 +44,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0015-actions": actions,
     "0016-node-exchanges": nodeExchanges,
     "0017-expected-hardware": expectedHardware,
+    "0018-tpm-enrolments": tpmEnrolments,
   };
 }
 

@@ -86,6 +86,26 @@ const rollout: Action = {
   },
 };
 
+const enrolTpm: Action = {
+  route: "POST /api/v1/identities",
+  verb: "Enrol TPM",
+  subject: "range",
+  title: (values) => `Enrol the TPM of ${values("range")}`,
+  isDestructive: true,
+  fields: [
+    {
+      name: "fingerprint",
+      label: "Fingerprint",
+      help: "Leave it empty to approve the TPM that is waiting. To replace a TPM, copy it from the node's diagnosis.",
+    },
+  ],
+  run: (values, { useCases, author, dryRun }) => {
+    const fingerprint = values("fingerprint").trim();
+    const request = { range: values("range"), dryRun, ...(fingerprint !== "" && { fingerprint }) };
+    return useCases.actions.enrolTpm(request, author);
+  },
+};
+
 /** Actions on running nodes. */
 export const operationActions: Readonly<Record<string, Action>> = {
   drain: jobRule("Drain", (now) => ({ kind: "drain", now }), { options }),
@@ -105,6 +125,7 @@ export const operationActions: Readonly<Record<string, Action>> = {
       useCases.actions.acceptHardware({ range: values("range"), dryRun }, author),
   },
   rollout,
+  "enrol-tpm": enrolTpm,
   "power-on": power("Power on", "on"),
   "power-off": power("Power off", "off"),
   "power-cycle": power("Power-cycle", "cycle"),

@@ -122,6 +122,8 @@ const changes: Step[] = [
   fails(apiAs("viewer", "POST /api/v1/job-rules", { range: "n001", change: { kind: "block" } })),
   admin("POST /nodes/n001/wipe-disks", { disks: ["sda"] }),
   fails(admin("POST /nodes/n001/wipe-disks", { disks: ["missing"] })),
+  admin("POST /identities", { range: "n001", fingerprint: `ecc:${"5a".repeat(32)}`, dryRun: true }),
+  admin("GET /identities"),
 
   admin("POST /images/promote", { reference: "base:canary", tag: "current" }),
   admin("POST /images/rollback", { name: "base" }),

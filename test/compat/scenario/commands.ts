@@ -214,6 +214,9 @@ const jobRules: Step[] = [
 
   cli("wipe-disks n001 --cancel --json"),
   cli("wipe-disks n001 --dry-run --json"),
+  cli(`enrol-tpm n001 --fingerprint ecc:${"5a".repeat(32)} --json`),
+  cli("enrol-tpm n001 --forget --json"),
+  fails(cli("enrol-tpm n001 --dry-run")),
   fails(cli("wipe-disks n001")),
   fails(cli("wipe-disks n001 --disk missing -y")),
   fails(cli("wipe-disks remote --yes")),

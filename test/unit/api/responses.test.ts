@@ -146,6 +146,8 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   await call("POST /api/v1/job-rules", { range: "n1", change: { kind: "drain", now: false } });
   await call("POST /api/v1/accept-hardware", { range: "n1" });
   await call("POST /api/v1/nodes/:name/wipe-disks", { name: "n1", disks: ["sda"] });
+  await call("POST /api/v1/identities", { range: "n1", fingerprint: `ecc:${"5a".repeat(32)}` });
+  assert.equal((await call("GET /api/v1/identities")).tpm.names, "n1");
   const [node] = (await call("GET /api/v1/nodes")).items;
   assert.ok(node?.hardware && node.load && node.bonds && node.storage && node.toBeWiped && node.jobs.drained);
   assert.ok((await call("GET /api/v1/brief-nodes", { range: "n1" })).items[0]?.linkTroubles);

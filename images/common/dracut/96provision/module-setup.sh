@@ -31,6 +31,7 @@ install() {
     inst_simple "$moddir/provision-head.sh" /usr/lib/provision-head.sh
     inst_simple "$moddir/provision-root.sh" /usr/lib/provision-root.sh
     inst_simple "$moddir/provision-ports.sh" /usr/lib/provision-ports.sh
+    install_tpm_support
     # Waits before the initqueue, which knows better what to do when nothing comes up.
     inst_simple "$moddir/wait-online.conf" /usr/lib/systemd/system/systemd-networkd-wait-online.service.d/99-provision.conf
     inst_simple "$moddir/journald.conf" /usr/lib/systemd/system/systemd-journald.service.d/99-provision.conf
@@ -51,4 +52,14 @@ install() {
     # NFSv4 needs none of the daemons of NFSv3, and starting them costs seconds.
     rm -f "$initdir"/usr/lib/dracut/hooks/pre-udev/99-nfs-start-rpc.sh "$initdir"/var/lib/dracut/hooks/pre-udev/99-nfs-start-rpc.sh \
         "$initdir"/usr/sbin/{rpcbind,rpc.statd,rpc.idmapd} "$initdir"/sbin/{rpcbind,rpc.statd,rpc.idmapd}
+}
+
+# Installs what tpm2 needs. build-initrd adds the program itself, because dracut would give it the real libcurl instead of the stub.
+install_tpm_support() {
+    [[ -x /usr/bin/tpm2 ]] || return 0
+    # shellcheck disable=SC2046
+    inst_multiple $(LD_LIBRARY_PATH=/usr/lib/provision/tpm ldd /usr/bin/tpm2 | awk '$2 == "=>" { print $3 }')
+    inst_libdir_file 'libtss2-tcti-device.so.*'
+    inst_multiple base64
+    inst_simple "$moddir/provision-identity.sh" /usr/lib/provision-identity.sh
 }

@@ -22,6 +22,7 @@ export type HardwareOptions = {
   znyx?: number;
   disks?: readonly WantedDisk[];
   bootPort?: readonly string[];
+  tpm?: boolean;
 };
 
 /** Hardware flags that cannot be combined with a cluster file, which specifies the hardware itself. */
@@ -54,6 +55,7 @@ export function addHardwareFlags(command: Command): Command {
       wholeNumber(0, 4),
     )
     .option("--disks <sizes>", "SCSI disks, such as 3x18GB or 18GB,256MiB (default: none)", disks)
+    .option("--tpm", "give each machine a software TPM 2.0 (needs the package swtpm)")
     .option(
       "--boot-port <ports>",
       "NICs to boot from, in boot order, such as znyx/3 or onboard/2,onboard/1 (default: onboard/1)",
@@ -69,6 +71,7 @@ export function wantedHardware(options: HardwareOptions, platform: Platform): Wa
     onboard: options.onboard ?? ["virtio"],
     znyxCards: options.znyx ?? 0,
     disks: options.disks ?? [],
+    ...(options.tpm === true && { tpm: true }),
     ...(options.bootPort === undefined ? {} : { bootPorts: options.bootPort }),
   };
 }

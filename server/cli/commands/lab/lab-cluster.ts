@@ -17,6 +17,7 @@ export type ClusterLabOptions = WantedPlatforms & {
   nodes?: string;
   memoryMiB: number;
   cpus: number;
+  tpm?: boolean | undefined;
   /** Free memory of this machine. */
   availableMiB: number;
 };

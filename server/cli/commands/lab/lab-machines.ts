@@ -1,5 +1,7 @@
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Firmware, firmwares, platformOf } from "../../../lab/firmware.ts";
+import type { Mac } from "../../../lib/mac.ts";
+import { readMac } from "../../../lib/read-address.ts";
 import type { ImageArchitecture } from "../../../model/image-architecture.ts";
 import { type CommandText, define } from "../../define.ts";
 import { addHardwareFlags, type HardwareOptions, oneArchitecture, wantedHardware } from "./hardware-flags.ts";
@@ -106,7 +108,7 @@ const addText: CommandText = {
 };
 
 type AddOptions = LabOptions &
-  HardwareOptions & { architecture?: ImageArchitecture; firmware?: Firmware; unknown?: boolean };
+  HardwareOptions & { architecture?: ImageArchitecture; firmware?: Firmware; mac?: Mac; unknown?: boolean };
 
 function addAdd(lab: Command, cli: CliContext): void {
   const command = addHardwareFlags(define(lab, "add", addText))
@@ -122,16 +124,21 @@ function addAdd(lab: Command, cli: CliContext): void {
         "bios (amd64), uefi or uboot (arm64) (default: bios; uefi for arm64)",
       ).choices(firmwares),
     )
+    .option(
+      "--mac <address>",
+      "MAC address of the first NIC; with --unknown, it may be that of a node",
+      oneMac,
+    )
     .option("--unknown", "do not register the machine as a node")
     .addOption(new Option("--stranger", "alias of --unknown").implies({ unknown: true }))
     .addOption(labName());
   actOnLab<AddOptions>(command, addText, "other", cli, async (run, machine) => {
     const { labAdd } = await import("../../../lab/machines.ts");
-    const { name, architecture, firmware, unknown } = run.options;
+    const { name, architecture, firmware, mac, unknown } = run.options;
     const lists = { architecture: architecture && [architecture], firmware: firmware && [firmware] };
     const wanted = {
       ...(machine === undefined ? {} : { name: machine }),
-      hardware: wantedHardware(run.options, platformOf(lists, 0, "bios")),
+      hardware: { ...wantedHardware(run.options, platformOf(lists, 0, "bios")), ...(mac && { macs: [mac] }) },
       register: unknown !== true,
     };
     const added = await labAdd(name, wanted, labContext(run));
@@ -139,6 +146,13 @@ function addAdd(lab: Command, cli: CliContext): void {
       `${added.name} is powered on; its MAC ${added.ports.length === 1 ? "address is" : "addresses are"} ${added.ports.map(({ mac }) => mac).join(" ")}`,
     );
   });
+}
+
+function oneMac(text: string): Mac {
+  const { value } = readMac(text);
+  if (value === undefined)
+    throw new InvalidArgumentError("Expected a MAC address such as 52:54:00:12:34:56.");
+  return value;
 }
 
 const headText: CommandText = {

@@ -63,6 +63,7 @@ The lab keeps running after this command exits; remove it with \`provision lab d
       "sudo provision lab up --heads 2",
       "add a standby head and a witness; provision lab head crash tests a failover",
     ],
+    ["sudo provision lab up --tpm", "machines with a TPM, which is enrolled at their first boot"],
     ["sudo provision lab up --keep", "keep the lab for debugging if it fails to come up"],
     ["sudo provision lab up --name second --nodes 1", "run a second lab alongside the first"],
   ],
@@ -187,13 +188,14 @@ async function labOfFile({ options, terminal }: Run<UpOptions>, file: string): P
   const { planClusterLab } = await import("./lab-cluster.ts");
   const { availableMiB } = await import("../../../lab/checks.ts");
   const text = await readTextFile(file);
-  const { nodes, architecture, firmware, memory, cpus } = options;
+  const { nodes, architecture, firmware, memory, cpus, tpm } = options;
   const plan = planClusterLab(text, file, {
     ...(nodes === undefined ? {} : { nodes }),
     architecture,
     firmware,
     memoryMiB: memory,
     cpus,
+    tpm,
     availableMiB: availableMiB(),
   });
   for (const note of plan.notes) terminal.err(note);

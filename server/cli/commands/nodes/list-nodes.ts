@@ -19,6 +19,8 @@ GPUS appears if any node has an NVIDIA or AMD GPU. "unusable" marks those that l
 
 NICS lists the network interfaces of the node. A "-" after a name means no link.
 
+IDENTITY shows what a machine needs to get the node's secrets: its "TPM", or only its "address". "needs approval" means that a TPM waits for provision enrol-tpm, and "TPM required" that the node must have a TPM and none is enrolled yet.
+
 DISKS appears if any node has storage configured. It shows "ok" or the most serious problem; see provision show-node.
 
 UPDATES appears if any running node is not "current". "behind" means that the node has not applied the latest files and accounts yet, "reboot needed" lists the changes that only a reboot applies, and "error" means that the head cannot read a template or an account source; see provision why.
@@ -84,6 +86,7 @@ function nodeColumns(
     },
     ...(nodes.some(({ hardware }) => hardware?.gpus !== undefined) ? [gpusColumn] : []),
     { title: "NICS", value: nicsOf, least: 6 },
+    { title: "IDENTITY", value: (node) => node.identity ?? "-" },
     ...(nodes.some(({ storage }) => storage !== undefined) ? [disksColumn] : []),
     ...(nodes.some(isOutdated) ? [updatesColumn] : []),
     ...(nodes.some(({ jobs }) => jobs !== undefined) ? [jobsColumn] : []),

@@ -24,6 +24,8 @@ import { act, type CommandText, define } from "../../define.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
 import type { Run, CliContext } from "../../run.ts";
+import { identityText } from "../../../model/node-identity.ts";
+import type { IdentityResponse } from "../../../model/responses/identities.ts";
 import { oneLine, settingLines } from "../../output/setting-lines.ts";
 import { renderFields, renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
@@ -95,6 +97,7 @@ function fieldsOf(
     ...(node.uuid === undefined ? [] : [["uuid", node.uuid] as const]),
     ...(node.clientIds.length === 0 ? [] : [["client identifiers", node.clientIds.join("\n")] as const]),
     ...(node.relayPort === undefined ? [] : [["switch port", node.relayPort] as const]),
+    ...(node.identity === undefined ? [] : [["identified by", identityLines(node.identity, ago)] as const]),
     ["groups", node.groups.join(", ") || "none"],
     ["image", `${node.effectiveImage} (${node.imageFrom})`],
     ["loader", `${node.effectiveLoader} (${node.loaderFrom})`],
@@ -122,6 +125,14 @@ function fieldsOf(
         ]),
     ...(node.hardware === undefined ? [] : hardwareFields(node.hardware)),
   ].map(([name = "", value = ""]) => [name, name === "phase" ? paint(phaseStyle(node.phase), value) : value]);
+}
+
+function identityLines(identity: IdentityResponse, ago: (atMs: number) => string): string {
+  const { fingerprint, unapproved, enrolledAtMs, tpmError } = identity;
+  const enrolled = enrolledAtMs === undefined ? undefined : `enrolled ${ago(enrolledAtMs)}`;
+  return [identityText(identity), fingerprint ?? unapproved, enrolled, tpmError]
+    .filter((line) => line !== undefined)
+    .join("\n");
 }
 
 function storageFields({

@@ -10,6 +10,7 @@ import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
 import { heartbeatChecks } from "../../../doctor/heartbeat-check.ts";
 import { healthWarnings } from "../../../doctor/health-checks.ts";
+import { identityChecks } from "../../../doctor/identity-checks.ts";
 import { machineChecks } from "../../../doctor/machine-checks.ts";
 import { failoverChecks, memberChecks } from "../../../doctor/pair-checks.ts";
 import { serverChecks } from "../../../doctor/server-checks.ts";
@@ -18,6 +19,7 @@ import { readMembership } from "../../../heads/membership.ts";
 import { AppError, formatError, orUndefined } from "../../../lib/errors.ts";
 import type { Ipv4 } from "../../../lib/ipv4.ts";
 import type { HeadsResponse } from "../../../model/responses/heads.ts";
+import type { IdentitySummary } from "../../../model/responses/identities.ts";
 import type { PlainNodeResponse } from "../../../model/responses/plain-nodes.ts";
 import { chooseBackend } from "../../../nfs/choice.ts";
 import { kernelListensOn } from "../../../nfs/kernel.ts";
@@ -31,7 +33,7 @@ import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
-  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, rack caches, the nodes that do not use TLS, the nodes' health checks, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, how the nodes are identified, rack caches, the nodes that do not use TLS, the nodes' health checks, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
 
 Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [
@@ -100,6 +102,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     ])),
     ...("status" in store ? heartbeatChecks(config.ports.http, store.status, Date.now()) : []),
     ...accountChecks("status" in store ? store.status.parts : []),
+    ...identityChecks("status" in store ? await identitiesOf(run) : undefined),
     ...cacheChecks("status" in store ? store.status.parts : []),
     ...healthWarnings(config, "status" in store ? store.status : undefined),
     ...(store.plainNodes === undefined ? [] : tlsChecks(config, store.plainNodes)),
@@ -135,6 +138,11 @@ function headsOf(run: Run): Promise<HeadsResponse | undefined> {
     .runningHead()
     .then((head) => head?.call("GET /api/v1/heads"))
     .catch(() => undefined);
+}
+
+/** A running head of an earlier release does not have this route. */
+function identitiesOf(run: Run): Promise<IdentitySummary | undefined> {
+  return run.head((head) => head.call("GET /api/v1/identities")).catch(() => undefined);
 }
 
 async function storeOf(

@@ -1,0 +1,79 @@
+import { formatRoundedDuration } from "../../common/time.ts";
+import { type IdentityRefusal, type RefusedBoot, refusalText } from "../model/node-identity.ts";
+import type { WhyResponse } from "../model/responses/boots.ts";
+import type { IdentityResponse } from "../model/responses/identities.ts";
+
+export type IdentityFacts = {
+  identity: IdentityResponse;
+  /** True if the setting `tpm.fingerprint` selects the node's TPM. */
+  isPinned: boolean;
+  /** Newest first. */
+  refused: readonly RefusedBoot[];
+  bootStartedAtMs: number;
+  nowMs: number;
+};
+
+/** A refusal is shown for this long after the node itself has booted. */
+const shownForMs = 24 * 3600_000;
+
+/** Adds the machines that were refused as the node, and a TPM that the node could not use, to a diagnosis. */
+export function withIdentityFindings(why: WhyResponse, facts: IdentityFacts): WhyResponse {
+  const { identity, nowMs } = facts;
+  const refused = facts.refused.filter(({ isOpen, atMs }) => isOpen || nowMs - atMs < shownForMs);
+  const findings = refused.map(
+    ({ atMs, address, refusal }) =>
+      `the head refused the node's secrets ${formatRoundedDuration(Math.max(0, nowMs - atMs))} ago: the machine at ${address} ${refusalText(refusal)}`,
+  );
+  if (identity.tpmError !== undefined)
+    findings.push(
+      `it is identified only by its address, because it cannot use its TPM: ${identity.tpmError}`,
+    );
+  const [latest] = refused;
+  const isOpen = latest?.isOpen === true && why.phase !== "up";
+  const advice = isOpen ? adviceFor(latest.refusal, why.subject, facts) : [];
+  if (isOpen && latest.atMs >= facts.bootStartedAtMs) {
+    // The general diagnosis would blame the root file system or the network, so it is replaced.
+    const summary = `${why.subject} gets no secrets: the machine that boots as it ${refusalText(latest.refusal)}`;
+    return { ...why, summary, findings: [...findings, ...why.findings], tryNext: advice };
+  }
+  if (latest !== undefined && !isOpen)
+    advice.push(
+      `unless that was ${why.subject} itself, find out which machine used the address ${latest.address}`,
+    );
+  return { ...why, findings: [...why.findings, ...findings], tryNext: [...why.tryNext, ...advice] };
+}
+
+function adviceFor(refusal: IdentityRefusal, name: string, { identity, isPinned }: IdentityFacts): string[] {
+  const forgery = `otherwise, another machine uses the address of ${name}; find it and switch it off`;
+  const release = isPinned
+    ? `provision set-node ${name} --unset tpm.fingerprint`
+    : identity.method === "tpm"
+      ? `provision enrol-tpm ${name} --forget`
+      : `provision set-node ${name} --setting tpm.required=false`;
+  switch (refusal.kind) {
+    case "unapproved":
+      return [`if this machine is ${name}: provision enrol-tpm ${name} --fingerprint ${refusal.fingerprint}`];
+    case "other-tpm": {
+      const command = isPinned
+        ? `set-node ${name} --setting tpm.fingerprint=${refusal.fingerprint}`
+        : `enrol-tpm ${name} --fingerprint ${refusal.fingerprint}`;
+      return [`if its mainboard, CPU or TPM was replaced: provision ${command}`, forgery];
+    }
+    case "none":
+      return [
+        `enable the TPM in the firmware setup of ${name}`,
+        `if it no longer has a TPM: ${release}`,
+        forgery,
+      ];
+    case "unsupported":
+      return [
+        "build the node's image again; the image that provides its initrd needs the package tpm2-tools",
+      ];
+    case "unusable":
+    case "invalid":
+    case "pcr-used":
+      return [`provision power cycle ${name}`, `if its TPM stays unusable: ${release}`];
+    case "wrong-proof":
+      return [`find out which machine or user sent the request; ${name} can still boot`];
+  }
+}
