@@ -32,6 +32,7 @@ import { type Run, runProgram } from "./storage/command.ts";
 import { RebootOrder } from "./membership/reboot-order.ts";
 import { machineKexec } from "./reboot/kexec.ts";
 import { restart } from "./reboot/restart.ts";
+import { adoptAuthorities } from "./session/authorities.ts";
 import { openCredential } from "./session/credential.ts";
 import type { RootKeeper } from "./root-disk/keeper.ts";
 import { machineRootKeeper } from "./root-disk/machine.ts";
@@ -71,7 +72,13 @@ async function run(): Promise<void> {
 
   const head = connectHead(config.url, authorityOf(config, configFile));
   const members = new Members();
-  const joining = new Joining({ head, members, keyFile: join(stateDirectory, "member-key"), say });
+  const joining = new Joining({
+    head,
+    members,
+    keyFile: join(stateDirectory, "member-key"),
+    adopt: (response) => adoptAuthorities(root, response),
+    say,
+  });
   const cluster = startCluster({
     members,
     program: nativeProgram,
@@ -129,6 +136,7 @@ async function run(): Promise<void> {
         chance: Math.random,
       },
       updates: () => updater.report(),
+      secrets: () => ({ ...updater.secrets(), ...joining.secrets() }),
       reported: (secret, answer) => {
         void joining.reported(secret, answer.members).then(() => updater.announced(secret, answer.updates));
         void order.heard(answer.reboot);

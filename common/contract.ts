@@ -16,6 +16,7 @@
  */
 import type { GpuReport } from "./gpus.ts";
 import type { RootDiskReport } from "./root-disk.ts";
+import type { SecretsReport } from "./secrets.ts";
 import type { UpdatesReport } from "./updates.ts";
 
 /** The interval at which an agent sends a report or a heartbeat. */
@@ -69,6 +70,8 @@ export type NodeReport = {
   pendingChecks?: readonly string[];
   /** Absent if the agent is from a release without live updates. */
   updates?: UpdatesReport;
+  /** Absent if the agent is from a release without the rotation of secrets. */
+  secrets?: SecretsReport;
 };
 
 /** A failure on a running node. `kind` is `mount`, `unit`, `file` or `check`; the head accepts and shows other kinds too. */

@@ -37,8 +37,10 @@ export type ClusterKey = { id: number; key: string };
 export type Membership = {
   /** Of everything but the boots. */
   version: string;
-  /** The newest first: it is what messages are made with; all are taken. */
+  /** Members send with the first key, and accept all. */
   keys: readonly ClusterKey[];
+  /** The version of the trusted authorities (secrets.ts). A member that has another requests its certificate again. Older heads omit it. */
+  authorities?: string;
   members: readonly CertifiedMember[];
   users: UserRule;
   /** The factor by which the intervals and time limits of gossip are longer than usual. Absent if it is 1. */
@@ -53,7 +55,7 @@ export const membersHeader = "Provision-Members";
 /** `publicKey`: the member's own, made in this boot. P-256, SPKI in PEM. Older agents omit `architecture`. */
 export type CertificateRequest = { publicKey: string; architecture?: ProcessorArchitecture };
 
-/** PEM. */
+/** PEM. After a rotation, cross certificates follow the member's own. During one, `authority` has the new and the old authority. */
 export type CertificateResponse = { certificate: string; authority: string };
 
 /** The TCP port of agents. */

@@ -2,12 +2,12 @@ import { readdirSync, readFileSync, realpathSync, renameSync, rmSync, writeFileS
 import { orUndefined } from "../../common/errors.ts";
 import { parseJson } from "../../common/parse-json.ts";
 
-/** Replaces a file atomically with one that only its owner can read. It does not flush, because the agent's files are in RAM. */
-export function replaceFile(file: string, content: string): void {
+/** Replaces a file atomically with one that by default only its owner can read. It does not flush, because the agent's files are in RAM. */
+export function replaceFile(file: string, content: string, mode = 0o600): void {
   const draft = `${file}.new`;
   rmSync(draft, { force: true });
   try {
-    writeFileSync(draft, content, { mode: 0o600, flag: "wx" });
+    writeFileSync(draft, content, { mode, flag: "wx" });
     renameSync(draft, file);
   } finally {
     rmSync(draft, { force: true });

@@ -6,6 +6,7 @@ import type { HeadResponse, HeadClient } from "../session/head-client.ts";
 import type { Members, OwnIdentity } from "./members.ts";
 import { ownArchitecture } from "../../common/architecture.ts";
 import type { CertificateResponse, Membership } from "../../common/membership.ts";
+import { authoritiesVersion, gossipKeysVersion, type SecretsReport } from "../../common/secrets.ts";
 import { readIdentity } from "../peers/verify.ts";
 
 export type JoiningDeps = {
@@ -13,6 +14,8 @@ export type JoiningDeps = {
   members: Members;
   /** Where the key of this boot is kept, for an agent that is started again: the head certifies one key for a credential. */
   keyFile: string;
+  /** Makes the node trust the authorities in a response. It throws if they must not be trusted. */
+  adopt?: (response: CertificateResponse) => void;
   say: (line: string) => void;
 };
 
@@ -30,15 +33,26 @@ export class Joining {
     this.#deps = deps;
   }
 
+  /** Returns the versions of the gossip keys and the authorities that this member uses. */
+  secrets(): SecretsReport {
+    const { own, current } = this.#deps.members;
+    return {
+      ...(current && { gossipKeys: gossipKeysVersion(current.keys) }),
+      ...(own && { authorities: authoritiesVersion(own.authority) }),
+    };
+  }
+
   /** Whatever could not be had now is asked for after the next report. `version`: undefined from a head that knows of no cluster. */
   async reported(secret: string, version: string | undefined): Promise<void> {
     const { members, say } = this.#deps;
-    const isCurrent = secret === this.#secret && version === members.current?.version;
+    const isCurrent =
+      secret === this.#secret && version === members.current?.version && !this.#hasOldCertificate();
     if (version === undefined || isCurrent || this.#busy) return;
     this.#busy = true;
     try {
       if (secret !== this.#secret) await this.#identify(secret);
       if (version !== members.current?.version) await this.#learnMembers(secret);
+      if (this.#hasOldCertificate()) await this.#identify(secret);
       this.#failure = "";
     } catch (error) {
       const failure = messageOf(error);
@@ -47,6 +61,12 @@ export class Joining {
     } finally {
       this.#busy = false;
     }
+  }
+
+  #hasOldCertificate(): boolean {
+    const { own, current } = this.#deps.members;
+    const wanted = current?.authorities;
+    return own !== undefined && wanted !== undefined && wanted !== authoritiesVersion(own.authority);
   }
 
   async #identify(secret: string): Promise<void> {
@@ -60,6 +80,7 @@ export class Joining {
     if (identity === undefined)
       throw new Error("the certificate issued by the head does not identify a cluster member");
     const own: OwnIdentity = { ...identity, certificate, key: privateKey, authority };
+    this.#deps.adopt?.({ certificate, authority });
     members.identify(own);
     this.#secret = secret;
     say(`received a certificate from the head as cluster member ${own.id}`);

@@ -1,3 +1,4 @@
+import type { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import type { Member } from "../../common/membership.ts";
 import { acknowledgedAgoMs } from "./acknowledged.ts";
@@ -37,6 +38,7 @@ export class Link {
   /** Nothing new is opened on it. */
   #retiring = false;
   #retired = false;
+  #isDistrusted = false;
 
   constructor(deps: LinkDeps) {
     const { socket, member, dialled, nowMs } = deps;
@@ -51,7 +53,10 @@ export class Link {
       peer: member,
       dialled,
       transport: { write: (header, payload) => this.#write(header, payload) },
-      opened: (kind, channel, hello) => deps.opened(kind, channel, hello, member),
+      opened: (kind, channel, hello) => {
+        if (this.#isDistrusted) throw new Error("the connection's certificate authority has been replaced");
+        deps.opened(kind, channel, hello, member);
+      },
       control: (frame) => this.#control(frame),
     });
     socket.setNoDelay(true);
@@ -67,6 +72,24 @@ export class Link {
     return !this.#over && !this.#retiring;
   }
 
+  /** The certificate that the other side has presented. */
+  get certificate(): X509Certificate | undefined {
+    return this.#deps.socket.getPeerX509Certificate();
+  }
+
+  /** Asks both sides to open further channels on a new connection. This one ends with its last channel. */
+  retire(): void {
+    if (!this.usable) return;
+    this.#retiring = true;
+    this.#mux.control(frameType.retire);
+  }
+
+  /** Retires the connection, and refuses new channels even if the other side ignores that. Running jobs keep theirs. */
+  distrust(): void {
+    this.#isDistrusted = true;
+    this.retire();
+  }
+
   open(kind: string, hello: Uint8Array): Channel {
     this.#usedMs = this.#deps.nowMs();
     return this.#mux.open(kind, hello);
@@ -80,10 +103,7 @@ export class Link {
       this.end(`the connection to ${this.member.name} was idle`);
       return;
     }
-    if (this.#deps.dialled && !this.#retiring && nowMs - this.#usedMs > idleLimitMs) {
-      this.#retiring = true;
-      this.#mux.control(frameType.retire);
-    }
+    if (this.#deps.dialled && nowMs - this.#usedMs > idleLimitMs) this.retire();
     const state = this.#keepAlive.check(nowMs, this.#mux.awaited);
     if (state === "ask") this.#mux.control(frameType.ping);
     else if (state === "gone") this.end(`${this.member.name} stopped responding`);

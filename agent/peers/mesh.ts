@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { messageOf } from "../../common/errors.ts";
 import { type Member, peerPort } from "../../common/membership.ts";
 import { RepeatFilter } from "../../common/repeat-filter.ts";
+import { certificatesIn, isSignedByAny } from "../lib/certificates.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "./channel.ts";
 import { frameHeader, frameType } from "./frames.ts";
 import { checkIntervalMs } from "./keep-alive.ts";
@@ -48,6 +49,7 @@ export class Mesh implements Peers {
   readonly #unauthenticated = new Set<Socket>();
   #server: Server | undefined;
   #identity = "";
+  #authority: string | undefined;
   #unsubscribe: (() => void) | undefined;
   #timer: NodeJS.Timeout | undefined;
   #listenTimer: NodeJS.Timeout | undefined;
@@ -123,6 +125,7 @@ export class Mesh implements Peers {
         throw new Error(link);
       }
       await link.welcomed;
+      if (own.authority !== this.#authority) this.#distrustOthers([link]);
       return link;
     } catch (error) {
       socket.destroy();
@@ -182,6 +185,12 @@ export class Mesh implements Peers {
     const { own } = this.#deps.members;
     this.#endSuperseded();
     if (own === undefined) return;
+    if (own.authority !== this.#authority) {
+      this.#authority = own.authority;
+      this.#distrustOthers(this.#all());
+      // The other sides will soon distrust the certificate that this member has presented to them.
+      for (const link of this.#all()) link.retire();
+    }
     const address = this.#deps.members.byId(own.id)?.address;
     const identity = `${address} ${own.certificate} ${own.authority}`;
     if (address === undefined || identity === this.#identity) return;
@@ -208,6 +217,8 @@ export class Mesh implements Peers {
     });
     server.on("secureConnection", (socket) => {
       this.#accept(socket);
+      // A handshake can outlast the server that has started it.
+      if (own.ca !== this.#authority) this.#distrustOthers(this.#all());
       for (const raw of this.#unauthenticated)
         if (raw.remotePort === socket.remotePort) this.#unauthenticated.delete(raw);
     });
@@ -223,6 +234,16 @@ export class Mesh implements Peers {
     });
     server.listen({ host: address, port: this.#port });
     this.#server = server;
+  }
+
+  /** Refuses new work on those connections whose certificate is not from a trusted authority any more. */
+  #distrustOthers(links: readonly Link[]): void {
+    if (links.length === 0) return;
+    const trusted = certificatesIn(this.#authority ?? "");
+    for (const link of links) {
+      const { certificate } = link;
+      if (certificate === undefined || !isSignedByAny(certificate, trusted)) link.distrust();
+    }
   }
 
   /** Of members that are no more, and of boots that are over. */

@@ -5,6 +5,7 @@ import {
   type PhaseReport,
   reportIntervalMs,
 } from "../../common/contract.ts";
+import type { SecretsReport } from "../../common/secrets.ts";
 import type { UpdatesReport } from "../../common/updates.ts";
 import { type Credential, credentialRequest, openCredential, saveCredential } from "./credential.ts";
 import type { HeadResponse, HeadClient } from "./head-client.ts";
@@ -26,6 +27,8 @@ export type SessionDeps = {
   waitingFor?: () => string | undefined;
   /** Returns the state of the node's files, for each report. */
   updates?: () => UpdatesReport | undefined;
+  /** Returns the versions of the secrets that the node uses, for each report. */
+  secrets?: () => SecretsReport;
   /** Called with the response to each report of what the node is waiting for. */
   waited?: (answer: HeadResponse) => void;
   /** One plain line per event, for the journal. */
@@ -159,7 +162,12 @@ export class Session {
   #sample(): NodeReport {
     const { clock } = this.#deps;
     const updates = this.#deps.updates?.();
-    return { ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()), ...(updates && { updates }) };
+    const secrets = this.#deps.secrets?.();
+    return {
+      ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()),
+      ...(updates && { updates }),
+      ...(secrets && { secrets }),
+    };
   }
 
   /** Sends a heartbeat, and the report if it is needed. A failed report is not retried here, so that the heartbeats continue. */

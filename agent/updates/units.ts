@@ -1,11 +1,19 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProblem } from "../../common/contract.ts";
+import { hostKeyFile } from "../../common/secrets.ts";
 import type { LiveFile } from "../../common/updates.ts";
 import { serial } from "../lib/serial.ts";
 import { isUnitInstalled } from "../probes/unit-files.ts";
 import { failureText, type Run } from "../storage/command.ts";
 import type { FileChange } from "./install.ts";
+
+/** Images without systemd have Dropbear, which reads a converted copy of the host key for each new connection. */
+const dropbear = {
+  converter: "/usr/lib/dropbear/dropbearconvert",
+  key: "/etc/dropbear/dropbear_ed25519_host_key",
+};
+const convertKey = 'umask 077 && rm -f "$3.new" && "$1" openssh dropbear "$2" "$3.new" && mv "$3.new" "$3"';
 
 /** Reloads, starts and stops the systemd units of changed files. It runs in the background, so that a slow service delays no update. */
 export class UnitActions {
@@ -28,6 +36,11 @@ export class UnitActions {
       .map(([subject, message]) => ({ kind: "unit", subject, message }));
   }
 
+  /** Returns true if the last action on a unit has failed. */
+  hasFailed(unit: string | undefined): boolean {
+    return unit !== undefined && this.#failures.has(unit);
+  }
+
   /** Resolves when the actions for these changes have run. Never rejects. */
   apply(changes: readonly FileChange[]): Promise<void> {
     return this.#serially(() => this.#apply(changes));
@@ -38,6 +51,11 @@ export class UnitActions {
     const started = new Set(changes.flatMap(({ after }) => after?.starts ?? []));
     const reloaded = new Set(changes.flatMap(({ before, after }) => (after ?? before)?.reload ?? []));
     if (!existsSync(join(this.#root, "run/systemd/system"))) {
+      const hasNewHostKey = changes.some(({ after }) => after?.path === hostKeyFile);
+      if (hasNewHostKey && existsSync(join(this.#root, dropbear.converter))) {
+        await this.#convertHostKey();
+        reloaded.delete("sshd.service");
+      }
       const units = [...stopped.union(started).union(reloaded)];
       if (units.length > 0) this.#say(`not reloading ${units.join(", ")}: this node does not run systemd`);
       return;
@@ -48,6 +66,13 @@ export class UnitActions {
     for (const unit of reloaded.difference(stopped)) await this.#systemctl("try-reload-or-restart", unit);
     // A unit that fails to start is reported with the other failed units.
     for (const unit of started) await this.#systemctl("start", unit, "--no-block");
+  }
+
+  async #convertHostKey(): Promise<void> {
+    const paths = [dropbear.converter, hostKeyFile, dropbear.key].map((path) => join(this.#root, path));
+    const result = await this.#run(["sh", "-c", convertKey, "sh", ...paths]);
+    if (result.status === 0) this.#failures.delete("sshd.service");
+    else this.#failures.set("sshd.service", `after a file update, ${failureText("dropbearconvert", result)}`);
   }
 
   /** EL has only sshd.service. Debian and Ubuntu have ssh.service, and the alias only while it is enabled, so not with socket activation. */

@@ -1,8 +1,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProblem } from "../../common/contract.ts";
+import { type SecretFiles, secretFilesIn } from "../../common/secrets.ts";
 import { type InstalledFiles, installedFile, type UpdatesReport } from "../../common/updates.ts";
 import { readText } from "../lib/files.ts";
+import { trustedAuthorities } from "../session/authorities.ts";
 import type { Run } from "../storage/command.ts";
 import { downloadUpdate, newTlsState, type TlsState } from "./download.ts";
 import { FileTree, reasonOf } from "./file-tree.ts";
@@ -37,7 +39,9 @@ export class Updater {
   readonly #units: UnitActions;
   /** Undefined if the boot brought no record of its files. Nothing is updated then. */
   #installed: InstalledFiles | undefined;
-  #tls: { certificate: string; state: TlsState } | undefined;
+  /** The files whose units have been reloaded. */
+  #inUse: SecretFiles;
+  #tls: { pems: string; state: TlsState } | undefined;
   #busy = false;
   #retry = { version: "", atMs: 0 };
   #download = { failures: 0, reason: "" };
@@ -53,10 +57,16 @@ export class Updater {
     } catch {
       deps.say(`live updates are unavailable: ${installedFile} is damaged`);
     }
+    this.#inUse = secretFilesIn(this.#installed?.files ?? []);
   }
 
   report(): UpdatesReport | undefined {
     return this.#installed && { version: this.#installed.version, boot: this.#installed.boot };
+  }
+
+  /** Returns the digests of the secret files that the node's services use. */
+  secrets(): SecretFiles {
+    return this.#inUse;
   }
 
   problems(): NodeProblem[] {
@@ -87,10 +97,10 @@ export class Updater {
         key: own.key,
         url,
         ...(this.#deps.sendsCredential && { credential }),
-        authority: installed.authority,
+        authority: trustedAuthorities(this.#deps.root) ?? installed.authority,
       };
-      if (this.#tls?.certificate !== own.certificate)
-        this.#tls = { certificate: own.certificate, state: newTlsState(access) };
+      const pems = access.certificate + access.authority;
+      if (this.#tls?.pems !== pems) this.#tls = { pems, state: newTlsState(access) };
       const have = installed.files.map(({ digest }) => digest);
       const update = await downloadUpdate(access, { have }, this.#tls.state);
       this.#download.failures = 0;
@@ -106,6 +116,8 @@ export class Updater {
       this.#busy = false;
     }
     await this.#units.apply(installation.done);
+    const { files } = installation.installed;
+    this.#inUse = secretFilesIn(files.filter(({ reload }) => !this.#units.hasFailed(reload)));
   }
 
   #finish({ installed, problems, done }: Installation, version: string): void {

@@ -13,6 +13,7 @@ import { logRoutes } from "./routes/logs.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
 import { powerRoutes } from "./routes/power.ts";
 import { rolloutRoutes } from "./routes/rollouts.ts";
+import { rotationRoutes } from "./routes/rotations.ts";
 import { serviceRoutes } from "./routes/services.ts";
 import { slurmRoutes } from "./routes/slurm.ts";
 import { tokenRoutes } from "./routes/tokens.ts";
@@ -37,6 +38,7 @@ export const routes = {
   ...bootRoutes,
   ...logRoutes,
   ...tokenRoutes,
+  ...rotationRoutes,
   ...dashboardRoutes,
 } satisfies RouteTable;
 

@@ -86,10 +86,11 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "list-discovered": async () => (await import("./commands/inspect/list-discovered.ts")).addListDiscovered,
     "list-leases": async () => (await import("./commands/inspect/list-leases.ts")).addListLeases,
   },
-  "API tokens:": {
+  "API tokens and secrets:": {
     "add-token": async () => (await import("./commands/tokens/add-token.ts")).addAddToken,
     "list-tokens": async () => (await import("./commands/tokens/list-tokens.ts")).addListTokens,
     "remove-token": async () => (await import("./commands/tokens/remove-token.ts")).addRemoveToken,
+    rotate: async () => (await import("./commands/rotate/rotate.ts")).addRotate,
   },
   "Testing without hardware:": {
     simulate: async () => (await import("./commands/simulate/simulate.ts")).addSimulate,

@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs
 import { setPriority } from "node:os";
 import { dirname, join } from "node:path";
 import type { HeadLine } from "../../agent/membership/head-role.ts";
+import { authoritiesVersion } from "../../common/secrets.ts";
 import type { Config } from "../config/config.ts";
 import type { LoadLink } from "../frontend/load-link.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -33,6 +34,7 @@ export type HeadAgentDeps = {
 };
 
 type Identity = Extract<HeadLine, { identity: unknown }>["identity"];
+type KeyPair = { publicKey: string; privateKey: string };
 type Send = (line: HeadLine) => void;
 
 /** Interval at which the member list is checked for changes. */
@@ -63,7 +65,8 @@ async function prepare(deps: HeadAgentDeps): Promise<Launch> {
   writeFileSync(program, head);
   writeFileSync(join(dirname(native), "migration.mjs"), migration);
   linkBesideSocket(dirname(native), deps);
-  const identity = await newIdentity(deps);
+  const keyPair = newKeyPair();
+  const identity = await certified(deps, keyPair);
   return {
     file: pinnedNode,
     args: [
@@ -87,7 +90,7 @@ async function prepare(deps: HeadAgentDeps): Promise<Launch> {
       send({ identity });
       loadLink.connect(send);
       exited.addEventListener("abort", () => loadLink.connect(undefined));
-      void sendMembers(deps, send, exited);
+      void sendMembers(deps, { keyPair, identity }, send, exited);
     },
   };
 }
@@ -107,29 +110,46 @@ function linkBesideSocket(directory: string, { config, log }: HeadAgentDeps): vo
     );
 }
 
-async function newIdentity({ config, registry, name, clock }: HeadAgentDeps): Promise<Identity> {
-  const pair = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  const publicKey = pair.publicKey.export({ type: "spki", format: "pem" });
-  const credentialDigest = createHash("sha256").update(publicKey).digest("hex");
-  const request = { credentialDigest, publicKey, nowMs: clock.nowMs() };
-  const certified = await registry.certify({ id: 0, name, ip: config.address }, request);
-  if (certified === undefined)
-    throw new Error("could not issue a certificate for the head's agent: its key was rejected");
-  return { ...certified, key: pair.privateKey.export({ type: "pkcs8", format: "pem" }) };
+function newKeyPair(): KeyPair {
+  return generateKeyPairSync("ec", {
+    namedCurve: "prime256v1",
+    publicKeyEncoding: { type: "spki", format: "pem" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
 }
 
-/** Sends the member list now and after each change, until the signal is aborted. */
+/** Issues a certificate. Another one for the same key has the same boot number, so the agent's jobs continue. */
+async function certified(
+  { config, registry, name, clock }: HeadAgentDeps,
+  { publicKey, privateKey }: KeyPair,
+): Promise<Identity> {
+  const credentialDigest = createHash("sha256").update(publicKey).digest("hex");
+  const request = { credentialDigest, publicKey, nowMs: clock.nowMs() };
+  const response = await registry.certify({ id: 0, name, ip: config.address }, request);
+  if (response === undefined)
+    throw new Error("could not issue a certificate for the head's agent: its key was rejected");
+  return { ...response, key: privateKey };
+}
+
+/** Sends the member list now and after each change, and a new certificate after a change of the authority, until the signal is aborted. */
 async function sendMembers(
-  { registry, clock, log }: HeadAgentDeps,
+  deps: HeadAgentDeps,
+  first: { keyPair: KeyPair; identity: Identity },
   send: Send,
   signal: AbortSignal,
 ): Promise<void> {
+  const { registry, clock, log } = deps;
+  let { identity } = first;
   let sentVersion = "";
   let failure = "";
   while (!signal.aborted) {
     try {
       if ((await registry.version(clock.nowMs())) !== sentVersion) {
         const membership = await registry.membership(clock.nowMs());
+        if (membership.authorities !== authoritiesVersion(identity.authority)) {
+          identity = await certified(deps, first.keyPair);
+          send({ identity });
+        }
         send({ membership });
         sentVersion = membership.version;
       }

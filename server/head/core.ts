@@ -58,6 +58,7 @@ import { LeaseLog } from "../store/leases/lease-log.ts";
 import { NodeStore } from "../store/node-store.ts";
 import { NodeValuesStore } from "../store/node-values-store.ts";
 import { RolloutStore } from "../store/rollout-store.ts";
+import { RotationStore } from "../store/rotation-store.ts";
 import { SecretStore } from "../store/secret-store.ts";
 import { SlurmStore } from "../store/slurm-store.ts";
 import { StorageStore } from "../store/storage-store.ts";
@@ -146,6 +147,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const wipeOrders = new WipeOrders(storageStore);
   const jobRules = new JobRulesTable(new NodeValuesStore(database, "job_rules"));
   const rolloutStore = new RolloutStore(database);
+  const rotationStore = new RotationStore(database);
   const leaseLog = new LeaseLog(config.stateDirectory, log);
   const journalBytes = config.networkServices.logMebibytes * 2 ** 20;
   const journals = new JournalStore(join(config.stateDirectory, "logs"), journalBytes, directory.nodes);
@@ -250,7 +252,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   // These render what a node boots.
   const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
   const authority = (): string => registry.authorityCertificate();
-  const nodeFiles = new NodeFiles(config, urls.base, authority);
+  const nodeFiles = new NodeFiles(config, urls.base, authority, () => rotationStore.hostKeyChanges());
   if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
   nodeFiles.addSource(slurm.fileSource);
   const caches: RackCaches = new RackCaches({
@@ -303,6 +305,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     planOf: (node) => bootScripts.planOf(node),
     bootedImage: (node) => tracker.bootFactsOf(node).image,
     phaseOf,
+    hostKeyOf: (node) => nodeStore.sshHostKey(node.id),
     authority,
   });
   const overlay: Core["overlay"] = async (node, token, given) => {
@@ -366,6 +369,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     nodeChecks,
     healthDrains,
     rolloutStore,
+    rotationStore,
     slurm,
     registry,
   ]);
@@ -387,6 +391,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     wipeOrders,
     jobRules,
     rolloutStore,
+    rotationStore,
     leaseLog,
     journals,
     tracker,

@@ -20,6 +20,7 @@ import { createNfsServer } from "../nfs/server.ts";
 import { backupComponent, databaseComponent } from "../schedules/database.ts";
 import { buildByCommand, createImageSchedules } from "../schedules/image-builds.ts";
 import { rebootComponent } from "../schedules/reboots.ts";
+import { rotationComponent } from "../schedules/rotations.ts";
 import { type Lifecycle, type Component, Components, overlapping } from "../system/components.ts";
 import { boundToInterface, interfaceFaults, reachedByInterface } from "../system/interface-binding.ts";
 import { InterfaceMonitor } from "../system/interface-monitor.ts";
@@ -151,6 +152,7 @@ export async function createHead(
       ].map((component) => boundToInterface(component, link, log)),
       ...(config.networks.some(({ cache }) => cache) ? [componentOf("caches", core.caches)] : []),
       ...(config.cluster.agent ? [reachedByInterface(agentComponent(core, searchPath, log), link)] : []),
+      rotationComponent(useCases, log),
       ...awaitNfs,
       { name: "silence", start: async () => tracker.start(active && reconnectMs), stop: async () => {} },
       ...servers.flatMap(([, ...finish]) => finish),

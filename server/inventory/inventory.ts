@@ -5,7 +5,7 @@ import type { Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { rejection, similarityKey } from "../model/inventory-errors.ts";
 import { lineagesOf } from "../model/lineage.ts";
-import type { ClusterNode } from "../model/node.ts";
+import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
@@ -221,6 +221,21 @@ export class Inventory {
     proposed.applyGroups([...directory.groups(), ...savedGroups.map(({ after }) => after)]);
     await inSlices(proposed.applyInSteps([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]));
     return proposed;
+  }
+
+  /** Gives nodes new SSH host keys, by machine ID. The history does not record this, so a rollback cannot bring an old key back. */
+  replaceHostKeys(keys: ReadonlyMap<string, SshHostKey>): Promise<void> {
+    const { directory, store } = this.#deps;
+    return this.#serially(async () => {
+      const changed = directory.nodes().flatMap((node) => {
+        const key = keys.get(node.machineId);
+        return key === undefined
+          ? []
+          : [{ id: node.id, key, after: { ...node, sshPublicKey: key.publicKey } }];
+      });
+      await store.saveHostKeys(changed);
+      await inSlices(directory.applyInSteps(changed.map(({ after }) => after)));
+    });
   }
 
   onCommit(listener: () => void): void {

@@ -217,6 +217,15 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
         .refine((boot) => Object.keys(boot).length <= 64, "has more than 64 subjects"),
     })
     .exactOptional(),
+  secrets: z
+    .strictObject({
+      hostKey: word.exactOptional(),
+      knownHosts: word.exactOptional(),
+      mungeKey: word.exactOptional(),
+      gossipKeys: word.exactOptional(),
+      authorities: word.exactOptional(),
+    })
+    .exactOptional(),
   storage: storageReportSchema.exactOptional(),
   jobs: z
     .strictObject({

@@ -3,7 +3,16 @@ import type { ClusterKey } from "../../common/membership.ts";
 import type { ClusterNode } from "./node.ts";
 
 /** The certificate and private key (PKCS #8) of the cluster's certificate authority, both in PEM format. */
-export type Authority = { certificate: string; key: string };
+export type Authority = {
+  certificate: string;
+  key: string;
+  /** The subject's common name. It is absent for a cluster's first authority, which has the default name. */
+  name?: string;
+  /** Cross certificates, newest first. In each, an authority has signed the key of its successor. */
+  chain?: readonly string[];
+  /** The certificate of the previous authority, for as long as members still trust it. */
+  former?: string;
+};
 
 /**
  * Records the public key that the head has certified for a node, and the credential with which the node requested the certificate.
@@ -23,5 +32,8 @@ export type MemberBinding = {
 /** A key that protects the gossip messages between nodes. `retiredAtMs` is the time at which a newer key replaced it. */
 export type KeptKey = ClusterKey & { retiredAtMs?: number };
 
-/** The gossip keys, newest first. `members` lists the IDs of the nodes that may know the newest key, separated by spaces. */
-export type KeptKeys = { keys: readonly KeptKey[]; members: string };
+/**
+ * The gossip keys, newest first. `members` lists the IDs of the nodes that may know the newest key, separated by spaces. During a
+ * rotation, members accept `next` before any of them sends with it.
+ */
+export type KeptKeys = { keys: readonly KeptKey[]; members: string; next?: ClusterKey };

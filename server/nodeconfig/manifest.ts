@@ -36,7 +36,7 @@ export function updateOf(overlay: readonly OverlayFile[], keep: readonly string[
 /** The subject under which `list-nodes` shows a changed file that only a boot installs. Undefined: the file is not compared. */
 const subjects: readonly (readonly [RegExp, string | undefined])[] = [
   // They depend on the boot or on a pending wipe, or follow from the live files.
-  [/^\/provision\/owners$|^\/etc\/ssh\/ssh_host_|\/provision\/storage\.(?:json|mjs)$/, undefined],
+  [/^\/provision\/owners$|\/provision\/storage\.(?:json|mjs)$/, undefined],
   [/^\/provision\/(?:root-disk|boot)\.env$|\/provision\/authority\.pem$/, undefined],
   [/^\/etc\/hostname$/, "name"],
   [/^\/provision\/network\/|^\/etc\/(?:network|NetworkManager)\//, "network"],

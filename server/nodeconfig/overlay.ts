@@ -1,9 +1,11 @@
 import { healthChecksFile } from "../../common/health-checks.ts";
+import { hostKeyFile, knownHostsFile } from "../../common/secrets.ts";
 import type { Rope } from "../lib/rope.ts";
 import type { Templates } from "../template/engine.ts";
 import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "../lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
+import { withBothHostKeys } from "./known-hosts.ts";
 import { enablingLink, type OverlayFile, publicFile, symbolicLink, textFile } from "./overlay-file.ts";
 import { ownersList, ownFiles } from "./custom-files.ts";
 import { nodeNetworkFiles, tlsFiles } from "./public-part.ts";
@@ -44,7 +46,7 @@ const rows: readonly Row[] = [
   { path: "/etc/machine-id", template: "machine-id", mode: 0o444 },
   { path: "/etc/fstab", template: "fstab" },
   { path: "/etc/resolv.conf", template: "resolv.conf", live: true, when: ({ dns }) => dns.length > 0 },
-  { path: "/etc/ssh/ssh_known_hosts", template: "ssh_known_hosts", common: true, live: true },
+  { path: knownHostsFile, template: "ssh_known_hosts", common: true, live: true },
   // The image has a file of this name too, which this one replaces.
   {
     path: "/etc/ssh/sshd_config.d/provision.conf",
@@ -101,26 +103,18 @@ export function overlayFiles(
         place,
         path,
         mode,
-        content,
+        content: path === knownHostsFile ? withBothHostKeys(content, input.hostKeyChanges) : content,
         secret,
         ...(live && { live }),
         ...(reload === undefined ? {} : { reload }),
       };
     });
-  const { privateKey, publicKey } = input.sshHostKey;
   const { tls } = input;
   const made: OverlayFile[] = [
     ...rendered,
     ...(tls === undefined ? [] : tlsFiles(templates, { ...input, tls })),
     ...nodeNetworkFiles(templates, input),
-    {
-      place: "root",
-      path: "/etc/ssh/ssh_host_ed25519_key",
-      mode: 0o600,
-      content: Buffer.from(`${privateKey.trimEnd()}\n`),
-      secret: true,
-    },
-    publicFile("/etc/ssh/ssh_host_ed25519_key.pub", Buffer.from(`${publicKey.trimEnd()}\n`)),
+    ...hostKeyFiles(input),
     publicFile("/usr/lib/provision/agent.mjs", input.programs.agent),
     publicFile("/usr/lib/provision/migration.mjs", input.programs.migration),
     publicFile("/usr/lib/provision/mon.mjs", input.programs.mon),
@@ -162,6 +156,15 @@ function healthCheckFiles({ healthChecks }: OverlayInput["settings"]): OverlayFi
   if (healthChecks === undefined) return [];
   const text = `${JSON.stringify(healthChecks, undefined, 2)}\n`;
   return [{ ...textFile(healthChecksFile, text), mode: 0o600, live: true }];
+}
+
+/** The files are live, so that a running node can get a new key. Both name the same unit, so that they are replaced together. */
+function hostKeyFiles({ sshHostKey, image }: OverlayInput): OverlayFile[] {
+  const live = { live: true, ...(image?.system?.ssh !== false && { reload: "sshd.service" }) } as const;
+  return [
+    { ...textFile(hostKeyFile, `${sshHostKey.privateKey.trimEnd()}\n`), mode: 0o600, secret: true, ...live },
+    { ...textFile(`${hostKeyFile}.pub`, `${sshHostKey.publicKey.trimEnd()}\n`), ...live },
+  ];
 }
 
 /**

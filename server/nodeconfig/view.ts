@@ -23,6 +23,8 @@ export type OverlayInput = {
   /** The image version that the node boots or runs. It is absent if the store has none, and while an inventory is validated. */
   image?: ImageVersion;
   sshHostKey: SshHostKey;
+  /** The old and the new key of each node whose host key is being replaced. */
+  hostKeyChanges?: readonly { formerPublicKey: string; next: Pick<SshHostKey, "publicKey"> }[] | undefined;
   /** The whole inventory, in the order in which files shall list it. */
   nodes: readonly ClusterNode[];
   /** The inventory that `nodes` is from. Without it, nodes are listed with their inventory address only. */
@@ -148,7 +150,7 @@ export function* listedNodes(
 }
 
 /** `ssh-ed25519 AAAA…`: known_hosts(5) has no use for the comment. */
-function withoutComment(publicKey: string): string {
+export function withoutComment(publicKey: string): string {
   return publicKey.split(" ", 2).join(" ").trim();
 }
 

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import pLimit from "p-limit";
 import { accountsFile, nothingAdded } from "../../common/accounts.ts";
+import { type SecretFiles, secretFilesIn } from "../../common/secrets.ts";
 import {
   type BootDigests,
   type InstalledFiles,
@@ -15,7 +16,7 @@ import { pacer } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { NodeUpdates } from "../model/node-updates.ts";
-import type { ClusterNode } from "../model/node.ts";
+import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import { bootAccounts } from "../nodeconfig/boot-accounts.ts";
@@ -33,12 +34,13 @@ export type LiveUpdateDeps = {
   /** Returns the version (`name@version`) that a node fetched last. */
   bootedImage: (node: ClusterNode) => string | undefined;
   phaseOf: (node: ClusterNode) => Phase;
+  hostKeyOf: (node: ClusterNode) => Promise<SshHostKey>;
   /** Returns the certificate of the cluster's authority. */
   authority: () => string;
 };
 
 /** What a node should have, without the contents. Only `errors` is set if its overlay cannot be rendered at all. */
-type Wanted = { version?: string; boot?: BootDigests; errors: readonly string[] };
+type Wanted = { version?: string; boot?: BootDigests; secrets?: SecretFiles; errors: readonly string[] };
 
 /** `report` is undefined for an agent of a release without live updates. */
 type Tracked = { report: UpdatesReport | undefined; wanted: (node: ClusterNode) => Promise<Wanted> };
@@ -145,6 +147,13 @@ export class LiveUpdates {
       : { behind: false, rebootFor: differs ? [...changed, "files"] : changed, errors };
   }
 
+  /** Returns the secret files that a node should have, and whether it has all its files. Undefined if either is unknown. */
+  async secretFilesOf(node: ClusterNode): Promise<{ wanted: SecretFiles; hasAllFiles: boolean } | undefined> {
+    const tracked = this.#nodes.get(node.id);
+    const { version, secrets } = (await tracked?.wanted(node)) ?? {};
+    return secrets && { wanted: secrets, hasAllFiles: version === tracked?.report?.version };
+  }
+
   #wantedCache(): Tracked["wanted"] {
     const { directory, nodeFiles, bootedImage } = this.#deps;
     return reconcile({
@@ -158,9 +167,10 @@ export class LiveUpdates {
   }
 
   /** Renders the node's files for the version that it runs, which need not be the one that it would boot now. */
-  #currentFiles(node: ClusterNode): ReturnType<NodeFiles["current"]> {
-    const { directory, nodeFiles, catalog, bootedImage, planOf } = this.#deps;
-    return nodeFiles.current(node, directory, catalog.find(bootedImage(node) ?? "") ?? planOf(node).image);
+  async #currentFiles(node: ClusterNode): ReturnType<NodeFiles["current"]> {
+    const { directory, nodeFiles, catalog, bootedImage, planOf, hostKeyOf } = this.#deps;
+    const image = catalog.find(bootedImage(node) ?? "") ?? planOf(node).image;
+    return await nodeFiles.current(node, directory, await hostKeyOf(node), image);
   }
 
   async #render(node: ClusterNode): Promise<Wanted> {
@@ -170,7 +180,7 @@ export class LiveUpdates {
       const { version } = update.manifest;
       const installed = this.#nodes.get(node.id)?.report?.version ?? version;
       if (installed !== version && this.#deps.config.liveUpdates) this.#pending.keep(node.id, update);
-      return { version, boot: bootFileDigests(files), errors };
+      return { version, boot: bootFileDigests(files), secrets: secretFilesIn(update.manifest.files), errors };
     } catch (error) {
       return { errors: [`cannot render the node's files: ${messageOf(error)}`] };
     }

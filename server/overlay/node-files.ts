@@ -12,7 +12,7 @@ import { hasTlsInitrd, type ImageVersion } from "../model/image.ts";
 import { similarityKey } from "../model/inventory-errors.ts";
 import { namesText } from "../model/names-text.ts";
 import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
-import type { ClusterNode } from "../model/node.ts";
+import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import { exportsOf, sharedMount } from "../nfs/exports.ts";
 import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/agent-bundle.ts";
 import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
@@ -98,12 +98,19 @@ export class NodeFiles {
   readonly #common = new ClusterFiles();
   readonly #sources: FileSource[] = [];
   readonly #inputs: RenderInputs;
+  readonly #hostKeyChanges: () => OverlayInput["hostKeyChanges"];
   readonly crossPrograms: CrossPrograms;
   #programs: Promise<Programs> | undefined;
 
   /** `url` is the head's HTTP URL, and `authority` returns the certificate of the cluster's authority. */
-  constructor(config: Config, url: string, authority: () => string) {
+  constructor(
+    config: Config,
+    url: string,
+    authority: () => string,
+    hostKeyChanges: () => OverlayInput["hostKeyChanges"] = () => undefined,
+  ) {
     this.#authority = authority;
+    this.#hostKeyChanges = hostKeyChanges;
     this.#config = config;
     this.#url = url;
     this.#headName = headName(config);
@@ -122,12 +129,17 @@ export class NodeFiles {
   inputs(): unknown[] {
     this.#inputs.refresh();
     const ofSources = this.#sources.flatMap((source) => source.inputs());
-    return [this.#inputs.revision(), this.crossPrograms.revision(), ...ofSources];
+    return [this.#inputs.revision(), this.crossPrograms.revision(), this.#hostKeyChanges(), ...ofSources];
   }
 
   /** Renders the overlay of a running node, without the secrets of a boot. A template or source that fails affects only the files that it produces. */
-  async current(node: ClusterNode, directory: Directory, image?: ImageVersion): Promise<RenderedFiles> {
-    const own = withoutSecrets(node, await this.#programsFor(image));
+  async current(
+    node: ClusterNode,
+    directory: Directory,
+    sshHostKey: SshHostKey,
+    image?: ImageVersion,
+  ): Promise<RenderedFiles> {
+    const own = { ...withoutSecrets(node, await this.#programsFor(image)), sshHostKey };
     const input = this.#input(node, directory, { ...own, ...(image && { image }) });
     const view = await this.#prepareCommon(input);
     const sources = contributedFiles(this.#sources, node, directory);
@@ -309,6 +321,7 @@ export class NodeFiles {
       settings,
       storage: storageConfig(settings, storage),
       nodes: directory.nodes(),
+      hostKeyChanges: this.#hostKeyChanges(),
       directory,
       head: this.#head(),
       authorizedKeys: this.#inputs.authorizedKeys(),

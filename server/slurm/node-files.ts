@@ -1,8 +1,8 @@
+import { mungeKeyFile as keyFile } from "../../common/secrets.ts";
 import type { Contribution } from "../nodeconfig/file-sources.ts";
 import { contentOf, isPublic, type SiteFile } from "./site.ts";
 
 const unit = "provision-slurm.service";
-const keyFile = "/etc/provision/munge.key";
 
 /**
  * A node can receive these files while it still runs an image without Slurm, so none of them needs the packages. The unit copies the

@@ -141,6 +141,11 @@ export class SlurmSupervisor {
     return { running: true, detail: this.#running.image.description };
   }
 
+  /** Returns true if the controller has responded with this MUNGE key. */
+  usesKey(mungeKey: string): boolean {
+    return this.#running?.mungeKey === mungeKey;
+  }
+
   /** Returns true if no image of the Slurm nodes can run the controller, so that no job can have started. */
   get lacksImage(): boolean {
     return this.#lacksImage;

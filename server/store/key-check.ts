@@ -52,6 +52,8 @@ function isAuthority(text: string): boolean {
 }
 
 function isKeyList(text: string): boolean {
-  const { keys, members } = JSON.parse(text) as KeptKeys;
-  return typeof members === "string" && keys.every(({ key }) => secretKey.test(key));
+  const { keys, members, next } = JSON.parse(text) as KeptKeys;
+  return (
+    typeof members === "string" && [...keys, ...(next ? [next] : [])].every(({ key }) => secretKey.test(key))
+  );
 }

@@ -31,7 +31,7 @@ export type InventoryChange = {
   record?: readonly Write[];
 };
 
-/** The columns that can be updated. A node's SSH keys and machine ID are generated once and never change. */
+/** The columns that can be updated. A node's machine ID never changes, and its SSH keys change only in a rotation. */
 const settingColumns = [
   "name",
   "ip",
@@ -64,6 +64,7 @@ const clearGroups = "delete from node_groups where node_id = ?";
 const addPort = "insert into node_ports (mac, position, node_id) select ?, ?, id from nodes where name = ?";
 const addMembership =
   "insert into node_groups (group_name, position, node_id) select ?, ?, id from nodes where name = ?";
+const setHostKey = "update nodes set ssh_private_key = ?, ssh_public_key = ? where id = ?";
 const removeNode = "delete from nodes where id = ?";
 const groupColumns = ["image", "loader", "kernel_arguments", "dhcp_options", "parents", "settings"] as const;
 const saveGroup = `${insertInto("groups", ["name", ...groupColumns])} ${onConflict("name", groupColumns)}`;
@@ -151,6 +152,11 @@ export class NodeStore {
       .where("id", "=", nodeId)
       .executeTakeFirstOrThrow();
     return { privateKey: row.ssh_private_key, publicKey: row.ssh_public_key };
+  }
+
+  async saveHostKeys(keys: readonly { id: number; key: SshHostKey }[]): Promise<void> {
+    const rows = keys.map(({ id, key }) => [key.privateKey, key.publicKey, id]);
+    await this.#database.write([{ sql: setHostKey, rows }]);
   }
 
   /** Returns the SSH host keys of all nodes, by node ID. */

@@ -28,6 +28,10 @@ export class TrustStore {
     return made;
   }
 
+  async saveAuthority(authority: Authority): Promise<void> {
+    await this.#save("cluster-authority", authority);
+  }
+
   keys(): Promise<KeptKeys | undefined> {
     return this.#setting("cluster-keys");
   }

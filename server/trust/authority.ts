@@ -22,7 +22,7 @@ import {
 } from "./der.ts";
 import type { Authority } from "../model/trust.ts";
 
-const issuerName = "Provision cluster authority";
+const defaultName = "Provision cluster authority";
 
 const commonName = "2.5.4.3";
 const ecdsaWithSha256 = sequence(objectId("1.2.840.10045.4.3.2"));
@@ -35,14 +35,31 @@ const extensionIds = { keyUsage: "2.5.29.15", subjectAltName: "2.5.29.17", basic
 /** keyCertSign; digitalSignature. RFC 5280, section 4.2.1.3: the bits from the left, unused ones told. */
 const keyUsages = { authority: bits(Buffer.from([0x04]), 2), member: bits(Buffer.from([0x80]), 7) };
 
+const authorityExtensions = [
+  extension(extensionIds.basicConstraints, sequence(yes), true),
+  extension(extensionIds.keyUsage, keyUsages.authority, true),
+];
+
+/** A running node can catch up with this many rotations of the authority. Each adds a certificate to every handshake. */
+const crossCertificatesKept = 3;
+
 /** Generates the key and the self-signed certificate of the cluster's certificate authority. */
-export function makeAuthority(): Authority {
+export function makeAuthority(name?: string): Authority {
   const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
-  const certificate = signed(issuerName, publicKey, privateKey, [
-    extension(extensionIds.basicConstraints, sequence(yes), true),
-    extension(extensionIds.keyUsage, keyUsages.authority, true),
-  ]);
-  return { certificate, key: privateKey.export({ type: "pkcs8", format: "pem" }) };
+  const own = { key: privateKey.export({ type: "pkcs8", format: "pem" }), ...(name && { name }) };
+  return { certificate: signed(name ?? defaultName, publicKey, own, authorityExtensions), ...own };
+}
+
+/**
+ * Generates an authority to replace `current`, which signs its key. A node that trusts only `current` therefore accepts the new
+ * certificates. The name is new too, because OpenSSL finds an issuer by its name.
+ */
+export function successorOf(current: Authority): Authority {
+  const name = `${defaultName} ${randomBytes(4).toString("hex")}`;
+  const next = makeAuthority(name);
+  const cross = signed(name, createPublicKey(next.key), current, authorityExtensions);
+  const chain = [cross, ...(current.chain ?? [])].slice(0, crossCertificatesKept);
+  return { ...next, chain, former: current.certificate };
 }
 
 export type CertifiedHolder = { id: number; name: string; boot: number };
@@ -51,10 +68,10 @@ export type CertifiedHolder = { id: number; name: string; boot: number };
 export function certify(
   { id, name, boot }: CertifiedHolder,
   publicKey: string,
-  { key }: Pick<Authority, "key">,
+  authority: Authority,
 ): string {
   const uri = element(0x86, Buffer.from(`provision:member:${id}:${boot}:${name}`));
-  return signed(name, createPublicKey(publicKey), createPrivateKey(key), [
+  return issue(name, publicKey, authority, [
     extension(extensionIds.basicConstraints, sequence(), true),
     extension(extensionIds.keyUsage, keyUsages.member, true),
     extension(extensionIds.subjectAltName, sequence(uri), false),
@@ -62,9 +79,9 @@ export function certify(
 }
 
 /** Returns the PEM certificate with which the head serves nodes over TLS (common/head-tls.ts). */
-export function certifyServer(publicKey: string, { key }: Pick<Authority, "key">): string {
+export function certifyServer(publicKey: string, authority: Authority): string {
   const dnsName = element(0x82, Buffer.from(headTlsName));
-  return signed(headTlsName, createPublicKey(publicKey), createPrivateKey(key), [
+  return issue(headTlsName, publicKey, authority, [
     extension(extensionIds.basicConstraints, sequence(), true),
     extension(extensionIds.keyUsage, keyUsages.member, true),
     extension(extensionIds.subjectAltName, sequence(dnsName), false),
@@ -75,10 +92,10 @@ export function certifyServer(publicKey: string, { key }: Pick<Authority, "key">
 export function certifyMachine(
   { name, address }: { name: string; address: string },
   publicKey: string,
-  { key }: Pick<Authority, "key">,
+  authority: Authority,
 ): string {
   const ipAddress = element(0x87, Buffer.from(address.split(".").map(Number)));
-  return signed(name, createPublicKey(publicKey), createPrivateKey(key), [
+  return issue(name, publicKey, authority, [
     extension(extensionIds.basicConstraints, sequence(), true),
     extension(extensionIds.keyUsage, keyUsages.member, true),
     extension(extensionIds.subjectAltName, sequence(ipAddress), false),
@@ -95,10 +112,23 @@ export function isMemberKey(publicKey: string): boolean {
   }
 }
 
+/** Returns a certificate, followed by the authority's cross certificates. */
+function issue(
+  subject: string,
+  publicKey: string,
+  authority: Authority,
+  extensions: readonly Buffer[],
+): string {
+  return [
+    signed(subject, createPublicKey(publicKey), authority, extensions),
+    ...(authority.chain ?? []),
+  ].join("");
+}
+
 function signed(
   subject: string,
   publicKey: KeyObject,
-  signer: KeyObject,
+  { key, name = defaultName }: Pick<Authority, "key" | "name">,
   extensions: readonly Buffer[],
 ): string {
   const version3 = element(0xa0, integer(Buffer.from([2])));
@@ -106,13 +136,13 @@ function signed(
     version3,
     integer(randomBytes(16)),
     ecdsaWithSha256,
-    nameOf(issuerName),
+    nameOf(name),
     always,
     nameOf(subject),
     publicKey.export({ type: "spki", format: "der" }),
     element(0xa3, sequence(...extensions)),
   );
-  const certificate = sequence(body, ecdsaWithSha256, bits(sign("sha256", body, signer)));
+  const certificate = sequence(body, ecdsaWithSha256, bits(sign("sha256", body, createPrivateKey(key))));
   const lines = certificate.toString("base64").match(/.{1,64}/g) ?? [];
   return `-----BEGIN CERTIFICATE-----\n${lines.join("\n")}\n-----END CERTIFICATE-----\n`;
 }

@@ -1,4 +1,4 @@
-import { createHash, createPublicKey, generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
+import { createHash, createPublicKey, generateKeyPairSync, type KeyObject } from "node:crypto";
 import pLimit from "p-limit";
 import { architectureOfMember, ownArchitecture } from "../../common/architecture.ts";
 import type {
@@ -8,15 +8,18 @@ import type {
   Membership,
   UserRule,
 } from "../../common/membership.ts";
+import { authoritiesVersion, gossipKeysVersion } from "../../common/secrets.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { reconcile } from "../lib/reconcile.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { Authority, KeptKey, KeptKeys, MemberBinding } from "../model/trust.ts";
-import { certify, certifyServer, isMemberKey, makeAuthority } from "./authority.ts";
+import type { Authority, KeptKeys, MemberBinding } from "../model/trust.ts";
+import { certify, certifyServer, isMemberKey, makeAuthority, successorOf } from "./authority.ts";
+import { acceptedKeys, forMembers } from "./gossip-keys.ts";
 
 export type TrustStore = {
   authority: (make: () => Authority) => Promise<Authority>;
+  saveAuthority: (authority: Authority) => Promise<void>;
   keys: () => Promise<KeptKeys | undefined>;
   /** A method that has returned is on the disk. */
   saveKeys: (kept: KeptKeys) => Promise<void>;
@@ -40,9 +43,6 @@ export type RegistryDeps = {
   gossipSlowdown?: number;
 };
 
-/** A key that was replaced is still taken for this long: agents hear of the new one with their next report. */
-export const formerKeyMs = 30_000;
-
 /** A member's number is 16 bits wide in gossip. */
 const lastMember = 65_535;
 
@@ -55,6 +55,7 @@ type KeyToCertify = CertificateRequest & { credentialDigest: string; nowMs: numb
 type Known = {
   version: string;
   keys: Membership["keys"];
+  authorities: string;
   members: readonly Member[];
   staleAtMs: number;
 };
@@ -70,8 +71,8 @@ export class Registry {
   #kept: KeptKeys = { keys: [], members: "" };
   readonly #serially = pLimit(1);
   readonly #known = reconcile({
-    inputs: (_nowMs: number) => [...this.#deps.inputs(), this.#given],
-    run: (nowMs) => this.#serially(() => this.#rotate(nowMs)),
+    inputs: (_nowMs: number) => [...this.#deps.inputs(), this.#given, this.#authority],
+    run: (nowMs) => this.#serially(() => this.#list(nowMs)),
   });
   /** Counts changes of the names, addresses and architectures that nodes run with, which the inventory does not show. */
   #given = 0;
@@ -105,12 +106,41 @@ export class Registry {
     const authority = this.#authority as Authority;
     const { name } = binding.given ?? node;
     const holder = { id: node.id, name, boot: binding.boot };
-    return { certificate: certify(holder, request.publicKey, authority), authority: authority.certificate };
+    const certificate = certify(holder, request.publicKey, authority);
+    return { certificate, authority: this.authorityCertificate() };
   }
 
-  /** Returns the certificate of the cluster's authority, in PEM. */
+  /** Returns the certificate of the cluster's authority in PEM. During a rotation, that of the previous authority follows it. */
   authorityCertificate(): string {
-    return (this.#authority as Authority).certificate;
+    const { certificate, former = "" } = this.#authority as Authority;
+    return certificate + former;
+  }
+
+  /** Replaces the authority, unless the previous one is still trusted. Members then request new certificates. */
+  async replaceAuthority(): Promise<void> {
+    const current = this.#authority as Authority;
+    if (current.former === undefined) await this.#setAuthority(successorOf(current));
+  }
+
+  async distrustFormerAuthority(): Promise<void> {
+    const { former: _former, ...current } = this.#authority as Authority;
+    await this.#setAuthority(current);
+  }
+
+  /** Applies a step of a rotation (gossip-keys.ts). The result is on disk before any member gets it. */
+  async changeGossipKeys(change: (kept: KeptKeys) => KeptKeys, nowMs: number): Promise<void> {
+    // This creates the first key of a cluster that has none yet.
+    await this.#now(nowMs);
+    await this.#serially(async () => {
+      await this.#setKeys(change(this.#kept));
+      this.#known.invalidate();
+    });
+  }
+
+  /** Returns what a member reports once it has the current gossip keys and authorities (common/secrets.ts). */
+  async secretVersions(nowMs: number): Promise<{ gossipKeys: string; authorities: string }> {
+    const { keys, authorities } = await this.#now(nowMs);
+    return { gossipKeys: gossipKeysVersion(keys), authorities };
   }
 
   /** Creates a key and a certificate by which nodes recognize the head's own process: member 0, without a boot. */
@@ -153,10 +183,11 @@ export class Registry {
    * that happened while no head ran.
    */
   async membership(nowMs: number): Promise<Membership> {
-    const { version, keys, members } = await this.#now(nowMs);
+    const { version, keys, authorities, members } = await this.#now(nowMs);
     return {
       version,
       keys,
+      authorities,
       ...this.#settings(),
       members: members.map((member) => ({ ...member, boot: this.#bindings.get(member.id)?.boot ?? 0 })),
     };
@@ -245,30 +276,25 @@ export class Registry {
     ];
   }
 
-  /** Makes a key where somebody has been removed since the newest was made. */
-  async #rotate(nowMs: number): Promise<Known> {
+  /** Builds the member list. If a member has been removed, it first stores a new gossip key. */
+  async #list(nowMs: number): Promise<Known> {
     const members = this.#members();
     const ids = members.map(({ id }) => id).join(" ");
-    if (ids !== this.#kept.members) {
-      const kept = this.#keysOf(ids, nowMs);
-      await this.#deps.store.saveKeys(kept);
-      this.#kept = kept;
-    }
-    const taken = this.#kept.keys.filter(({ retiredAtMs = Infinity }) => nowMs - retiredAtMs < formerKeyMs);
-    const keys = taken.map(({ id, key }) => ({ id, key }));
-    const version = digest(JSON.stringify([keys, members, ...Object.values(this.#settings())])).slice(0, 16);
-    const staleAtMs = Math.min(...taken.map(({ retiredAtMs = Infinity }) => retiredAtMs + formerKeyMs));
-    return { version, keys, members, staleAtMs };
+    if (ids !== this.#kept.members) await this.#setKeys(forMembers(this.#kept, ids, nowMs));
+    const { keys, staleAtMs } = acceptedKeys(this.#kept, nowMs);
+    const authorities = authoritiesVersion(this.authorityCertificate());
+    const version = digest(JSON.stringify([keys, authorities, members, ...Object.values(this.#settings())])).slice(0, 16);
+    return { version, keys, authorities, members, staleAtMs };
   }
 
-  #keysOf(members: string, nowMs: number): KeptKeys {
-    const there = new Set(members.split(" "));
-    const [newest] = this.#kept.keys;
-    const removed = newest === undefined || this.#kept.members.split(" ").some((id) => !there.has(id));
-    if (!removed) return { members, keys: this.#kept.keys };
-    const fresh: KeptKey = { id: (newest?.id ?? 0) + 1, key: randomBytes(32).toString("hex") };
-    const former = this.#kept.keys.slice(0, 2).map((key) => ({ retiredAtMs: nowMs, ...key }));
-    return { members, keys: [fresh, ...former] };
+  async #setKeys(kept: KeptKeys): Promise<void> {
+    await this.#deps.store.saveKeys(kept);
+    this.#kept = kept;
+  }
+
+  async #setAuthority(authority: Authority): Promise<void> {
+    await this.#deps.store.saveAuthority(authority);
+    this.#authority = authority;
   }
 }
 

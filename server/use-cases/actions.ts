@@ -8,7 +8,9 @@ import type { ImageChangeResponse } from "../model/responses/images.ts";
 import type { WipeDisksResponse } from "../model/responses/jobs.ts";
 import type { PowerResponse } from "../model/responses/power.ts";
 import type { RolloutStartResponse } from "../model/responses/rollouts.ts";
+import type { RotationStartResponse } from "../model/responses/rotations.ts";
 import type { SlurmChangeResponse } from "../model/responses/slurm.ts";
+import { type RotationRequest, secretNames } from "../model/rotation.ts";
 import type { DisableSlurmRequest, EnableSlurmRequest } from "../model/slurm.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
 import type { DiskWipeUseCases } from "./disk-wipes.ts";
@@ -18,6 +20,7 @@ import type { ImageUseCases } from "./images.ts";
 import type { JobRuleUseCases } from "./job-rules.ts";
 import type { PowerUseCases } from "./power.ts";
 import type { RolloutUseCases } from "./rollouts/rollouts.ts";
+import type { RotationUseCases } from "./rotations/rotations.ts";
 import type { SlurmUseCases } from "./slurm.ts";
 
 type Deps = {
@@ -25,6 +28,7 @@ type Deps = {
   jobRules: JobRuleUseCases;
   health: HealthUseCases;
   rollouts: RolloutUseCases;
+  rotations: RotationUseCases;
   power: PowerUseCases;
   diskWipes: DiskWipeUseCases;
   identities: IdentityUseCases;
@@ -104,6 +108,15 @@ export class ActionUseCases {
       author,
       work,
       ({ rollout }) => rollout && { summary: `start rollout ${rollout.number}: ${what}` },
+    );
+  }
+
+  startRotation(request: RotationRequest, author: Author): Promise<RotationStartResponse> {
+    const { secret, range, force = false } = request;
+    const what = `the rotation of ${secretNames[secret]}${range === undefined ? "" : ` of ${range}`}`;
+    const work = () => this.#deps.rotations.begin(request, author);
+    return this.#run(`start ${what}`, request, author, work, ({ continues }) =>
+      continues && !force ? undefined : { summary: `${force ? "force" : "start"} ${what}` },
     );
   }
 

@@ -29,6 +29,7 @@ import type { HistoryStore } from "../store/history-store.ts";
 import type { JobRulesTable } from "../store/job-rules-table.ts";
 import type { LeaseLog } from "../store/leases/lease-log.ts";
 import type { RolloutStore } from "../store/rollout-store.ts";
+import type { RotationStore } from "../store/rotation-store.ts";
 import type { TokenStore } from "../store/token-store.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
 import type { Identities } from "../tpm/identities.ts";
@@ -76,6 +77,7 @@ export type UseCaseDeps = {
   wipeOrders: WipeOrders;
   jobRules: JobRulesTable;
   rolloutStore: RolloutStore;
+  rotationStore: RotationStore;
   slurm: SlurmCluster;
   liveUpdates: LiveUpdates;
   credentials: Credentials;

@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import { foldNames } from "../../common/fold-names.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { SettingEdit } from "../model/change-requests.ts";
@@ -12,6 +11,7 @@ import type { DisableSlurmRequest, EnableSlurmRequest } from "../model/slurm.ts"
 import { isDefaultsName } from "../slurm/conf-syntax.ts";
 import { inspectImages, lackingControllerImage, versionProblems } from "../slurm/images.ts";
 import { checkJoining, reservedNameProblem } from "../slurm/inventory-check.ts";
+import { newMungeKey } from "../slurm/munge-key.ts";
 import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "../slurm/queries.ts";
 import type { Author } from "../store/history-store.ts";
 import type { UseCaseDeps } from "./deps.ts";
@@ -26,9 +26,6 @@ type Deps = Pick<
 type Edit = { author: Author; dryRun: boolean };
 
 const enabledPath = ["slurm", "enabled"];
-
-/** MUNGE's default key length. */
-const mungeKeyBytes = 128;
 
 /** Adds nodes to Slurm, removes them, and reports Slurm's state. */
 export class SlurmUseCases {
@@ -66,7 +63,7 @@ export class SlurmUseCases {
     if (!dryRun && slurm.setup?.allNodes !== allNodes) {
       await slurm.save({
         allNodes,
-        mungeKey: slurm.setup?.mungeKey ?? randomBytes(mungeKeyBytes).toString("base64"),
+        mungeKey: slurm.setup?.mungeKey ?? newMungeKey(),
       });
     }
     return { ...response, images, lines };

@@ -29,6 +29,7 @@ import { PlainNodeUseCases } from "./plain-nodes.ts";
 import { RackUseCases } from "./rack.ts";
 import { RenderUseCases } from "./render.ts";
 import { RolloutUseCases } from "./rollouts/rollouts.ts";
+import { RotationUseCases } from "./rotations/rotations.ts";
 import { RunningJobUseCases } from "./running-jobs.ts";
 import { SlurmUseCases } from "./slurm.ts";
 import { SnapshotUseCases } from "./snapshots.ts";
@@ -54,12 +55,14 @@ export function createUseCases(deps: UseCaseDeps) {
   const fastReboots = new FastRebootUseCases(deps, power, systemClock);
   const rollouts = new RolloutUseCases(deps, { jobRules, diagnose }, systemClock);
   const health = new HealthUseCases(deps);
+  const rotations = new RotationUseCases(deps, systemClock);
   const { history } = deps;
   const actions = new ActionUseCases({
     history,
     jobRules,
     health,
     rollouts,
+    rotations,
     power,
     diskWipes,
     identities,
@@ -85,6 +88,7 @@ export function createUseCases(deps: UseCaseDeps) {
     jobRules,
     fastReboots,
     rollouts,
+    rotations,
     power,
     consoles: new ConsoleUseCases(deps, powerTargets),
     slurm,

@@ -27,6 +27,7 @@ import { testLocks } from "./rack/locks.ts";
 import { testMounts } from "./rack/mounts.ts";
 import { networkServiceTests } from "./rack/network-services.ts";
 import { testRoots } from "./rack/root.ts";
+import { testRotation } from "./rack/rotation.ts";
 import { wireWatch } from "./rack/wire.ts";
 
 /** One rack for all: two nodes are booted once, and everything is asked of them in the order of this file. */
@@ -272,6 +273,8 @@ longTest(
   },
 );
 
+// The later tests of logins, live updates and restarts of the head then run with the new secrets.
+testRotation(rack);
 testAccounts(rack);
 testMounts(rack);
 testLocks(rack);

@@ -127,6 +127,34 @@ test("an invalid site configuration is reported and not applied", long, async ()
   rmSync(file);
 });
 
+test(
+  "a job on two nodes runs through the rotation of the MUNGE key, and the old key is refused",
+  long,
+  async () => {
+    const step = "touch rotating-$(hostname); until ls | grep -q ^rotated; do sleep 1; done";
+    await onHead("sbatch", "-N2", "--wrap", `srun sh -c '${step}' && srun hostname >after-rotation`);
+    await eventually(
+      "the job runs",
+      120,
+      async () => (await asUser("ls | grep -c ^rotating- || true")) === "2" || undefined,
+    );
+    const credential = await on("n001", "munge --no-input --ttl=-1");
+    assert.match(await run("rotate", "munge-key"), /n\[001-002\]: confirmed/);
+    // munged and slurmd restart shortly after the unit that the agent waits for.
+    for (const name of ["n001", "n002"]) {
+      const script = `systemctl is-active slurmd; echo '${credential}' | unmunge 2>&1; true`;
+      await eventually(
+        `${name} refuses the old key`,
+        120,
+        async () => /^active\n.*Invalid credential/.test(await on(name, script)) || undefined,
+      );
+    }
+    await asUser("touch rotated");
+    await statesAre(bothIdle);
+    assert.equal(await asUser("sort after-rotation"), "n001\nn002");
+  },
+);
+
 test("drain and reboot wait for a Slurm job, and disable refuses to lose it", long, async () => {
   await onHead(
     "sbatch",

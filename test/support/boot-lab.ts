@@ -50,6 +50,7 @@ export function bootLab(name = `test-${process.pid}`): BootLab {
       env: { PROVISION_CONFIG: paths.config },
     });
     if (words.includes("power") || words.includes("reboot")) shell.reconnect();
+    if (words.includes("host-key")) shell.forgetHostKeys();
     return { stdout, stderr, exitCode };
   };
   const lab: BootLab["lab"] = (verb, ...words) => provision("lab", verb, "--name", name, ...words);

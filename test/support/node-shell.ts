@@ -17,6 +17,11 @@ export function nodeShell(paths: LabPaths, lookUp: (node: string) => Promise<Hos
   return {
     /** Uses new connections from now on; one to a node that lost power would hang. */
     reconnect: (): void => void (generation += 1),
+    /** Looks up the host keys again, and checks them on new connections. */
+    forgetHostKeys(): void {
+      hosts.clear();
+      generation += 1;
+    },
     async run(node: string, script: string) {
       const host = hosts.get(node) ?? (await lookUp(node));
       const file = join(paths.directory, `${node}.known_hosts`);

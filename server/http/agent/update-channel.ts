@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { createSecureContext, type SecureContext, TLSSocket } from "node:tls";
+import { createSecureContext, TLSSocket } from "node:tls";
 import { z } from "zod";
 import {
   resumptionHeader,
@@ -11,6 +11,7 @@ import {
 } from "../../../common/updates.ts";
 import type { Credentials } from "../../boot/credentials.ts";
 import { messageOf } from "../../lib/errors.ts";
+import { reconcile } from "../../lib/reconcile.ts";
 import type { Directory } from "../../model/directory.ts";
 import type { ClusterNode } from "../../model/node.ts";
 import type { LiveUpdates } from "../../overlay/live-updates.ts";
@@ -20,7 +21,7 @@ import type { Registry } from "../../trust/registry.ts";
 export type UpdateChannelDeps = {
   directory: Pick<Directory, "byId">;
   credentials: Pick<Credentials, "prove" | "digestOf">;
-  registry: Pick<Registry, "headIdentity" | "holdsKey">;
+  registry: Pick<Registry, "authorityCertificate" | "headIdentity" | "holdsKey">;
   refusals: Pick<RefusalLog, "warn">;
   liveUpdates: Pick<LiveUpdates, "update">;
 };
@@ -40,7 +41,17 @@ export class UpdateChannel {
   readonly #deps: UpdateChannelDeps;
   readonly #sockets = new Set<Duplex>();
   readonly #counters = { "updates.sent": 0, "updates.resumed": 0, "updates.failed": 0 };
-  #context: SecureContext | undefined;
+  readonly #context = reconcile({
+    inputs: () => [this.#deps.registry.authorityCertificate()],
+    run: () =>
+      createSecureContext({
+        ...this.#deps.registry.headIdentity(),
+        minVersion: "TLSv1.3",
+        // OpenSSL resumes sessions with client certificates only in a named context.
+        sessionIdContext: updatesProtocol,
+        sessionTimeout: sessionSeconds,
+      }),
+  });
 
   constructor(deps: UpdateChannelDeps) {
     this.#deps = deps;
@@ -64,7 +75,7 @@ export class UpdateChannel {
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex): void {
-    const { directory, credentials, registry, refusals } = this.#deps;
+    const { directory, credentials, refusals } = this.#deps;
     const ip = request.socket.remoteAddress ?? "";
     socket.on("error", () => undefined);
     const node = directory.byId(Number(/^\/node\/(\d+)\/updates$/.exec(request.url ?? "")?.[1]));
@@ -81,16 +92,9 @@ export class UpdateChannel {
       `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${updatesProtocol}\r\n` +
         `${resumptionHeader}: yes\r\n\r\n`,
     );
-    this.#context ??= createSecureContext({
-      ...registry.headIdentity(),
-      minVersion: "TLSv1.3",
-      // OpenSSL resumes sessions with client certificates only in a named context.
-      sessionIdContext: updatesProtocol,
-      sessionTimeout: sessionSeconds,
-    });
     // The client's key is compared with the certified one, which is stricter than verifying its certificate.
     const options = { isServer: true, requestCert: true, rejectUnauthorized: false };
-    const secure = new TLSSocket(socket, { ...options, secureContext: this.#context });
+    const secure = new TLSSocket(socket, { ...options, secureContext: this.#context() });
     this.#sockets.add(secure);
     secure.on("close", () => this.#sockets.delete(secure));
     secure.on("error", () => undefined);

@@ -113,6 +113,18 @@ const slurm: Step[] = [
   cli("slurm status --json"),
 ];
 
+/** The node's simulated agent confirms nothing, so the rotation is not waited for. */
+const rotations: Step[] = [
+  cli("rotate host-key n006 --force --dry-run --json"),
+  cli("rotate authority --force --timeout 60 --dry-run --json"),
+  fails(cli("rotate munge-key --json")),
+  shapeOnly(cli("rotate gossip-key --no-wait --json")),
+  shapeOnly(cli("rotate status --json")),
+  apiAs("admin", "POST /api/v1/rotations", { secret: "authority", force: true, dryRun: true }),
+  shapeOnly(apiAs("viewer", "GET /api/v1/rotations")),
+  shapeOnly(apiAs("viewer", "GET /api/v1/rotations/gossip-key")),
+];
+
 export const features: Step[] = [
   write({
     "provision.yaml": fullConfiguration
@@ -130,6 +142,7 @@ export const features: Step[] = [
   ...power,
   ...services,
   ...slurm,
+  ...rotations,
 ];
 
 const unit = "system/etc/systemd/system/provision.service";

@@ -7,7 +7,8 @@ import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { JobRules } from "../../../server/model/job-rules.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
 import type { Authority, KeptKeys, MemberBinding } from "../../../server/model/trust.ts";
-import { formerKeyMs, Registry, type TrustStore } from "../../../server/trust/registry.ts";
+import { formerKeyMs } from "../../../server/trust/gossip-keys.ts";
+import { Registry, type TrustStore } from "../../../server/trust/registry.ts";
 
 /** The disk of a head. */
 function disk(): TrustStore & { full: boolean } {
@@ -17,6 +18,7 @@ function disk(): TrustStore & { full: boolean } {
   const store = {
     full: false,
     authority: async (make: () => Authority) => (authority ??= make()),
+    saveAuthority: async (next: Authority) => void (authority = next),
     keys: async () => keys,
     saveKeys: async (kept: KeptKeys) => {
       if (store.full) throw new Error("no space left");

@@ -1,19 +1,13 @@
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { AppError } from "../../../lib/errors.ts";
 import { connectionsText, fallbackText, rebootText, slurmJobsText } from "../../../model/job-rules.ts";
 import type { RolloutFailure, RolloutResponse } from "../../../model/responses/rollouts.ts";
-import { pause } from "../../../os/timers.ts";
 import type { HeadClient } from "../../client.ts";
+import { followOnHead } from "../../follow.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import type { Run } from "../../run.ts";
 import { whyText } from "../inspect/why.ts";
 import type { JobStatus } from "../jobs/drain-wait.ts";
-
-const pollMs = 1000;
-
-/** The wait survives a restart of the head, or a broken connection, that lasts this long. */
-const reconnectMs = 120_000;
 
 export const namesOf = (nodes: readonly { name: string }[]): string =>
   foldNames(nodes.map(({ name }) => name));
@@ -40,42 +34,22 @@ export function reportFallbacks(terminal: Terminal, fallbacks: RolloutResponse["
 }
 
 /** Prints progress until the rollout ends or `--timeout` expires. The rollout itself runs on the head. @returns its last state */
-export async function followRollout(
+export function followRollout(
   run: Run<{ timeout?: number }>,
   head: HeadClient,
   first: RolloutResponse,
 ): Promise<RolloutResponse> {
-  const { terminal } = run;
-  const signal = run.context.interrupt();
-  const endMs = Date.now() + (run.options.timeout ?? Infinity) * 1000;
-  let [rollout, shown, reachedMs] = [first, "", Date.now()];
-  try {
-    while (rollout.state === "running" && Date.now() < endMs) {
-      await pause(Math.min(pollMs, endMs - Date.now()), signal);
-      let line = "waiting for the head to respond";
-      try {
-        rollout = await head.call("GET /api/v1/rollouts/:number", { number: String(first.number) });
-        line = await progressText(head, rollout);
-        reachedMs = Date.now();
-      } catch (error) {
-        const isGone = error instanceof AppError && error.code === "unavailable";
-        if (!isGone || Date.now() - reachedMs > reconnectMs) throw error;
-      }
-      if (line === shown || line === "") continue;
-      if (terminal.progress === undefined) terminal.err(line);
-      else terminal.progress.show(line.slice(0, terminal.progress.width));
-      shown = line;
-    }
-    return rollout;
-  } finally {
-    terminal.progress?.show("");
-    if (rollout.state === "running") terminal.err(continuationText(rollout));
-  }
+  return followOnHead(run, first, {
+    isRunning: ({ state }) => state === "running",
+    fetch: () => head.call("GET /api/v1/rollouts/:number", { number: String(first.number) }),
+    progressText: (rollout) => progressText(head, rollout),
+    continuationText,
+  });
 }
 
 async function progressText(head: HeadClient, rollout: RolloutResponse): Promise<string> {
-  const { state, healthy, current, untouched } = rollout;
-  if (state !== "running" || current.length === 0) return "";
+  const { healthy, current, untouched } = rollout;
+  if (current.length === 0) return "";
   const left = await head.list("GET /api/v1/job-rules", { range: foldNames(current) });
   return `${healthy.length} of ${healthy.length + current.length + untouched.length} done; ${leftText(left)}`;
 }

@@ -1,0 +1,244 @@
+import assert from "node:assert/strict";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { hostKeyFile, knownHostsFile } from "../../../common/secrets.ts";
+import type { ClusterNode } from "../../../server/model/node.ts";
+import type { RotatedSecret, RotationRequest } from "../../../server/model/rotation.ts";
+import type { SlurmSupervisor } from "../../../server/slurm/supervisor.ts";
+import { RotationStore } from "../../../server/store/rotation-store.ts";
+import { RotationUseCases, stepLimits } from "../../../server/use-cases/rotations/rotations.ts";
+import { updateScene } from "../agent/updates/scene.ts";
+
+const author = { user: "ada", command: "provision rotate" };
+
+/** A head whose rotations follow the test's clock. `controller.key` is the MUNGE key with which Slurm's controller has responded. */
+async function rotationScene(t: TestContext, config?: string) {
+  const scene = await updateScene(t, config);
+  const { core } = scene;
+  const controller = { key: "" };
+  const slurm = { lacksImage: false, usesKey: (key) => key === controller.key } as SlurmSupervisor;
+  const nothing = (): never[] => [];
+  core.setRunning({
+    startedAtMs: 0,
+    hasStarted: () => true,
+    slurm,
+    components: nothing,
+    leases: nothing,
+    faults: nothing,
+  });
+  let nowMs = Date.now();
+  const rotations = new RotationUseCases(core, { nowMs: () => nowMs });
+  const node = (name: string): ClusterNode => core.directory.byName(name) as ClusterNode;
+  return {
+    ...scene,
+    controller,
+    rotations,
+    node,
+    begin: (request: RotationRequest) => rotations.begin(request, author),
+    pass: async (ms = stepLimits.leastMs): Promise<void> => {
+      nowMs += ms;
+      await rotations.advance();
+    },
+    /** Returns the state, the step and the nodes that are behind, such as `running announce pending:n2`. */
+    summary: async (secret: RotatedSecret): Promise<string> => {
+      const { state, step, behind } = await rotations.get(secret);
+      return [state, step, ...behind.map(({ reason, nodes }) => `${reason}:${nodes.join(",")}`)].join(" ");
+    },
+  };
+}
+
+const keyText = (publicKey = ""): string => publicKey.split(" ")[1] ?? "";
+
+test("a node uses a new host key only when all nodes know it, and the old one is removed last", async (t) => {
+  const { boot, begin, pass, summary, node, core } = await rotationScene(t);
+  const [n1, n2] = [await boot("n1"), await boot("n2")];
+  const disks = async () => core.credentials.storageMark(node("n1").machineId);
+  const [old, other, mark] = [keyText(node("n1").sshPublicKey), n2.read(hostKeyFile), await disks()];
+  const knownToN2 = (): string[] =>
+    (n2.read(knownHostsFile)?.match(/^n1,.*/gm) ?? []).map((line) => line.split(" ")[2] ?? "");
+  await begin({ secret: "host-key", range: "n1" });
+  await pass();
+  await n1.sync();
+  await pass();
+  assert.equal(await summary("host-key"), "running announce pending:n2");
+  assert.equal(keyText(n1.read(`${hostKeyFile}.pub`)), old);
+
+  await n2.sync();
+  await pass();
+  const fresh = keyText(node("n1").sshPublicKey);
+  assert.deepEqual(knownToN2(), [old, fresh].toSorted());
+  assert.equal(await summary("host-key"), "running switch pending:n1");
+  await n1.sync();
+  assert.equal(
+    n1.read(hostKeyFile),
+    (await core.overlay(node("n1"))).find(({ path }) => path === hostKeyFile)?.content.toString(),
+  );
+  assert.equal(keyText(n1.read(`${hostKeyFile}.pub`)), fresh);
+  assert.deepEqual(n1.commands, ["systemctl try-reload-or-restart -- sshd.service"]);
+
+  await pass();
+  for (const each of [n1, n2]) await each.sync();
+  await pass();
+  assert.equal(await summary("host-key"), "done retire");
+  assert.deepEqual(knownToN2(), [fresh]);
+  assert.deepEqual([n2.read(hostKeyFile), n2.commands], [other, []]);
+  assert.equal(await disks(), mark);
+});
+
+test("a node whose SSH server does not reload stalls the rotation, and force finishes it", async (t) => {
+  const { boot, begin, pass, summary, rotations } = await rotationScene(t);
+  const n1 = await boot("n1");
+  n1.failing.add("sshd.service");
+  await begin({ secret: "host-key", range: "n1" });
+  for (const _ of [1, 2]) {
+    await pass();
+    await n1.sync();
+  }
+  await pass(stepLimits.stalledMs);
+  assert.equal(await summary("host-key"), "stalled switch pending:n1 off:n2");
+  assert.deepEqual(rotations.unfinished(), [{ secret: "host-key", step: "switch", state: "stalled" }]);
+  await assert.rejects(begin({ secret: "host-key", range: "n2" }), /host keys of n1 has not finished/);
+
+  assert.equal((await begin({ secret: "host-key", range: "n1", force: true })).continues, true);
+  await pass();
+  await pass();
+  assert.equal(await summary("host-key"), "running retire pending:n1 off:n2");
+  await pass(stepLimits.forcedMs);
+  assert.equal(await summary("host-key"), "done retire pending:n1 off:n2");
+});
+
+test("a node without systemd converts its new host key for Dropbear", async (t) => {
+  const { boot, begin, pass } = await rotationScene(t);
+  const n1 = await boot("n1");
+  rmSync(join(n1.root, "run/systemd"), { recursive: true });
+  mkdirSync(join(n1.root, "usr/lib/dropbear"));
+  writeFileSync(join(n1.root, "usr/lib/dropbear/dropbearconvert"), "");
+  await begin({ secret: "host-key", range: "n1" });
+  for (const _ of [1, 2]) {
+    await pass();
+    await n1.sync();
+  }
+  assert.match(
+    n1.commands.join("\n"),
+    /^sh -c .*dropbearconvert \S+ssh_host_ed25519_key \S+dropbear_ed25519_host_key$/,
+  );
+});
+
+test("a rotation and its new host keys are on disk before any node gets them", async (t) => {
+  const { begin, pass, core } = await rotationScene(t);
+  await begin({ secret: "host-key", range: "all" });
+  await pass();
+  const reloaded = new RotationStore(core.database);
+  await reloaded.load();
+  assert.deepEqual(reloaded.all(), core.rotationStore.all());
+  assert.deepEqual(new Set(reloaded.hostKeyChanges()), new Set(core.rotationStore.hostKeyChanges()));
+  assert.equal(reloaded.hostKeyChanges().length, 2);
+});
+
+test("a rollback does not bring an old host key back", async (t) => {
+  const { begin, pass, node, core, set, run } = await rotationScene(t);
+  const [old, change] = [node("n1").sshPublicKey, core.inventory.changeNumber];
+  await run("set-node", "n1", "--setting", "root=ram");
+  await set("files./etc/motd.content=new");
+  await begin({ secret: "host-key", range: "n1" });
+  for (const _ of [1, 2, 3, 4]) await pass();
+  const fresh = node("n1").sshPublicKey;
+  assert.notEqual(fresh, old);
+  await run("rollback", String(change), "--yes");
+  assert.deepEqual([node("n1").settings?.root, node("n1").sshPublicKey], [undefined, fresh]);
+});
+
+test("an agent of an earlier release prevents the rotation of the authority, unless it is forced", async (t) => {
+  const { boot, begin, pass, summary, core, set } = await rotationScene(t);
+  const n1 = await boot("n1", { isEarlier: true });
+  const old = core.registry.authorityCertificate();
+  await assert.rejects(begin({ secret: "authority" }), /on n1: the agent is from an earlier release/);
+  await assert.rejects(begin({ secret: "host-key", range: "n1" }), /earlier release/);
+  assert.deepEqual((await begin({ secret: "host-key", range: "n2", dryRun: true })).nodes, ["n1"]);
+  await pass();
+  assert.deepEqual([core.rotationStore.all(), core.registry.authorityCertificate()], [[], old]);
+
+  await begin({ secret: "authority", force: true });
+  for (const _ of [1, 2, 3]) await pass();
+  assert.equal(await summary("authority"), "done retire reboot-needed:n1 off:n2");
+  assert.ok(!core.registry.authorityCertificate().includes(old));
+  // The node trusts only the old authority, which has signed the new one.
+  await set("files./etc/motd.content=still updated");
+  await n1.sync();
+  assert.equal(n1.read("/etc/motd"), "still updated");
+});
+
+test("an agent of an earlier release gets time to fetch each gossip key", async (t) => {
+  const { boot, begin, pass, summary, core } = await rotationScene(t);
+  await boot("n1", { isEarlier: true });
+  const keys = async (): Promise<string> => (await core.registry.secretVersions(Date.now())).gossipKeys;
+  await begin({ secret: "gossip-key" });
+  await pass();
+  await pass();
+  assert.equal(await keys(), "1 2");
+  for (const expected of ["2 1", "2", "2"]) {
+    await pass(stepLimits.unconfirmedMs);
+    assert.equal(await keys(), expected);
+  }
+  assert.equal(await summary("gossip-key"), "done retire unconfirmed:n1 off:n2");
+});
+
+test("the rotation of the MUNGE key waits for the controller, and then for the nodes", async (t) => {
+  const { boot, begin, pass, summary, core, controller, rotations } = await rotationScene(t);
+  await assert.rejects(begin({ secret: "munge-key" }), /Slurm is disabled/);
+  const respond = (): void => {
+    controller.key = core.slurm.setup?.mungeKey ?? "";
+    const image = { root: "/", architecture: "amd64", description: "" } as const;
+    core.slurm.publish({ conf: "", site: { conf: "", files: [] }, image, nodes: [] });
+  };
+  const old = Buffer.from("the old key");
+  await core.slurm.save({ allNodes: true, mungeKey: old.toString("base64") });
+  respond();
+  const n1 = await boot("n1");
+  await begin({ secret: "munge-key", force: true });
+  await pass();
+  await n1.sync();
+  await pass(stepLimits.stalledMs);
+  assert.match((await rotations.get("munge-key")).waitsFor ?? "", /Slurm's controller/);
+  assert.equal(await summary("munge-key"), "stalled switch pending:n1 off:n2");
+  assert.equal(n1.read("/etc/provision/munge.key"), "the old key");
+
+  respond();
+  await n1.sync();
+  await pass();
+  assert.equal(await summary("munge-key"), "done switch off:n2");
+  assert.equal(n1.read("/etc/provision/munge.key"), Buffer.from(controller.key, "base64").toString());
+  assert.deepEqual(n1.commands, ["systemctl try-reload-or-restart -- provision-slurm.service"]);
+});
+
+test("without live updates, secrets in files need a reboot", async (t) => {
+  const { boot, refuse, run } = await rotationScene(t, "liveUpdates: false\n");
+  await boot("n1");
+  assert.match(await refuse("rotate", "host-key", "n2"), /on n1: live updates are turned off/);
+  assert.match(
+    await run("rotate", "host-key", "n2", "--dry-run", "--force"),
+    /n1: live updates are turned off/,
+  );
+});
+
+test("the command prints its plan, starts a rotation, and records it in the history", async (t) => {
+  const { boot, run, refuse, core, begin } = await rotationScene(t);
+  await boot("n1");
+  assert.match(
+    await run("rotate", "gossip-key", "--dry-run"),
+    /3\. members refuse the old key\nnodes:\n {2}n1: would take part\n {2}n2: not running/,
+  );
+  assert.match(await refuse("rotate", "host-key", "n7"), /n7/);
+  await assert.rejects(begin({ secret: "host-key" }), { code: "invalid" });
+  await assert.rejects(begin({ secret: "authority", range: "n1" }), { code: "invalid" });
+  assert.match(await run("rotate", "status"), /^no secret has been rotated/);
+  assert.match(await run("rotate", "gossip-key", "--no-wait"), /running at step 1 of 3 \(announce\)/);
+  const [action] = await core.useCases.actions.list(1);
+  assert.equal(action?.summary, "start the rotation of the gossip key");
+});
+
+test("a rotation needs a running head", async (t) => {
+  const { refuse } = await updateScene(t);
+  assert.match(await refuse("rotate", "authority"), /no head is running/);
+});
