@@ -88,7 +88,7 @@ add_repositories() {
 
 # Packages enable these services, which fail on nodes that do not get a key and a configuration from the head.
 installed_cluster_units() {
-    for unit in munge slurmd slurmctld; do
+    for unit in munge slurmd slurmctld slurmdbd; do
         [ ! -e "/usr/lib/systemd/system/$unit.service" ] || echo "$unit.service"
     done
 }

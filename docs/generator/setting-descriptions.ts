@@ -125,6 +125,8 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "slurm.enabled":
     "Makes the node a Slurm node. Default: `true` after `provision slurm enable all`, otherwise `false`.",
   "slurm.allowMexec": "Lets a Slurm node accept `mexec` jobs from other nodes. Default: `false`.",
+  "slurm.allowLogins":
+    "Lets users log in to a Slurm node without a job despite `slurm enable --restrict-logins`, and keeps it powered on. Default: `false`.",
   "slurm.parameters": "More parameters for the node's line in `slurm.conf`, such as `Weight=10`.",
 
   services:

@@ -259,7 +259,7 @@ function entriesOf(values: ConfigValues): Entry[] {
       value: values.slurmDirectory,
       fallback: "/mnt/slurm",
       comment:
-        "A directory for Slurm's queue that both heads mount from a file server. The head moves an existing queue there.\n" +
+        "A directory for Slurm's queue and accounting database that both heads mount from a file server. The head moves them there.\n" +
         "If unset, the queue is in the state directory.",
     },
     {

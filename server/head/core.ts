@@ -227,12 +227,16 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   });
 
   // These distribute work over the running nodes.
-  const slurm = new SlurmCluster({
+  const labDriver = labDriverOf(config);
+  const slurm: SlurmCluster = new SlurmCluster({
     config,
     directory,
     headName: name,
     store: new SlurmStore(database),
     hardwareOf: (nodeIds) => tracker.hardwareOf(nodeIds),
+    acceptedGpus: nodeChecks.expectedGpus,
+    backendIds: () => frontend.backendIds(),
+    hasLabDriver: labDriver !== undefined,
   });
   const registry: Registry = new Registry({
     store: new TrustStore(database),
@@ -417,7 +421,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     inventory,
     crossPrograms: nodeFiles.crossPrograms,
     loaderFor: (node) => inherited("loader", node, directory, config).value,
-    labDriver: labDriverOf(config),
+    labDriver,
     searchPath,
     pair,
     fence: active?.fence,

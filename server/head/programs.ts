@@ -72,18 +72,23 @@ export function agentComponent(
 
 /** Returns the component of the head that runs Slurm's controller, and its supervisor. */
 export function slurmComponent(
-  { slurm, catalog, jobRules, tracker, accounts, fence }: Core,
+  { slurm, catalog, jobRules, tracker, accounts, fence, nodeChecks, useCases }: Core,
   searchPath: string,
   log: Log,
 ): { component: Component; supervisor: SlurmSupervisor } {
   const supervisor = new SlurmSupervisor({
     cluster: slurm,
     catalog,
-    hardwareRevision: () => tracker.hardwareRevision(),
+    hardwareInputs: () => [tracker.hardwareRevision(), nodeChecks.gpuRevision()],
     accounts: () => accounts?.current(),
     rulesOf: jobRules.of,
     isUp: (node) => tracker.stateOf(node).phase === "up",
     isActive: fence?.holds,
+    // These requests are in each node's events. In the history of actions, they would displace those of administrators.
+    switchPower: async (range, action, signal) =>
+      (await useCases.power.change({ range, action }, "Slurm's power saving", signal)).nodes[0] ?? {
+        changed: false,
+      },
     searchPath,
     log,
   });
@@ -95,7 +100,11 @@ export function slurmComponent(
       if (slurm.setup === undefined) return { detail: "disabled" };
       const { running, detail } = supervisor.status();
       if (!running) return { state: "degraded", detail };
-      return slurm.confError === undefined ? { detail } : { state: "degraded", detail: slurm.confError };
+      if (slurm.confError !== undefined) return { state: "degraded", detail: slurm.confError };
+      const accounting = slurm.setup.accounting === true ? supervisor.accountingStatus() : undefined;
+      return accounting?.running === false
+        ? { state: "degraded", detail: `jobs start, but accounting is not running: ${accounting.detail}` }
+        : { detail };
     },
   };
   return { component, supervisor };

@@ -72,7 +72,10 @@ export function storageProblems({ config, slurm }: Core): PairProblem[] {
   }
   if (slurm.setup !== undefined && !isOnSharedStorage(slurm.layout.queue)) {
     problems.push({
-      message: "Slurm's queue is on one head, so the controller does not run while the other head is active",
+      message:
+        slurm.setup.accounting === true
+          ? "Slurm's queue and accounting database are on one head, so Slurm does not run while the other head is active"
+          : "Slurm's queue is on one head, so the controller does not run while the other head is active",
       hint: "mount a directory of a file server on both heads, and set slurmDirectory",
       blocks: false,
     });

@@ -15,3 +15,9 @@ export const slurmSiteFiles: readonly string[] = [
   "topology.conf",
   "topology.yaml",
 ];
+
+/** The subdirectory of the state directory that has the accounting database. */
+export const accountingDirectory = "slurm-accounting";
+
+/** The latest dump of the accounting database, relative to the state directory. */
+export const accountingDump = `${accountingDirectory}/dumps/latest.sql.gz`;

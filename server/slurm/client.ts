@@ -8,6 +8,7 @@ import { AppError } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
 import { architectureNames } from "../model/image-architecture.ts";
 import { slurmSiteFiles } from "../model/slurm-files.ts";
+import { parseConf } from "./conf-syntax.ts";
 import { makeDirectory, replaceReadable } from "./files.ts";
 import { libraryDirectories, pluginDirectories, type SlurmImageRoot } from "./installation.ts";
 import type { SlurmLayout } from "./layout.ts";
@@ -43,7 +44,11 @@ function loaderCommand({ root, architecture }: SlurmImageRoot): { words: string[
 
 function clientConf(layout: SlurmLayout, image: SlurmImageRoot, conf: string): string {
   const socket = join(layout.sockets, "munge.socket.2");
-  return `${conf}PluginDir="${loaderCommand(image).plugins}"\nAuthInfo="socket=${socket}"\n`;
+  const { settings } = parseConf(conf);
+  // For messages to slurmdbd, Slurm takes munged's socket from this key instead of AuthInfo.
+  const needsPass = settings.has("accountingstoragetype") && !settings.has("accountingstoragepass");
+  const pass = needsPass ? `AccountingStoragePass="socket=${socket}"\n` : "";
+  return `${conf}PluginDir="${loaderCommand(image).plugins}"\nAuthInfo="socket=${socket}"\n${pass}`;
 }
 
 /** Returns true if `srun` can use PMIx on the head. */

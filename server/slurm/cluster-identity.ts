@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { readIfExists } from "../os/files.ts";
+import { readIfExists, replaceFile } from "../os/files.ts";
 import { parseConf } from "./conf-syntax.ts";
 
 /**
@@ -21,6 +21,16 @@ export function switchClusterIdentity(queue: string, conf: string, previousConf:
     renameSync(file, present);
   }
   if (existsSync(wanted)) renameSync(wanted, file);
+}
+
+/**
+ * Makes the controller take its cluster ID from slurmdbd, which must be running. A database that was created again has another
+ * ID, and the controller would exit at every start.
+ */
+export function forgetClusterId(queue: string): void {
+  const file = join(queue, "clustername");
+  const [name, id] = readIfExists(file)?.split("|") ?? [];
+  if (name !== undefined && id !== undefined) replaceFile(file, name);
 }
 
 function accountingServerOf(conf: string): string {

@@ -1,19 +1,24 @@
 import type { Hardware } from "../../common/contract.ts";
+import type { GpuReport } from "../../common/gpus.ts";
 import type { Config } from "../config/config.ts";
 import { mapInSlices } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import { inherited } from "../model/inherited.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { bmcOf } from "../model/settings/bmc.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { SlurmSetup } from "../model/slurm.ts";
 import type { Contribution, FileSource } from "../nodeconfig/file-sources.ts";
-import { isDefaultsName } from "./conf-syntax.ts";
+import { cgroupConf } from "./conf-options.ts";
+import { isDefaultsName, parseConf } from "./conf-syntax.ts";
 import { SlurmDrains } from "./drains.ts";
-import type { LastGood } from "./last-good.ts";
+import { type GpuNode, gresConf, parametersWithGpus } from "./gres.ts";
+import { furtherFiles, type LastGood } from "./last-good.ts";
 import { type SlurmLayout, slurmLayout } from "./layout.ts";
+import { withRestrictedLogins } from "./logins.ts";
 import { slurmNodeFiles } from "./node-files.ts";
-import type { Site } from "./site.ts";
+import { type Site, textFile } from "./site.ts";
 import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
 
 export type SlurmClusterDeps = {
@@ -25,6 +30,12 @@ export type SlurmClusterDeps = {
     save: (setup: SlurmSetup | undefined) => Promise<void>;
   };
   hardwareOf: (nodeIds: readonly number[]) => Promise<Map<number, Hardware>>;
+  /** Returns the usable GPUs that a node is expected to have. */
+  acceptedGpus: (nodeId: number) => readonly GpuReport[];
+  /** Returns the nodes that HTTP services use. */
+  backendIds: () => ReadonlySet<number>;
+  /** True if the head can switch nodes without a BMC, as in a lab. */
+  hasLabDriver: boolean;
 };
 
 /** Which nodes belong to Slurm, and the configuration that they get. `SlurmSupervisor` keeps that configuration current. */
@@ -110,41 +121,86 @@ export class SlurmCluster {
     return jobs === 0 ? undefined : jobs;
   }
 
-  /** Renders slurm.conf for `members`, with the site's own lines. */
-  async render(members: readonly ClusterNode[], site: Site, hasPmix: boolean): Promise<string> {
-    const { directory, hardwareOf } = this.#deps;
+  /** Renders the configuration for `members`, with the site's own lines. */
+  async render(
+    members: readonly ClusterNode[],
+    site: Site,
+    { hasPmix, hasAccounting }: { hasPmix: boolean; hasAccounting: boolean },
+  ): Promise<Pick<LastGood, "conf" | "generated" | "hasAccounting">> {
+    const { directory, hardwareOf, acceptedGpus } = this.#deps;
     const hardware = await hardwareOf(members.map(({ id }) => id));
-    const nodes = await mapInSlices(members, (node): SlurmNode => ({
-      name: node.name,
-      address: node.ip,
-      groups: directory.lineage(node.groups).map(({ group }) => group.name),
-      hardware: hardware.get(node.id),
-      parameters: effectiveSettings(node, directory).slurm?.parameters ?? [],
-    }));
-    const hasOwnGresConf = (node: ClusterNode): boolean =>
-      effectiveSettings(node, directory).files?.["/etc/slurm/gres.conf"] !== undefined;
-    const hasGresConf =
-      site.files.some(({ name }) => name === "gres.conf") ||
-      (await mapInSlices(members, hasOwnGresConf)).includes(true);
-    return slurmConf({ head: this.head, nodes, site: site.conf, hasPmix, hasGresConf });
+    // A site that sets GresTypes can have its gres.conf in the image.
+    const detectsGpus =
+      !site.files.some(({ name }) => name === "gres.conf") && !parseConf(site.conf).settings.has("grestypes");
+    const gpuNodes: GpuNode[] = [];
+    const nodes = await mapInSlices(members, (node): SlurmNode => {
+      const { slurm: { parameters = [] } = {}, files } = effectiveSettings(node, directory);
+      const described = {
+        name: node.name,
+        address: node.ip,
+        groups: directory.lineage(node.groups).map(({ group }) => group.name),
+        hardware: hardware.get(node.id),
+        parameters,
+      };
+      if (!detectsGpus || files?.["/etc/slurm/gres.conf"] !== undefined) return described;
+      const withGpus = {
+        ...described,
+        reported: described.hardware?.gpus ?? [],
+        accepted: acceptedGpus(node.id),
+      };
+      gpuNodes.push(withGpus);
+      return { ...described, parameters: parametersWithGpus(withGpus) };
+    });
+    const { enforceLimits = false, restrictLogins, powerOffIdleSeconds = 0 } = this.#setup ?? {};
+    const options = {
+      accountingHost: hasAccounting ? this.head.address : undefined,
+      restrictsLogins: restrictLogins,
+      powerSaving:
+        powerOffIdleSeconds === 0
+          ? undefined
+          : {
+              idleSeconds: powerOffIdleSeconds,
+              keptOn: members.filter((node) => this.whyKeptOn(node) !== undefined).map(({ name }) => name),
+            },
+    };
+    const generated = [
+      textFile("cgroup.conf", cgroupConf(enforceLimits)),
+      ...(detectsGpus ? [textFile("gres.conf", gresConf(gpuNodes))] : []),
+    ];
+    const conf = slurmConf({ head: this.head, nodes, site: site.conf, hasPmix, options });
+    return { conf, generated, hasAccounting };
+  }
+
+  /** Returns why power saving must not switch a node off. Slurm does not know about other work on it. */
+  whyKeptOn(node: ClusterNode): string | undefined {
+    const { directory, hasLabDriver, backendIds } = this.#deps;
+    const { slurm } = effectiveSettings(node, directory);
+    const { driver } = bmcOf(node, directory);
+    if (driver === "wol" || (driver === undefined && !hasLabDriver)) return "no BMC";
+    if (slurm?.allowMexec === true) return "slurm.allowMexec";
+    if (slurm?.allowLogins === true) return "slurm.allowLogins";
+    return backendIds().has(node.id) ? "HTTP service" : undefined;
   }
 
   /** Gives the nodes a configuration. Call it only with one that the controller has responded with. */
-  publish({ conf, site }: LastGood): void {
+  publish(configuration: LastGood): void {
     if (this.#setup === undefined) return;
     const key = Buffer.from(this.#setup.mungeKey, "base64");
-    this.#published = slurmNodeFiles(Buffer.from(conf), site.files, key);
+    this.#published = slurmNodeFiles(Buffer.from(configuration.conf), furtherFiles(configuration), key);
   }
 
   readonly fileSource: FileSource = {
     name: "slurm",
     inputs: () => [this.#setup, this.#published],
-    of: (node) => {
+    of: (node, directory) => {
       if (!this.isMember(node)) return undefined;
       // A running node then keeps the files that it has.
       if (this.#published === undefined)
         throw new Error(this.confError ?? "the controller has not started yet");
-      return this.#published;
+      const isRestricted =
+        this.#setup?.restrictLogins === true &&
+        effectiveSettings(node, directory).slurm?.allowLogins !== true;
+      return isRestricted ? withRestrictedLogins(this.#published) : this.#published;
     },
   };
 }

@@ -3,16 +3,17 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Accounts, mergeAccounts, nothingAdded } from "../../common/accounts.ts";
 import { resolveInside } from "../image/foreign-tree.ts";
-import { insideCommand } from "../image/inside.ts";
 import type { Log } from "../lib/log.ts";
 import { readOrEmpty, replaceFile } from "../os/files.ts";
 import type { Program } from "../os/program.ts";
 import { type RunSlurm, writeClient } from "./client.ts";
-import { switchClusterIdentity } from "./cluster-identity.ts";
+import { forgetClusterId, switchClusterIdentity } from "./cluster-identity.ts";
+import { fatalError } from "./daemon-errors.ts";
 import { makeDirectory, replaceReadable } from "./files.ts";
-import type { LastGood } from "./last-good.ts";
+import { furtherFiles, type LastGood } from "./last-good.ts";
 import type { SlurmLayout } from "./layout.ts";
 import { prepareQueue } from "./queue.ts";
+import { sandboxedDaemon } from "./sandbox.ts";
 import { contentOf } from "./site.ts";
 import { controllerState } from "./slurm-conf.ts";
 
@@ -23,21 +24,18 @@ export type ControllerInput = LastGood & {
   head: { name: string; address: string };
 };
 
-/** Runs munged and slurmctld until slurmctld exits. Closing standard input stops slurmctld, which then saves its state. */
-const startScript = `set -e
-munged --force --pid-file=/run/munged.pid --seed-file=${controllerState}/munged.seed --log-file=/run/munged.log
-exec 3<&0
+/** slurmctld saves its state when it gets SIGTERM. */
+const startScript = `munged --force --pid-file=/run/munged.pid --seed-file=${controllerState}/munged.seed --log-file=/run/munged.log
 # Debian's slurmctld is a link into /etc/alternatives, which the sandbox lacks, and the program checks its own name.
 ln -s "$(command -v slurmctld-wlm || command -v slurmctld)" /run/slurmctld
-/run/slurmctld -D &
-controller=$!
-{ cat <&3; kill $controller; } >/dev/null 2>&1 &
-wait $controller`;
+exec /run/slurmctld -D`;
 
 type ControllerDeps = {
   layout: SlurmLayout;
   /** True if this machine is one of two heads. */
   hasTwoHeads?: boolean;
+  /** Returns true if the head's slurmdbd responds. */
+  isAccountingUp?: () => boolean;
   run: RunSlurm;
   onStart: () => void;
   searchPath: string;
@@ -51,6 +49,7 @@ type ControllerDeps = {
 export function controllerProgram({
   layout,
   hasTwoHeads = false,
+  isAccountingUp,
   run,
   onStart,
   searchPath,
@@ -62,21 +61,15 @@ export function controllerProgram({
       await prepareQueue(layout, hasTwoHeads);
       writeClient(layout, input.image, input.conf, input.site.files);
       writeSettings(layout, input);
-      const sandboxed = insideCommand({
+      if (input.hasAccounting === true && isAccountingUp?.() === true) forgetClusterId(layout.queue);
+      const sandbox = {
         root: input.image.root,
-        shared: layout.runtime,
-        command: ["/bin/sh", "-c", startScript],
+        hostname: input.head.name,
+        mounts: { "/etc": layout.etc, [controllerState]: layout.queue, "/run/munge": layout.sockets },
         network: true,
-        terminal: false,
-        path: searchPath,
-        environment: {},
-        service: {
-          hostname: input.head.name,
-          mounts: { "/etc": layout.etc, [controllerState]: layout.queue, "/run/munge": layout.sockets },
-        },
-      });
+      };
       const onLine = (line: string): void => log.info({ program: "slurmctld" }, line);
-      return { ...sandboxed, extendEnv: false, exitsAtEndOfInput: true, onStart, onLine };
+      return { ...sandboxedDaemon({ layout, searchPath }, sandbox, startScript), onStart, onLine };
     },
     // A controller with a long queue can be slow to start and to respond, and a restart would not help it.
     checkStart: () =>
@@ -89,31 +82,8 @@ export function controllerProgram({
   };
 }
 
-export function controllerDigest({ image, conf, site, mungeKey }: ControllerInput): string {
-  return hash("sha256", JSON.stringify([image.root, conf, site.files, mungeKey]));
-}
-
-/** Errors that a healthy controller logs too. */
-const harmless =
-  /state (?:save )?file|checkpoint|No such file or directory.*slurm-state|slurm-state.*No such file/i;
-
-/** Returns the fatal error, and the errors before it, which often name its cause. Slurm's remedy can be on further lines. */
-function fatalError(output: string): string | undefined {
-  const messages = output.split(/^(?=slurmctld: |error: |fatal: |\[\d)/m).map((message) =>
-    // The prefix depends on the release, and on whether a log file is set.
-    message.replace(/^(?:slurmctld:|\[\S+\]) /, "").trim(),
-  );
-  const fatal = messages.find((message) => message.startsWith("fatal: "));
-  const errors = messages
-    .slice(0, fatal === undefined ? undefined : messages.indexOf(fatal))
-    .map((message) => message.split("\n")[0] ?? "")
-    .filter((message) => message.startsWith("error: ") && !harmless.test(message));
-  const parts = [...[...new Set(errors)].slice(-4), ...(fatal === undefined ? [] : [fatal])];
-  return (
-    parts.map((part) => part.replaceAll("\n", " ")).join("; ") ||
-    output.trim().split("\n").at(-1) ||
-    undefined
-  );
+export function controllerDigest({ image, conf, site, generated, mungeKey }: ControllerInput): string {
+  return hash("sha256", JSON.stringify([image.root, conf, site.files, generated, mungeKey]));
 }
 
 /** Gives the controller the accounts that a node with the image has. A running controller sees the change. */
@@ -130,7 +100,8 @@ export function writeAccounts(layout: SlurmLayout, root: string, accounts: Accou
     replaceReadable(join(layout.etc, name), Buffer.from(merged[name], "latin1"));
 }
 
-function writeSettings(layout: SlurmLayout, { conf, site, mungeKey, head, nodes }: ControllerInput): void {
+function writeSettings(layout: SlurmLayout, input: ControllerInput): void {
+  const { conf, mungeKey, head, nodes } = input;
   const { etc } = layout;
   makeDirectory(layout.queue, 0o700);
   makeDirectory(layout.sockets, 0o755);
@@ -140,7 +111,7 @@ function writeSettings(layout: SlurmLayout, { conf, site, mungeKey, head, nodes 
   makeDirectory(join(etc, "slurm"), 0o755);
   replaceFile(join(etc, "munge/munge.key"), Buffer.from(mungeKey, "base64"), { mode: 0o600 });
   replaceReadable(join(etc, "slurm/slurm.conf"), conf);
-  for (const each of site.files) {
+  for (const each of furtherFiles(input)) {
     const file = join(etc, "slurm", each.name);
     makeDirectory(dirname(file), 0o755);
     replaceFile(file, contentOf(each), { mode: each.mode });

@@ -74,7 +74,10 @@ export class SlurmDrains {
     const isHeld = ({ name }: DrainedNode): boolean =>
       isReleasable(states.get(name)) && !this.#foreignReasons.has(name);
     // A reboot is over for Provision's rules as soon as the next boot starts, but slurmd is not running then.
-    const released = nodes.filter((node) => isHeld(node) && !wanted.has(node) && node.isUp);
+    // A node that power saving has switched off comes up only after its release.
+    const isReady = ({ name, isUp }: DrainedNode): boolean =>
+      isUp || states.get(name)?.flags.includes("powered_down") === true;
+    const released = nodes.filter((node) => isHeld(node) && !wanted.has(node) && isReady(node));
     const isOpen = ({ name }: DrainedNode): boolean => states.has(name) && !isDrained(states.get(name));
     const hasOldReason = (node: DrainedNode): boolean => {
       const [shown, reason] = [firstReason(states.get(node.name) ?? {}), reasonOf(node)];

@@ -3,24 +3,38 @@ import { findAll } from "../image/versions.ts";
 import { hostArchitecture } from "../model/image-architecture.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { SlurmImage } from "../model/responses/slurm.ts";
-import { hasSlurm, missingSlurmPackages, slurmVersionOf } from "./installation.ts";
+import {
+  hasAccountingPrograms,
+  hasSlurm,
+  missingSlurmPackages,
+  type SlurmFeature,
+  slurmVersionOf,
+} from "./installation.ts";
 
 /** The image that the controller runs from, and its version of Slurm. */
 export type ControllerImage = { image: ImageVersion; slurmVersion: string };
 
 /** Returns which of Slurm's packages each image lacks, with one entry for each of its architectures. */
-export function inspectImages(references: Iterable<string>, catalog: ImageCatalog): SlurmImage[] {
+export function inspectImages(
+  references: Iterable<string>,
+  catalog: ImageCatalog,
+  extras: readonly SlurmFeature[] = [],
+): SlurmImage[] {
   return [...new Set(references)].flatMap((reference): SlurmImage[] => {
     const versions = findAll(catalog, reference);
     if (versions.length === 0)
       return [
-        { reference, architecture: hostArchitecture, missingPackages: missingSlurmPackages(undefined) },
+        {
+          reference,
+          architecture: hostArchitecture,
+          missingPackages: missingSlurmPackages(undefined, extras),
+        },
       ];
     return versions.map((image) => ({
       reference,
       architecture: image.architecture,
       version: image.version,
-      missingPackages: missingSlurmPackages(image),
+      missingPackages: missingSlurmPackages(image, extras),
     }));
   });
 }
@@ -45,6 +59,45 @@ export function controllerImage(images: readonly ImageVersion[]): ControllerImag
     )[0];
 }
 
+/** Returns the image that slurmdbd and MariaDB run from. slurmdbd does not accept a controller of a later release. */
+export function accountingImage(images: readonly ImageVersion[]): ImageVersion | undefined {
+  const [controller, found] = [
+    controllerImage(images),
+    controllerImage(images.filter(hasAccountingPrograms)),
+  ];
+  return releaseOf(found?.slurmVersion) === releaseOf(controller?.slurmVersion) ? found?.image : undefined;
+}
+
+/**
+ * Adds the packages of accounting to one of the `planned` images, or to one of the `others` that Slurm nodes boot, unless one
+ * has them. They are large, and only the head runs them.
+ */
+export function withAccountingPackages(
+  planned: readonly SlurmImage[],
+  others: readonly SlurmImage[],
+  catalog: ImageCatalog,
+): SlurmImage[] {
+  const candidates = [...planned, ...others].filter(({ architecture }) => architecture === hostArchitecture);
+  const versionOf = ({ reference }: SlurmImage): ImageVersion | undefined =>
+    catalog.find(reference, hostArchitecture);
+  const versions = candidates.flatMap((each) => versionOf(each) ?? []);
+  const controller = controllerImage(versions)?.image;
+  const target = candidates.find(
+    (each) => controller === undefined || versionOf(each)?.root === controller.root,
+  );
+  if (target === undefined || accountingImage(versions) !== undefined) return [...planned];
+  const version = versionOf(target) ?? catalog.find(target.reference);
+  const missingPackages = [
+    ...new Set([...target.missingPackages, ...missingSlurmPackages(version, ["accounting"])]),
+  ];
+  return [...planned.filter((each) => each !== target), { ...target, missingPackages }];
+}
+
+/** Returns the release, such as `24.11`, in the version of a package. */
+export function releaseOf(slurmVersion = ""): string | undefined {
+  return /^(?:\d+:)?(\d\d\.\d\d)/.exec(slurmVersion)?.[1];
+}
+
 /** A controller accepts nodes of two earlier releases, and since 24.11 of three. No such release is more than 21 months older. */
 const supportedMonths = 21;
 
@@ -56,7 +109,8 @@ export function versionProblems(references: Iterable<string>, catalog: ImageCata
   const releases = [...new Set(references)]
     .flatMap((reference) => findAll(catalog, reference))
     .flatMap((image) => {
-      const [, release, year, month] = /^(?:\d+:)?((\d\d)\.(\d\d))/.exec(slurmVersionOf(image)) ?? [];
+      const release = releaseOf(slurmVersionOf(image));
+      const [year, month] = release?.split(".") ?? [];
       return release === undefined
         ? []
         : [{ name: image.name, release, month: Number(year) * 12 + Number(month) }];

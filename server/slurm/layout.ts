@@ -1,5 +1,6 @@
 import { dirname, join } from "node:path";
 import type { Config } from "../config/config.ts";
+import { accountingDirectory, accountingDump } from "../model/slurm-files.ts";
 
 /** Slurm's files on the head. */
 export type SlurmLayout = {
@@ -27,6 +28,26 @@ export type SlurmLayout = {
   sockets: string;
   /** Shell script that runs a Slurm command, below `runtime`. */
   client: string;
+  accounting: AccountingLayout;
+};
+
+/** The files of accounting. They are outside `SlurmLayout.state`, because `slurm disable` keeps the history of jobs. */
+export type AccountingLayout = {
+  /** The administrator's additions to slurmdbd.conf. */
+  siteConf: string;
+  /** MariaDB's files: `localDatabase`, or a directory in `slurmDirectory`. */
+  database: string;
+  localDatabase: string;
+  /** Holds the ID of the current database while there are two heads. */
+  databaseId: string;
+  /** The directory of `dump`, which has nothing else. */
+  dumps: string;
+  /** The latest dump. Backups copy it, and a missing database is created from it. */
+  dump: string;
+  /** The directory of MariaDB's socket. Only root can enter it. */
+  sockets: string;
+  /** The directory of slurmdbd's configuration and key, which only root can enter. */
+  settings: string;
 };
 
 export function slurmLayout({
@@ -38,6 +59,8 @@ export function slurmLayout({
   const state = join(stateDirectory, "slurm");
   const localQueue = join(state, "queue");
   const runtime = join(dirname(socket), "slurm");
+  const localDatabase = join(stateDirectory, accountingDirectory, "database");
+  const dump = join(stateDirectory, accountingDump);
   return {
     siteConf: join(dirname(file), "slurm.conf"),
     siteDirectory: join(dirname(file), "slurm.d"),
@@ -51,5 +74,15 @@ export function slurmLayout({
     runtime,
     sockets: join(runtime, "munge"),
     client: join(runtime, "client"),
+    accounting: {
+      siteConf: join(dirname(file), "slurmdbd.conf"),
+      database: slurmDirectory === undefined ? localDatabase : join(slurmDirectory, "provision-accounting"),
+      localDatabase,
+      databaseId: join(stateDirectory, accountingDirectory, "database-id"),
+      dumps: dirname(dump),
+      dump,
+      sockets: join(runtime, "mariadb"),
+      settings: join(state, "slurmdbd"),
+    },
   };
 }

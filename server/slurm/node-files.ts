@@ -18,6 +18,8 @@ Before=munge.service slurmd.service
 Type=oneshot
 RemainAfterExit=yes
 ExecStart=/usr/bin/install -o munge -g munge -m 0400 ${keyFile} /etc/munge/munge.key
+# NVIDIA's driver gets its device files only when a program uses it, and slurmd exits without them.
+ExecStart=-/bin/sh -c '! command -v nvidia-smi || timeout 60 nvidia-smi --list-gpus'
 ExecStop=/bin/rm -f /etc/munge/munge.key
 `;
 
@@ -32,6 +34,8 @@ Before=provision-agent.service
 StartLimitIntervalSec=0
 
 [Service]
+# Jobs inherit this limit, and RDMA needs locked memory. Not every packaging of Slurm sets it.
+LimitMEMLOCK=infinity
 Restart=on-failure
 RestartSec=5
 `;
@@ -39,23 +43,21 @@ RestartSec=5
 /** Returns the files and units of a Slurm node. */
 export function slurmNodeFiles(
   conf: Uint8Array,
-  siteFiles: readonly SiteFile[],
+  furtherFiles: readonly SiteFile[],
   mungeKey: Uint8Array,
 ): Contribution {
   const reload = "slurmd.service";
-  const ofSite = siteFiles.map((file) => ({
+  const further = furtherFiles.map((file) => ({
     path: `/etc/slurm/${file.name}`,
     content: contentOf(file),
     mode: file.mode,
     secret: !isPublic(file),
     ...(file.name.endsWith(".conf") ? { reload } : {}),
   }));
-  const cgroupConf = { path: "/etc/slurm/cgroup.conf", content: "ConstrainCores=yes\n", reload };
   return {
     files: [
       { path: "/etc/slurm/slurm.conf", content: conf, reload },
-      ...(ofSite.some(({ path }) => path === cgroupConf.path) ? [] : [cgroupConf]),
-      ...ofSite,
+      ...further,
       { path: keyFile, content: mungeKey, secret: true, reload: unit },
       { path: `/usr/lib/systemd/system/${unit}`, content: unitText },
       { path: "/etc/systemd/system/munge.service.d/provision.conf", content: partOfUnit },

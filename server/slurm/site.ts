@@ -51,6 +51,11 @@ export function readSite({ siteConf, siteDirectory }: SlurmLayout): Site {
   return { conf: readIfExists(siteConf) ?? "", files };
 }
 
+/** Returns a file that all users can read. */
+export function textFile(name: string, text: string): SiteFile {
+  return { name, base64: Buffer.from(text).toString("base64"), mode: 0o644 };
+}
+
 export function isPublic({ mode }: SiteFile): boolean {
   return (mode & 0o004) !== 0;
 }

@@ -1,4 +1,5 @@
 import type { Hardware } from "../../common/contract.ts";
+import { type ConfOptions, optionDefaults, requiredItems } from "./conf-options.ts";
 import { isDefaultsName, type Pairs, pairsOf, parseConf, type ParsedConf } from "./conf-syntax.ts";
 
 export type SlurmNode = {
@@ -18,8 +19,7 @@ export type SlurmConfInput = {
   site: string;
   /** True if `srun` can use PMIx on all nodes and on the head. */
   hasPmix?: boolean;
-  /** True if the site gives any node a gres.conf. */
-  hasGresConf?: boolean;
+  options?: ConfOptions;
 };
 
 /** Location of the controller's state directory in its sandbox. */
@@ -35,8 +35,6 @@ const defaults: Readonly<Record<string, string>> = {
   SelectType: "select/cons_tres",
   ProctrackType: "proctrack/cgroup",
   TaskPlugin: "task/affinity,task/cgroup",
-  // Nodes report all their cores, and slurmd would leave out Intel's efficiency cores.
-  SlurmdParameters: "allow_ecores",
   SlurmdSpoolDir: "/var/spool/slurmd",
   SlurmdPidFile: "/run/slurmd.pid",
   SrunPortRange: "60001-63000",
@@ -66,19 +64,10 @@ const reserved = [
 const memoryShare = 0.95;
 
 /** Returns the text of slurm.conf. */
-export function slurmConf({
-  head,
-  nodes,
-  site,
-  hasPmix = false,
-  hasGresConf = false,
-}: SlurmConfInput): string {
+export function slurmConf({ head, nodes, site, hasPmix = false, options = {} }: SlurmConfInput): string {
   const parsed = parseConf(site);
   const described = nodes.map((node) => ({ node, values: pairsOf(nodeLine(node)) }));
-  const gresTypes = gresTypesOf(
-    described.map(({ values }) => values),
-    hasGresConf,
-  );
+  const gresTypes = gresTypesOf(described.map(({ values }) => values));
   const unknown = described.filter(
     ({ node, values }) => node.hardware === undefined && !values.has("realmemory"),
   );
@@ -87,7 +76,14 @@ export function slurmConf({
     described.filter(({ node }) => !guessed.has(node)).map(({ values }) => values),
     parsed,
   );
-  const settings = { ...defaults, ...derivedDefaults(parsed, gresTypes, memoryPerCpu, hasPmix) };
+  // Nodes report all their cores, and slurmd would leave out Intel's efficiency cores.
+  const lists = { SlurmdParameters: "allow_ecores", ...requiredItems(options, parsed.settings) };
+  const settings = {
+    ...defaults,
+    ...lists,
+    ...derivedDefaults(parsed, gresTypes, memoryPerCpu, hasPmix),
+    ...optionDefaults(options, parsed.settings),
+  };
   const hasPartition = parsed.records.some(
     (pairs) => !isDefaultsName(pairs.get("partitionname") ?? "default"),
   );
@@ -105,15 +101,20 @@ export function slurmConf({
         ? nodeLine(node)
         : `${nodeLine(node)} RealMemory=${memoryPerCpu * cpusOf(values)}`;
     }),
-    // The site's own SlurmdParameters replace the default, but the nodes' lines still count efficiency cores.
-    site.replace(
-      /^[^#\n]*?(?<!\S)SlurmdParameters[ \t]*=[ \t]*"?(?!\S*allow_ecores)(?=\w)/im,
-      "$&allow_ecores,",
-    ),
+    Object.entries(lists).reduce((text, [key, items]) => withItems(text, key, items), site),
     // This comes last, so that the site's PartitionName=DEFAULT applies to it.
     ...(hasPartition ? [] : ["", "PartitionName=main Nodes=ALL Default=YES"]),
   ];
   return `${lines.join("\n")}\n`;
+}
+
+/** Appends items to the site's own value of a list, unless it has them. */
+function withItems(site: string, key: string, items: string): string {
+  const pattern = new RegExp(String.raw`^([^#\n]*?(?<!\S)${key}[ \t]*=[ \t]*"?)([^\s"#\\]*)`, "gim");
+  return site.replace(pattern, (whole, start: string, value: string) => {
+    if (value.toLowerCase().split(",").includes(items.toLowerCase())) return whole;
+    return value === "" ? `${start}${items}` : `${whole},${items}`;
+  });
 }
 
 /** Returns the defaults that depend on the nodes, or that conflict with other keys of the site. */
@@ -136,14 +137,15 @@ function derivedDefaults(
   // RDMA needs locked memory, and jobs would inherit the small limit of the user's shell.
   if (!settings.has("propagateresourcelimits")) derived["PropagateResourceLimitsExcept"] = "MEMLOCK";
   // Slurm ignores a node's Gres whose type is not listed here.
-  if (gresTypes.length > 0) derived["GresTypes"] = gresTypes.join(",");
+  derived["GresTypes"] = gresTypes.join(",");
   return derived;
 }
 
-function gresTypesOf(nodes: readonly Pairs[], hasGresConf: boolean): string[] {
-  const types = new Set(nodes.flatMap((pairs) => pairs.get("gres")?.match(/(?<=^|,)[^:,]+/g) ?? []));
-  // Without gres.conf, slurmd finds no GPU and no share of one, and the node would be invalid.
-  return [...types].filter((type) => hasGresConf || !["gpu", "mps", "shard"].includes(type));
+/** GPUs are listed also while no node has one, because queued jobs would lose a request for a type that is not listed. */
+function gresTypesOf(nodes: readonly Pairs[]): string[] {
+  return [
+    ...new Set(["gpu", ...nodes.flatMap((pairs) => pairs.get("gres")?.match(/(?<=^|,)[^:,]+/g) ?? [])]),
+  ];
 }
 
 /** Returns the site's own nodes, with the values of the NodeName=DEFAULT lines before them. */

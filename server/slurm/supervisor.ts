@@ -12,34 +12,33 @@ import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { SlurmSetup } from "../model/slurm.ts";
 import { Supervisor } from "../os/supervisor.ts";
-import { pause } from "../os/timers.ts";
-import { headHasPmix, type RunSlurm, slurmRunner, syntaxError } from "./client.ts";
+import { pause, unlessAborted } from "../os/timers.ts";
+import { Accounting } from "./accounting/accounting.ts";
+import { type RunSlurm, slurmRunner, syntaxError } from "./client.ts";
 import type { SlurmCluster } from "./cluster.ts";
 import { controllerDigest, type ControllerInput, controllerProgram, writeAccounts } from "./controller.ts";
-import { controllerImage } from "./images.ts";
-import { hasSlurm } from "./installation.ts";
 import { lastGoodSite, readLastGood, saveLastGood } from "./last-good.ts";
 import type { SlurmLayout } from "./layout.ts";
-import { findPmix } from "./pmix.ts";
+import { PowerSaving, type SwitchPower } from "./power-saving.ts";
+import { hasQueue } from "./queue.ts";
 import { readSite, type Site } from "./site.ts";
 import { reservedKeysIn } from "./slurm-conf.ts";
+import { type Source, sourceAmong } from "./source.ts";
 
 export type SupervisorDeps = {
   cluster: SlurmCluster;
   catalog: ImageCatalog;
-  /** Changes when a node may have reported other hardware. */
-  hardwareRevision: () => number;
+  /** These change when a node may have reported other hardware, or when a change of its hardware has been accepted. */
+  hardwareInputs: () => readonly unknown[];
   accounts: () => Accounts | undefined;
   rulesOf: (nodeId: number) => JobRules;
   isUp: (node: ClusterNode) => boolean;
   /** Returns false while the other head of a pair may take over. */
   isActive?: (() => boolean) | undefined;
+  switchPower: SwitchPower;
   searchPath: string;
   log: Log;
 };
-
-/** The controller's image, and whether it and all other images of Slurm nodes have PMIx. */
-type Source = { image: ControllerInput["image"]; hasPmix: boolean };
 
 /** The configuration to apply. If it is not the one that the site and the inventory describe, `error` is the reason. */
 type Wanted = { input: ControllerInput; error?: string };
@@ -56,6 +55,8 @@ const notStartedWith =
 /** Runs the controller while Slurm is enabled, and applies changes of the inventory, the accounts and the job rules to it. */
 export class SlurmSupervisor {
   readonly run: RunSlurm;
+  readonly accounting: Accounting;
+  readonly powerSaving: PowerSaving;
   readonly #deps: SupervisorDeps;
   readonly #controller: Supervisor<ControllerInput>;
   readonly #stopping = new AbortController();
@@ -72,9 +73,11 @@ export class SlurmSupervisor {
   #lacksImage = false;
   /** True if there may be files to delete when Slurm is disabled. */
   #hasFiles = true;
+  /** True if the controller has run with the head's slurmdbd and this queue. It then has the cache to start without slurmdbd. */
+  #knowsAccounting = false;
 
   readonly #members = reconcile({
-    inputs: () => [...this.#deps.cluster.memberInputs(), this.#deps.hardwareRevision()],
+    inputs: () => [...this.#deps.cluster.memberInputs(), ...this.#deps.hardwareInputs()],
     run: () => {
       const { cluster } = this.#deps;
       const nodes = cluster.members();
@@ -98,6 +101,7 @@ export class SlurmSupervisor {
       this.#members(),
       source,
       site,
+      this.#usesAccounting(),
     ],
     run: (setup, source, site) => this.#firstThatParses(setup, source, site),
   });
@@ -108,10 +112,15 @@ export class SlurmSupervisor {
     const { layout, drains, hasTwoHeads } = cluster;
     this.run = slurmRunner(layout, this.#stopping.signal);
     const onStart = (): void => drains.reset({ hasController: true });
-    const program = controllerProgram({ layout, hasTwoHeads, run: this.run, onStart, searchPath, log });
+    const common = { layout, hasTwoHeads, searchPath, log };
+    this.accounting = new Accounting({ ...common, address: cluster.head.address });
+    this.powerSaving = new PowerSaving({ run: this.run, switchPower: deps.switchPower, log });
+    const isAccountingUp = (): boolean => this.accounting.isUp();
+    const program = controllerProgram({ ...common, isAccountingUp, run: this.run, onStart });
     const save = (input: ControllerInput): void => {
       if (input === this.#running) return;
       this.#running = input;
+      this.#knowsAccounting = input.hasAccounting === true;
       cluster.publish(input);
       saveLastGood(layout, input);
     };
@@ -124,11 +133,12 @@ export class SlurmSupervisor {
     // A node that boots before the controller responds gets the last good configuration.
     const lastGood = readLastGood(cluster.layout);
     if (lastGood !== undefined) cluster.publish(lastGood);
-    this.#loop = this.#follow();
+    this.#loop = this.#follow(lastGood?.hasAccounting === true);
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
+    this.powerSaving.stop();
     await this.#loop;
     await this.#stopController("the head has stopped");
     rmSync(this.#deps.cluster.layout.runtime, { recursive: true, force: true });
@@ -146,13 +156,23 @@ export class SlurmSupervisor {
     return this.#running?.mungeKey === mungeKey;
   }
 
+  /** Returns the state of accounting. It counts as running only once the controller uses it. */
+  accountingStatus(): { running: boolean; detail: string } {
+    const status = this.accounting.status();
+    return status.running && !this.#knowsAccounting
+      ? { running: false, detail: "waiting for the controller" }
+      : status;
+  }
+
   /** Returns true if no image of the Slurm nodes can run the controller, so that no job can have started. */
   get lacksImage(): boolean {
     return this.#lacksImage;
   }
 
-  async #follow(): Promise<void> {
+  async #follow(hadAccounting: boolean): Promise<void> {
     const { signal } = this.#stopping;
+    this.#knowsAccounting =
+      hadAccounting && (await unlessAborted(hasQueue(this.#deps.cluster.layout), signal)) === true;
     while (!signal.aborted) {
       try {
         await this.#tick();
@@ -183,6 +203,7 @@ export class SlurmSupervisor {
       return await this.#stopController(reason);
     }
     this.#writeAccounts(source.image.root, accounts() ?? noAccounts);
+    this.accounting.apply(setup, source.accountingRoot);
     const site = this.#settledSite();
     const isDue = site !== this.#appliedSite || performance.now() - this.#appliedAtMs >= restartIntervalMs;
     const restarts = isDue && (await this.#apply(setup, source, site));
@@ -194,6 +215,7 @@ export class SlurmSupervisor {
         this.run,
         performance.now(),
       );
+      if ((setup.powerOffIdleSeconds ?? 0) > 0) await this.powerSaving.apply(nodes, performance.now());
     }
     this.#problem = undefined;
   }
@@ -257,7 +279,7 @@ export class SlurmSupervisor {
     const former = readLastGood(layout);
     if (former === undefined) return [withGoodSite];
     const image = existsSync(former.image.root) ? former.image : wanted.image;
-    return [withGoodSite, { ...wanted, ...former, image }];
+    return [withGoodSite, { ...wanted, generated: undefined, hasAccounting: false, ...former, image }];
   }
 
   async #render(
@@ -265,8 +287,13 @@ export class SlurmSupervisor {
     site: Site,
   ): Promise<ControllerInput> {
     const { nodes } = this.#members();
-    const conf = await this.#deps.cluster.render(nodes, site, this.#currentSource()?.hasPmix === true);
-    return { ...base, nodes, site, conf };
+    const uses = { hasPmix: this.#currentSource()?.hasPmix === true, hasAccounting: this.#usesAccounting() };
+    return { ...base, nodes, site, ...(await this.#deps.cluster.render(nodes, site, uses)) };
+  }
+
+  /** A controller that has never reached slurmdbd waits for it at the start, and starts no jobs meanwhile. */
+  #usesAccounting(): boolean {
+    return this.#deps.cluster.setup?.accounting === true && (this.#knowsAccounting || this.accounting.isUp());
   }
 
   #currentSource(): Source | undefined {
@@ -279,6 +306,8 @@ export class SlurmSupervisor {
     this.#appliedSite = undefined;
     this.#report(reason);
     await this.#controller.stop();
+    // This comes second, because the controller sends its last records when it stops.
+    await this.accounting.stop();
   }
 
   async #remove(): Promise<void> {
@@ -291,6 +320,7 @@ export class SlurmSupervisor {
     await rm(layout.queue, { recursive: true, force: true });
     this.#writeAccounts.invalidate();
     this.#lacksImage = false;
+    this.#knowsAccounting = false;
     this.#problem = notStarted;
     this.#hasFiles = false;
   }
@@ -301,17 +331,6 @@ export class SlurmSupervisor {
       log.info({ reason: problem }, "the Slurm controller is not available");
     this.#problem = problem;
   }
-}
-
-function sourceAmong(images: readonly ImageVersion[]): Source | undefined {
-  const found = controllerImage(images);
-  if (found === undefined) return undefined;
-  const { root, architecture, name, version } = found.image;
-  const description = `slurmctld ${found.slurmVersion} from ${name}@${version}`;
-  // With MpiDefault=pmix, every job step fails where PMIx is missing.
-  const hasPmix =
-    headHasPmix(found.image) && images.filter(hasSlurm).every((each) => findPmix(each) !== undefined);
-  return { image: { root, architecture, description }, hasPmix };
 }
 
 function siteOrError(layout: SlurmLayout): Site | string {

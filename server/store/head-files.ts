@@ -1,7 +1,7 @@
 // The table of the head's files. Backups, restores and `uninstall --purge` are derived from it, and
 // test/interop/move-head.test.ts fails if a running head creates a file that it does not list.
 import { dirname, join, relative } from "node:path";
-import { slurmSiteFiles } from "../model/slurm-files.ts";
+import { accountingDirectory, slurmSiteFiles } from "../model/slurm-files.ts";
 
 /**
  * - `needed`: another head needs the file to take over.
@@ -18,7 +18,7 @@ export type StateFile = {
   role: FileRole;
   /** Set if a backup does not copy a needed file. The text describes the file to the administrator. */
   omitted?: string;
-  /** Set for the files that a backup reads through SQLite. */
+  /** Set for the files that a backup takes from a database, through SQLite or as a dump. */
   isDatabase?: true;
   /** Set if other programs use the name too, so that it does not prove that the directory is Provision's. */
   isCommonName?: true;
@@ -73,7 +73,9 @@ export const stateFiles: readonly StateFile[] = [
   { directory: "slurm", name: /^(?:last-good\.json|site\.conf|queue-id)$/, role: "needed" },
   // The controller changes these files at any time, and an old queue would run finished jobs again.
   { directory: "slurm", name: /^queue$/, role: "needed", omitted: "Slurm's queue" },
-  { directory: "slurm", name: /^(?:etc|candidate\.conf)$/, role: "generated" },
+  { directory: "slurm", name: /^(?:etc|slurmdbd|candidate\.conf)$/, role: "generated" },
+  { directory: accountingDirectory, name: /^(?:database|dumps)$/, role: "needed", isDatabase: true },
+  { directory: accountingDirectory, name: /^database-id$/, role: "needed" },
 
   { directory: "native", name: /^(?:mexec-.*[0-9a-f]{16}|head\.mjs|migration\.mjs)$/, role: "generated" },
   { directory: "native", name: /^.*$/, role: "generated", isCommonName: true },
@@ -88,6 +90,7 @@ export const runtimeFiles = { sockets: ["agent.sock"], links: ["native"], direct
 export const siteFileNames: readonly string[] = [
   "slurm.conf",
   "slurm.d",
+  "slurmdbd.conf",
   ...slurmSiteFiles,
   "power",
   "images.d",

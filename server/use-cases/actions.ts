@@ -11,7 +11,7 @@ import type { RolloutStartResponse } from "../model/responses/rollouts.ts";
 import type { RotationStartResponse } from "../model/responses/rotations.ts";
 import type { SlurmChangeResponse } from "../model/responses/slurm.ts";
 import { type RotationRequest, secretNames } from "../model/rotation.ts";
-import type { DisableSlurmRequest, EnableSlurmRequest } from "../model/slurm.ts";
+import { describeOptions, type DisableSlurmRequest, type EnableSlurmRequest } from "../model/slurm.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
 import type { DiskWipeUseCases } from "./disk-wipes.ts";
 import type { HealthUseCases } from "./health.ts";
@@ -154,7 +154,10 @@ export class ActionUseCases {
   }
 
   enableSlurm(request: EnableSlurmRequest, author: Author): Promise<SlurmChangeResponse> {
-    const what = `enable Slurm on ${request.range}`;
+    const what = [
+      `enable Slurm${request.range === undefined ? "" : ` on ${request.range}`}`,
+      ...describeOptions(request),
+    ].join(", ");
     return this.#run(what, request, author, () => this.#deps.slurm.enable(request, author));
   }
 

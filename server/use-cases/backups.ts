@@ -1,10 +1,17 @@
+import { statSync } from "node:fs";
+import { formatTime } from "../../common/time.ts";
 import { systemClock } from "../lib/clock.ts";
+import { messageOf } from "../lib/errors.ts";
 import type { BackupResponse } from "../model/responses/head.ts";
+import { unlessAborted } from "../os/timers.ts";
 import { collectHeadFiles } from "../store/backups/collect.ts";
-import { sitePlaces } from "../store/head-files.ts";
+import { type Omission, sitePlaces } from "../store/head-files.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
-type Deps = Pick<UseCaseDeps, "config" | "database" | "directory" | "tracker">;
+type Deps = Pick<UseCaseDeps, "config" | "database" | "directory" | "tracker" | "slurm" | "running">;
+
+/** A command waits this long for the dump of Slurm's accounting database, because its request has a time limit. */
+const dumpPatienceMs = 45_000;
 
 /** Backs up the database with the other files that the head needs. */
 export class BackupUseCases {
@@ -25,7 +32,9 @@ export class BackupUseCases {
     const { config, database, directory, tracker } = this.#deps;
     try {
       await tracker.flush();
-      const files = await collectHeadFiles(config, sitePlaces(config, directory.services()));
+      const notDumped = await this.#dumpAccounting(kind === "automatic");
+      const collected = await collectHeadFiles(config, sitePlaces(config, directory.services()));
+      const files = { ...collected, omitted: [...collected.omitted, ...notDumped] };
       const file = await database.backup(systemClock.nowMs(), { kind, files });
       if (kind !== "temporary") this.#failure = undefined;
       return { file, omitted: [...files.omitted] };
@@ -33,5 +42,26 @@ export class BackupUseCases {
       this.#failure = error;
       throw error;
     }
+  }
+
+  /** Renews the dump that backups copy. If that fails, the backup gets the previous dump, and the result names what it lacks. */
+  async #dumpAccounting(mayTakeLong: boolean): Promise<Omission[]> {
+    const { slurm, running } = this.#deps;
+    if (slurm.setup?.accounting !== true) return [];
+    const attempt = running()?.slurm?.accounting.dump() ?? Promise.reject(new Error("no head is running"));
+    const outcome = attempt.then(
+      () => ({ error: undefined }),
+      (error: unknown) => ({ error: messageOf(error) }),
+    );
+    const { error } = (await (mayTakeLong
+      ? outcome
+      : unlessAborted(outcome, AbortSignal.timeout(dumpPatienceMs)))) ?? {
+      error: "the dump is still being written; back up again later",
+    };
+    if (error === undefined) return [];
+    const { database, dump } = slurm.layout.accounting;
+    const dumpedAtMs = statSync(dump, { throwIfNoEntry: false })?.mtimeMs;
+    const since = dumpedAtMs === undefined ? "" : ` since ${formatTime(dumpedAtMs)}`;
+    return [{ path: database, reason: `Slurm's accounting records${since} (${error})` }];
   }
 }

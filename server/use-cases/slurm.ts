@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { foldNames } from "../../common/fold-names.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { SettingEdit } from "../model/change-requests.ts";
@@ -7,9 +8,15 @@ import type { ClusterNode } from "../model/node.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { SlurmChangeResponse, SlurmStatusResponse } from "../model/responses/slurm.ts";
-import type { DisableSlurmRequest, EnableSlurmRequest } from "../model/slurm.ts";
+import {
+  describeOptions,
+  type DisableSlurmRequest,
+  type EnableSlurmRequest,
+  type SlurmOptions,
+} from "../model/slurm.ts";
 import { isDefaultsName } from "../slurm/conf-syntax.ts";
-import { inspectImages, lackingControllerImage, versionProblems } from "../slurm/images.ts";
+import { checkOptions, plannedImages } from "../slurm/enable-plan.ts";
+import { inspectImages, versionProblems } from "../slurm/images.ts";
 import { checkJoining, reservedNameProblem } from "../slurm/inventory-check.ts";
 import { newMungeKey } from "../slurm/munge-key.ts";
 import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "../slurm/queries.ts";
@@ -40,33 +47,37 @@ export class SlurmUseCases {
   }
 
   /** The ranges `all` and `@GROUP` also cover nodes that are added later. */
-  async enable({ range, dryRun = false }: EnableSlurmRequest, author: Author): Promise<SlurmChangeResponse> {
+  async enable(
+    { range: given, dryRun = false, ...asked }: EnableSlurmRequest,
+    author: Author,
+  ): Promise<SlurmChangeResponse> {
     const { directory, slurm, catalog } = this.#deps;
-    const nodes = nodesOfRange(range, directory);
+    const range = given ?? (slurm.setup === undefined ? "all" : undefined);
+    // Only a new cluster gets this default, because the jobs of an existing one may rely on its absence.
+    const changes = slurm.setup === undefined ? { enforceLimits: true, ...asked } : asked;
+    const options: SlurmOptions = { ...slurm.setup, ...changes };
+    const members = slurm.members();
+    const nodes = range === undefined ? members : nodesOfRange(range, directory);
     const response = this.#response(nodes, (node) => !slurm.isMember(node), dryRun);
     checkJoining(slurm, new Set(response.changed));
-    const ofMembers = inspectImages(
-      slurm.members().map((node) => slurm.imageOf(node)),
-      catalog,
-    );
-    const images = [...response.images, ...lackingControllerImage([...response.images, ...ofMembers])];
-    const [problem] = versionProblems(
-      [...images, ...ofMembers].map(({ reference }) => reference),
-      catalog,
-    );
-    if (problem !== undefined)
-      throw new AppError("conflict", problem, {
-        hint: "install one release of Slurm in all images, such as OpenHPC's or your own build",
-      });
-    const lines = await this.#setEnabled(range, true, { author, dryRun });
-    const allNodes = range === "all" || slurm.setup?.allNodes === true;
-    if (!dryRun && slurm.setup?.allNodes !== allNodes) {
-      await slurm.save({
-        allNodes,
-        mungeKey: slurm.setup?.mungeKey ?? newMungeKey(),
-      });
-    }
-    return { ...response, images, lines };
+    const joining = response.images.map(({ reference }) => reference);
+    const present = members.map((node) => slurm.imageOf(node));
+    const images = plannedImages({ joining, present }, options, catalog);
+    checkOptions({ layout: slurm.layout, catalog, references: [...joining, ...present] }, asked);
+    const lines = range === undefined ? [] : await this.#setEnabled(range, true, { author, dryRun });
+    const setup = {
+      ...slurm.setup,
+      ...changes,
+      allNodes: range === "all" || slurm.setup?.allNodes === true,
+      mungeKey: slurm.setup?.mungeKey ?? newMungeKey(),
+    };
+    const before = new Set(describeOptions(slurm.setup ?? {}));
+    if (!dryRun && !isDeepStrictEqual(setup, slurm.setup)) await slurm.save(setup);
+    return {
+      ...response,
+      images,
+      lines: [...lines, ...describeOptions(changes).filter((line) => !before.has(line))],
+    };
   }
 
   async disable(
@@ -112,21 +123,34 @@ export class SlurmUseCases {
     } catch (error) {
       controller = { running: false, detail: messageOf(error) };
     }
+    const {
+      accounting = false,
+      enforceLimits = false,
+      restrictLogins = false,
+      powerOffIdleSeconds = 0,
+    } = slurm.setup;
     const members = slurm.members();
     const incomplete = inspectImages(
       members.map((node) => slurm.imageOf(node)),
       catalog,
+      restrictLogins ? ["logins"] : [],
     ).filter(({ missingPackages }) => missingPackages.length > 0);
     return {
       enabled: true,
       controller,
+      options: { accounting, enforceLimits, restrictLogins, powerOffIdleSeconds },
+      ...(accounting && {
+        accounting: supervisor?.accountingStatus() ?? { running: false, detail: "no head is running" },
+      }),
       nodes: members.map((node) => {
         const { flags: _flags, ...state } = states.get(node.name) ?? {};
-        return { name: node.name, phase: tracker.stateOf(node).phase, ...state };
+        const keptOn = powerOffIdleSeconds === 0 ? undefined : slurm.whyKeptOn(node);
+        return { name: node.name, phase: tracker.stateOf(node).phase, ...state, ...(keptOn && { keptOn }) };
       }),
       problems: [
         ...(slurm.confError === undefined || slurm.confError === controller.detail ? [] : [slurm.confError]),
         ...(slurm.drains.problem === undefined ? [] : [slurm.drains.problem]),
+        ...(powerOffIdleSeconds === 0 ? [] : (supervisor?.powerSaving.problems() ?? [])),
         ...directory
           .nodes()
           .filter((node) => isDefaultsName(node.name) && slurm.isEnabled(node))

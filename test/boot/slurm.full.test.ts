@@ -29,6 +29,7 @@ const long = { timeout: 900_000 };
 
 const run = async (...words: string[]): Promise<string> =>
   expectSuccess(await provision(...words), words).stdout;
+const enable = (...words: string[]): Promise<string> => run("slurm", "enable", ...words, "--root", headRoot);
 const status = (): Promise<SlurmStatusResponse> => readFromHead(paths.socket, "/api/v1/slurm");
 const asUser = async (script: string): Promise<string> =>
   expectSuccess(await lab("ssh", "n001", "--user", "ada", "--", script), [script]).stdout;
@@ -68,9 +69,11 @@ after(async () => {
 test("nodes that are added after enable join Slurm with their hardware", long, async () => {
   await run("add-node", "n009", "--mac", "02:00:00:00:00:09");
   assert.match(
-    await run("slurm", "enable", "all", "--root", headRoot),
+    await enable("all", "--accounting", "--restrict-logins"),
     /The controller is running: slurmctld \d/,
   );
+  // The image now has the packages of all options, so that the later tests need no build and no reboot.
+  await enable("--no-restrict-logins");
   await run("remove-node", "n009");
   for (const name of ["n001", "n002"])
     expectSuccess(await lab("add", name, "--firmware", "bios"), ["lab add"]);
@@ -195,6 +198,78 @@ test("drain --now cancels the node's Slurm jobs", long, async () => {
   await run("drain", "n001", "--now", "--timeout", "180");
   assert.equal(await onHead("squeue", "-h"), "");
   await run("undrain", "n001");
+});
+
+test("a job is kept to its memory, and can lock any amount of it", long, async () => {
+  const fill = "head -c 150M /dev/zero | tail -n 1 >/dev/null";
+  await assert.rejects(onHead("srun", "--mem=64M", "sh", "-c", fill), /Out Of Memory|oom_kill/);
+  assert.equal(await onHead("srun", "sh", "-c", "ulimit -l"), "unlimited");
+});
+
+test("a job opens only its own GPU, sacct shows it, and a lost GPU drains the node", long, async () => {
+  const setGpus = async (count: number): Promise<unknown> =>
+    expectSuccess(await lab("gpus", "n002", String(count)), ["lab gpus"]);
+  const prints = (expected: RegExp, command: string, ...args: string[]): Promise<unknown> => {
+    const read = (): Promise<string> => onHead(command, ...args).catch(String);
+    return eventually(
+      `${command} prints ${expected}`,
+      180,
+      async () => expected.test(await read()) || undefined,
+      read,
+    );
+  };
+  await setGpus(2);
+  await prints(/^gpu:nvidia_a100-sxm4-40gb:2/, "sinfo", "-hN", "-n", "n002", "-o", "%G");
+  const openable =
+    "for each in /dev/nvidia[01]; do (: <$each) 2>/dev/null && echo open || echo refused; done | sort";
+  // The node's slurmd gets its gres.conf a moment after the controller has the new line.
+  await prints(/^open\nrefused$/, "srun", "-J", "one-gpu", "--gres=gpu:1", "sh", "-c", openable);
+  assert.equal(await onHead("srun", "-w", "n002", "sh", "-c", openable), "refused\nrefused");
+  await prints(/^COMPLETED\|.*gres\/gpu=1/m, "sacct", "-XnP", "--name=one-gpu", "-o", "State,AllocTRES");
+
+  await setGpus(1);
+  await statesAre({ n001: /^idle$/, n002: /^(?:drained|inval)$/ });
+  assert.match((await provision("why", "n002")).stdout, /GPU/);
+  await prints(/gpu/i, "sinfo", "-hN", "-n", "n002", "-o", "%E");
+  await setGpus(2);
+  await statesAre(bothIdle);
+});
+
+test("with restricted logins, a user's session needs a job and becomes part of it", long, async () => {
+  const logIn = (): Promise<string> => asUser("cat /proc/self/cgroup").catch(() => "refused");
+  const loginGives = (expected: RegExp): Promise<unknown> =>
+    eventually(
+      `a login gives ${expected}`,
+      120,
+      async () => expected.test(await logIn()) || undefined,
+      logIn,
+    );
+  await enable("--restrict-logins");
+  await loginGives(/^refused$/);
+  await eventually(
+    "the node's slurmd has the option",
+    120,
+    async () => (await on("n001", "cat /etc/slurm/slurm.conf")).includes("PrologFlags") || undefined,
+  );
+  await onHead("sbatch", "-w", "n001", "--wrap", "sleep 9999");
+  await loginGives(/step_extern/);
+  await onHead("scancel", "--me");
+  await enable("--no-restrict-logins");
+  await statesAre(bothIdle);
+  await loginGives(/ssh/);
+});
+
+test("an idle node powers off, and srun brings it back", long, async () => {
+  await enable("--power-off-idle", "60s");
+  // n002 accepts mexec jobs, and therefore stays on.
+  await waitForPhase("n001", 300, "down");
+  await statesAre({ n001: /^idle~$/, n002: /^idle$/ });
+  assert.match(await run("power", "status", "n001"), /\boff\b/);
+  assert.equal((await provision("slurm", "status")).exitCode, 0);
+  assert.equal(await onHead("srun", "-w", "n001", "hostname"), "n001");
+  await enable("--no-power-off-idle");
+  await waitForPhase("n001", 120, "up");
+  await statesAre(bothIdle);
 });
 
 test("disable restores the head, the nodes and the image", long, async () => {

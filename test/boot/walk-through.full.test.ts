@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, readlinkSync } from "node:fs";
+import { mkdirSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
@@ -7,8 +7,10 @@ import { labKernelArguments } from "../../server/lab/kernel-arguments.ts";
 import { pinnedNode } from "../../server/paths.ts";
 import { missingSlurmPackages } from "../../server/slurm/installation.ts";
 import { checkout } from "../support/boot-lab.ts";
+import { documentedCommands, mpiWalkThrough } from "../support/documented-commands.ts";
 import { treeChanges } from "../support/file-tree.ts";
 import { headAddress, HeadVm, siteAddress } from "../support/head-vm.ts";
+import { mpiPackages } from "../support/mpi-program.ts";
 import { privateStore } from "../support/private-store.ts";
 
 /**
@@ -28,15 +30,10 @@ const head = (script: string): Promise<string> => vm.run(headAddress, script);
 const soon = (script: string): Promise<string> => vm.waitFor(headAddress, script);
 const asAda = (script: string): string => `su - ada <<'SCRIPT'\nset -e\n${script}\nSCRIPT`;
 
-function documentedCommands(): string[] {
-  const manual = readFileSync(join(checkout, "docs/install.md"), "utf8");
-  const section = /^## From a bare head to a first job$([^]*?)^## /m.exec(manual)?.[1] ?? "";
-  return [...section.matchAll(/^```sh\n([^]*?)\n```$/gm)].flatMap(([, block = ""]) => block.split("\n"));
-}
-
 before(async () => {
   mkdirSync(images.files);
-  await images.create(["build-image", "debian-13", "--package", missingSlurmPackages(undefined).join()]);
+  const added = [...missingSlurmPackages(undefined, ["accounting"]), ...mpiPackages];
+  await images.create(["build-image", "debian-13", "--package", added.join()]);
   const version = readlinkSync(join(images.store, "debian-13/current"));
   const { stdout: deb } = await execa(join(checkout, "scripts/package"), ["--fast", "--out", images.files]);
   const packages = `nfs-kernel-server ipxe libatomic1 libstdc++6 nftables
@@ -57,7 +54,7 @@ after(async () => {
 });
 
 test("the documented commands lead from a bare head to a first job", limit, async () => {
-  const commands = documentedCommands();
+  const commands = documentedCommands("From a bare head to a first job");
   assert.ok(commands.length <= 12, `${commands.length} commands`);
   assert.deepEqual(commands.splice(0, 2), ["scripts/setup", "scripts/package"]);
   let output = "";
@@ -122,15 +119,22 @@ test("HAProxy runs under the unit, and keeps serving while the head restarts", l
   assert.equal(await head("pgrep haproxy"), haproxy);
 });
 
-test("Slurm runs under the unit", limit, async () => {
-  await head("provision slurm enable all");
-  await soon("sinfo -hN -t idle | grep n001");
-  assert.equal(await head(asAda("srun -w n001 hostname </dev/null")), "n001");
+test("the documented commands lead to an MPI job with accounting, under the unit", limit, async () => {
+  const outputs: string[] = [];
+  // The first test has run the other commands.
+  for (const command of documentedCommands(mpiWalkThrough).filter((each) => /slurm|sinfo|^su /.test(each))) {
+    if (command === "sinfo") await soon("sinfo -hN -t idle | grep n001");
+    else if (command.endsWith("sacct")) await soon(`${command} | grep 'hello .*COMPLETED'`);
+    // Only one node is on.
+    else outputs.push(await head(command.replace("srun -N2", "srun -N1 -n2 --overcommit </dev/null")));
+  }
+  assert.deepEqual(outputs.at(-1)?.split("\n").toSorted(), ["rank 0 of 2", "rank 1 of 2"]);
 });
 
 test("purging the package leaves no process, table or file of these services", limit, async () => {
   await head("apt-get purge -y provision");
-  const processes = "[h]aproxy|[s]lurmctld|[m]unged|[l]ib.provision|[m]execd|[r]un.provision";
+  const processes =
+    "[h]aproxy|[s]lurmctld|[s]lurmdbd|[m]ariadbd|[m]unged|[l]ib.provision|[m]execd|[r]un.provision";
   assert.equal(await head(`pgrep --list-full --full '${processes}' || true`), "");
   assert.equal(await head("nft list tables; cat /proc/sys/net/ipv4/conf/eth1/forwarding"), "0");
   assert.deepEqual(treeChanges(cleanSystem, await vm.describeFiles(notCompared)), []);

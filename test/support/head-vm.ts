@@ -41,7 +41,7 @@ export class HeadVm {
     await buildDisk({
       ...disk,
       output: qcow2,
-      sizeGiB: 4,
+      sizeGiB: 6,
       cacheDirectory: diskCache,
       environment: process.env,
       signal: new AbortController().signal,

@@ -127,6 +127,6 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
       drain: fc.boolean(),
     }),
   ),
-  slurm: fields({ enabled: fc.boolean(), parameters: fc.constant(["Weight=10"]) }),
+  slurm: fields({ enabled: fc.boolean(), allowLogins: fc.boolean(), parameters: fc.constant(["Weight=10"]) }),
   services: named(["ssh.service", "cron.timer"], fc.constantFrom("on", "off")),
 });

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { tmpdir, uptime } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ResultPromise } from "execa";
+import type { GpuReport } from "../../common/gpus.ts";
+import { createImageCatalog, manifestOf } from "../../server/image/versions.ts";
 import type { SlurmStatusResponse } from "../../server/model/responses/slurm.ts";
 import { createHeadProcess } from "./head-process.ts";
 import { readFromHead } from "./head-socket.ts";
@@ -15,6 +17,13 @@ import { until } from "./until.ts";
 
 /** Cores with two threads, and efficiency cores with one. */
 export type Processor = { fast: number; efficient: number };
+
+/** The site's files with which slurmd leaves the control groups of the test's machine alone. */
+export const withoutCgroups = {
+  "slurm.conf":
+    "ProctrackType=proctrack/linuxproc\nTaskPlugin=task/none\nKillWait=1\nSchedulerParameters=bf_interval=2\n",
+  "cgroup.conf": "CgroupPlugin=disabled\n",
+};
 
 /** Runs "$3" in a writable copy of the tree "$1", which sees the directory "$2" and the head's munged. */
 const enterTree = `set -e
@@ -58,11 +67,17 @@ function topologyXml({ fast, efficient }: Processor): string {
   return `<?xml version="1.0" encoding="UTF-8"?>\n<!DOCTYPE topology SYSTEM "hwloc2.dtd">\n<topology version="2.0">${machine}${kinds}</topology>\n`;
 }
 
-/** Starts a real head with the real slurmctld in a network namespace. The nodes n1 and n2 can run the real slurmd. */
-export async function startSlurmRack() {
+/**
+ * Starts a real head with the real slurmctld in a network namespace. The nodes n1 and n2 can run the real slurmd. Their image
+ * has Slurm and the packages `more`. It is not built if the tests' image store has these packages already.
+ */
+export async function startSlurmRack(more: readonly string[] = mpiPackages) {
   const images = await privateStore("debian-13");
-  const packages = ["munge", "slurm-client", "slurmctld", "slurmd", ...mpiPackages];
-  await images.create(["build-image", "debian-13", "--package", packages.join(",")]);
+  const base = createImageCatalog(images.store).find("debian-13");
+  const installed = (base && manifestOf(base)?.packages) ?? {};
+  const packages = ["munge", "slurm-client", "slurmctld", "slurmd", ...more];
+  if (packages.some((name) => !(name in installed)))
+    await images.create(["build-image", "debian-13", "--package", packages.join(",")]);
   const root = realpathSync(join(images.store, "debian-13/current/rootfs"));
   const directory = mkdtempSync(join(tmpdir(), "provision-slurm-rack-"));
   chmodSync(directory, 0o755);
@@ -103,7 +118,11 @@ export async function startSlurmRack() {
     status,
     slurm,
     stopSlurmd,
-    enable: () => provision("slurm", "enable", "all", "--root", mkdtempSync(join(directory, "root-"))),
+    /** Runs a command in the head's network. */
+    onHead: async (...words: string[]): Promise<string> =>
+      (await rack.exec(rack.head, words, { cwd: directory })).stdout,
+    enable: (...words: string[]) =>
+      provision("slurm", "enable", ...words, "--root", mkdtempSync(join(directory, "root-"))),
     /** Writes a file beside the head's configuration. */
     write: (name: string, text: string, mode = 0o644): void => {
       mkdirSync(dirname(join(directory, name)), { recursive: true });
@@ -124,8 +143,12 @@ export async function startSlurmRack() {
       });
     },
     runOn: (name: string, script: string) => rack.exec(rack.client(name), onNode(name, script)),
-    /** Boots a simulated agent that reports this processor and 2 GiB. */
-    report(name: string, { fast, efficient }: Processor): Promise<() => Promise<void>> {
+    /** Boots a simulated agent that reports this processor, these GPUs and 2 GiB. */
+    report(
+      name: string,
+      { fast, efficient }: Processor,
+      gpus: readonly GpuReport[] = [],
+    ): Promise<() => Promise<void>> {
       const cpu = {
         model: "",
         sockets: 1,
@@ -140,6 +163,7 @@ export async function startSlurmRack() {
         disks: [],
         kernel: "6.12",
         firmware: "uefi" as const,
+        ...(gpus.length > 0 && { gpus }),
       };
       const nodes = [{ mac: rack.client(name).mac, busy: 0, report: { hardware } }];
       return startReportingNodes(rack, rack.client(name), {
@@ -148,13 +172,17 @@ export async function startSlurmRack() {
         nodes,
       });
     },
-    /** Starts or restarts a node's slurmd, with the controller's present configuration. */
-    async startSlurmd(name: string, processor: Processor): Promise<void> {
+    /** Starts or restarts a node's slurmd, with the controller's present configuration. With `boot`, it reports that the node has just booted, and runs that script first. */
+    async startSlurmd(name: string, processor: Processor, boot?: string): Promise<void> {
       await stopSlurmd(name);
       const file = join(directory, `${name}.xml`);
       writeFileSync(file, topologyXml(processor));
-      const script = `HWLOC_XMLFILE=${file} /usr/sbin/slurmd -D -N ${name} >>${directory}/${name}.log 2>&1; exit`;
-      daemons.set(name, rack.spawn(rack.client(name), onNode(name, script)));
+      const clock =
+        boot === undefined
+          ? []
+          : ["unshare", "--time", "--fork", "--kill-child", `--boottime=-${Math.floor(uptime())}`];
+      const script = `${boot ?? ""}\nHWLOC_XMLFILE=${file} /usr/sbin/slurmd -D -N ${name} >>${directory}/${name}.log 2>&1; exit`;
+      daemons.set(name, rack.spawn(rack.client(name), [...clock, ...onNode(name, script)]));
     },
     async stop(): Promise<void> {
       await head.stop();

@@ -11,7 +11,8 @@ export const slurmRoutes = {
     handler: async (_request, { slurm, caller }) => withoutQuotations(await slurm.status(), caller),
   }),
   "POST /api/v1/slurm/enable": jsonRoute({
-    summary: "Add a range of nodes to Slurm; their images must have Slurm's packages",
+    summary:
+      "Add a range of nodes to Slurm, or change its options; the nodes' images must have Slurm's packages",
     role: "admin",
     request: enableSlurmSchema,
     response: slurmChangeSchema,

@@ -19,8 +19,27 @@ export const slurmStatusSchema = z.strictObject({
   controller: z
     .strictObject({ running: flag, detail: text })
     .describe("`detail` is the version of a running controller, and otherwise the reason."),
-  nodes: rows({ name: text, phase: text, state: optionalText, reason: optionalText }).describe(
-    "`state` and `reason` are Slurm's, and absent while the controller does not respond.",
+  options: z
+    .strictObject({
+      accounting: flag,
+      enforceLimits: flag,
+      restrictLogins: flag,
+      powerOffIdleSeconds: z.int(),
+    })
+    .exactOptional()
+    .describe("The options of `enable`. Absent while Slurm is disabled."),
+  accounting: z
+    .strictObject({ running: flag, detail: text })
+    .exactOptional()
+    .describe("The state of MariaDB and slurmdbd. Absent unless accounting is enabled."),
+  nodes: rows({
+    name: text,
+    phase: text,
+    state: optionalText,
+    reason: optionalText,
+    keptOn: optionalText,
+  }).describe(
+    "`state` and `reason` are Slurm's, and absent while the controller does not respond. `keptOn` is why power saving excludes the node.",
   ),
   problems: texts.describe("What keeps Slurm from working, one sentence each."),
 });

@@ -463,6 +463,8 @@ export const settingsSchema = z.strictObject(
       enabled: flag.exactOptional(),
       /** Lets a Slurm node accept mexec jobs from other nodes. Default: false. */
       allowMexec: flag.exactOptional(),
+      /** Exempts a Slurm node from `slurm enable --restrict-logins` and from power saving. Default: false. */
+      allowLogins: flag.exactOptional(),
       /** More parameters for the node's line in slurm.conf, such as `Weight=10`. */
       parameters: z
         .array(

@@ -1,6 +1,7 @@
 import { DatabaseSync } from "node:sqlite";
 import type { Steps } from "../../lib/steps.ts";
 import type { Omission } from "../head-files.ts";
+import { dumpKind } from "./accounting-dump.ts";
 import { immutableUri } from "./integrity.ts";
 
 /**
@@ -40,7 +41,9 @@ export function* addHeadFiles(copy: DatabaseSync, { files, omitted }: HeadFiles,
 export function readHeadFiles(file: string): HeadFiles {
   using backup = new DatabaseSync(immutableUri(file), { readOnly: true });
   const rows = hasTable(backup, "backup")
-    ? (backup.prepare("SELECT * FROM backup WHERE kind != 'time' ORDER BY rowid").all() as Row[])
+    ? (backup
+        .prepare("SELECT * FROM backup WHERE kind NOT IN ('time', ?) ORDER BY rowid")
+        .all(dumpKind) as Row[])
     : [];
   return {
     files: rows.filter(({ kind }) => kind !== "omitted").map(storedFile),

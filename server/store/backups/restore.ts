@@ -15,6 +15,8 @@ import { type Backup, inspectBackup } from "./inspect.ts";
 /** The prefix of the directory in which a restore prepares the new database. */
 const stagingPrefix = ".restore-";
 
+const maxFreePages = 4096;
+
 export type RestoreOptions = {
   /** Loads the database of a state directory as the head would, and closes it. */
   load: (stateDirectory: string) => Promise<void>;
@@ -91,6 +93,9 @@ async function stage(file: string, staging: string, { load, signal }: RestoreOpt
     const files = readHeadFiles(copy);
     const cancelled = edit(copy, (raw) => {
       raw.exec("DROP TABLE IF EXISTS backup; PRAGMA application_id=0; PRAGMA user_version=0");
+      // The free pages of a large dump would otherwise be copied into every later backup.
+      if (Number(raw.prepare("PRAGMA freelist_count").get()?.["freelist_count"]) > maxFreePages)
+        raw.exec("VACUUM");
       return cancelRequests(raw);
     });
     await load(staging);

@@ -10,6 +10,7 @@ import { failureOf, writeFailure } from "../database-errors.ts";
 import type { DatabaseHealth } from "../database-health.ts";
 import { keyDamage } from "../key-check.ts";
 import { backupDirectory } from "../state-files.ts";
+import { addDump } from "./accounting-dump.ts";
 import { addChecksum } from "./checksum.ts";
 import { addHeadFiles, type HeadFiles } from "./contents.ts";
 import { copyTo } from "./copy.ts";
@@ -69,7 +70,7 @@ async function writeToMemory(source: Source, nowMs: number, options: BackupOptio
 
 async function writeInto(
   directory: string,
-  { raw, health }: Source,
+  { raw, stateDirectory, health }: Source,
   nowMs: number,
   { kind = "automatic", files = { files: [], omitted: [] } }: BackupOptions,
 ): Promise<string> {
@@ -78,7 +79,7 @@ async function writeInto(
     await copyTo(raw, draft);
     const damage = kind === "migration" ? undefined : await damageOf(draft);
     if (damage !== undefined) throw health.damaged(damage);
-    await finish(draft, files, nowMs);
+    await finish(draft, files, nowMs, kind === "migration" ? undefined : stateDirectory);
     const name =
       kind === "temporary"
         ? `${randomBytes(8).toString("hex")}.tmp`
@@ -99,12 +100,19 @@ async function damageOf(file: string): Promise<string | undefined> {
   return keyDamage(copy);
 }
 
-async function finish(draft: string, files: HeadFiles, nowMs: number): Promise<void> {
+/** `dumpFrom` is the state directory whose dump of Slurm's accounting database is added. */
+async function finish(
+  draft: string,
+  files: HeadFiles,
+  nowMs: number,
+  dumpFrom: string | undefined,
+): Promise<void> {
   {
     using copy = new DatabaseSync(draft);
     // SQLite need not flush here, because `addChecksum` flushes the file afterwards without blocking the event loop.
     copy.exec("PRAGMA synchronous=OFF; PRAGMA journal_mode=MEMORY; BEGIN");
     await inSlices(addHeadFiles(copy, files, nowMs));
+    if (dumpFrom !== undefined) await inSlices(addDump(copy, dumpFrom));
     copy.exec("COMMIT");
   }
   await addChecksum(draft);

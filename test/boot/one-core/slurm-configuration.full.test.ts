@@ -33,7 +33,7 @@ async function refuses(expected: RegExp, ...words: string[]): Promise<void> {
   assert.match(stderr, expected);
 }
 
-before(() => rack.enable());
+before(() => rack.enable("all"));
 after(() => rack.stop());
 
 test("PartitionName=DEFAULT applies to the partition main", async () => {

@@ -2,17 +2,16 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { readIfExists } from "../../../server/os/files.ts";
+import { documentedCommands, mpiWalkThrough } from "../../support/documented-commands.ts";
 import { mpiProgram, twoRanks } from "../../support/mpi-program.ts";
-import { startSlurmRack } from "../../support/slurm-rack.ts";
+import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
 import { until } from "../../support/until.ts";
 
 // The real slurmctld and two real slurmd run in network namespaces. n1 has efficiency cores.
 const rack = await startSlurmRack();
 const { provision, slurm, shows } = rack;
 const processors = { n1: { fast: 2, efficient: 2 }, n2: { fast: 2, efficient: 0 } };
-/** These lines leave the control groups of the test's machine alone. */
-const siteConf =
-  "ProctrackType=proctrack/linuxproc\nTaskPlugin=task/none\nSlurmdTimeout=9\nKillWait=1\nSchedulerParameters=bf_interval=2\n";
+const siteConf = `${withoutCgroups["slurm.conf"]}SlurmdTimeout=9\n`;
 
 const submit = (...options: string[]): Promise<string> =>
   slurm("sbatch", "--parsable", "--output=/dev/null", "--wrap=exec sleep 600", ...options);
@@ -33,9 +32,9 @@ async function cancelAll(): Promise<void> {
 before(async () => {
   // Release 0.2.0 had this SelectTypeParameters.
   rack.write("slurm.conf", `${siteConf}SelectTypeParameters=CR_Core\n`);
-  rack.write("cgroup.conf", "CgroupPlugin=disabled\n");
+  rack.write("cgroup.conf", withoutCgroups["cgroup.conf"]);
   for (const [name, processor] of Object.entries(processors)) await rack.report(name, processor);
-  await rack.enable();
+  await rack.enable("all");
   await restartSlurmds();
 });
 
@@ -74,6 +73,17 @@ test("plain srun on the head starts one MPI program on two nodes", async () => {
   rack.write("ranks.c", mpiProgram);
   await rack.runOn("n1", `cd ${rack.directory} && mpicc -o ranks ranks.c`);
   assert.deepEqual((await slurm("srun", "-N2", "./ranks")).split("\n").toSorted(), twoRanks);
+});
+
+test("the manual's MPI program compiles and runs", async () => {
+  const [compile = "", start = ""] = documentedCommands(mpiWalkThrough)
+    .filter((command) => command.includes("srun"))
+    .map((command) => command.replace(/^su - ada -c '(.*?)'/, "sh slurm/client $1"));
+  await rack.onHead("sh", "-c", compile);
+  assert.deepEqual((await rack.onHead("sh", "-c", start)).split("\n").toSorted(), [
+    "rank 0 of 2",
+    "rank 1 of 2",
+  ]);
 });
 
 test("drain --now cancels only the elements of an array that run on the node", async () => {

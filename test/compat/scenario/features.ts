@@ -165,6 +165,12 @@ export const offline: Step[] = [
   cli("set-node n006 --image work"),
   cli("slurm enable n006 --root system --keep-edited --dry-run --json"),
   cli("slurm enable n006 --root system --force --json"),
+  cli(
+    "slurm enable --accounting --enforce-limits --restrict-logins --power-off-idle 30m --root system --dry-run --json",
+  ),
+  cli(
+    "slurm enable --no-accounting --no-enforce-limits --no-restrict-logins --no-power-off-idle --root system --dry-run --json",
+  ),
   cli("uninstall --feature slurm --root system --dry-run --json"),
   fails(cli("slurm disable --root system --keep-edited --dry-run")),
   cli("slurm disable --discard-jobs --keep-packages --root system --force --json"),

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import {
   appendFileSync,
   chmodSync,
@@ -275,4 +276,23 @@ test("the next backup deletes what a killed one left in the destination", async 
     names.filter((name) => existsSync(join(destination, name))),
     names.slice(1),
   );
+});
+
+test("a backup holds the dump of Slurm's accounting beyond the limit on a file, and a restore never replaces one", async (t) => {
+  const { head, at, backUp } = await scene(t);
+  const dump = at("state/slurm-accounting/dumps/latest.sql.gz");
+  const content = randomBytes(limits.backupFileBytes + 5 * 2 ** 20 + 1);
+  writeFileSync(put(dump, ""), content);
+  const { file } = await backUp();
+  rmSync(at("state/slurm-accounting"), { recursive: true });
+  assert.deepEqual((await head.json<RestoreResult>("restore", file, "--dry-run")).createdFiles, [dump]);
+  assert.ok(!existsSync(dump));
+  await head.run("restore", file);
+  assert.ok(readFileSync(dump).equals(content));
+  assert.equal(modeOf(dump), 0o600);
+  assert.ok(statSync(at("state/provision.db")).size < limits.backupFileBytes);
+
+  put(dump, "newer");
+  await head.run("restore", file);
+  assert.equal(readFileSync(dump, "utf8"), "newer");
 });

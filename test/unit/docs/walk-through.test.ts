@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { documentedCommands, mpiWalkThrough } from "../../support/documented-commands.ts";
 import { pages, parsePage } from "./markdown.ts";
 
 const commandsOf = (text: string): string[] => parsePage("", text).codeLines.filter((line) => line !== "");
@@ -12,4 +13,13 @@ test("the walk-through leads from a bare head to a job in at most 12 commands, l
   assert.match(commands.at(-1) ?? "", /mexec/);
   const init = commands.find((line) => line.startsWith("provision init")) ?? assert.fail("no init");
   assert.ok(commandsOf(textOf("README.md")).some((line) => line.includes(init)));
+});
+
+test("the manual leads from a bare head to an MPI job with accounting in at most 15 commands", () => {
+  const first = documentedCommands("From a bare head to a first job");
+  const shared = first.slice(0, first.findIndex((command) => command.startsWith("provision init ")) + 1);
+  const commands = [...shared, ...documentedCommands(mpiWalkThrough)];
+  assert.equal(commands[0], "scripts/setup");
+  assert.match(commands.at(-1) ?? "", /sacct/);
+  assert.ok(commands.length <= 15, `${commands.length} commands`);
 });

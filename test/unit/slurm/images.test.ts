@@ -6,6 +6,7 @@ import { createImageCatalog } from "../../../server/image/versions.ts";
 import { architectureNames, hostArchitecture } from "../../../server/model/image-architecture.ts";
 import type { ImageCatalog } from "../../../server/model/image.ts";
 import { writeClient } from "../../../server/slurm/client.ts";
+import { plannedImages } from "../../../server/slurm/enable-plan.ts";
 import {
   controllerImage,
   inspectImages,
@@ -61,6 +62,33 @@ describe("the packages that Slurm needs", () => {
     assert.deepEqual(slurmPackagesAmong(["epel-release", "slurm"]), ["epel-release", "slurm"]);
     assert.deepEqual(slurmPackagesAmong(["epel-release", "htop", "slurm"]), ["slurm"]);
     assert.deepEqual(slurmPackagesAmong(["epel-release"]), []);
+  });
+
+  it("include MariaDB only if slurmdbd was added too", () => {
+    assert.deepEqual(slurmPackagesAmong(["mariadb-client", "slurmd"]), ["slurmd"]);
+    assert.deepEqual(slurmPackagesAmong(["mariadb-client", "slurmdbd"]), ["mariadb-client", "slurmdbd"]);
+  });
+
+  it("include those of accounting only for the image with the newest Slurm", (context) => {
+    const store = temporaryTree(context);
+    const add = (name: string, packageVersion: string, more = {}): void =>
+      void storeImage(store, {
+        name,
+        architecture: hostArchitecture,
+        files: { ...complete, ...more },
+        packages: ["slurm-slurmctld"],
+        packageVersion,
+      });
+    const accounting = emptyFiles("usr/sbin/slurmdbd", "usr/sbin/mariadbd", "usr/bin/mariadb-dump");
+    add("old", "24.05.1-1", accounting);
+    add("new", "24.11.5-1");
+    add("patched", "24.11.1-1", accounting);
+    const missing = (...present: string[]): string[] =>
+      plannedImages({ joining: ["old"], present }, { accounting: true }, createImageCatalog(store)).map(
+        ({ reference, missingPackages }) => [reference, ...missingPackages].join(" "),
+      );
+    assert.deepEqual(missing("new"), ["old", "new slurm-slurmdbd mariadb-server mariadb"]);
+    assert.deepEqual(missing("new", "patched"), ["old"]);
   });
 });
 

@@ -98,14 +98,39 @@ it("counts the site's own nodes with their defaults, and only if their memory is
 it("keeps efficiency cores if the site has its own SlurmdParameters", () => {
   assert.deepEqual(
     linesOf({}, "slurmdparameters=l3cache_as_socket").filter((line) => /slurmdparameters/i.test(line)),
-    ["slurmdparameters=allow_ecores,l3cache_as_socket"],
+    ["slurmdparameters=l3cache_as_socket,allow_ecores"],
   );
 });
 
-it("declares the types of the nodes' generic resources, but GPUs only with a gres.conf", () => {
-  const parameters = ["Gres=gpu:a100:2,shard:8,scratch:4"];
-  const nodes = [{ name: "n1", address: "", groups: [], hardware: undefined, parameters }];
-  const input = { head: { name: "pc1", address: "" }, nodes, site: "" };
-  assert.match(slurmConf({ ...input, hasGresConf: true }), /^GresTypes=gpu,shard,scratch$/m);
-  assert.match(slurmConf(input), /^GresTypes=scratch$/m);
+it("declares the types of the nodes' generic resources, and GPUs even if no node has one", () => {
+  assert.ok(
+    linesOf({ parameters: ["Gres=gpu:a100:2,shard:8,scratch:4"] }).includes("GresTypes=gpu,shard,scratch"),
+  );
+  assert.ok(linesOf({}).includes("GresTypes=gpu"));
+});
+
+it("adds the nodes that must stay on to the site's own list", () => {
+  const options = { powerSaving: { idleSeconds: 60, keptOn: ["n1", "n3"] } };
+  const listOf = (site: string): string[] =>
+    slurmConf({ head: { name: "pc1", address: "" }, nodes: [], site, options })
+      .split("\n")
+      .filter((line) => /^SuspendExcNodes/.test(line));
+  assert.deepEqual(listOf("#SuspendExcNodes=n9"), ["SuspendExcNodes=n[1,3]"]);
+  assert.deepEqual(listOf('SuspendExcNodes="n9" # login'), ['SuspendExcNodes="n9,n[1,3]" # login']);
+  assert.deepEqual(listOf("SuspendExcNodes=n[5-9]:2"), ["SuspendExcNodes=n[5-9]:2,n1,n3"]);
+});
+
+it("keeps the site's PrologFlags when logins are restricted", () => {
+  const flagsOf = (site: string): string[] | null =>
+    slurmConf({
+      head: { name: "pc1", address: "" },
+      nodes: [],
+      site,
+      options: { restrictsLogins: true },
+    }).match(/^PrologFlags.*/gm);
+  assert.deepEqual(["", "PrologFlags=X11", "PrologFlags=contain"].flatMap(flagsOf), [
+    "PrologFlags=Contain",
+    "PrologFlags=X11,Contain",
+    "PrologFlags=contain",
+  ]);
 });

@@ -210,3 +210,22 @@ test("the history keeps the newest 10,000 actions, and shortens long texts", asy
   const kept = await core.useCases.actions.list(20_000);
   assert.deepEqual([kept.length, kept.at(-1)?.sequence, kept[0]?.summary.length], [10_000, 2, 1000]);
 });
+
+test("Slurm's options keep their values, and a cluster of an earlier release gets no new limits", async (t) => {
+  const { core, run } = await serveHead(t);
+  const { actions, storedData } = core.useCases;
+  await run("add-node", "n[1-2]");
+  await core.slurm.save({ allNodes: false, mungeKey: "a2V5" });
+  await actions.enableSlurm({ range: "n1", accounting: true }, anna);
+  await actions.enableSlurm({ powerOffIdleSeconds: 1800 }, anna);
+  const expected = { allNodes: false, mungeKey: "a2V5", accounting: true, powerOffIdleSeconds: 1800 };
+  assert.deepEqual(core.slurm.setup, expected);
+  assert.match(storedData.problems()[0]?.hint ?? "", /--enforce-limits/);
+  await actions.enableSlurm({ enforceLimits: false }, anna);
+  assert.deepEqual(storedData.problems(), []);
+  assert.deepEqual(await summariesOf(core), [
+    "enable Slurm on n1, accounting: on",
+    "enable Slurm, power saving: after 30 min",
+    "enable Slurm, limits on memory and GPUs: off",
+  ]);
+});

@@ -10,6 +10,7 @@ import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import type { HttpService } from "../../../model/http-service.ts";
+import { restoreDump } from "../../../store/backups/accounting-dump.ts";
 import { ancestorsOf } from "../../../store/backups/collect.ts";
 import { readHeadFiles } from "../../../store/backups/contents.ts";
 import { type Backup, backupFiles, inspectBackup } from "../../../store/backups/inspect.ts";
@@ -84,11 +85,16 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
   });
   if (membership !== undefined && !dryRun) markAsSource(config.stateDirectory);
   const plan = planFiles(files.files, config, sitePlaces(config, services));
-  const copies = dryRun ? undefined : writeFiles(config, plan, absent);
+  const { copies, dump } = dryRun
+    ? { copies: undefined, dump: restoreDump(file, config.stateDirectory, true) }
+    : writeFiles(config, file, plan, absent);
   return {
     dryRun,
     ...restored,
-    createdFiles: plan.missing.filter(({ content }) => content !== undefined).map(({ path }) => path),
+    createdFiles: [
+      ...plan.missing.filter(({ content }) => content !== undefined).map(({ path }) => path),
+      ...(dump === undefined ? [] : [dump]),
+    ],
     differingFiles: plan.differing.map(({ path }) => path),
     ...(copies === undefined ? {} : { copies }),
     refusedFiles: plan.refused,
@@ -151,17 +157,23 @@ async function configOfBackup(file: string, configFile: string): Promise<Config>
   );
 }
 
-/** Returns the directory with the backup's versions of the files that differ, if there are any. */
-function writeFiles(config: Config, plan: FilePlan, created: readonly string[]): string | undefined {
+/** Returns the directory with the backup's versions of the files that differ, and the dump of Slurm's accounting, if they were written. */
+function writeFiles(
+  config: Config,
+  backup: string,
+  plan: FilePlan,
+  created: readonly string[],
+): { copies: string | undefined; dump: string | undefined } {
   try {
     restoreModes(plan, created);
+    const dump = restoreDump(backup, config.stateDirectory, false);
     createMissing(plan, () => {
       markInitialized(config.file);
       mkdirSync(config.imageStore, { recursive: true });
       if (mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined)
         chmodSync(config.sharedDirectory, 0o1777);
     });
-    return setAside(plan, config.stateDirectory, Date.now());
+    return { copies: setAside(plan, config.stateDirectory, Date.now()), dump };
   } catch (error) {
     throw new AppError(
       "environment",

@@ -7,13 +7,15 @@ import { slurmCommandChanges, slurmFeature } from "../../../install/slurm-comman
 import { labPaths } from "../../../lab/paths.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { SlurmChangeResponse, SlurmStatusResponse } from "../../../model/responses/slurm.ts";
+import type { SlurmOptions } from "../../../model/slurm.ts";
 import { slurmLayout } from "../../../slurm/layout.ts";
 import { headListens } from "../../client.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { act, type CommandText, define, seconds } from "../../define.ts";
 import { localCommandError } from "../../head-choice.ts";
 import { reportChange } from "../../output/changes.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { addInstallOptions, type InstallOptions, runSession } from "../setup/install-session.ts";
+import { optionLines } from "./slurm-status.ts";
 
 const enableText: CommandText = {
   summary: "add nodes to Slurm, and start the controller",
@@ -21,17 +23,24 @@ const enableText: CommandText = {
 
 With the range all or @GROUP, nodes that are added later join too. Running nodes need one reboot if their image lacked Slurm. Slurm nodes accept no mexec jobs from other nodes unless their setting slurm.allowMexec is true. Put your own Slurm settings, such as partitions, in /etc/provision/slurm.conf.
 
+The options apply to the whole cluster, and an option that you omit keeps its value. Without a range, the command changes only the options; if Slurm is disabled, it adds all nodes. A new cluster gets --enforce-limits. --power-off-idle excludes nodes without a BMC, backends of HTTP services, and nodes with slurm.allowMexec or slurm.allowLogins.
+
 In a lab, no commands are installed on this machine; use them on a node.`,
   examples: [
     ["sudo provision slurm enable all", "use every node, now and later"],
     ["sudo provision slurm enable '@compute'", "use the nodes of one group"],
+    ["sudo provision slurm enable --accounting", "record jobs for sacct, also in a running cluster"],
+    [
+      "sudo provision slurm enable --power-off-idle 30m",
+      "power off nodes that have had no job for 30 minutes",
+    ],
     ["sudo provision slurm enable 'n[001-004]' --dry-run", "show what would change"],
   ],
 };
 
 const disableText: CommandText = {
   summary: "remove nodes from Slurm, or remove Slurm",
-  description: `With a range, removes those nodes from Slurm. Without one, undoes provision slurm enable: stops the controller, deletes its queue and the MUNGE key, removes the commands from the head, and rebuilds the images without Slurm's packages. /etc/provision/slurm.conf is kept.
+  description: `With a range, removes those nodes from Slurm. Without one, undoes provision slurm enable: stops the controller, deletes its queue and the MUNGE key, removes the commands from the head, and rebuilds the images without Slurm's packages. /etc/provision/slurm.conf and the accounting database are kept.
 
 The command fails if jobs would be lost. No reboot is needed.`,
   examples: [
@@ -43,37 +52,73 @@ The command fails if jobs would be lost. No reboot is needed.`,
 /** How long `enable` waits for the controller to respond. */
 const startTimeoutMs = 120_000;
 
+type EnableOptions = InstallOptions &
+  Omit<SlurmOptions, "powerOffIdleSeconds"> & { powerOffIdle?: number | false };
+
 /** `provision slurm enable` */
 export function addSlurmEnable(slurm: Command, context: CliContext): void {
-  const command = define(slurm, "enable", enableText).argument(
-    "<range>",
-    "nodes that run Slurm jobs (see provision help ranges)",
+  const command = define(slurm, "enable", enableText)
+    .argument("[range]", "nodes that run Slurm jobs (see provision help ranges)")
+    .option("--accounting", "run MariaDB and slurmdbd on the head, for sacct and fair share")
+    .option("--no-accounting", "stop them, and keep the database")
+    .option("--enforce-limits", "keep each job to the memory and the GPUs that it requested")
+    .option("--no-enforce-limits", "only reserve memory and GPUs")
+    .option("--restrict-logins", "let users log in only to nodes where they have a job")
+    .option("--no-restrict-logins", "let users log in to every node")
+    .option(
+      "--power-off-idle <duration>",
+      "power off nodes that have been idle for this long, such as 30m",
+      seconds,
+    )
+    .option("--no-power-off-idle", "keep idle nodes on");
+  act<EnableOptions>(
+    addInstallOptions(command),
+    enableText,
+    "changes",
+    context,
+    async (run, range?: string) => {
+      const { dryRun = false, json = false } = run.options;
+      requireLocalRoot(run);
+      const request = { ...(range !== undefined && { range }), ...clusterOptions(run.options) };
+      const readPlan = (): Promise<SlurmChangeResponse> =>
+        run.head((head) => head.call("POST /api/v1/slurm/enable", { ...request, dryRun: true }));
+      const { additionBuilds, firstBuilds, isForNodes, runBuilds } = await import("./slurm-images.ts");
+      let plan = await readPlan();
+      // The names of Slurm's packages depend on the distribution, which is known only when the image exists.
+      const first = firstBuilds(run, plan.images);
+      await runBuilds(run, first);
+      if (first.length > 0) plan = await readPlan();
+      const builds = additionBuilds(plan.images);
+      await runBuilds(run, builds);
+      // Accounting must run from an image with the newest Slurm, which is known only now.
+      if (builds.length > 1 && !dryRun) await runBuilds(run, additionBuilds((await readPlan()).images));
+      const answer = dryRun
+        ? plan
+        : await run.head((head) => head.call("POST /api/v1/slurm/enable", request));
+      const changes = slurmCommandChanges(slurmLayout(run.config()).client);
+      const status = await finish(run, answer, "enable", (session) =>
+        applyFeature(session, slurmFeature, changes),
+      );
+      if (dryRun) return status;
+      const next = await nextSteps(run, builds.some(isForNodes));
+      if (!json) for (const line of next) run.terminal.out(line);
+      return status;
+    },
   );
-  act<InstallOptions>(addInstallOptions(command), enableText, "changes", context, async (run, range = "") => {
-    const { dryRun = false, json = false } = run.options;
-    requireLocalRoot(run);
-    const readPlan = (): Promise<SlurmChangeResponse> =>
-      run.head((head) => head.call("POST /api/v1/slurm/enable", { range, dryRun: true }));
-    const { additionBuilds, firstBuilds, runBuilds } = await import("./slurm-images.ts");
-    let plan = await readPlan();
-    // The names of Slurm's packages depend on the distribution, which is known only when the image exists.
-    const first = firstBuilds(run, plan.images);
-    await runBuilds(run, first);
-    if (first.length > 0) plan = await readPlan();
-    const builds = additionBuilds(plan.images);
-    await runBuilds(run, builds);
-    const answer = dryRun
-      ? plan
-      : await run.head((head) => head.call("POST /api/v1/slurm/enable", { range }));
-    const changes = slurmCommandChanges(slurmLayout(run.config()).client);
-    const status = await finish(run, answer, "enable", (session) =>
-      applyFeature(session, slurmFeature, changes),
-    );
-    if (dryRun) return status;
-    const next = await nextSteps(run, builds.length > 0);
-    if (!json) for (const line of next) run.terminal.out(line);
-    return status;
-  });
+}
+
+function clusterOptions({
+  accounting,
+  enforceLimits,
+  restrictLogins,
+  powerOffIdle,
+}: EnableOptions): SlurmOptions {
+  return {
+    ...(accounting !== undefined && { accounting }),
+    ...(enforceLimits !== undefined && { enforceLimits }),
+    ...(restrictLogins !== undefined && { restrictLogins }),
+    ...(powerOffIdle !== undefined && { powerOffIdleSeconds: powerOffIdle || 0 }),
+  };
 }
 
 type DisableOptions = InstallOptions & { discardJobs?: boolean; keepPackages?: boolean };
@@ -130,22 +175,21 @@ async function finish(
   return await runSession(run, async (session) => (await change(session), []), answer);
 }
 
-/** Waits for the controller. @throws AppError if it does not start */
+/** Waits for the controller and for accounting. @throws AppError if one does not start */
 async function nextSteps(run: Run, isRebuilt: boolean): Promise<string[]> {
   if (!(await headListens(run.config().socket))) return ["The controller starts with the head."];
   const signal = run.context.interrupt();
   const endMs = performance.now() + startTimeoutMs;
   const read = (): Promise<SlurmStatusResponse> => run.head((head) => head.call("GET /api/v1/slurm"));
   let status = await read();
-  while (!status.controller.running && status.nodes.length > 0) {
+  while ((!status.controller.running || status.accounting?.running === false) && status.nodes.length > 0) {
     if (performance.now() > endMs) {
-      throw new AppError(
-        "unavailable",
-        `Slurm is enabled, but its controller has not started: ${status.controller.detail}`,
-        {
-          hint: "provision slurm status",
-        },
-      );
+      const waiting = status.controller.running
+        ? `accounting has not started: ${status.accounting?.detail}`
+        : `its controller has not started: ${status.controller.detail}`;
+      throw new AppError("unavailable", `Slurm is enabled, but ${waiting}`, {
+        hint: "provision slurm status",
+      });
     }
     await sleep(500, undefined, { signal });
     status = await read();
@@ -154,5 +198,5 @@ async function nextSteps(run: Run, isRebuilt: boolean): Promise<string[]> {
   if (status.nodes.length === 0) return ["The controller starts when the first node is added."];
   const up = status.nodes.filter(({ phase }) => phase === "up").map(({ name }) => name);
   const next = isRebuilt && up.length > 0 ? `provision reboot '${foldNames(up)}'` : "provision slurm status";
-  return [`The controller is running: ${status.controller.detail}`, `Next: ${next}`];
+  return [`The controller is running: ${status.controller.detail}`, ...optionLines(status), `Next: ${next}`];
 }

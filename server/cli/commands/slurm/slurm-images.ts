@@ -7,7 +7,7 @@ import { hostArchitecture, type ImageArchitecture } from "../../../model/image-a
 import { currentTag, parseReference } from "../../../model/image-reference.ts";
 import type { SlurmImage } from "../../../model/responses/slurm.ts";
 import { imageDefinitions } from "../../../paths.ts";
-import { slurmPackagesAmong } from "../../../slurm/installation.ts";
+import { isAccountingPackage, slurmPackagesAmong } from "../../../slurm/installation.ts";
 import { createVersion } from "../images/new-version.ts";
 import type { Run } from "../../run.ts";
 import { siteDefinitionsOf } from "../images/image-store.ts";
@@ -82,6 +82,11 @@ export function removalBuilds(images: readonly SlurmImage[], store: string): Ima
       ? []
       : [{ reference, tag, architecture, request: { name, removedPackages } }];
   });
+}
+
+/** Returns false for a build that adds only what the head runs, so that the nodes need no reboot. */
+export function isForNodes({ request: { packages = [] } }: ImageBuild): boolean {
+  return !packages.every(isAccountingPackage);
 }
 
 function describe({ reference, architecture, request }: ImageBuild, dryRun: boolean): string {

@@ -2,17 +2,18 @@ import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { foldNames } from "../../../../common/fold-names.ts";
 import type { SlurmStatusResponse } from "../../../model/responses/slurm.ts";
+import { describeOptions } from "../../../model/slurm.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "show the state of the controller and of the Slurm nodes",
   description:
-    "Shows whether the controller is running, the state of each node in Slurm, and problems with the configuration or the images.",
+    "Shows whether the controller and accounting are running, the options of provision slurm enable, the state of each node in Slurm, and problems with the configuration or the images.",
   examples: [["provision slurm status", "check that Slurm is ready for jobs"]],
   exitStatus: [
     "0  the controller is running without problems, or Slurm is disabled",
-    "1  the controller is not running, or there is a problem",
+    "1  the controller or accounting is not running, or there is a problem",
     "2  usage error",
   ],
 };
@@ -23,21 +24,44 @@ export function addSlurmStatus(slurm: Command, context: CliContext): void {
     const status = await run.head((head) => head.call("GET /api/v1/slurm"));
     if (run.options.json === true) run.json(status);
     else for (const line of statusLines(status)) run.terminal.out(escapeControls(line));
-    return status.enabled && (!status.controller.running || status.problems.length > 0) ? 1 : 0;
+    const { enabled, controller, accounting, problems } = status;
+    return enabled && (!controller.running || accounting?.running === false || problems.length > 0) ? 1 : 0;
   });
 }
 
-function statusLines({ enabled, controller, nodes, problems }: SlurmStatusResponse): string[] {
+/** Returns the lines about accounting and the other options. */
+export function optionLines({ options, accounting, nodes }: SlurmStatusResponse): string[] {
+  if (options === undefined) return [];
+  const { accounting: _accounting, ...others } = options;
+  const keptOn = Map.groupBy(nodes, (node) => node.keptOn);
+  keptOn.delete(undefined);
+  return [
+    `accounting: ${accounting === undefined ? "off" : `${accounting.running ? "running" : "not running"}: ${accounting.detail}`}`,
+    ...describeOptions(others),
+    ...[...keptOn].map(([why, some]) => `  kept on (${why}): ${foldNames(some.map(({ name }) => name))}`),
+  ];
+}
+
+/** sinfo(1) appends these signs to the state of a node that power saving has switched. */
+const powerNotes: Readonly<Record<string, string>> = {
+  "~": "powered off",
+  "%": "powering off",
+  "#": "powering on",
+};
+
+function statusLines(status: SlurmStatusResponse): string[] {
+  const { enabled, controller, nodes, problems } = status;
   if (!enabled) return ["Slurm is disabled; try: sudo provision slurm enable all"];
   const byState = Map.groupBy(nodes, ({ phase, state = "unknown", reason }) => {
     const notes = [
       ...(reason === undefined ? [] : [reason]),
-      ...(phase === "up" ? [] : ["the node is not up"]),
+      ...(phase === "up" ? [] : [powerNotes[state.slice(-1)] ?? "the node is not up"]),
     ];
     return notes.length === 0 ? state : `${state} (${notes.join("; ")})`;
   });
   return [
     `controller: ${controller.running ? "running" : "not running"}: ${controller.detail}`,
+    ...optionLines(status),
     ...[...byState].map(([state, some]) => `${foldNames(some.map(({ name }) => name))}: ${state}`),
     ...problems.map((problem) => `problem: ${problem}`),
   ];

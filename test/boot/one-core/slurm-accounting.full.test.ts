@@ -1,0 +1,192 @@
+import assert from "node:assert/strict";
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { after, before, test } from "node:test";
+import { readOrEmpty } from "../../../server/os/files.ts";
+import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
+import { until } from "../../support/until.ts";
+
+// The real MariaDB, slurmdbd, slurmctld and slurmd run in network namespaces. Each test continues from the one before.
+const rack = await startSlurmRack(["slurmdbd", "mariadb-server-core", "mariadb-client"]);
+const { head, provision, slurm, shows, directory } = rack;
+const processor = { fast: 1, efficient: 0 };
+const accounting = join(directory, "state/slurm-accounting");
+
+const asUser = (...words: string[]): Promise<string> =>
+  rack.onHead(
+    "setpriv",
+    "--reuid=nobody",
+    "--regid=nogroup",
+    "--clear-groups",
+    "sh",
+    "slurm/client",
+    ...words,
+  );
+const submit = (name: string): Promise<string> =>
+  slurm(
+    "sbatch",
+    "--parsable",
+    "-J",
+    name,
+    "--exclusive",
+    "-wn1",
+    "--output=/dev/null",
+    `--wrap=until [ -e ${directory}/${name} ]; do sleep 1; done`,
+  );
+const recorded = (expected: RegExp): Promise<void> =>
+  shows(expected, "sacct", "--allusers", "--duplicates", "-XnP", "-S", "now-1day", "-o", "JobName,State");
+
+async function accountingIs(expected: RegExp): Promise<void> {
+  let last = "";
+  const holds = async (): Promise<boolean> => {
+    await sleep(400);
+    const status = await rack.status();
+    last = `${status.accounting?.running} ${status.accounting?.detail}`;
+    return status.controller.running && expected.test(last);
+  };
+  await until(String(expected), holds).catch(async (cause: unknown) => {
+    throw new Error(`${last}\n${JSON.stringify(await rack.status())}\n${head.said().slice(-6000)}`, {
+      cause,
+    });
+  });
+}
+
+/** Runs a job after the controller has restarted. */
+async function runsJob(name: string): Promise<void> {
+  await rack.startSlurmd("n1", processor);
+  await shows(/^idle$/, "sinfo", "-hN", "-n", "n1", "-o", "%T");
+  assert.equal(await slurm("srun", "-J", name, "-wn1", "hostname"), "n1");
+}
+
+before(async () => {
+  for (const [name, text] of Object.entries(withoutCgroups)) rack.write(name, text);
+  await rack.report("n1", processor);
+  await rack.enable();
+  await rack.startSlurmd("n1", processor);
+});
+
+after(() => rack.stop());
+
+test("accounting is refused while the site has its own server", async () => {
+  rack.write("slurm.conf", `${withoutCgroups["slurm.conf"]}AccountingStorageHost=elsewhere\n`);
+  const { exitCode, stderr } = await head.provision("slurm", "enable", "--accounting", "--dry-run");
+  rack.write("slurm.conf", withoutCgroups["slurm.conf"]);
+  assert.equal(exitCode, 1);
+  assert.match(stderr, /remove AccountingStorageHost/);
+});
+
+test("running and queued jobs survive when accounting is enabled, and are recorded", async () => {
+  await submit("running");
+  await submit("queued");
+  await shows(/^PENDING\nRUNNING$/, "squeue", "-h", "-o", "%T");
+  assert.match(await rack.enable("--accounting"), /^accounting: running/m);
+  await recorded(/^running\|RUNNING\nqueued\|PENDING$/);
+  for (const name of ["running", "queued"]) rack.write(name, "");
+  await recorded(/^running\|COMPLETED\nqueued\|COMPLETED$/);
+});
+
+test("a user runs a job and finds it with sacct, with its memory", async () => {
+  await rack.startSlurmd("n1", processor);
+  await shows(/^idle$/, "sinfo", "-hN", "-n", "n1", "-o", "%T");
+  await asUser("srun", "-J", "mine", "-wn1", "sleep", "1");
+  await recorded(/^mine\|COMPLETED$/m);
+  assert.match(await asUser("sacct", "-nP", "-o", "JobName,User,MaxRSS"), /^mine\|nobody\|\nsleep\|\|\d+K?$/);
+  await assert.rejects(asUser("sacctmgr", "-i", "add", "account", "mine"));
+});
+
+test("only slurmdbd's port is added, on the head's address", async () => {
+  const listeners = await rack.onHead("ss", "-Hltnp");
+  assert.match(listeners, /10\.77\.0\.1:6819 .*slurmdbd/);
+  assert.doesNotMatch(listeners, /mariadb/);
+});
+
+test("MariaDB is restarted after a crash", async () => {
+  // The sandbox of this test's MariaDB is the only one that has the test's directory mounted.
+  const [pid, ...others] = readdirSync("/proc").filter(
+    (name) =>
+      readOrEmpty(`/proc/${name}/comm`) === "mariadbd\n" &&
+      readOrEmpty(`/proc/${name}/mountinfo`).includes(basename(directory)),
+  );
+  assert.deepEqual([typeof pid, others], ["string", []]);
+  process.kill(Number(pid), "SIGKILL");
+  await runsJob("after-crash");
+  await accountingIs(/^true/);
+  await recorded(/^mine\|COMPLETED\nafter-crash\|COMPLETED$/m);
+});
+
+test("an error in the site's slurmdbd.conf is reported, and its correction is applied", async () => {
+  rack.write("slurmdbd.conf", "PurgeJobAfter=soon\n");
+  await accountingIs(/^false .*PurgeJobAfter/);
+  rack.write("slurmdbd.conf", "PurgeJobAfter=24months\n");
+  await shows(/PurgeJobAfter += 24 months/, "sacctmgr", "show", "config");
+});
+
+test("jobs start while the database is down, also after a restart of the head, and are recorded later", async () => {
+  await provision("backup");
+  await head.stop();
+  const file = join(accounting, "database/data/ibdata1");
+  renameSync(file, `${file}.intact`);
+  writeFileSync(file, "damaged");
+  await head.start();
+  await accountingIs(/^false MariaDB died/);
+  assert.match((await head.provision("status")).stdout, /jobs start, but accounting is not running/);
+  assert.match(await provision("backup"), /accounting records since .*MariaDB is not running/);
+  await runsJob("while-down");
+  renameSync(`${file}.intact`, file);
+  await accountingIs(/^true/);
+  await recorded(/^while-down\|COMPLETED$/m);
+});
+
+test("a backup restores the jobs and the accounts on a head without its state", async () => {
+  await slurm("sacctmgr", "-i", "add", "account", "physics");
+  const backup = join(directory, "head.db");
+  assert.doesNotMatch(await provision("backup", backup), /accounting/);
+  await head.stop();
+  rmSync(join(directory, "state"), { recursive: true });
+  assert.match(await provision("restore", backup), /created .*latest\.sql\.gz/);
+  await head.start();
+  await accountingIs(/^true/);
+  await runsJob("restored");
+  await recorded(/^(?=[^]*^while-down\|COMPLETED$)(?=[^]*^restored\|COMPLETED$)/m);
+  assert.match(await slurm("sacctmgr", "-nP", "show", "account", "format=account"), /physics/);
+});
+
+test("a database of another release of MariaDB is upgraded", async () => {
+  await head.stop();
+  const marker = join(accounting, "database/data/provision-release");
+  const release = readFileSync(marker, "utf8");
+  assert.match(release, /^\d+\.\d+\n$/);
+  writeFileSync(marker, "10.11\n");
+  writeFileSync(join(accounting, "database/data/mariadb_upgrade_info"), "10.11.11-MariaDB");
+  await head.start();
+  await accountingIs(/^true/);
+  assert.equal(readFileSync(marker, "utf8"), release);
+});
+
+test("a queued job starts after accounting is turned off", async () => {
+  await rack.startSlurmd("n1", processor);
+  const id = await slurm("sbatch", "--parsable", "--hold", "-wn1", "--output=/dev/null", "--wrap=true");
+  await rack.enable("--no-accounting");
+  await shows(/AccountingStorageType += \(null\)/, "scontrol", "show", "config");
+  await slurm("scontrol", "release", id);
+  await shows(/^COMPLETED$/, "squeue", "-h", "--states=all", "-j", id, "-o", "%T");
+});
+
+test("the controller accepts a database that was created again", async () => {
+  await rack.enable("--accounting");
+  await recorded(/^mine\|COMPLETED$/m);
+  await head.stop();
+  rmSync(accounting, { recursive: true });
+  await head.start();
+  await accountingIs(/^true/);
+  await runsJob("fresh");
+  await recorded(/^fresh\|COMPLETED$/m);
+});
+
+test("disable keeps the database", async () => {
+  await provision("slurm", "disable", "--discard-jobs", "--keep-packages", "--root", directory);
+  await until("Slurm's files are deleted", () => !existsSync(join(directory, "state/slurm")));
+  await rack.enable("--accounting");
+  await recorded(/^fresh\|COMPLETED$/m);
+});
