@@ -14,6 +14,8 @@ export type LinkDeps = {
   socket: TLSSocket;
   member: Member;
   dialled: boolean;
+  /** The other side's certificate. */
+  certificate: X509Certificate;
   /** Of the certificate that the other side showed. */
   boot: number;
   nowMs: () => number;
@@ -26,6 +28,7 @@ export type LinkDeps = {
 export class Link {
   readonly member: Member;
   readonly boot: number;
+  readonly certificate: X509Certificate;
   /** Resolves when the other side has taken this one's certificate. */
   readonly welcomed: Promise<void>;
   readonly #deps: LinkDeps;
@@ -45,6 +48,7 @@ export class Link {
     this.#deps = deps;
     this.member = member;
     this.boot = deps.boot;
+    this.certificate = deps.certificate;
     this.#usedMs = nowMs();
     this.#keepAlive = new KeepAlive(nowMs(), () => acknowledgedAgoMs(socket));
     this.welcomed = this.#welcome.promise;
@@ -69,12 +73,7 @@ export class Link {
 
   /** New channels may be opened on it. */
   get usable(): boolean {
-    return !this.#over && !this.#retiring;
-  }
-
-  /** The certificate that the other side has presented. */
-  get certificate(): X509Certificate | undefined {
-    return this.#deps.socket.getPeerX509Certificate();
+    return !this.#over && !this.#retiring && !this.#isDistrusted;
   }
 
   /** Asks both sides to open further channels on a new connection. This one ends with its last channel. */
@@ -86,8 +85,8 @@ export class Link {
 
   /** Retires the connection, and refuses new channels even if the other side ignores that. Running jobs keep theirs. */
   distrust(): void {
-    this.#isDistrusted = true;
     this.retire();
+    this.#isDistrusted = true;
   }
 
   open(kind: string, hello: Uint8Array): Channel {

@@ -46,10 +46,11 @@ export class Mesh implements Peers {
   readonly #handlers = new Map<string, ChannelHandler>();
   readonly #links = new Map<number, Set<Link>>();
   readonly #dials = new Map<number, Promise<Link>>();
-  readonly #unauthenticated = new Set<Socket>();
+  /** Connections in their handshake, and the authorities that it started with. */
+  readonly #unauthenticated = new Map<Socket, string | undefined>();
   #server: Server | undefined;
-  #identity = "";
-  #authority: string | undefined;
+  #address: string | undefined;
+  #own: MeshMembers["own"];
   #unsubscribe: (() => void) | undefined;
   #timer: NodeJS.Timeout | undefined;
   #listenTimer: NodeJS.Timeout | undefined;
@@ -72,7 +73,7 @@ export class Mesh implements Peers {
     clearTimeout(this.#listenTimer);
     this.#server?.close();
     this.#server = undefined;
-    for (const socket of this.#unauthenticated) socket.destroy();
+    for (const socket of this.#unauthenticated.keys()) socket.destroy();
     for (const link of this.#all()) link.end(`the local agent is stopping`);
   }
 
@@ -119,13 +120,12 @@ export class Mesh implements Peers {
     const limit = setTimeout(() => socket.destroy(new Error("connection timed out")), dialLimitMs);
     try {
       await secured(socket);
-      const link = this.#admit(socket, true, member);
+      const link = this.#admit(socket, own.authority, member);
       if (typeof link === "string") {
         this.#logRefusal(`${member.name} at ${member.address}`, link);
         throw new Error(link);
       }
       await link.welcomed;
-      if (own.authority !== this.#authority) this.#distrustOthers([link]);
       return link;
     } catch (error) {
       socket.destroy();
@@ -137,10 +137,17 @@ export class Mesh implements Peers {
     }
   }
 
-  /** Checks who it is. A text: why not. */
-  #admit(socket: TLSSocket, dialled: boolean, wanted?: Member): Link | string {
+  /** Returns the link, or why the peer is refused. `verifiedBy` has the handshake's authorities, and `wanted` is the member that was dialled. */
+  #admit(socket: TLSSocket, verifiedBy: string | undefined, wanted?: Member): Link | string {
     const { members, nowMs } = this.#deps;
-    const claim = readIdentity(socket.getPeerX509Certificate()?.subjectAltName);
+    // On a connection that this side has dialled, Node.js returns the certificate only once.
+    const certificate = socket.getPeerX509Certificate();
+    if (certificate === undefined) return "it presented no certificate";
+    // A handshake can outlast a change of the authorities.
+    const trusted = this.#own?.authority ?? "";
+    if (verifiedBy !== trusted && !isSignedByAny(certificate, certificatesIn(trusted)))
+      return "its certificate authority has been replaced";
+    const claim = readIdentity(certificate.subjectAltName);
     const member = admission(claim, members);
     if ("refused" in member) return member.refused;
     if (wanted !== undefined && member.id !== wanted.id)
@@ -151,7 +158,8 @@ export class Mesh implements Peers {
     const link = new Link({
       socket,
       member,
-      dialled,
+      dialled: wanted !== undefined,
+      certificate,
       boot: claim.boot,
       nowMs,
       opened: (kind, channel, hello, from) => {
@@ -168,8 +176,14 @@ export class Mesh implements Peers {
   }
 
   #accept(socket: TLSSocket): void {
+    let verifiedBy: string | undefined;
+    for (const [raw, authorities] of this.#unauthenticated) {
+      if (raw.remotePort !== socket.remotePort || raw.remoteAddress !== socket.remoteAddress) continue;
+      verifiedBy = authorities;
+      this.#unauthenticated.delete(raw);
+    }
     const address = socket.remoteAddress ?? "an unknown address";
-    const reason = socket.authorized ? this.#admit(socket, false) : unauthorizedText(socket);
+    const reason = socket.authorized ? this.#admit(socket, verifiedBy) : unauthorizedText(socket);
     if (typeof reason !== "string") return;
     this.#logRefusal(address, reason);
     socket.on("error", () => {});
@@ -185,26 +199,33 @@ export class Mesh implements Peers {
     const { own } = this.#deps.members;
     this.#endSuperseded();
     if (own === undefined) return;
-    if (own.authority !== this.#authority) {
-      this.#authority = own.authority;
-      this.#distrustOthers(this.#all());
-      // The other sides will soon distrust the certificate that this member has presented to them.
-      for (const link of this.#all()) link.retire();
-    }
+    const former = this.#own;
+    this.#own = own;
+    if (former !== undefined && own.authority !== former.authority) this.#authoritiesChanged(own.authority);
+    // A new listener would reset the connections that wait to be accepted.
+    if (own !== former) this.#server?.setSecureContext(secrets(own));
     const address = this.#deps.members.byId(own.id)?.address;
-    const identity = `${address} ${own.certificate} ${own.authority}`;
-    if (address === undefined || identity === this.#identity) return;
-    this.#identity = identity;
+    if (address === undefined || address === this.#address) return;
+    this.#address = address;
     this.#server?.close();
-    this.#listen(address, secrets(own));
+    this.#listen(address, own);
   }
 
-  #listen(address: string, own: ReturnType<typeof secrets>): void {
+  #authoritiesChanged(authorities: string): void {
+    const trusted = certificatesIn(authorities);
+    for (const link of this.#all()) {
+      // The other side will soon distrust the certificate that this member has presented to it.
+      if (isSignedByAny(link.certificate, trusted)) link.retire();
+      else link.distrust();
+    }
+  }
+
+  #listen(address: string, own: NonNullable<MeshMembers["own"]>): void {
     const { say } = this.#deps;
     clearTimeout(this.#listenTimer);
     // Peers without a valid certificate complete the handshake, so that their rejection can be logged.
     const server = createServer({
-      ...own,
+      ...secrets(own),
       requestCert: true,
       rejectUnauthorized: false,
       ALPNProtocols: [protocol],
@@ -212,16 +233,10 @@ export class Mesh implements Peers {
     });
     server.on("connection", (socket) => {
       if (this.#unauthenticated.size >= unknownMachineLimit) socket.destroy();
-      this.#unauthenticated.add(socket);
+      this.#unauthenticated.set(socket, this.#own?.authority);
       socket.once("close", () => this.#unauthenticated.delete(socket));
     });
-    server.on("secureConnection", (socket) => {
-      this.#accept(socket);
-      // A handshake can outlast the server that has started it.
-      if (own.ca !== this.#authority) this.#distrustOthers(this.#all());
-      for (const raw of this.#unauthenticated)
-        if (raw.remotePort === socket.remotePort) this.#unauthenticated.delete(raw);
-    });
+    server.on("secureConnection", (socket) => this.#accept(socket));
     server.on("tlsClientError", (error, socket) =>
       this.#logRefusal(
         socket.remoteAddress ?? "an unknown address",
@@ -230,20 +245,10 @@ export class Mesh implements Peers {
     );
     server.on("error", (error) => {
       say(`cannot listen on ${address} port ${this.#port}: ${error.message}; retrying`);
-      this.#listenTimer = setTimeout(() => this.#listen(address, own), listenAgainMs);
+      this.#listenTimer = setTimeout(() => this.#listen(address, this.#own ?? own), listenAgainMs);
     });
     server.listen({ host: address, port: this.#port });
     this.#server = server;
-  }
-
-  /** Refuses new work on those connections whose certificate is not from a trusted authority any more. */
-  #distrustOthers(links: readonly Link[]): void {
-    if (links.length === 0) return;
-    const trusted = certificatesIn(this.#authority ?? "");
-    for (const link of links) {
-      const { certificate } = link;
-      if (certificate === undefined || !isSignedByAny(certificate, trusted)) link.distrust();
-    }
   }
 
   /** Of members that are no more, and of boots that are over. */

@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { test, type TestContext } from "node:test";
 import type { Channel } from "../../../../agent/peers/channel.ts";
 import { Link } from "../../../../agent/peers/link.ts";
@@ -22,7 +25,7 @@ async function pair(t: TestContext) {
   const port = await freePort();
   const start = (id: number) => {
     const member = loopbackMember(id);
-    const { mesh, known } = meshOf(member, {
+    const { mesh, known, log } = meshOf(member, {
       members: [1, 2].map((each) => loopbackMember(each)),
       authority: old,
       port,
@@ -33,6 +36,9 @@ async function pair(t: TestContext) {
       channel.onClose = () => {};
     });
     return {
+      log,
+      known,
+      address: { host: member.address, port },
       open: () => mesh.open(3 - id, "echo", {}),
       /** Gives the member a certificate from the new authority, and makes it trust these. */
       trust: (...trusted: Authority[]): void =>
@@ -59,6 +65,48 @@ test("open channels survive every step of a rotation, and new ones open after ea
     channels.push(await one.open(), await two.open());
     for (const channel of channels) assert.equal(await echo(channel), "echo");
   }
+});
+
+test("a member that has not heard of a second rotation yet accepts its certificates", async (t) => {
+  const [one, two] = await pair(t);
+  const third = successorOf(fresh);
+  for (const each of [one, two]) each.trust(fresh);
+  two.known.identify({
+    ...identity(loopbackMember(2), third),
+    authority: third.certificate + fresh.certificate,
+  });
+  assert.equal(await echo(await two.open()), "echo");
+});
+
+test("a connection that this member has dialled stays open to the other side while its authority is trusted", async (t) => {
+  const [one, two] = await pair(t);
+  await echo(await one.open());
+  t.mock.method(Link.prototype, "retire", () => undefined);
+  one.trust(fresh, old);
+  assert.equal(await echo(await two.open()), "echo");
+});
+
+test("an old certificate is refused in a handshake that has started earlier, and with a stored session", async (t) => {
+  const [, two] = await pair(t);
+  const { certificate: cert, key } = identity(loopbackMember(1), old);
+  const handshake = (options: ConnectionOptions) =>
+    connectTls({ ...two.address, cert, key, rejectUnauthorized: false, ...options })
+      .on("error", () => undefined)
+      .resume();
+  const first = handshake({});
+  const [session] = (await once(first, "session")) as [Buffer];
+  first.destroy();
+  const socket = connect(two.address);
+  await once(socket, "connect");
+  // The member accepts connections in order, so it has the waiting one when it responds to this one.
+  await once(handshake({}), "data");
+  two.trust(fresh);
+  await once(handshake({ socket }), "close");
+  await once(handshake({ session }), "close");
+  assert.match(
+    two.log.join("\n"),
+    /authority has been replaced\n.*its certificate is not valid for this cluster/,
+  );
 });
 
 test("a member with an old certificate can open no channel, not even on its existing connection", async (t) => {
