@@ -117,7 +117,9 @@ export class Updater {
     }
     await this.#units.apply(installation.done);
     const { files } = installation.installed;
-    this.#inUse = secretFilesIn(files.filter(({ reload }) => !this.#units.hasFailed(reload)));
+    // A service that has not reloaded keeps its former secret.
+    const reloaded = files.filter(({ reload }) => !this.#units.hasFailed(reload));
+    this.#inUse = { ...this.#inUse, ...secretFilesIn(reloaded) };
   }
 
   #finish({ installed, problems, done }: Installation, version: string): void {

@@ -5,6 +5,7 @@ import { systemClock as clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import { mayBeRunning } from "../model/root-readers.ts";
+import { pausesSlurm } from "../model/rotation.ts";
 import type { NfsNodes } from "../nfs/clients.ts";
 import type { NfsServer } from "../nfs/server.ts";
 import { SlurmSupervisor } from "../slurm/supervisor.ts";
@@ -72,7 +73,7 @@ export function agentComponent(
 
 /** Returns the component of the head that runs Slurm's controller, and its supervisor. */
 export function slurmComponent(
-  { slurm, catalog, jobRules, tracker, accounts, fence, nodeChecks, useCases }: Core,
+  { slurm, catalog, jobRules, tracker, accounts, fence, nodeChecks, rotationStore, useCases }: Core,
   searchPath: string,
   log: Log,
 ): { component: Component; supervisor: SlurmSupervisor } {
@@ -84,6 +85,7 @@ export function slurmComponent(
     rulesOf: jobRules.of,
     isUp: (node) => tracker.stateOf(node).phase === "up",
     isActive: fence?.holds,
+    mustPause: () => pausesSlurm(rotationStore.of("munge-key")),
     // These requests are in each node's events. In the history of actions, they would displace those of administrators.
     switchPower: async (range, action, signal) =>
       (await useCases.power.change({ range, action }, "Slurm's power saving", signal)).nodes[0] ?? {

@@ -3,8 +3,8 @@ import { z } from "zod";
 export const rotatedSecrets = ["host-key", "gossip-key", "munge-key", "authority"] as const;
 export type RotatedSecret = (typeof rotatedSecrets)[number];
 
-/** `announce`: nodes also accept the new secret. `switch`: they use it. `retire`: they refuse the old one. */
-export const rotationSteps = ["announce", "switch", "retire"] as const;
+/** model/responses/rotations.ts describes these steps. Each secret needs only some of them. */
+export const rotationSteps = ["announce", "pause", "switch", "resume", "retire"] as const;
 export type RotationStep = (typeof rotationSteps)[number];
 
 /** The name of each secret in a sentence. */
@@ -31,6 +31,11 @@ export type Rotation = {
   /** When the head carried out its own part of the step. It is absent until then. */
   appliedAtMs?: number;
 };
+
+/** Returns true while Slurm's controller must not run, because its nodes may have different MUNGE keys. */
+export function pausesSlurm(rotation: Rotation | undefined): boolean {
+  return rotation?.secret === "munge-key" && rotation.endedAtMs === undefined && rotation.step !== "resume";
+}
 
 export const rotatedSecretSchema = z.enum(rotatedSecrets);
 

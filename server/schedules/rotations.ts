@@ -7,13 +7,19 @@ import type { UseCases } from "../use-cases/use-cases.ts";
 const checkMs = 1000;
 
 /** Drives the rotations of secrets. `provision status` shows it while one is running. */
-export function rotationComponent({ rotations }: UseCases, log: Log): Component {
+export function rotationComponent({ rotations, backups }: UseCases, log: Log): Component {
   const retryLog = withoutRepeatedErrors(log, systemClock);
   let advancing: Promise<void> | undefined;
   let timer: NodeJS.Timeout | undefined;
+  // Otherwise the newest backup would bring the old secret back, and running nodes would refuse its authority.
+  const backUp = (): Promise<unknown> =>
+    backups
+      .create("automatic")
+      .catch((error: unknown) => log.error({ error: messageOf(error) }, "cannot back up after a rotation"));
   const advance = (): void => {
     advancing ??= rotations
       .advance()
+      .then((hasEnded) => void (hasEnded && backUp()))
       .catch((error: unknown) => retryLog.error({ error: messageOf(error) }, "cannot continue a rotation"))
       .finally(() => (advancing = undefined));
   };

@@ -51,6 +51,7 @@ export class SlurmCluster {
   isBeingDisabled = false;
   readonly #deps: SlurmClusterDeps;
   #setup: SlurmSetup | undefined;
+  #configuration: LastGood | undefined;
   #published: Contribution | undefined;
 
   constructor(deps: SlurmClusterDeps) {
@@ -76,8 +77,10 @@ export class SlurmCluster {
 
   async save(setup: SlurmSetup | undefined): Promise<void> {
     await this.#deps.store.save(setup);
-    if (setup?.mungeKey !== this.#setup?.mungeKey) this.#published = undefined;
+    const hasNewKey = setup?.mungeKey !== this.#setup?.mungeKey;
     this.#setup = setup;
+    if (setup === undefined) this.#configuration = this.#published = undefined;
+    else if (hasNewKey && this.#configuration !== undefined) this.publish(this.#configuration);
     this.confError = undefined;
   }
 
@@ -185,6 +188,7 @@ export class SlurmCluster {
   /** Gives the nodes a configuration. Call it only with one that the controller has responded with. */
   publish(configuration: LastGood): void {
     if (this.#setup === undefined) return;
+    this.#configuration = configuration;
     const key = Buffer.from(this.#setup.mungeKey, "base64");
     this.#published = slurmNodeFiles(Buffer.from(configuration.conf), furtherFiles(configuration), key);
   }

@@ -35,6 +35,8 @@ export type SupervisorDeps = {
   isUp: (node: ClusterNode) => boolean;
   /** Returns false while the other head of a pair may take over. */
   isActive?: (() => boolean) | undefined;
+  /** Returns true while the nodes change their MUNGE key. */
+  mustPause: () => boolean;
   switchPower: SwitchPower;
   searchPath: string;
   log: Log;
@@ -71,6 +73,7 @@ export class SlurmSupervisor {
   /** Why the controller cannot run, or why the last command to it failed. */
   #problem: string | undefined = notStarted;
   #lacksImage = false;
+  #isPaused = false;
   /** True if there may be files to delete when Slurm is disabled. */
   #hasFiles = true;
   /** True if the controller has run with the head's slurmdbd and this queue. It then has the cache to start without slurmdbd. */
@@ -151,6 +154,11 @@ export class SlurmSupervisor {
     return { running: true, detail: this.#running.image.description };
   }
 
+  /** Returns true once the controller has stopped for a change of the MUNGE key. */
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
   /** Returns true if the controller has responded with this MUNGE key. */
   usesKey(mungeKey: string): boolean {
     return this.#running?.mungeKey === mungeKey;
@@ -184,8 +192,12 @@ export class SlurmSupervisor {
   }
 
   async #tick(): Promise<void> {
-    const { cluster, accounts, rulesOf, isUp } = this.#deps;
+    const { cluster, accounts, rulesOf, isUp, mustPause } = this.#deps;
     const { setup } = cluster;
+    const pauses = setup !== undefined && mustPause();
+    if (pauses)
+      await this.#pauseController("paused while the nodes get a new MUNGE key; see provision rotate status");
+    this.#isPaused = pauses;
     if (setup === undefined) return await this.#remove();
     this.#hasFiles = true;
     // Two controllers with one queue would both start its jobs, and the one that stops would overwrite the other's state.
@@ -204,6 +216,7 @@ export class SlurmSupervisor {
     }
     this.#writeAccounts(source.image.root, accounts() ?? noAccounts);
     this.accounting.apply(setup, source.accountingRoot);
+    if (pauses) return;
     const site = this.#settledSite();
     const isDue = site !== this.#appliedSite || performance.now() - this.#appliedAtMs >= restartIntervalMs;
     const restarts = isDue && (await this.#apply(setup, source, site));
@@ -300,12 +313,17 @@ export class SlurmSupervisor {
     return this.#source(this.#members().references.flatMap((each) => findAll(this.#deps.catalog, each)));
   }
 
-  async #stopController(reason: string): Promise<void> {
+  /** Stops the controller, but not accounting. */
+  async #pauseController(reason: string): Promise<void> {
     this.#applied = undefined;
     this.#running = undefined;
     this.#appliedSite = undefined;
     this.#report(reason);
     await this.#controller.stop();
+  }
+
+  async #stopController(reason: string): Promise<void> {
+    await this.#pauseController(reason);
     // This comes second, because the controller sends its last records when it stops.
     await this.accounting.stop();
   }

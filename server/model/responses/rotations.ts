@@ -24,7 +24,7 @@ export const rotationSchema = named("Rotation", "The latest replacement of a sec
   step: z
     .enum(rotationSteps)
     .describe(
-      "`announce`: nodes also accept the new secret. `switch`: they use it. `retire`: they refuse the old one.",
+      "`announce`: nodes also accept the new secret. `switch`: they use it. `retire`: they refuse the old one. `pause` and `resume`: Slurm's controller stops and starts.",
     ),
   steps: list(z.enum(rotationSteps)).describe("All steps for this secret, in order."),
   waitsFor: optionalText.describe("What the step waits for on the head itself."),

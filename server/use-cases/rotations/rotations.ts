@@ -17,9 +17,9 @@ import {
 import type { Author } from "../../store/history-store.ts";
 import type { UseCaseDeps } from "../deps.ts";
 import { NodeSurvey, type SurveyDeps } from "./node-survey.ts";
-import { type StepDeps, type StepTable, stepTable } from "./steps.ts";
+import { type Step, type StepDeps, type StepTable, stepTable } from "./steps.ts";
 
-type Deps = StepDeps & SurveyDeps & Pick<UseCaseDeps, "history" | "running">;
+type Deps = StepDeps & SurveyDeps & Pick<UseCaseDeps, "history">;
 
 /** How long a step lasts. */
 export const stepLimits = {
@@ -98,13 +98,15 @@ export class RotationUseCases {
     }));
   }
 
-  /** Carries out the steps that are due. The head calls this every second. */
-  advance(): Promise<void> {
+  /** Carries out the steps that are due, and returns true if a rotation has ended. The head calls this every second. */
+  advance(): Promise<boolean> {
     return this.#serially(async () => {
-      for (const rotation of this.#running()) {
+      const rotations = this.#running();
+      for (const rotation of rotations) {
         if (rotation.appliedAtMs === undefined) await this.#apply(rotation);
         else if (await this.#isStepComplete(rotation)) await this.#nextStep(rotation);
       }
+      return this.#running().length < rotations.length;
     });
   }
 
@@ -136,13 +138,15 @@ export class RotationUseCases {
   }
 
   async #apply(rotation: Rotation): Promise<void> {
-    await this.#steps[rotation.secret].find(({ name }) => name === rotation.step)?.apply(rotation);
+    await this.#stepOf(rotation)?.apply?.(rotation);
     await this.#deps.rotationStore.save({ ...rotation, appliedAtMs: this.#clock.nowMs() });
   }
 
   async #isStepComplete(rotation: Rotation): Promise<boolean> {
     const elapsedMs = this.#elapsedMs(rotation);
-    if (elapsedMs < stepLimits.leastMs || this.#waitsFor(rotation) !== undefined) return false;
+    if (this.#waitsFor(rotation) !== undefined) return false;
+    if (elapsedMs >= (this.#stepOf(rotation)?.longestMs ?? Infinity)) return true;
+    if (elapsedMs < stepLimits.leastMs) return false;
     const reasons = new Set((await this.#survey.progress(rotation)).behind.map(({ reason }) => reason));
     if (reasons.has("unconfirmed") && elapsedMs < stepLimits.unconfirmedMs) return false;
     if (rotation.force) return !reasons.has("pending") || elapsedMs >= stepLimits.forcedMs;
@@ -167,14 +171,14 @@ export class RotationUseCases {
   }
 
   /** Returns what a running rotation waits for on the head. */
-  #waitsFor({ secret, appliedAtMs }: Rotation): string | undefined {
-    const { slurm, running } = this.#deps;
-    if (running() === undefined) return "the start of the head";
-    if (appliedAtMs === undefined) return "the head's own part of the step";
-    if (secret !== "munge-key" || slurm.setup === undefined) return undefined;
-    const supervisor = running()?.slurm;
-    const isReady = supervisor?.lacksImage === true || supervisor?.usesKey(slurm.setup.mungeKey) === true;
-    return isReady ? undefined : "Slurm's controller, which has not responded with the new key";
+  #waitsFor(rotation: Rotation): string | undefined {
+    if (this.#deps.running() === undefined) return "the start of the head";
+    if (rotation.appliedAtMs === undefined) return "the head's own part of the step";
+    return this.#stepOf(rotation)?.waitsFor?.();
+  }
+
+  #stepOf({ secret, step }: Rotation): Step | undefined {
+    return this.#steps[secret].find(({ name }) => name === step);
   }
 
   /** Returns the age of the step. The time before the head's start does not count, because nodes could not report then. */
@@ -192,14 +196,15 @@ export class RotationUseCases {
   }
 
   async #responseOf(rotation: Rotation): Promise<RotationResponse> {
-    const { nodeIds: _ids, command: _command, appliedAtMs: _applied, ...shown } = rotation;
+    const { nodeIds: _ids, command: _command, appliedAtMs, ...shown } = rotation;
+    const isOffered = appliedAtMs !== undefined && rotation.step !== "pause";
     const waitsFor = rotation.endedAtMs === undefined ? this.#waitsFor(rotation) : undefined;
     return {
       ...shown,
       state: this.#stateOf(rotation),
       steps: this.#steps[rotation.secret].map(({ name }) => name),
       ...(waitsFor !== undefined && { waitsFor }),
-      ...(await this.#survey.progress(rotation, waitsFor === undefined)),
+      ...(await this.#survey.progress(rotation, isOffered)),
     };
   }
 }

@@ -4,16 +4,30 @@ import { newMungeKey } from "../../slurm/munge-key.ts";
 import { usingNextKey, withNextKey, withoutFormerKeys } from "../../trust/gossip-keys.ts";
 import type { UseCaseDeps } from "../deps.ts";
 
-export type StepDeps = Pick<UseCaseDeps, "directory" | "inventory" | "registry" | "rotationStore" | "slurm">;
+export type StepDeps = Pick<
+  UseCaseDeps,
+  "directory" | "inventory" | "registry" | "rotationStore" | "running" | "slurm"
+>;
 
-/** `apply` is the head's part of a step. It runs again if the head stops before it has recorded the step, so it must be repeatable. */
-export type Step = { name: RotationStep; text: string; apply: (rotation: Rotation) => Promise<void> };
+export type Step = {
+  name: RotationStep;
+  text: string;
+  /** The head's part. It runs again if the head stops before it has recorded the step, so it must be repeatable. */
+  apply?: (rotation: Rotation) => Promise<void>;
+  /** Returns what the step still waits for on the head. */
+  waitsFor?: () => string | undefined;
+  /** The step waits no longer than this for nodes, even if the rotation is not forced. */
+  longestMs?: number;
+};
+
+/** One node that does not take the MUNGE key must not keep the whole cluster without its controller. */
+export const longestSlurmPauseMs = 60_000;
 
 export type StepTable = Readonly<Record<RotatedSecret, readonly [Step, ...Step[]]>>;
 
 /** Returns the steps that replace each secret. After every step, nodes that have taken it work with nodes that have not. */
 export function stepTable(deps: StepDeps, clock: Clock): StepTable {
-  const { directory, inventory, registry, rotationStore, slurm } = deps;
+  const { directory, inventory, registry, rotationStore, running, slurm } = deps;
   return {
     "host-key": [
       {
@@ -58,13 +72,36 @@ export function stepTable(deps: StepDeps, clock: Clock): StepTable {
         apply: () => registry.changeGossipKeys(withoutFormerKeys, clock.nowMs()),
       },
     ],
-    // munged has one key, which it reads when it starts, so the old and the new key cannot overlap.
+    // munged has only one key. A node repeats the report of a job's end while the controller is down, but not after the controller
+    // has refused its key. The controller would then run the job again.
     "munge-key": [
       {
+        name: "pause",
+        text: "Slurm's controller stops; jobs keep running",
+        waitsFor: () =>
+          slurm.setup === undefined || running()?.slurm?.isPaused === true
+            ? undefined
+            : "Slurm's controller, which has not stopped",
+        longestMs: 0,
+      },
+      {
         name: "switch",
-        text: "the controller, and then munged and slurmd on the nodes, restart with the new key",
+        text: "munged and slurmd on the nodes restart with the new key",
         apply: async () => {
           if (slurm.setup !== undefined) await slurm.save({ ...slurm.setup, mungeKey: newMungeKey() });
+        },
+        longestMs: longestSlurmPauseMs,
+      },
+      {
+        name: "resume",
+        text: "the controller starts with the new key",
+        waitsFor: () => {
+          const [{ setup }, supervisor] = [slurm, running()?.slurm];
+          return setup === undefined ||
+            supervisor?.lacksImage === true ||
+            supervisor?.usesKey(setup.mungeKey) === true
+            ? undefined
+            : "Slurm's controller, which has not responded with the new key";
         },
       },
     ],

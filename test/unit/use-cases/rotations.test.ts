@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { hostKeyFile, knownHostsFile } from "../../../common/secrets.ts";
+import { hostKeyFile, knownHostsFile, mungeKeyFile } from "../../../common/secrets.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
-import type { RotatedSecret, RotationRequest } from "../../../server/model/rotation.ts";
+import { pausesSlurm, type RotatedSecret, type RotationRequest } from "../../../server/model/rotation.ts";
 import type { SlurmSupervisor } from "../../../server/slurm/supervisor.ts";
 import { RotationStore } from "../../../server/store/rotation-store.ts";
 import { RotationUseCases, stepLimits } from "../../../server/use-cases/rotations/rotations.ts";
+import { longestSlurmPauseMs } from "../../../server/use-cases/rotations/steps.ts";
 import { updateScene } from "../agent/updates/scene.ts";
 
 const author = { user: "ada", command: "provision rotate" };
@@ -16,13 +17,17 @@ const author = { user: "ada", command: "provision rotate" };
 async function rotationScene(t: TestContext, config?: string) {
   const scene = await updateScene(t, config);
   const { core } = scene;
-  const controller = { key: "" };
-  const slurm = { lacksImage: false, usesKey: (key) => key === controller.key } as SlurmSupervisor;
+  const controller = {
+    key: "",
+    isPaused: false,
+    lacksImage: false,
+    usesKey: (key: string): boolean => key === controller.key,
+  };
   const nothing = (): never[] => [];
   core.setRunning({
     startedAtMs: 0,
     hasStarted: () => true,
-    slurm,
+    slurm: controller as Partial<SlurmSupervisor> as SlurmSupervisor,
     components: nothing,
     leases: nothing,
     faults: nothing,
@@ -184,32 +189,72 @@ test("an agent of an earlier release gets time to fetch each gossip key", async 
   assert.equal(await summary("gossip-key"), "done retire unconfirmed:n1 off:n2");
 });
 
-test("the rotation of the MUNGE key waits for the controller, and then for the nodes", async (t) => {
-  const { boot, begin, pass, summary, core, controller, rotations } = await rotationScene(t);
-  await assert.rejects(begin({ secret: "munge-key" }), /Slurm is disabled/);
-  const respond = (): void => {
-    controller.key = core.slurm.setup?.mungeKey ?? "";
-    const image = { root: "/", architecture: "amd64", description: "" } as const;
-    core.slurm.publish({ conf: "", site: { conf: "", files: [] }, image, nodes: [] });
+/** Adds Slurm with the MUNGE key "the old key", and boots n1. */
+async function slurmScene(t: TestContext) {
+  const scene = await rotationScene(t);
+  const { slurm, rotationStore } = scene.core;
+  await assert.rejects(scene.begin({ secret: "munge-key" }), /Slurm is disabled/);
+  await slurm.save({ allNodes: true, mungeKey: Buffer.from("the old key").toString("base64") });
+  const image = { root: "/", architecture: "amd64", description: "" } as const;
+  slurm.publish({ conf: "", site: { conf: "", files: [] }, image, nodes: [] });
+  return {
+    ...scene,
+    n1: await scene.boot("n1"),
+    mustPause: (): boolean => pausesSlurm(rotationStore.of("munge-key")),
   };
-  const old = Buffer.from("the old key");
-  await core.slurm.save({ allNodes: true, mungeKey: old.toString("base64") });
-  respond();
-  const n1 = await boot("n1");
-  await begin({ secret: "munge-key", force: true });
-  await pass();
-  await n1.sync();
-  await pass(stepLimits.stalledMs);
-  assert.match((await rotations.get("munge-key")).waitsFor ?? "", /Slurm's controller/);
-  assert.equal(await summary("munge-key"), "stalled switch pending:n1 off:n2");
-  assert.equal(n1.read("/etc/provision/munge.key"), "the old key");
+}
 
-  respond();
-  await n1.sync();
+test("Slurm's controller does not run while the nodes change their MUNGE key", async (t) => {
+  const { n1, boot, begin, pass, summary, core, controller, rotations, mustPause } = await slurmScene(t);
+  await begin({ secret: "munge-key" });
   await pass();
-  assert.equal(await summary("munge-key"), "done switch off:n2");
-  assert.equal(n1.read("/etc/provision/munge.key"), Buffer.from(controller.key, "base64").toString());
+  await pass(stepLimits.stalledMs);
+  await n1.sync();
+  assert.match((await rotations.get("munge-key")).waitsFor ?? "", /controller, which has not stopped/);
+  assert.deepEqual([mustPause(), n1.read(mungeKeyFile)], [true, "the old key"]);
+
+  controller.isPaused = true;
+  await pass();
+  const key = Buffer.from(core.slurm.setup?.mungeKey ?? "", "base64").toString();
+  assert.equal((await boot("n2")).read(mungeKeyFile), key);
+  await pass();
+  assert.deepEqual([mustPause(), await summary("munge-key")], [true, "running switch pending:n1"]);
+  await n1.sync();
+  assert.equal(n1.read(mungeKeyFile), key);
   assert.deepEqual(n1.commands, ["systemctl try-reload-or-restart -- provision-slurm.service"]);
+
+  await pass();
+  await pass();
+  assert.deepEqual([mustPause(), await summary("munge-key")], [false, "running resume"]);
+  controller.key = core.slurm.setup?.mungeKey ?? "";
+  await pass();
+  assert.equal(await summary("munge-key"), "done resume");
+});
+
+test("a node that does not take the MUNGE key delays the controller only for a limited time", async (t) => {
+  const { begin, pass, summary, core, controller, mustPause } = await slurmScene(t);
+  await begin({ secret: "munge-key" });
+  controller.isPaused = true;
+  for (const ms of [0, 0, longestSlurmPauseMs]) await pass(ms);
+  assert.equal(mustPause(), false);
+  controller.key = core.slurm.setup?.mungeKey ?? "";
+  await pass(stepLimits.stalledMs);
+  assert.equal(await summary("munge-key"), "stalled resume pending:n1 off:n2");
+});
+
+test("a node whose SSH server has failed to reload does not stall the rotation of another node's key", async (t) => {
+  const { boot, begin, pass, summary, set } = await rotationScene(t);
+  const n1 = await boot("n1");
+  n1.failing.add("sshd.service");
+  await set("files./etc/ssh/banner.content=new", "files./etc/ssh/banner.reload=sshd.service");
+  await n1.sync();
+  assert.match(n1.problems().join(), /^sshd\.service: /);
+  await begin({ secret: "host-key", range: "n2" });
+  for (const _ of [1, 2, 3, 4]) {
+    await pass();
+    await n1.sync();
+  }
+  assert.equal(await summary("host-key"), "done retire off:n2");
 });
 
 test("without live updates, secrets in files need a reboot", async (t) => {
