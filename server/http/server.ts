@@ -5,6 +5,7 @@ import { createServer as createTlsServer } from "node:https";
 import { connect } from "node:net";
 import { dirname } from "node:path";
 import type { Duplex } from "node:stream";
+import { TLSSocket } from "node:tls";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { type DeviceAddress, deviceTcpListener } from "../net/device-socket.ts";
 
@@ -73,7 +74,9 @@ export function createBoundedServer(
       : createTlsServer({ ...options, ...tls, handshakeTimeout: limits.headersMs }, app);
   server.on("clientError", (error: NodeJS.ErrnoException, socket: Duplex) => {
     const [status, text] = clientFaults[error.code ?? ""] ?? ["400 Bad Request", "malformed HTTP request"];
-    if (error.code === "ECONNRESET" || !socket.writable) {
+    // A write waits for the end of the TLS handshake, so it would keep the connection of a silent client open forever.
+    const awaitsHandshake = socket instanceof TLSSocket && socket.getPeerFinished() === undefined;
+    if (error.code === "ECONNRESET" || !socket.writable || awaitsHandshake) {
       socket.destroy();
       return;
     }

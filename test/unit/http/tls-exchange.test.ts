@@ -9,6 +9,7 @@ import { test, type TestContext } from "node:test";
 import { createSecureContext, TLSSocket } from "node:tls";
 import { connectHead } from "../../../agent/session/head-client.ts";
 import { lostAfterMs } from "../../../common/contract.ts";
+import { tunnelTarget } from "../../../common/head-tls.ts";
 import type { NextBoot } from "../../../common/next-boot.ts";
 import { serveTunnels } from "../../../server/http/agent/tls-tunnel.ts";
 import { changedRules } from "../../../server/model/job-rules.ts";
@@ -128,6 +129,15 @@ test("the head is no proxy, and sends no boot files over TLS", async (t) => {
   const client = connectHead(dirname(kernel), () => head.registry.authorityCertificate());
   t.after(client.close);
   assert.equal((await client.get("/kernel", "none")).status, 404);
+});
+
+test("a client that never finishes the TLS handshake is disconnected", { timeout: 30_000 }, async (t) => {
+  const rack = await openBootRack(t, undefined, { connections: { headersMs: 200, lookMs: 50 } });
+  t.after(rack.close);
+  const socket = connect(Number(new URL(rack.base).port), "127.0.0.1");
+  t.after(() => socket.destroy());
+  socket.write(`CONNECT ${tunnelTarget} HTTP/1.0\r\n\r\n`);
+  assert.equal(await text(socket), "HTTP/1.1 200 OK\r\n\r\n");
 });
 
 test("an agent sends nothing to a server that has only a member's certificate", async (t) => {
