@@ -108,11 +108,11 @@ export class UpdateChannel {
 
   async #serve(node: ClusterNode, socket: TLSSocket): Promise<void> {
     const { credentials, registry, liveUpdates } = this.#deps;
-    const line = await readLine(socket);
-    const key = socket.getPeerX509Certificate()?.publicKey;
-    // A resumed session has the certificate of its first handshake.
-    if (key === undefined || !registry.holdsKey(node.id, credentials.digestOf(node) ?? "", key))
-      throw new Error("the client does not have the key of the node's current boot");
+    const line = await readLine(socket, () => {
+      // A resumed session has the certificate of its first handshake.
+      const key = socket.getPeerX509Certificate()?.publicKey;
+      return key !== undefined && registry.holdsKey(node.id, credentials.digestOf(node) ?? "", key);
+    });
     const have = new Set(requestSchema.parse(JSON.parse(line)).have);
     const { manifest, contents } = await liveUpdates.update(node);
     const sent = [...contents].filter(([digest]) => !have.has(digest));
@@ -132,11 +132,15 @@ function* inPieces(parts: readonly Uint8Array[]): Generator<Uint8Array> {
     for (let at = 0; at < part.length; at += pieceBytes) yield part.subarray(at, at + pieceBytes);
 }
 
-/** Resolves with the first line, and discards whatever follows it. */
-function readLine(socket: TLSSocket): Promise<string> {
+/** Resolves with the first line, and discards whatever follows it. Any host can connect, so nothing is buffered unless `isNode` is true. */
+function readLine(socket: TLSSocket, isNode: () => boolean): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = "";
     const onData = (chunk: Buffer): void => {
+      if (text === "" && !isNode()) {
+        reject(new Error("the client does not have the key of the node's current boot"));
+        return;
+      }
       text += chunk.toString("latin1");
       if (text.length <= maxRequestLength && !chunk.includes("\n")) return;
       socket.off("data", onData);

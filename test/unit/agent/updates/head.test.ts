@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test } from "node:test";
+import { connect as connectTls } from "node:tls";
 import { downloadUpdate, newTlsState } from "../../../../agent/updates/download.ts";
+import { updatesProtocol } from "../../../../common/updates.ts";
 import type { ClusterNode } from "../../../../server/model/node.ts";
 import { makeAuthority } from "../../../../server/trust/authority.ts";
 import { updateScene } from "./scene.ts";
@@ -31,7 +33,7 @@ test("an update is encrypted, and contains only what the node lacks", async (t) 
   assert.equal((await downloadUpdate(access, { have: files.map(({ digest }) => digest) })).contents.size, 0);
 });
 
-test("the head serves updates only with the credential and the key of the node's current boot", async (t) => {
+test("the head serves updates only to the key of the node's current boot", async (t) => {
   const { boot } = await updateScene(t);
   const earlier = (await boot("n1")).access;
   const own = (await boot("n1")).access;
@@ -40,8 +42,21 @@ test("the head serves updates only with the credential and the key of the node's
   for (const { credential, key, certificate } of [earlier, other]) {
     await assert.rejects(downloadUpdate({ ...own, credential }, nothing), /HTTP status 403/);
     await assert.rejects(downloadUpdate({ ...own, key, certificate }, nothing));
+    await assert.rejects(downloadUpdate({ ...own, credential: "", key, certificate }, nothing));
   }
   await assert.rejects(downloadUpdate({ ...own, key: "", certificate: "" }, nothing));
+});
+
+test("the head does not wait for the rest of a request from a client without the node's key", async (t) => {
+  const { boot, core } = await updateScene(t);
+  const { url } = (await boot()).access;
+  const warn = t.mock.method(core.refusals, "warn");
+  const request = get(`${url}/updates`, { headers: { connection: "upgrade", upgrade: updatesProtocol } });
+  const [, socket] = (await once(request, "upgrade")) as [IncomingMessage, Socket];
+  const secure = connectTls({ socket, rejectUnauthorized: false }).on("error", () => undefined);
+  secure.write('{"have":[');
+  await new Promise((resolve) => secure.resume().on("close", resolve));
+  assert.match(JSON.stringify(warn.mock.calls[0]?.arguments), /does not have the key/);
 });
 
 test("a node accepts updates only from the head of its own cluster", async (t) => {
