@@ -17,7 +17,7 @@ fail() {
 reason() {
     local said
     if [[ -z $status ]]; then
-        said=$(grep -v '^verify depth\|^Connecting to' "$errors" | head -n 1)
+        said=$(grep -v '^verify depth\|^depth=\|^Connecting to' "$errors" | head -n 1)
         echo "no complete response from the head over TLS${said:+ ($said)}"
     elif [[ $(head -c 2000 "$archive") =~ \"message\":\"(([^\"\\]|\\.)*)\" ]]; then
         echo "${BASH_REMATCH[1]//\\\"/\"}"
