@@ -7,6 +7,7 @@
 import type { Agent } from "node:http";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
+import { callbackify } from "node:util";
 
 /** The name in the head's certificate. Members have certificates from the same authority, but the name of a member has no dot. */
 export const headTlsName = "head.provision.invalid";
@@ -22,8 +23,7 @@ const connectLimitMs = 10_000;
 
 /** Makes an HTTP agent send all its requests over TLS. It calls `target` for each new connection. */
 export function useHeadTls(agent: Agent, target: () => HeadTlsTarget): Agent {
-  const createConnection = (_options: unknown, done: (error: unknown, socket?: TLSSocket) => void): void =>
-    void Promise.try(() => connectHeadTls(target())).then((socket) => done(null, socket), done);
+  const createConnection = callbackify(async (_options: unknown) => await connectHeadTls(target()));
   return Object.assign(agent, { createConnection });
 }
 
@@ -43,18 +43,17 @@ function connectHeadTls({ url, authority, localAddress }: HeadTlsTarget): Promis
   );
   plain.on("error", reject).on("close", () => reject(new Error("the head closed the connection")));
   plain.write(`CONNECT ${tunnelTarget} HTTP/1.1\r\nHost: ${tunnelTarget}\r\n\r\n`);
-  tunnelOpens(plain)
-    .then(() => {
-      const options = {
-        ca: authority,
-        servername: headTlsName,
-        minVersion: "TLSv1.3",
-        ecdhCurve: "X25519",
-      } as const;
-      const secure = connectTls({ socket: plain, ...options }, () => resolve(secure));
-      secure.on("error", reject);
-    })
-    .catch(reject);
+  const shakeHands = (): void => {
+    const options = {
+      ca: authority,
+      servername: headTlsName,
+      minVersion: "TLSv1.3",
+      ecdhCurve: "X25519",
+    } as const;
+    const secure = connectTls({ socket: plain, ...options }, () => resolve(secure));
+    secure.on("error", reject);
+  };
+  tunnelOpens(plain).then(shakeHands).catch(reject);
   promise.catch(() => plain.destroy());
   return promise.finally(() => clearTimeout(limit));
 }

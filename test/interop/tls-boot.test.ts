@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import {
   existsSync,
-  globSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
@@ -109,7 +109,11 @@ test("a boot, its reports and a live update show no secret on the wire", async (
   await setSecret("secret-of-the-boot");
   await using capture = await startCapture(rack.head.namespace, rack.head.device);
   const { place, run, read } = await load("n001");
-  assert.deepEqual(globSync("**", { cwd: place }).toSorted(), ["authority.pem", "boot.env", "tpm.env"]);
+  assert.deepEqual(readdirSync(place, { recursive: true }).toSorted(), [
+    "authority.pem",
+    "boot.env",
+    "tpm.env",
+  ]);
   await run("provision-report.sh", ["starting", 'network "up" on größe0']);
   assert.equal((await why("n001")).phase, "starting");
   const fetched = await run("fetch-overlay.sh", ["root", "root mounted"]);

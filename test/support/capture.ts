@@ -32,7 +32,9 @@ export async function startCapture(namespace: string, device: string, filter = "
   const tcpdump = execa("ip", ["netns", "exec", namespace, ...words], { reject: false, stdin: "ignore" });
   let said = "";
   tcpdump.stderr.on("data", (chunk: Buffer) => (said += chunk.toString()));
-  await until("tcpdump listens", () => said.includes("listening on") || tcpdump.exitCode !== null);
+  let hasExited = false;
+  void tcpdump.then(() => (hasExited = true));
+  await until("tcpdump listens", () => said.includes("listening on") || hasExited);
   assert.match(said, /listening on/);
   const end = async (): Promise<void> => {
     tcpdump.kill("SIGINT");
