@@ -13,6 +13,7 @@ import { namesText } from "../model/names-text.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
 import { type Alarm, type Failing, nextAlarm } from "./alarms.ts";
+import { confirmationMs } from "./failures.ts";
 import type { NodeChecks } from "./node-checks.ts";
 
 export type HealthDrainsDeps = {
@@ -31,12 +32,6 @@ export type HealthDrainsDeps = {
   clock: Clock;
   log: Log;
 };
-
-/** A failure must last this long before its node is drained. All nodes report a common failure within that time. */
-export const confirmMs = 8000;
-
-/** These failures drain at once, so that a node that boots with less hardware gets no job at all. */
-const urgentChecks: ReadonlySet<string> = new Set(["memory", "cpus", "gpus"]);
 
 const updateMs = 1000;
 
@@ -82,8 +77,8 @@ export class HealthDrains {
   }
 
   /** Drains at once for those of a node's new failures that need no confirmation. It never rejects. */
-  async failed(checks: readonly string[]): Promise<void> {
-    if (checks.some((check) => urgentChecks.has(check) && !this.#alarms.has(check)))
+  async failed(failures: readonly FailedCheck[]): Promise<void> {
+    if (failures.some((failure) => confirmationMs(failure) === 0 && !this.#alarms.has(failure.check)))
       await this.#updateOrLog();
   }
 
@@ -209,11 +204,12 @@ export class HealthDrains {
 
   #reasonsToDrain(node: ClusterNode, nowMs: number): FailedCheck[] {
     const { checks } = this.#deps;
-    return (checks.failures.get(node.id) ?? []).filter(({ check, sinceMs }) => {
+    return (checks.failures.get(node.id) ?? []).filter((failure) => {
+      const { check, sinceMs } = failure;
       if (!checks.drains(node, check) || this.#alarms.get(check)?.nodeIds.has(node.id) === true) return false;
-      if (urgentChecks.has(check) || this.#isDrainedFor(node.id, check)) return true;
+      if (this.#isDrainedFor(node.id, check)) return true;
       // The head's own clock may have been set back.
-      return Math.abs(nowMs - sinceMs) >= confirmMs;
+      return Math.abs(nowMs - sinceMs) >= confirmationMs(failure);
     });
   }
 

@@ -19,7 +19,22 @@ export type Evidence = {
 };
 
 /** An array that is being rebuilt is on its way back, and that can take many hours. */
-const failingArrayStates: readonly ArrayReport["state"][] = ["degraded", "failed", "absent"];
+const failingArrayStates: ReadonlySet<ArrayReport["state"]> = new Set(["degraded", "failed", "absent"]);
+
+/**
+ * The times for which a failure must last before its node is drained. Each is longer than the agent's interval for that check. So a
+ * single bad result drains no node, and all nodes report a common failure before the first one is drained.
+ */
+export const confirmMs = { usual: 8000, diskSpace: 20_000, fileServer: 75_000 } as const;
+
+const notMounted = "is not mounted";
+
+/** Returns the time for which a failure must last. Missing hardware drains at once, so that such a node gets no job at all. */
+export function confirmationMs({ check, message }: FailedCheck): number {
+  if (isOneOf(["memory", "cpus", "gpus"], check)) return 0;
+  if (check === "disk-space") return confirmMs.diskSpace;
+  return check === "mounts" && !message.includes(notMounted) ? confirmMs.fileServer : confirmMs.usual;
+}
 
 /** Returns the checks that a node fails, by name. A failure that continues keeps its start. */
 export function failedChecks(
@@ -48,13 +63,13 @@ function symptomsOf({ problems, arrays, unmounted, isRequiredMount }: Evidence):
     if (kind === "clock") return [["clock", message]];
     if (kind === "disk-space") return [["disk-space", `${subject} is ${message}`]];
     if ((kind !== "mount" && kind !== "nfs") || !isRequiredMount(subject)) return [];
-    return [["mounts", `${subject} ${kind === "mount" ? "is not mounted" : "cannot be accessed"}`]];
+    return [["mounts", `${subject} ${kind === "mount" ? notMounted : "cannot be accessed"}`]];
   };
   return [
     ...problems.flatMap(ofProblem),
-    ...unmounted.map((target): Symptom => ["mounts", `${target} is not mounted`]),
+    ...unmounted.map((target): Symptom => ["mounts", `${target} ${notMounted}`]),
     ...arrays
-      .filter(({ state }) => failingArrayStates.includes(state))
+      .filter(({ state }) => failingArrayStates.has(state))
       .map(({ percent: _percent, ...array }): Symptom => ["arrays", arrayText(array)]),
   ];
 }

@@ -97,8 +97,8 @@ export class NodeChecks {
   /** Increases whenever `expectedGpus` changes for a node. */
   gpuRevision = (): number => this.#gpuRevision;
 
-  /** Evaluates a report that the tracker has recorded. Returns the checks that have begun to fail. */
-  reported(node: ClusterNode, { hardware, uptimeSeconds }: NodeReport): string[] {
+  /** Evaluates a report that the tracker has recorded. Returns the new failures. */
+  reported(node: ClusterNode, { hardware, uptimeSeconds }: NodeReport): FailedCheck[] {
     if (hardware !== undefined) {
       const reported = summarize(hardware);
       const expected = this.#records.get(node.id)?.expected ?? reported;
@@ -110,7 +110,7 @@ export class NodeChecks {
     }
     const before = new Set(this.#failures.get(node.id)?.map(({ check }) => check));
     this.evaluate(node);
-    return (this.#failures.get(node.id) ?? []).map(({ check }) => check).filter((name) => !before.has(name));
+    return (this.#failures.get(node.id) ?? []).filter(({ check }) => !before.has(check));
   }
 
   /** Processes a heartbeat. `clockMs` is the node's time, if its agent sends it. */

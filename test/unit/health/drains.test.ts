@@ -5,7 +5,7 @@ import { healthWarnings } from "../../../server/doctor/health-checks.ts";
 import { openCore } from "../../../server/head/core.ts";
 import { alarmLimits } from "../../../server/health/alarms.ts";
 import { clockHeartbeats } from "../../../server/health/clocks.ts";
-import { confirmMs } from "../../../server/health/drains.ts";
+import { confirmMs } from "../../../server/health/failures.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { configIn } from "../../support/head-config.ts";
 import { hardwareWith, healthScene } from "../../support/health-scene.ts";
@@ -25,7 +25,7 @@ async function openHead(t: TestContext, state: string, config: string) {
     ...scene,
     core,
     /** Lets time pass, and returns the drains. */
-    after: async (ms: number = confirmMs): Promise<string[]> => {
+    after: async (ms: number = confirmMs.usual): Promise<string[]> => {
       await core.healthDrains.update();
       t.mock.timers.tick(ms);
       await core.healthDrains.update();
@@ -143,6 +143,7 @@ test("required mounts, degraded arrays and full disks drain, and other problems 
   );
   await head.set(
     "n[3-4]",
+    "disks.all.bus=scsi",
     "disks.all.count=3",
     "arrays.data.level=5",
     "arrays.data.disks=all",
@@ -163,7 +164,19 @@ test("required mounts, degraded arrays and full disks drain, and other problems 
   await head.report("n3", { ...problem("mount", "/opt"), storage: storage("rebuilding") });
   await head.report("n4", { ...problem("unit", "cron.service"), storage: storage("degraded") });
   await head.report("n5", { ...problem("disk-space", "/"), storage: storage("degraded") });
-  assert.deepEqual(await head.after(), ["n1:mounts", "n2:mounts", "n4:arrays", "n5:disk-space"]);
+  assert.deepEqual(await head.after(), ["n1:mounts", "n4:arrays"]);
+  assert.deepEqual(await head.after(confirmMs.diskSpace), ["n1:mounts", "n4:arrays", "n5:disk-space"]);
+  assert.ok((await head.after(confirmMs.fileServer)).includes("n2:mounts"));
+});
+
+test("a file server that fails drains no node, although each node probes it only once a minute", async (t) => {
+  const head = await rack(t);
+  await head.set("all", "mounts./data.source=files:/data");
+  const problems = [{ kind: "nfs", subject: "/data", message: "files:/data is not responding" }];
+  await head.report("n1", { problems });
+  assert.deepEqual(await head.after(60_000), []);
+  for (const name of names) await head.report(name, { problems });
+  assert.deepEqual([await head.after(confirmMs.fileServer), head.core.healthDrains.hasAlarms], [[], true]);
 });
 
 test("a clock that stays off drains its node, also through a restart of the head, and a late heartbeat does not", async (t) => {
@@ -234,7 +247,7 @@ test("a check that fails on most nodes raises an alarm and drains none, and the 
   await head.report("n1", { problems: [fans], hardware: hardwareWith({ gpus: 1 }) });
   assert.deepEqual(head.unhealthy(), ["n1:gpus"], "other checks still drain");
   for (const name of ["n1", "n2"]) await head.report(name, { hardware: hardwareWith({ gpus: 2 }) });
-  assert.deepEqual(await head.after(confirmMs), []);
+  assert.deepEqual(await head.after(), []);
   assert.deepEqual([await head.after(alarmLimits.lingerMs), healthDrains.hasAlarms], [["n3:fans"], false]);
 });
 
