@@ -4,10 +4,11 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../common/errors.ts";
 import { type AgentChecks, agentChecks } from "./health/agent-checks.ts";
+import { nvidiaDeviceCreator } from "./health/nvidia-devices.ts";
 import { readText } from "./lib/files.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { authorityOf, loadConfig } from "./config.ts";
-import type { JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
+import type { Hardware, JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
 import { connectHead } from "./session/head-client.ts";
 import { connectHeartbeats } from "./session/heartbeat-client.ts";
 import { Joining } from "./membership/joining.ts";
@@ -170,6 +171,7 @@ async function run(): Promise<void> {
 class NodeMachine extends System {
   readonly #ports: readonly string[];
   readonly #rootKeeper: RootKeeper;
+  readonly #createNvidiaDevices = nvidiaDeviceCreator(runBriefly);
   readonly jobs: () => JobsReport | undefined;
   readonly problems: () => readonly NodeProblem[];
   readonly pendingChecks: () => readonly string[];
@@ -186,6 +188,12 @@ class NodeMachine extends System {
     this.pendingChecks = pendingChecks;
     this.jobs = jobs;
     this.#ports = ports;
+  }
+
+  override hardware(): Hardware {
+    const hardware = super.hardware();
+    this.#createNvidiaDevices(hardware.gpus);
+    return hardware;
   }
 
   missingPorts(): readonly string[] {

@@ -57,6 +57,8 @@ export class GpuProbe {
   #scannedAtEvent: string | undefined;
   /** NVIDIA's driver takes its locks to print this information, and a hung GPU would block the agent, so it is read once. */
   readonly #nvidiaFacts = new Map<string, DriverFacts>();
+  /** The addresses of the GPUs that did not respond at the last `read`. */
+  #silent: ReadonlySet<string> = new Set();
   readonly #pciNames = new Map<string, string | undefined>();
 
   constructor(root: string) {
@@ -64,7 +66,9 @@ export class GpuProbe {
   }
 
   read(): GpuReport[] {
-    return this.#gpus().map((gpu) => {
+    const gpus = this.#gpus();
+    this.#silent = new Set(gpus.filter((gpu) => !this.#responds(gpu)).map(({ pciAddress }) => pciAddress));
+    return gpus.map((gpu) => {
       const driver = this.#driver(gpu);
       const facts = this.#driverFacts(gpu, driver);
       const model = facts?.model ?? this.#pciName(gpu.pciId);
@@ -75,17 +79,20 @@ export class GpuProbe {
         ...(model && { model }),
         ...(driver && { driver }),
         ...(driverVersion && { driverVersion }),
-        ...(deviceFile !== undefined && this.#responds(gpu) && { deviceFile }),
+        ...(deviceFile !== undefined && !this.#silent.has(gpu.pciAddress) && { deviceFile }),
       };
     });
   }
 
-  /** Changes when a GPU, its driver or its device file appears or disappears. Without GPUs, it reads one file. */
+  /** Changes when a GPU, its driver or its device file appears or disappears, and when a GPU responds again. Without GPUs, it reads one file. */
   outline(): string {
     return this.#gpus()
       .map((gpu) => {
         const driver = this.#driver(gpu);
-        return [gpu.pciAddress, driver, this.#existing(this.#driverFacts(gpu, driver)?.deviceFile)].join(",");
+        const deviceFile = this.#existing(this.#driverFacts(gpu, driver)?.deviceFile);
+        // A healthy GPU does not respond during a reset, and must not stay unusable until the next full read.
+        const isSilent = this.#silent.has(gpu.pciAddress) && !this.#responds(gpu);
+        return [gpu.pciAddress, driver, deviceFile, isSilent].join(",");
       })
       .join(" ");
   }
@@ -152,6 +159,8 @@ export class GpuProbe {
 
   /** A GPU that has fallen off the bus stays in sysfs, but its configuration space reads as all ones. Byte 11 is the base class. */
   #responds({ pciAddress }: PciGpu): boolean {
+    // The read would power up an idle GPU, and block the agent meanwhile (pci_config_pm_runtime_get in the kernel).
+    if (this.#text(`${pciDevices}/${pciAddress}/power/runtime_status`) === "suspended") return true;
     const baseClass = Buffer.alloc(1);
     orUndefined(() => {
       const descriptor = openSync(join(this.#root, pciDevices, pciAddress, "config"), "r");

@@ -14,6 +14,9 @@ import { shortText } from "./short-text.ts";
 /** The parts of the hardware that cannot change while the kernel runs, and so are read once. */
 type FixedHardware = Omit<Hardware, "nics" | "infinibandLinks" | "disks" | "gpus">;
 
+/** The state of an InfiniBand port is a request to the card's firmware, so only one in this many outlines reads it. */
+const outlinesPerInfinibandRead = 3;
+
 /** Reads machine information from /proc and /sys under `root` and passes it to the parsers. */
 export class System {
   readonly #root: string;
@@ -21,6 +24,8 @@ export class System {
   readonly #gpus: GpuProbe;
   #before: CpuTimes = { busy: 0, total: 0 };
   #fixed: FixedHardware | undefined;
+  #outlines = 0;
+  #infinibandOutline: readonly string[] = [];
 
   constructor(root = "/") {
     this.#root = root;
@@ -84,9 +89,12 @@ export class System {
     const nics = this.#list("sys/class/net").map(
       (name) => `${name}=${this.#text(`sys/class/net/${name}/carrier`) ?? ""}`,
     );
+    // A port becomes active only when the subnet manager has found it, which can be after the first report.
+    if (this.#outlines++ % outlinesPerInfinibandRead === 0) this.#infinibandOutline = this.#infinibandLinks();
     // udev makes the links some time after the disk is there.
     return [
       ...nics,
+      ...this.#infinibandOutline,
       ...this.#list("sys/block"),
       ...this.#list("dev/disk/by-path"),
       this.#gpus.outline(),
@@ -115,9 +123,10 @@ export class System {
     };
   }
 
-  /** The Ethernet ports of an RDMA card are also in this class, but they count as NICs. */
+  /** The Ethernet ports of an RDMA card are also in this class, but they count as NICs. An SR-IOV function has no cable of its own. */
   #infinibandLinks(): string[] {
     return this.#list("sys/class/infiniband").flatMap((card) => {
+      if (existsSync(join(this.#root, "sys/class/infiniband", card, "device/physfn"))) return [];
       const ports = `sys/class/infiniband/${card}/ports`;
       return this.#list(ports)
         .filter((port) => this.#text(`${ports}/${port}/link_layer`) === "InfiniBand")

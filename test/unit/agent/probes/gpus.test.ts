@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { setImmediate as settle } from "node:timers/promises";
+import { nvidiaDeviceCreator } from "../../../../agent/health/nvidia-devices.ts";
 import { GpuProbe } from "../../../../agent/probes/gpus.ts";
 import { System } from "../../../../agent/probes/system.ts";
 import { writeTree } from "../../../support/node-root.ts";
@@ -121,16 +123,63 @@ test("a device file that appears, a GPU that stops responding and one that is re
   assert.deepEqual([files(), new Set([...outlines, probe.outline()]).size], [[], 3]);
 });
 
-test("only active InfiniBand ports are links", (t) => {
+test("a GPU that was being reset is noticed when it responds again, and a suspended one is not woken", (t) => {
+  const { plugNvidia, write, probe, root, files } = machine(t);
+  const at = plugNvidia("0000:17:00.0", 0);
+  const setConfig = (byte: number): void => writeFileSync(join(root, at, "config"), Buffer.alloc(64, byte));
+  write({ "dev/nvidia0": "" });
+  setConfig(0xff);
+  assert.deepEqual(files(), [undefined]);
+  const during = probe.outline();
+  setConfig(0x03);
+  assert.notEqual(probe.outline(), during);
+  setConfig(0xff);
+  write({ [`${at}/power/runtime_status`]: "suspended\n" });
+  assert.deepEqual(files(), ["/dev/nvidia0"]);
+});
+
+test("nvidia-smi runs, one at a time, until a GPU with its driver has had a device file", async (t) => {
+  const { plug, plugNvidia, write, probe, root } = machine(t);
+  const commands: string[] = [];
+  const create = nvidiaDeviceCreator(async (argv) => {
+    commands.push(argv.join(" "));
+    return { status: 0, stdout: "", stderr: "" };
+  });
+  plug("0000:06:00.0", "10de:2204:030000", "nouveau");
+  plugNvidia("0000:17:00.0", 0);
+  write({ "dev/nvidia0": "" });
+  create(probe.read());
+  assert.deepEqual(commands, []);
+  plugNvidia("0000:18:00.0", 1);
+  create(probe.read());
+  create(probe.read());
+  assert.deepEqual(commands, ["nvidia-smi --list-gpus"]);
+  await settle();
+  create(probe.read());
+  await settle();
+  write({ "dev/nvidia1": "" });
+  create(probe.read());
+  rmSync(join(root, "dev/nvidia1"));
+  create(probe.read());
+  assert.equal(commands.length, 2);
+});
+
+test("only active InfiniBand ports of real cards are links, and one that becomes active is noticed", (t) => {
   const { write, root } = machine(t);
   const ports = {
     mlx5_0: ["InfiniBand", "4: ACTIVE"],
     mlx5_1: ["InfiniBand", "2: INIT"],
     mlx5_2: ["Ethernet", "4: ACTIVE"],
+    mlx5_3: ["InfiniBand", "4: ACTIVE"],
   };
   for (const [card, [layer = "", state = ""]] of Object.entries(ports)) {
     const at = `sys/class/infiniband/${card}/ports/1`;
     write({ [`${at}/link_layer`]: `${layer}\n`, [`${at}/state`]: `${state}\n` });
   }
-  assert.deepEqual(new System(root).hardware().infinibandLinks, ["mlx5_0/1"]);
+  write({ "sys/class/infiniband/mlx5_3/device/physfn": "" });
+  const system = new System(root);
+  assert.deepEqual(system.hardware().infinibandLinks, ["mlx5_0/1"]);
+  const before = system.outline();
+  write({ "sys/class/infiniband/mlx5_1/ports/1/state": "4: ACTIVE\n" });
+  assert.ok([1, 2, 3].some(() => system.outline() !== before));
 });
