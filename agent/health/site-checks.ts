@@ -17,12 +17,17 @@ type Command = { command: string; intervalSeconds: number; timeoutSeconds: numbe
 type CheckState = {
   /** The command and its time limit. A change of either starts a run at once. */
   definition: string;
-  /** The number of the interval in which the last run started. */
-  slot: number | undefined;
+  /** The start of the last run. */
+  startedMs: number | undefined;
+  /** The runs that may still start early. There are none once the check has passed. */
+  earlyRuns: number;
   run: CheckRun | undefined;
   /** Undefined until the first run has ended. */
   result: CheckResult | undefined;
 };
+
+/** The first run can come before the service that it checks has started. The node must not stay drained for a long interval then. */
+const firstRuns = { count: 20, intervalSeconds: 30 } as const;
 
 /** Runs the commands of the `healthChecks` setting. It has no timer of its own, and does nothing on a node without such checks. */
 export class SiteChecks {
@@ -51,13 +56,23 @@ export class SiteChecks {
       let state = this.#states.get(name);
       if (state?.definition !== definition) {
         state?.run?.kill();
-        state = { definition, slot: undefined, run: undefined, result: state?.result };
+        state = {
+          definition,
+          startedMs: undefined,
+          earlyRuns: firstRuns.count,
+          run: undefined,
+          result: state?.result,
+        };
         this.#states.set(name, state);
       }
-      const slot = Math.floor(this.#deps.nowMs() / (intervalSeconds * 1000));
+      const nowMs = this.#deps.nowMs();
+      const seconds = Math.min(intervalSeconds, state.earlyRuns > 0 ? firstRuns.intervalSeconds : Infinity);
+      const slotOf = (atMs: number): number => Math.floor(atMs / (seconds * 1000));
+      if (state.startedMs !== undefined && slotOf(state.startedMs) === slotOf(nowMs)) continue;
       // Without this wait, a command that cannot be killed would leave another process behind in each interval.
-      if (slot === state.slot || state.run?.isAlive() === true) continue;
-      state.slot = slot;
+      if (state.run?.isAlive() === true) continue;
+      state.startedMs = nowMs;
+      state.earlyRuns = Math.max(0, state.earlyRuns - 1);
       this.#start(state, command, timeoutSeconds);
     }
   }
@@ -81,6 +96,7 @@ export class SiteChecks {
   #start(state: CheckState, command: string, timeoutSeconds: number): void {
     const { run = runCheck, onChange } = this.#deps;
     const record = (result: CheckResult): void => {
+      if (result.kind === "passed") state.earlyRuns = 0;
       if (result.kind === "undecided" || JSON.stringify(result) === JSON.stringify(state.result)) return;
       state.result = result;
       onChange();

@@ -1,14 +1,19 @@
 import { problemText } from "../../../common/contract.ts";
+import { settingsOfCheck, siteCheckDefaults } from "../../../common/health-checks.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { RecordedEvent } from "../../model/boot-record.ts";
 import type { ClusterNode } from "../../model/node.ts";
 import { type Phase, stepIndex } from "../../model/phase.ts";
 import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../model/rollout.ts";
+import { effectiveSettings } from "../../model/settings/effective.ts";
 import { storageFindings } from "../../model/storage-word.ts";
 import { linkTroubles } from "../../tracker/bond-changes.ts";
 import type { UseCaseDeps } from "../deps.ts";
 
-export type HealthDeps = Pick<UseCaseDeps, "tracker" | "storage" | "jobRules" | "bootScripts" | "running">;
+export type HealthDeps = Pick<
+  UseCaseDeps,
+  "directory" | "tracker" | "storage" | "jobRules" | "bootScripts" | "running"
+>;
 
 type Watched = {
   /** The boots that have fetched an overlay. */
@@ -53,9 +58,16 @@ export class NodeHealth {
     return tracker.stateOf(node).phase === "up" && !tracker.hasReportOf(node);
   }
 
+  /** Returns true while the first run of a health check may be under way. A check that is undecided for longer has not failed. */
   #awaitsChecks(node: ClusterNode): boolean {
-    const { tracker } = this.#deps;
-    return tracker.stateOf(node).phase === "up" && (tracker.reportOf(node)?.pendingChecks?.length ?? 0) > 0;
+    const { tracker, directory } = this.#deps;
+    const { phase, phaseSinceMs } = tracker.stateOf(node);
+    const { healthChecks } = effectiveSettings(node, directory);
+    const mayBeRunning = (check: string): boolean => {
+      const { timeoutSeconds = siteCheckDefaults.timeoutSeconds } = settingsOfCheck(healthChecks, check);
+      return this.#clock.nowMs() - phaseSinceMs <= timeoutSeconds * 1000 + rolloutLimits.settleMs;
+    };
+    return phase === "up" && (tracker.reportOf(node)?.pendingChecks ?? []).some(mayBeRunning);
   }
 
   /** Returns the state of a node that is about to receive its reboot order. */

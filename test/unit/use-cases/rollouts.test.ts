@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test, type TestContext } from "node:test";
 import type { NodeProblem } from "../../../common/contract.ts";
+import { siteCheckDefaults } from "../../../common/health-checks.ts";
 import { openCore } from "../../../server/head/core.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";
@@ -134,6 +135,16 @@ test("a wave waits for the first result of each health check", async (t) => {
   await head.advance();
   assert.deepEqual(head.ordered(), []);
   head.report("n1", [], []);
+  await head.advance();
+  assert.deepEqual(head.ordered(), ["n2"]);
+});
+
+test("a health check that stays undecided holds up a wave only for its time limit", async (t) => {
+  const head = await rack(t);
+  await head.start(1);
+  await head.boot("n1", [], 0);
+  t.mock.timers.tick(siteCheckDefaults.timeoutSeconds * 1000 + rolloutLimits.settleMs + 1);
+  head.report("n1", [], ["license"]);
   await head.advance();
   assert.deepEqual(head.ordered(), ["n2"]);
 });

@@ -80,13 +80,27 @@ test("a check runs at once and then at multiples of its interval, and an undecid
   });
   assert.deepEqual(checks.pending(), ["fans"]);
   assert.equal(at(58_000), 1);
-  await finish(0, { kind: "failed", message: "stopped" });
+  await finish(0, { kind: "passed" });
   assert.deepEqual([at(59_000), at(60_000)], [1, 2]);
-  await finish(1, { kind: "undecided" });
-  assert.deepEqual(checks.problems(), [{ kind: "check", subject: "fans", message: "stopped" }]);
+  await finish(1, { kind: "failed", message: "stopped" });
   assert.deepEqual([at(119_000), at(120_000)], [2, 3]);
-  await finish(2, { kind: "passed" });
-  assert.deepEqual([checks.problems(), checks.pending(), scene.changes], [[], [], 2]);
+  await finish(2, { kind: "undecided" });
+  assert.deepEqual(checks.problems(), [{ kind: "check", subject: "fans", message: "stopped" }]);
+  at(180_000);
+  await finish(3, { kind: "passed" });
+  assert.deepEqual([checks.problems(), checks.pending(), scene.changes], [[], [], 3]);
+});
+
+test("a daily check that fails at boot is repeated for ten minutes, or until it passes", async () => {
+  const runsInAnHour = async (passesAt: number): Promise<number> => {
+    const { scene, finish, at } = scheduled({ daily: { command: "a", intervalSeconds: 86_400 } });
+    for (let nowMs = 0; nowMs < 3_600_000; nowMs += 5000) {
+      const last = at(nowMs) - 1;
+      await finish(last, last >= passesAt ? { kind: "passed" } : { kind: "failed", message: "starting" });
+    }
+    return scene.runs.length;
+  };
+  assert.deepEqual([await runsInAnHour(2), await runsInAnHour(Infinity)], [3, 20]);
 });
 
 test("a check that cannot be killed or started fails alone, and is not started a second time", async () => {
