@@ -462,7 +462,8 @@ test("a copy goes on while the active link is cut, and then the next", { timeout
   assert.deepEqual((await json<StatusResponse>("status")).degraded, ["n001"]);
   // An emulated machine may find a link lost that is only late; those that are cut are among them.
   const shown =
-    /no link on ([^;]*)/.exec((await provision("show-node", "n001")).stdout)?.[1]?.split(", ") ?? [];
+    /^bonds .*no link on ([^;\n]*)/m.exec((await provision("show-node", "n001")).stdout)?.[1]?.split(", ") ??
+    [];
   assert.deepEqual(
     cut.filter((port) => !shown.includes(port)),
     [],
