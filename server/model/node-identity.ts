@@ -1,8 +1,5 @@
 import type { IdentityResponse } from "./responses/identities.ts";
-
-/** A TPM's fingerprint is the algorithm of its endorsement key, and the SHA-256 hash of that key in DER format. */
-export const fingerprintPattern = /^(?:ecc|rsa):[\da-f]{64}$/;
-export const fingerprintForm = "ecc: or rsa:, followed by 64 lower-case hexadecimal digits";
+import type { EffectiveSettings } from "./settings/settings.ts";
 
 /** The TPM that a node is bound to. */
 export type Enrolment = {
@@ -10,6 +7,12 @@ export type Enrolment = {
   enrolledAtMs: number;
   /** The node's last boot by kexec, and the state of the PCR in which it opened its secrets. */
   kexec?: { bootId: string; pcrState: string };
+};
+
+/** What determines which machine may boot as a node. */
+export type IdentityRules = {
+  settings: NonNullable<EffectiveSettings["tpm"]>;
+  enrolment: Enrolment | undefined;
 };
 
 /** What a booting machine has shown of its TPM. */

@@ -1,11 +1,4 @@
-import type { Enrolment, IdentityRefusal, TpmClaim } from "../model/node-identity.ts";
-import type { EffectiveSettings } from "../model/settings/settings.ts";
-
-/** What determines which machine may boot as a node. */
-export type IdentityRules = {
-  settings: NonNullable<EffectiveSettings["tpm"]>;
-  enrolment: Enrolment | undefined;
-};
+import type { Enrolment, IdentityRefusal, IdentityRules, TpmClaim } from "../model/node-identity.ts";
 
 /** Returns the fingerprint of the only TPM that the node accepts. The setting takes precedence over the enrolment. */
 export function expectedTpm({ settings, enrolment }: IdentityRules): string | undefined {

@@ -7,13 +7,14 @@ import type { Directory } from "../model/directory.ts";
 import {
   type Enrolment,
   type IdentityRefusal,
+  type IdentityRules,
   type RefusedBoot,
   refusalText,
 } from "../model/node-identity.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { IdentityResponse } from "../model/responses/identities.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
-import { allowsPcrState, expectedTpm, type IdentityRules, needsTpm, refusalOf } from "./decide.ts";
+import { allowsPcrState, expectedTpm, needsTpm, refusalOf } from "./decide.ts";
 import { decodeEvidence, type Evidence } from "./evidence.ts";
 import { makeCredential } from "./make-credential.ts";
 import { parseTicket, type TpmProof } from "./ticket.ts";

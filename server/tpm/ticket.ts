@@ -1,4 +1,5 @@
-import { fingerprintPattern, type TpmClaim } from "../model/node-identity.ts";
+import type { TpmClaim } from "../model/node-identity.ts";
+import { fingerprintPattern } from "../model/settings/tpm-fingerprint.ts";
 
 /** The claim of a machine that has opened the head's challenge. `proof` is the secret that was sealed in it. */
 export type TpmProof = { kind: "tpm"; fingerprint: string; pcrState: string; proof: string };

@@ -1,12 +1,16 @@
 import { formatRoundedDuration } from "../../common/time.ts";
-import { type IdentityRefusal, type RefusedBoot, refusalText } from "../model/node-identity.ts";
+import {
+  type IdentityRefusal,
+  type IdentityRules,
+  type RefusedBoot,
+  refusalText,
+} from "../model/node-identity.ts";
 import type { WhyResponse } from "../model/responses/boots.ts";
 import type { IdentityResponse } from "../model/responses/identities.ts";
 
 export type IdentityFacts = {
   identity: IdentityResponse;
-  /** True if the setting `tpm.fingerprint` selects the node's TPM. */
-  isPinned: boolean;
+  rules: IdentityRules;
   /** Newest first. */
   refused: readonly RefusedBoot[];
   bootStartedAtMs: number;
@@ -43,13 +47,15 @@ export function withIdentityFindings(why: WhyResponse, facts: IdentityFacts): Wh
   return { ...why, findings: [...why.findings, ...findings], tryNext: [...why.tryNext, ...advice] };
 }
 
-function adviceFor(refusal: IdentityRefusal, name: string, { identity, isPinned }: IdentityFacts): string[] {
+function adviceFor(refusal: IdentityRefusal, name: string, { rules }: IdentityFacts): string[] {
   const forgery = `otherwise, another machine uses the address of ${name}; find it and switch it off`;
-  const release = isPinned
-    ? `provision set-node ${name} --unset tpm.fingerprint`
-    : identity.method === "tpm"
-      ? `provision enrol-tpm ${name} --forget`
-      : `provision set-node ${name} --setting tpm.required=false`;
+  const isPinned = rules.settings.fingerprint !== undefined;
+  // Each of these alone makes the node need a TPM.
+  const release = [
+    ...(isPinned ? [`provision set-node ${name} --unset tpm.fingerprint`] : []),
+    ...(rules.settings.required === true ? [`provision set-node ${name} --setting tpm.required=false`] : []),
+    ...(rules.enrolment === undefined ? [] : [`provision enrol-tpm ${name} --forget`]),
+  ].join(" && ");
   switch (refusal.kind) {
     case "unapproved":
       return [`if this machine is ${name}: provision enrol-tpm ${name} --fingerprint ${refusal.fingerprint}`];

@@ -104,7 +104,7 @@ export class DiagnoseUseCases {
     if (node === undefined) return withAccess;
     const answer = withIdentityFindings(withAccess, {
       identity: deps.identities.of(node),
-      isPinned: deps.identities.rulesOf(node).settings.fingerprint !== undefined,
+      rules: deps.identities.rulesOf(node),
       refused: deps.identities.refusalsOf(node),
       bootStartedAtMs: boot?.startedAtMs ?? 0,
       nowMs: systemClock.nowMs(),

@@ -1,12 +1,12 @@
 import { AppError } from "../lib/errors.ts";
 import { mapInSlices } from "../lib/steps.ts";
 import { namesText } from "../model/names-text.ts";
-import { fingerprintForm, fingerprintPattern } from "../model/node-identity.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { EnrolTpmRequest } from "../model/requests.ts";
 import type { ChangeResponse } from "../model/responses/changes.ts";
 import type { IdentitySummary } from "../model/responses/identities.ts";
+import { fingerprintForm, fingerprintPattern } from "../model/settings/tpm-fingerprint.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Deps = Pick<UseCaseDeps, "directory" | "identities">;

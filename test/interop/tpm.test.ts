@@ -66,9 +66,11 @@ test("a node's secrets go only to its TPM", async (suite) => {
     await tpm?.reset();
     return succeed(await begin(t, tpm), env);
   };
-  /** Runs the command in a suggestion of `why`. */
-  const follow = (advice = ""): Promise<string> =>
-    provision(...(/: provision (.*)$/.exec(advice)?.[1] ?? assert.fail(advice)).split(" "));
+  /** Runs the commands in a suggestion of `why`. */
+  const follow = async (advice = ""): Promise<void> => {
+    const commands = /: provision (.*)$/.exec(advice)?.[1] ?? assert.fail(advice);
+    for (const command of commands.split(" && provision ")) await provision(...command.split(" "));
+  };
 
   await scenario("a machine without a TPM boots by its address", [], async (t) => {
     await boots(t, undefined);
@@ -176,6 +178,11 @@ test("a node's secrets go only to its TPM", async (suite) => {
     await refused(await begin(t, undefined), /has no TPM/);
     await boots(t, tpm);
     assert.ok((await identity()).enrolledAtMs);
+
+    await provision("set-node", "n1", "--setting", "tpm.required=true");
+    await refused(await begin(t, undefined), /has no TPM/);
+    await follow((await why()).tryNext.find((line) => line.includes("no longer has a TPM")));
+    await boots(t, undefined);
   });
 
   await scenario("with enrol=never, the initrd leaves the TPM alone", ["tpm.enrol=never"], async (t, tpm) => {
@@ -201,6 +208,24 @@ test("a node's secrets go only to its TPM", async (suite) => {
       assert.equal((await identity()).method, "tpm");
     },
   );
+
+  await scenario("a TPM whose memory earlier software has filled still works", [], async (t, tpm) => {
+    const boot = await begin(t, tpm);
+    const { stderr } = await boot.shell("for _ in {1..65}; do tpm2 startauthsession -S left; done");
+    assert.match(stderr, /out of session handles/);
+    await succeed(boot);
+    assert.equal((await identity()).method, "tpm");
+  });
+
+  await scenario("an initrd can repeat its attempt while the head is unavailable", [], async (t, tpm) => {
+    const boot = await begin(t, tpm);
+    await head.stop();
+    const { exitCode } = await boot.fetchOverlay({ PATIENCE_SECONDS: "0" });
+    await head.start();
+    assert.equal(exitCode, 75);
+    await succeed(boot);
+    assert.equal((await identity()).method, "tpm");
+  });
 
   await scenario("an unusable TPM is explained, and stops only a node that needs it", [], async (t, tpm) => {
     await tpm.run("changeauth", "--object-context", "e", "password");

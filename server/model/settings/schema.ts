@@ -2,7 +2,7 @@ import { z } from "zod";
 import { readMac } from "../../lib/read-address.ts";
 import { parseBmcAddress } from "./bmc-address.ts";
 import { listSyntax } from "../../lib/yaml-by-schema.ts";
-import { fingerprintForm, fingerprintPattern } from "../node-identity.ts";
+import { fingerprintForm, fingerprintPattern } from "./tpm-fingerprint.ts";
 import { contentError } from "./file-content.ts";
 import { mountOptionSyntax } from "./mount-options.ts";
 import {

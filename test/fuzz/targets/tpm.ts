@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { unlessMalformed } from "../../../server/lib/errors.ts";
-import { fingerprintPattern } from "../../../server/model/node-identity.ts";
+import { fingerprintPattern } from "../../../server/model/settings/tpm-fingerprint.ts";
 import { decodeEvidence } from "../../../server/tpm/evidence.ts";
 import { makeCredential } from "../../../server/tpm/make-credential.ts";
 import { parseTicket } from "../../../server/tpm/ticket.ts";

@@ -29,7 +29,10 @@ reason() {
 # A machine may be able to prove its identity only once in a boot, so a later run of this script reuses the proof.
 if [[ ! -e $identity && -e ${LIB:-/usr/lib}/provision-identity.sh ]]; then
     . "${LIB:-/usr/lib}/provision-identity.sh"
-    claim=$(identity_claim 2>"$errors") || fail "$(tail -n 1 "$errors")"
+    claim=$(identity_claim 2>"$errors") || {
+        code=$?
+        fail "$(tail -n 1 "$errors")" $((code == 75 ? 75 : 1))
+    }
     printf '%s' "$claim" >"$identity"
 fi
 fields=

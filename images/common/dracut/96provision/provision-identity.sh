@@ -7,7 +7,8 @@ tpm_device=${TPM_DEVICE:-/dev/tpmrm0}
 tpm_limit=${TPM_SECONDS:-120}
 
 # Prints the ticket for the overlay request as a JSON string (server/tpm/ticket.ts). The head decides whether a machine without a usable
-# TPM may boot. Fails, with the reason on standard error, if the head has not accepted the TPM in time.
+# TPM may boot. Fails, with the reason on standard error, if the head has not accepted the TPM in time. After status 75, the head was
+# unavailable, and the caller may try again.
 identity_claim() {
     local PROVISION_TPM=optional PROVISION_TPM_KEYS='ecc rsa' tpm_left=$((tpm_limit * 100)) ticket problem outcome
     # shellcheck source=/dev/null
@@ -19,10 +20,16 @@ identity_claim() {
     mkdir -p -m 0700 "$PROVISION/tpm" && cd "$PROVISION/tpm" || return
     tpm_prove
     outcome=$?
+    # The firmware, or the system before kexec, may have left the TPM without free memory.
+    if ((outcome == 1)) && [[ $problem == *'(0x90'[1235]')'* ]]; then
+        tpm_free_memory
+        tpm_prove
+        outcome=$?
+    fi
     local reason=$problem
-    # Nothing that runs later may open a challenge, so the PCR is extended after a failure too. pcrevent extends every bank.
+    # Nothing after the initrd may open a challenge, so the PCR is extended after a failure too. pcrevent extends every bank.
     echo provision >event
-    if ! tpm pcrevent 15 event && ((outcome == 0)); then
+    if ((outcome != 75)) && ! tpm pcrevent 15 event && ((outcome == 0)); then
         outcome=1 reason=$problem
     fi
     # The TPM has room for few sessions, and kexec does not free them.
@@ -31,8 +38,14 @@ identity_claim() {
     case $outcome in
         0) json "proof $ticket" ;;
         1) json "failed $reason" ;;
-        *) echo "$reason" >&2 && return 1 ;;
+        *) echo "$reason" >&2 && return "$outcome" ;;
     esac
+}
+
+# The resource manager hides the objects of other programs, so this uses the chip's own device.
+tpm_free_memory() {
+    local tpm_device=${tpm_device/tpmrm/tpm} kind
+    for kind in transient-object loaded-session saved-session; do tpm flushcontext "--$kind"; done
 }
 
 # The kernel creates this device only for a TPM 2.0. A driver that is a module may still be loading.
@@ -45,7 +58,8 @@ tpm_appears() {
     done
 }
 
-# Sets $ticket. Otherwise it sets $problem, and returns 1 if the TPM is unusable, or 2 if the boot must end.
+# Sets $ticket. Otherwise it sets $problem, and returns 1 if the TPM is unusable, 2 if the boot must end, or 75 if the head
+# is unavailable.
 tpm_prove() {
     local bank pcr fingerprint state credential proof
     tpm_read_pcr && tpm_create_endorsement_key && tpm_start_gate_session && tpm_create_gate || return 1
@@ -106,7 +120,7 @@ tpm_activate() {
 
 # Writes the head's challenge to the file `response`. Status 409 means that an administrator can still accept this TPM.
 tpm_request_challenge() {
-    local evidence escapes at now started patience status shown
+    local evidence escapes at now started patience outcome status shown
     for ((at = 0; at < ${#pcr}; at += 2)); do escapes+="\\x${pcr:at:2}"; done
     evidence=$({ cat endorsement.public gate.public && printf '%b' "$escapes"; } | base64 --wrap 0)
     tpm_clock started
@@ -118,12 +132,12 @@ tpm_request_challenge() {
         case $status in
             200) return 0 ;;
             400) problem="the head rejects it (${problem#this machine })" && return 1 ;;
-            409) patience=${APPROVAL_SECONDS:-600} ;;
-            '' | 5??) patience=${PATIENCE_SECONDS:-300} ;;
+            409) patience=${APPROVAL_SECONDS:-600} outcome=2 ;;
+            '' | 5??) patience=${PATIENCE_SECONDS:-300} outcome=75 ;;
             *) return 2 ;;
         esac
         tpm_clock now
-        ((now - started < patience * 100)) || return 2
+        ((now - started < patience * 100)) || return "$outcome"
         [[ $problem == "${shown-}" ]] || echo "provision: waiting: $problem" >>"${CONSOLE:-/dev/console}"
         shown=$problem
         if [[ $status == 409 ]]; then sleep "${APPROVAL_POLL_SECONDS:-10}"; else sleep 1; fi
@@ -166,6 +180,8 @@ tpm_explain() {
         *'(0x9a2)'* | *'(0x98e)'*) echo "its endorsement hierarchy has a password; clear the TPM in the firmware setup" ;;
         *'(0x185)'*) echo "its endorsement hierarchy is disabled; enable it in the firmware setup" ;;
         *'(0x921)'*) echo "it is locked after failed authorizations; wait, or clear the TPM in the firmware setup" ;;
+        # A TPM also returns this code if it cannot decrypt a challenge with its RSA key.
+        *'activatecredential(0x101)'*) echo "it cannot open the head's challenge; clear the TPM in the firmware setup" ;;
         *'(0x101)'*) echo "it is in failure mode; switch the machine off and on" ;;
         *)
             errors=${errors#*ERROR: }
