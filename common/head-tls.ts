@@ -15,6 +15,7 @@ export const tunnelTarget = `${headTlsName}:443`;
 
 /** The file beside the agent's configuration that holds the certificate of the cluster's authority. */
 export const authorityFileName = "authority.pem";
+export const authorityOnRoot = `/etc/provision/${authorityFileName}`;
 
 /** `authority` is the only certificate that the client trusts, in PEM. */
 export type HeadTlsTarget = { url: string; authority: string; localAddress?: string | undefined };

@@ -1,9 +1,8 @@
-import { headTlsName } from "../../common/head-tls.ts";
+import { authorityOnRoot, headTlsName } from "../../common/head-tls.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { ImageSystem } from "../model/image-system.ts";
 import type { Templates } from "../template/engine.ts";
 import { type OverlayFile, symbolicLink, textFile } from "./overlay-file.ts";
-import { authorityOnRoot } from "./public-part.ts";
 
 /** How a node reaches the head's network servers. A server that is off is absent. */
 export type HeadServers = {

@@ -1,12 +1,9 @@
-import { authorityFileName } from "../../common/head-tls.ts";
+import { authorityFileName, authorityOnRoot } from "../../common/head-tls.ts";
 import { rootDiskOf } from "../model/settings/root-disk.ts";
 import type { Templates } from "../template/engine.ts";
 import { networkFiles } from "./network/files.ts";
 import { type OverlayFile, textFile } from "./overlay-file.ts";
 import type { OverlayInput } from "./view.ts";
-
-/** The file with which the agent and the journal's sender verify the head. It comes with the private part. */
-export const authorityOnRoot = `/etc/provision/${authorityFileName}`;
 
 const authorityInInitrd = `/provision/${authorityFileName}`;
 const bootEnvironment = "/provision/boot.env";

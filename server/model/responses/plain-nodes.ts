@@ -2,7 +2,7 @@ import { z } from "zod";
 import { flag, named, optionalText, text } from "./fields.ts";
 
 export const plainNodeSchema = named("PlainNode", "A node that needs or allows an exchange without TLS.", {
-  name: text,
+  name: text.describe("The node's name."),
   reason: z
     .enum(["image", "running", "setting"])
     .describe(
