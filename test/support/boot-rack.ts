@@ -248,6 +248,15 @@ export async function openBootRack(
   const heartbeats = new HeartbeatServer({ directory, credentials, nodeReports, refusals });
   if (options.heartbeats === true)
     await heartbeats.start([{ device: "lo", address: "127.0.0.1" as Ipv4, port }]);
+  const overlays = new Overlays({
+    credentials,
+    access,
+    addresses,
+    exchanges,
+    scriptedImage: (node) => bootScripts.scriptedImage(node),
+    publicArchive: (_, bootId) => new Rope([Buffer.from(`boot=${bootId}`)]),
+    secretArchive: async (_, token) => new Rope([options.overlay ?? Buffer.from(`token=${token}`)]),
+  });
   const nodes = nodeFacing(
     {
       registry,
@@ -256,7 +265,6 @@ export async function openBootRack(
       directory,
       credentials,
       access,
-      addresses,
       refusals,
       catalog,
       bootScripts,
@@ -269,15 +277,7 @@ export async function openBootRack(
       exchanges,
       acceptTls: headTls(registry),
       identities: { challenge: () => assert.fail("this rack has no TPMs") },
-      overlays: new Overlays({
-        credentials,
-        access,
-        addresses,
-        exchanges,
-        scriptedImage: (node) => bootScripts.scriptedImage(node),
-        publicArchive: (_, bootId) => new Rope([Buffer.from(`boot=${bootId}`)]),
-        secretArchive: async (_, token) => new Rope([options.overlay ?? Buffer.from(`token=${token}`)]),
-      }),
+      overlays,
     },
     { ...defaultNodeFacingLimits, cacheBytes: 1024 * 1024, ...options.limits },
   );
@@ -315,6 +315,7 @@ export async function openBootRack(
     access,
     addresses,
     exchanges,
+    overlays,
     registry,
     clock,
     catalog,

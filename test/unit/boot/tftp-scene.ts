@@ -1,7 +1,6 @@
 import type { TestContext } from "node:test";
 import type { IpFamily } from "../../../server/boot/boot-urls.ts";
 import { createTftpFiles } from "../../../server/boot/tftp-files.ts";
-import { Rope } from "../../../server/lib/rope.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";
 import { openBootRack } from "../../support/boot-rack.ts";
 
@@ -22,7 +21,6 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
     directory: rack.directory,
     credentials: rack.credentials,
     access: rack.access,
-    addresses: rack.addresses,
     catalog: rack.catalog,
     firmwareOf: ({ mac }) => firmwares.get(mac),
     record: (event) => events.push(event),
@@ -33,7 +31,7 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
       return rack.files === path.slice(0, rack.files.length) ? `file ${path}` : undefined;
     },
     fromBytes: (bytes) => Buffer.from(bytes.subarray()).toString(),
-    overlay: async (_node, token) => new Rope([Buffer.from(`token ${token}`)]),
+    overlays: rack.overlays,
   });
   const open = (path: string, family: IpFamily = "ipv4"): Promise<string | undefined> =>
     files.open(path, clientAddresses[family]);
