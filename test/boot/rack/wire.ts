@@ -80,8 +80,12 @@ export function wireWatch({ paths, provision, on }: BootLab, node: string, mac: 
           "a journal entry": '"__REALTIME_TIMESTAMP":"1',
         };
 
+        // This shows that the capture includes the traffic between nodes, and so that of the job.
+        const control = randomUUID();
+        await on(peer, `echo ${control} >/dev/udp/${node}/9`);
         const appears = await (capture ?? assert.fail("no capture")).stop();
         for (const text of [
+          control,
           "PROVISION_AUTHORITY='",
           "CONNECT head.provision.invalid",
           "Upgrade: provision-updates",
