@@ -12,7 +12,7 @@ const nodesBehind = z.strictObject({
 export type NodesBehind = z.output<typeof nodesBehind>;
 
 export const rotationSchema = named("Rotation", "The latest replacement of a secret.", {
-  secret: rotatedSecretSchema,
+  secret: rotatedSecretSchema.describe("The secret that is replaced."),
   range: optionalText.describe("The range in the request, for `host-key`."),
   by: text.describe("The user who started it."),
   force: flag.describe("True if it continues without running nodes that do not take the secret."),

@@ -10,7 +10,7 @@ import { isComplete, planText, progressText, rotationText } from "./rotation-rep
 
 type Options = { force?: boolean; wait: boolean; timeout?: number };
 
-const description = `Replaces a secret that may have leaked, on the head and on running nodes. Jobs keep running, and the nodes keep their disks. If a node was broken into, power it off or reboot it first, because every running node receives the new secret.
+const description = `Replaces a secret that may have leaked, on the head and on running nodes. Jobs keep running, and the nodes keep their disks. If a node was broken into, reboot it first and wait until it is up. Until then, the intruder can get the new secret with that node's credential.
 
 The head carries out a rotation in steps, and waits after each for all nodes that are up. It continues after Ctrl-C and after its own restart. Nodes that are off or lost get the new secret when they boot or return.`;
 
@@ -36,12 +36,12 @@ const texts: Readonly<Record<RotatedSecret, CommandText>> = {
   },
   "munge-key": {
     summary: "replace the MUNGE key of Slurm",
-    description: `Replaces the MUNGE key, and restarts Slurm's controller and then munged and slurmd on every Slurm node. Running and queued jobs are kept. MUNGE has only one key at a time, so a job or job step that starts during the few seconds in between can fail.`,
+    description: `Stops Slurm's controller, restarts munged and slurmd on every Slurm node with a new MUNGE key, and starts the controller again. Running and queued jobs are kept. Slurm's commands can fail during the pause, and so can an srun in a running job. The controller waits for the nodes for at most one minute.`,
     examples: [["provision rotate munge-key", "replace the key, and wait until all Slurm nodes have it"]],
   },
   authority: {
     summary: "replace the cluster's certificate authority",
-    description: `Creates a new certificate authority, issues new certificates to the head and all running nodes, and makes them refuse those of the old one. Running jobs keep their connections. Create a backup afterwards: running nodes would not trust a head that is restored from an older one.`,
+    description: `Creates a new certificate authority, issues new certificates to the head and all running nodes, and makes them refuse those of the old one. Running jobs keep their connections. Renew your backups on other machines afterwards: running nodes would not trust a head that is restored from an older one.`,
     examples: [
       ["provision rotate authority", "replace the authority"],
       ["provision rotate authority --force", "do not wait for nodes that cannot take the new one"],
@@ -103,7 +103,9 @@ function addSecret(rotate: Command, secret: RotatedSecret, context: CliContext):
     if (json) run.json(result);
     else run.terminal.out(rotation === undefined ? planText(result) : rotationText(rotation));
     if (rotation?.state === "done")
-      run.terminal.err("earlier backups contain the old secret; create a new one with provision backup");
+      run.terminal.err(
+        "earlier backups contain the old secret; renew those on other machines with provision backup DIRECTORY",
+      );
     return rotation === undefined || !wait || isComplete(rotation) ? 0 : 1;
   });
 }
