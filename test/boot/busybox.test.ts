@@ -158,6 +158,14 @@ test(
 
 testRootFile(cluster);
 
+test("Dropbear uses a new host key without a reboot", { timeout: 300_000 }, async () => {
+  const old = (await nodeOf("n002")).sshHostKey;
+  expectSuccess(await provision("rotate", "host-key", "n002"), ["rotate"]);
+  assert.notEqual((await nodeOf("n002")).sshHostKey, old);
+  // This login accepts only the key in the inventory.
+  assert.equal(await on("n002", "hostname"), "n002");
+});
+
 const bootId = "cat /proc/sys/kernel/random/boot_id";
 
 test("another host cannot take over a running node, whose job continues", { timeout: 300_000 }, async (t) => {

@@ -1,16 +1,26 @@
 import assert from "node:assert/strict";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DatabaseSync } from "node:sqlite";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { encodeMessage } from "../../agent/gossip/message.ts";
 import { headTlsName } from "../../common/head-tls.ts";
-import type { NodesResponse } from "../../server/model/responses/nodes.ts";
+import type { NodeResponse, NodesResponse } from "../../server/model/responses/nodes.ts";
 import type { RotationResponse, RotationStartResponse } from "../../server/model/responses/rotations.ts";
 import type { Authority, KeptKeys } from "../../server/model/trust.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
+import { makeAuthority } from "../../server/trust/authority.ts";
+import { backedUpSetting } from "../support/backup-settings.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { identity } from "../support/mesh-scene.ts";
@@ -109,16 +119,11 @@ async function runsJobs(from: string, target: string): Promise<void> {
 /** Reads the secrets from a new backup. */
 async function currentSecrets(): Promise<Secrets> {
   const { file } = JSON.parse(await provision("backup", "--json")) as { file: string };
-  using backup = new DatabaseSync(file, { readOnly: true });
-  const setting = <T>(key: string): T =>
-    JSON.parse(String(backup.prepare("select value from settings where key = ?").get(key)?.["value"])) as T;
-  const hostKey = String(
-    backup.prepare("select ssh_public_key from nodes where name = 'n1'").get()?.["ssh_public_key"],
-  );
+  const { sshHostKey } = await readFromHead<NodeResponse>(at("api.sock"), "/api/v1/nodes/n1");
   return {
-    authority: setting("cluster-authority"),
-    gossip: setting("cluster-keys"),
-    hostKey: hostKey.split(" ")[1] ?? "",
+    authority: backedUpSetting(file, "cluster-authority") as Authority,
+    gossip: backedUpSetting(file, "cluster-keys") as KeptKeys,
+    hostKey: sshHostKey.split(" ")[1] ?? "",
   };
 }
 
@@ -184,15 +189,15 @@ test("jobs run through the rotation of three secrets, and new ones start at any 
     `touch ${at(`${name}.started`)}; until [ -e ${at("release")} ]; do sleep 0.2; done; echo ${name} finished`;
   const jobs = [mexec("n1", "n2", job("one")), mexec("head", "n1", job("two"))];
   await until("the jobs run", () => existsSync(at("one.started")) && existsSync(at("two.started")));
-  let isRotating = true;
+  const ended = new AbortController();
   const rotations = Promise.all([
     provision("rotate", "host-key", "n[1,3]"),
     provision("rotate", "gossip-key"),
     provision("rotate", "authority", "--json"),
-  ]).finally(() => (isRotating = false));
+  ]).finally(() => ended.abort());
   const errors: string[] = [];
   const startJobs = async (from: string, target: string): Promise<void> => {
-    while (isRotating) errors.push((await mexec(from, target, "sleep 0.2")).stderr);
+    while (!ended.signal.aborted) errors.push((await mexec(from, target, "sleep 0.2")).stderr);
   };
   const [[hostKey, , authority]] = await Promise.all([
     rotations,
@@ -210,6 +215,36 @@ test("jobs run through the rotation of three secrets, and new ones start at any 
   assert.deepEqual([rotation?.state, rotation?.current], ["done", names]);
   for (const { log } of agents.values())
     assert.doesNotMatch(log, /gossip: rejected a message from (?:n\d|\S+ \()/);
+});
+
+test("the head backs up the new secrets by itself", async () => {
+  const hasNewAuthority = (name: string): boolean => {
+    const { former, certificate } = backedUpSetting(
+      at(`state/backups/${name}`),
+      "cluster-authority",
+    ) as Authority;
+    return former === undefined && certificate !== leaked.authority.certificate;
+  };
+  await until("an automatic backup has the new authority", () =>
+    readdirSync(at("state/backups")).some((name) => name.endsWith("Z.db") && hasNewAuthority(name)),
+  );
+});
+
+test("an initrd that has booted with the old authority still verifies the head", async () => {
+  const library = join(import.meta.dirname, "../../images/common/dracut/96provision/provision-head.sh");
+  const statusWith = async ({ certificate }: Authority): Promise<string> => {
+    writeFileSync(at("initrd.pem"), certificate);
+    const env = {
+      PROVISION_URL: "http://10.77.0.1:8080/node/3",
+      PROVISION_TOKEN: "none",
+      PROVISION_AUTHORITY: at("initrd.pem"),
+    };
+    // The function that sets the clock must not run on this machine.
+    const script = '. "$0"; keep_time() { :; }; head_request /phase {} /dev/null; echo "$status"';
+    return (await rack.exec(rack.client("n3"), ["bash", "-c", script, library], { env })).stdout;
+  };
+  assert.match(await statusWith(leaked.authority), /^40[13]$/);
+  assert.equal(await statusWith(makeAuthority()), "");
 });
 
 test("the node refuses the old secrets, and accepts the new ones", async () => {
@@ -246,5 +281,8 @@ test("a rotation continues after a crash of the head, and a node that was lost c
   await provision("set-node", "n2", "--setting", "files./etc/motd.content=after");
   await until("live updates still arrive", () => onNode("n2", "/etc/motd") === "after");
   const { nodes } = await readFromHead<NodesResponse>(at("api.sock"), "/api/nodes");
-  assert.deepEqual(nodes[0]?.updates?.rebootFor, []);
+  assert.deepEqual(
+    nodes.map(({ updates }) => updates?.rebootFor),
+    [[], [], undefined],
+  );
 });

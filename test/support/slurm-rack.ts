@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ResultPromise } from "execa";
 import type { GpuReport } from "../../common/gpus.ts";
+import type { ConfigValues } from "../../server/config/template.ts";
 import { createImageCatalog, manifestOf } from "../../server/image/versions.ts";
 import type { SlurmStatusResponse } from "../../server/model/responses/slurm.ts";
 import { createHeadProcess } from "./head-process.ts";
@@ -71,7 +72,10 @@ function topologyXml({ fast, efficient }: Processor): string {
  * Starts a real head with the real slurmctld in a network namespace. The nodes n1 and n2 can run the real slurmd. Their image
  * has Slurm and the packages `more`. It is not built if the tests' image store has these packages already.
  */
-export async function startSlurmRack(more: readonly string[] = mpiPackages) {
+export async function startSlurmRack(
+  more: readonly string[] = mpiPackages,
+  config: Partial<ConfigValues> = {},
+) {
   const images = await privateStore("debian-13");
   const base = createImageCatalog(images.store).find("debian-13");
   const installed = (base && manifestOf(base)?.packages) ?? {};
@@ -85,7 +89,11 @@ export async function startSlurmRack(more: readonly string[] = mpiPackages) {
   const rack = await createRack({
     clients: [1, 2].map((each) => ({ name: `n${each}`, address: `10.77.0.1${each}/24` })),
   });
-  const head = createHeadProcess(rack, directory, { imageStore: images.store, nfsBackend: "none" });
+  const head = createHeadProcess(rack, directory, {
+    imageStore: images.store,
+    nfsBackend: "none",
+    ...config,
+  });
   const provision = async (...words: string[]): Promise<string> => {
     const { exitCode, stdout, stderr } = await head.provision(...words);
     assert.equal(exitCode, 0, stdout + stderr);
