@@ -26,14 +26,16 @@ fi
 # tpm2 links libcurl for one command that the initrd does not use. With its dependencies, that library would add about 4 MB to every boot
 # and slow down each call, so the initrd gets a stub. Without a compiler for the image's architecture, it gets the real library.
 stub_libcurl() {
-    local compiler=x86_64-linux-gnu-gcc directory=/usr/lib/provision/tpm names
+    local compiler=x86_64-linux-gnu-gcc directory=/usr/lib/provision/tpm names library
     [[ ! -e $root/usr/lib/ld-linux-aarch64.so.1 ]] || compiler=aarch64-linux-gnu-gcc
     [[ -x $root/usr/bin/tpm2 ]] && command -v $compiler >/dev/null || return 0
-    names=$(tr '\0' '\n' <"$root/usr/bin/tpm2" | grep -axE 'curl_[a-z_]+|CURL_[A-Z]+_[0-9]+' | sort -u) || return 0
+    names=$(tr '\0' '\n' <"$root/usr/bin/tpm2" | grep -axE 'curl_[a-z_]+|CURL_[A-Z]+_[0-9]+|libcurl[a-z-]*\.so\.[0-9]+' | sort -u) || return 0
+    # Debian has one libcurl for each TLS library.
+    library=$(grep -m 1 ^libcurl <<<"$names") || return 0
     mkdir -p "$root$directory"
     sed -n 's/^CURL_.*/& { global: *; };/p' <<<"$names" >"$root$directory/versions"
     sed -n 's/^curl_.*/void &(void) { __builtin_trap(); }/p' <<<"$names" \
-        | $compiler -x c - -shared -nostdlib -s -Wl,-soname,libcurl.so.4,--version-script,"$root$directory/versions" -o "$root$directory/libcurl.so.4" \
+        | $compiler -x c - -shared -nostdlib -s -Wl,-soname,"$library",--version-script,"$root$directory/versions" -o "$root$directory/$library" \
         && chroot "$root" env LD_LIBRARY_PATH=$directory LD_BIND_NOW=1 /usr/bin/tpm2 rc_decode 0 >/dev/null \
         || rm -r "${root:?}$directory"
     rm -f "$root$directory/versions"

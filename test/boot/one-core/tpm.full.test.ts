@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync } from "node:fs";
+import { globSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
@@ -51,6 +51,11 @@ test("root on the running node cannot open what was sealed for its boot", long, 
   await execa("sh", ["-c", `zstd -dc "$0" | cpio -id --quiet; mkdir -p dev proc tmp; chmod 755 .`, initrd], {
     cwd,
   });
+  assert.deepEqual(
+    globSync("usr/lib/*-linux-gnu/libcurl*", { cwd }),
+    [],
+    "the initrd has only the stub of libcurl",
+  );
   assert.match(await openAsRoot("boot"), /policy check failed/);
   // The same steps succeed under a policy for the PCR's present value, which the head does not accept.
   assert.equal(await openAsRoot("present"), "opened");
