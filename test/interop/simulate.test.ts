@@ -66,6 +66,14 @@ test("a node is walked by each firmware against a twin, and its own head does no
 
 test("where no head runs, the inventory is walked from its store: a kernel that is missing is said in words", async (t) => {
   const head = await headWithNodes(t);
+  // Simulated machines have no TPM, and must still boot as nodes that need one.
+  for (const words of [
+    ["enrol-tpm", "n1", "--fingerprint", `ecc:${"5a".repeat(32)}`],
+    ["add-group", "sealed", "--setting", "tpm.required=true"],
+    ["set-node", "n2", "--group", "sealed"],
+    ["set-node", "n3", "--setting", "tpm.required=true"],
+  ])
+    assert.equal((await head.provision(...words)).exitCode, 0, words.join(" "));
   const whole = await head.provision("simulate", "--inventory", "--pace", "0", "--json");
   assert.equal(whole.exitCode, 0, whole.stderr);
   assert.equal((JSON.parse(whole.stdout) as SimulationReport).head?.onRecord, 3);

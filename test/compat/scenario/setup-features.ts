@@ -31,6 +31,10 @@ ports: { logs: 8515 }
 `;
 
 const featureClusterFile = `version: 1
+groups:
+  sealed:
+    settings:
+      tpm: { required: true, enrol: approval, fingerprint: "ecc:${"5a".repeat(32)}" }
 nodes:
   n006:
     macs: ["52:54:00:00:00:06"]

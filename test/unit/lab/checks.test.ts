@@ -36,6 +36,13 @@ test("a machine with everything has no fault", () => {
   assert.deepEqual(labFaults(needs, good), []);
 });
 
+test("swtpm is needed only for machines with a TPM", () => {
+  const without: LabHost = { ...good, findProgram: (name) => (name === "swtpm" ? undefined : name) };
+  assert.deepEqual(labFaults(needs, without), []);
+  const machines = machinesOf({ ...plainHardware("bios"), tpm: true });
+  assert.deepEqual(labFaults({ ...needs, machines }, without).map(errorLocation), ["swtpm"]);
+});
+
 test("everything that is missing is told at once", () => {
   const bad: LabHost = {
     isRoot: false,
