@@ -11,9 +11,9 @@ import { effectiveSettings } from "../model/settings/effective.ts";
 import type { SlurmSetup } from "../model/slurm.ts";
 import type { Contribution, FileSource } from "../nodeconfig/file-sources.ts";
 import { cgroupConf } from "./conf-options.ts";
-import { isDefaultsName, parseConf } from "./conf-syntax.ts";
+import { isDefaultsName } from "./conf-syntax.ts";
 import { SlurmDrains } from "./drains.ts";
-import { type GpuNode, gresConf, parametersWithGpus } from "./gres.ts";
+import { describesGpus, type GpuNode, gresConf, parametersWithGpus } from "./gres.ts";
 import { furtherFiles, type LastGood } from "./last-good.ts";
 import { type SlurmLayout, slurmLayout } from "./layout.ts";
 import { withRestrictedLogins } from "./logins.ts";
@@ -132,9 +132,7 @@ export class SlurmCluster {
   ): Promise<Pick<LastGood, "conf" | "generated" | "hasAccounting">> {
     const { directory, hardwareOf, acceptedGpus } = this.#deps;
     const hardware = await hardwareOf(members.map(({ id }) => id));
-    // A site that sets GresTypes can have its gres.conf in the image.
-    const detectsGpus =
-      !site.files.some(({ name }) => name === "gres.conf") && !parseConf(site.conf).settings.has("grestypes");
+    const detectsGpus = describesGpus(site, this.#setup ?? {});
     const gpuNodes: GpuNode[] = [];
     const nodes = await mapInSlices(members, (node): SlurmNode => {
       const { slurm: { parameters = [] } = {}, files } = effectiveSettings(node, directory);

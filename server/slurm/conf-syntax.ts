@@ -38,6 +38,11 @@ export function pairsOf(line: string): Pairs {
   );
 }
 
+/** Returns true for the values that Slurm reads as true (s_p_handle_boolean in parse_value.c). */
+export function isYes(value = ""): boolean {
+  return /^(?:yes|up|true|1)$/i.test(value);
+}
+
 /** Slurm's host lists are a subset of Provision's ranges. @throws RangeSyntaxError */
 export function expandHostList(text: string): string[] {
   return evaluateRange(text, (operand) => (operand.kind === "names" ? operand.names : []), { lenient: true });

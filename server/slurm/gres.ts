@@ -1,7 +1,9 @@
 import { foldNames } from "../../common/fold-names.ts";
 import { gpuName, type GpuReport, usableGpus } from "../../common/gpus.ts";
 import { naturalOrder } from "../../common/natural-order.ts";
-import { pairsOf } from "./conf-syntax.ts";
+import type { SlurmOptions } from "../model/slurm.ts";
+import { isYes, pairsOf, parseConf } from "./conf-syntax.ts";
+import { contentOf, type Site } from "./site.ts";
 
 export type GpuNode = {
   name: string;
@@ -18,6 +20,18 @@ const gpuResources: readonly string[] = ["gpu", "mps", "shard"];
 
 /** Without these flags, Slurm sets the variables of both vendors, and ROCm then applies the selection twice. */
 const environmentFlags = { nvidia: "nvidia_gpu_env", amd: "amd_gpu_env" } as const;
+
+/** Returns true if Provision writes `Gres` and gres.conf for the cluster. */
+export function describesGpus({ conf, files }: Site, { enforceLimits }: SlurmOptions): boolean {
+  // A site that sets GresTypes can have its gres.conf in the image.
+  if (files.some(({ name }) => name === "gres.conf") || parseConf(conf).settings.has("grestypes"))
+    return false;
+  // The jobs of a cluster from an earlier release request no GPUs, and this key would take the devices away from them.
+  const cgroupConf = files.find(({ name }) => name === "cgroup.conf");
+  const constraint =
+    cgroupConf && parseConf(contentOf(cgroupConf).toString()).settings.get("constraindevices");
+  return enforceLimits !== undefined || !isYes(constraint);
+}
 
 /**
  * Returns the node's parameters with its GPUs in `Gres`. A GPU that has disappeared stays there until the change is accepted,

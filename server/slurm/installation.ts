@@ -20,6 +20,7 @@ const partFiles = {
   slurmdbd: ["/usr/sbin/slurmdbd"],
   databaseServer: ["/usr/sbin/mariadbd"],
   databaseClient: ["/usr/bin/mariadb-dump"],
+  databaseUpgrade: ["/usr/bin/mariadb-upgrade"],
   pam: imageArchitectures
     .flatMap(libraryDirectories)
     .map((directory) => `${directory}/security/pam_slurm_adopt.so`),
@@ -30,15 +31,23 @@ type Part = keyof typeof partFiles;
 /** Every image of a Slurm node needs `base`, because the head runs the controller and the commands from such an image too. */
 const featureParts = {
   base: ["munge", "commands", "controller", "node"],
-  accounting: ["slurmdbd", "databaseServer", "databaseClient"],
+  accounting: ["slurmdbd", "databaseServer", "databaseClient", "databaseUpgrade"],
   logins: ["pam"],
 } as const satisfies Record<string, readonly Part[]>;
 
 export type SlurmFeature = keyof typeof featureParts;
 
 /** Debian's mariadb-server would add a service and a database to every node. */
-const debianDatabase = { databaseServer: "mariadb-server-core", databaseClient: "mariadb-client" };
-const rpmDatabase = { databaseServer: "mariadb-server", databaseClient: "mariadb" };
+const debianDatabase = {
+  databaseServer: "mariadb-server-core",
+  databaseClient: "mariadb-client",
+  databaseUpgrade: "mariadb-server-core",
+};
+const rpmDatabase = {
+  databaseServer: "mariadb-server",
+  databaseClient: "mariadb",
+  databaseUpgrade: "mariadb-server-utils",
+};
 
 /** The package of each part. SchedMD's RPMs have the same names as EPEL's. */
 const packagings = {
@@ -99,7 +108,7 @@ export function missingSlurmPackages(
   extras: readonly SlurmFeature[] = [],
 ): string[] {
   const missing = missingParts(image?.root, ["base", ...extras]);
-  if (image === undefined) return missing.map((part) => packagings.debian[part]);
+  if (image === undefined) return [...new Set(missing.map((part) => packagings.debian[part]))];
   const installed = Object.keys(manifestOf(image)?.packages ?? {});
   const packaging = packagingOf(image.root, installed);
   // An image that has a part of Slurm already has a repository for the rest.
@@ -108,16 +117,16 @@ export function missingSlurmPackages(
     missing.includes("commands") &&
     !installed.includes(epel) &&
     distributionOf(new Tree(image.root)).ids.includes("rhel");
-  return [...(needsEpel ? [epel] : []), ...missing.map((part) => packaging[part])];
+  return [...(needsEpel ? [epel] : []), ...new Set(missing.map((part) => packaging[part]))];
 }
 
 /** Returns those of the packages added to an image that are there for Slurm. EPEL stays if another package may come from it. */
 export function slurmPackagesAmong(added: readonly string[]): string[] {
   // Without slurmdbd, the administrator has added MariaDB for another purpose.
   const known = new Set<string>(
-    Object.values(packagings).flatMap(({ databaseServer, databaseClient, ...ofSlurm }) => [
+    Object.values(packagings).flatMap(({ databaseServer, databaseClient, databaseUpgrade, ...ofSlurm }) => [
       ...Object.values(ofSlurm),
-      ...(added.includes(ofSlurm.slurmdbd) ? [databaseServer, databaseClient] : []),
+      ...(added.includes(ofSlurm.slurmdbd) ? [databaseServer, databaseClient, databaseUpgrade] : []),
     ]),
   );
   const found = added.filter((name) => known.has(name));

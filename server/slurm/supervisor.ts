@@ -10,6 +10,7 @@ import { hostArchitecture } from "../model/image-architecture.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
+import type { AccountingStatus } from "../model/responses/slurm.ts";
 import type { SlurmSetup } from "../model/slurm.ts";
 import { Supervisor } from "../os/supervisor.ts";
 import { pause, unlessAborted } from "../os/timers.ts";
@@ -165,7 +166,7 @@ export class SlurmSupervisor {
   }
 
   /** Returns the state of accounting. It counts as running only once the controller uses it. */
-  accountingStatus(): { running: boolean; detail: string } {
+  accountingStatus(): AccountingStatus {
     const status = this.accounting.status();
     return status.running && !this.#knowsAccounting
       ? { running: false, detail: "waiting for the controller" }

@@ -1,4 +1,4 @@
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { formatTime } from "../../common/time.ts";
 import { systemClock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
@@ -47,8 +47,13 @@ export class BackupUseCases {
   /** Renews the dump that backups copy. If that fails, the backup gets the previous dump, and the result names what it lacks. */
   async #dumpAccounting(mayTakeLong: boolean): Promise<Omission[]> {
     const { slurm, running } = this.#deps;
-    if (slurm.setup?.accounting !== true) return [];
-    const attempt = running()?.slurm?.accounting.dump() ?? Promise.reject(new Error("no head is running"));
+    const { database, dumps, dump } = slurm.layout.accounting;
+    const isOn = slurm.setup?.accounting === true;
+    // The database is kept when accounting is turned off.
+    if (!isOn && !existsSync(dumps)) return [];
+    const accounting = isOn ? running()?.slurm?.accounting : undefined;
+    const attempt =
+      accounting?.dump() ?? Promise.reject(new Error(isOn ? "no head is running" : "accounting is off"));
     const outcome = attempt.then(
       () => ({ error: undefined }),
       (error: unknown) => ({ error: messageOf(error) }),
@@ -59,7 +64,6 @@ export class BackupUseCases {
       error: "the dump is still being written; back up again later",
     };
     if (error === undefined) return [];
-    const { database, dump } = slurm.layout.accounting;
     const dumpedAtMs = statSync(dump, { throwIfNoEntry: false })?.mtimeMs;
     const since = dumpedAtMs === undefined ? "" : ` since ${formatTime(dumpedAtMs)}`;
     return [{ path: database, reason: `Slurm's accounting records${since} (${error})` }];

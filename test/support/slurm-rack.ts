@@ -122,6 +122,7 @@ export async function startSlurmRack(
   return {
     head,
     directory,
+    imageStore: images.store,
     provision,
     status,
     slurm,

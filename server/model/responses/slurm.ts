@@ -29,9 +29,11 @@ export const slurmStatusSchema = z.strictObject({
     .exactOptional()
     .describe("The options of `enable`. Absent while Slurm is disabled."),
   accounting: z
-    .strictObject({ running: flag, detail: text })
+    .strictObject({ running: flag, detail: text, starting: flag.exactOptional() })
     .exactOptional()
-    .describe("The state of MariaDB and slurmdbd. Absent unless accounting is enabled."),
+    .describe(
+      "The state of MariaDB and slurmdbd. `starting` is set during a start without errors. Absent unless accounting is enabled.",
+    ),
   nodes: rows({
     name: text,
     phase: text,
@@ -44,3 +46,4 @@ export const slurmStatusSchema = z.strictObject({
   problems: texts.describe("What keeps Slurm from working, one sentence each."),
 });
 export type SlurmStatusResponse = z.output<typeof slurmStatusSchema>;
+export type AccountingStatus = NonNullable<SlurmStatusResponse["accounting"]>;

@@ -1,5 +1,6 @@
-import { messageOf } from "../../lib/errors.ts";
+import { isDeepStrictEqual } from "node:util";
 import { hostArchitecture } from "../../model/image-architecture.ts";
+import type { AccountingStatus } from "../../model/responses/slurm.ts";
 import type { SlurmSetup } from "../../model/slurm.ts";
 import { readOrEmpty } from "../../os/files.ts";
 import { Supervisor } from "../../os/supervisor.ts";
@@ -15,8 +16,11 @@ export class Accounting {
   readonly #slurmdbd: Supervisor<SlurmdbdInput>;
   /** The root of the image that MariaDB was given. */
   #root: string | undefined;
-  /** The input that slurmdbd was given, as JSON. */
-  #slurmdbdInput: string | undefined;
+  /** False until MariaDB has started or failed with that image. Before that, its supervisor may show a process that is about to stop. */
+  #isRootApplied = false;
+  #slurmdbdInput: SlurmdbdInput | undefined;
+  /** False until slurmdbd has started or failed with that input. */
+  #isInputApplied = false;
   #lacksPackages = false;
   #dump: { done: Promise<void>; cancel: AbortController } | undefined;
   /** The latest stop. A start waits for it, and the controller's loop waits for neither. */
@@ -35,20 +39,19 @@ export class Accounting {
     if (wantedRoot !== this.#root) {
       void this.stop();
       this.#root = wantedRoot;
-      if (wantedRoot !== undefined)
-        this.#afterStop(() => this.#root === wantedRoot && this.#mariadb.apply(wantedRoot));
+      if (wantedRoot !== undefined) void this.#startMariadb(wantedRoot);
       return;
     }
     // Without its database, slurmdbd accepts connections and then fails them. The controller handles its absence better.
     const input =
-      wantedRoot !== undefined && this.#mariadb.status().state === "running"
+      wantedRoot !== undefined && this.#hasDatabase()
         ? { root: wantedRoot, mungeKey, site: readOrEmpty(this.#deps.layout.accounting.siteConf) }
         : undefined;
-    const text = input && JSON.stringify(input);
-    if (text === this.#slurmdbdInput) return;
-    this.#slurmdbdInput = text;
+    if (isDeepStrictEqual(input, this.#slurmdbdInput)) return;
+    this.#slurmdbdInput = input;
+    this.#isInputApplied = false;
     if (input === undefined) this.#stopped = this.#stopped.then(() => this.#slurmdbd.stop());
-    else this.#afterStop(() => this.#slurmdbdInput === text && this.#slurmdbd.apply(input));
+    else void this.#startSlurmdbd(input);
   }
 
   /** Returns true if slurmdbd responds. */
@@ -56,11 +59,11 @@ export class Accounting {
     return this.status().running;
   }
 
-  status(): { running: boolean; detail: string } {
+  status(): AccountingStatus {
     if (this.#lacksPackages) return { running: false, detail: lacksPackages };
-    const programs = { MariaDB: this.#mariadb.status(), slurmdbd: this.#slurmdbd.status() };
-    for (const [name, { state, message }] of Object.entries(programs))
-      if (state !== "running") return { running: false, detail: message ?? `${name} is starting` };
+    if (!this.#hasDatabase()) return notRunning("MariaDB", this.#mariadb.status().message);
+    const { state, message } = this.#slurmdbd.status();
+    if (!this.#isInputApplied || state !== "running") return notRunning("slurmdbd", message);
     return {
       running: true,
       detail: `slurmdbd and MariaDB, with the database in ${this.#deps.layout.accounting.database}`,
@@ -70,8 +73,7 @@ export class Accounting {
   /** Dumps the database for a backup. Calls during a dump share it. @throws if the database is not running, or the dump fails */
   async dump(): Promise<void> {
     const root = this.#root;
-    if (root === undefined || this.#mariadb.status().state !== "running")
-      throw new Error("MariaDB is not running");
+    if (root === undefined || !this.#hasDatabase()) throw new Error("MariaDB is not running");
     if (this.#dump === undefined) {
       const cancel = new AbortController();
       const done = writeDump(this.#deps, root, cancel.signal).finally(() => (this.#dump = undefined));
@@ -85,22 +87,41 @@ export class Accounting {
     if (this.#root === undefined) return this.#stopped;
     this.#root = undefined;
     this.#slurmdbdInput = undefined;
+    this.#isRootApplied = this.#isInputApplied = false;
     const dump = this.#dump;
     dump?.cancel.abort();
-    this.#stopped = this.#stopped.then(async () => {
-      await dump?.done.catch(() => undefined);
-      await this.#slurmdbd.stop();
-      await this.#mariadb.stop();
-    });
+    this.#stopped = this.#stopped
+      .then(() => dump?.done.catch(() => undefined))
+      .then(() => this.#slurmdbd.stop())
+      .then(() => this.#mariadb.stop());
     return this.#stopped;
   }
 
-  /** A start that fails is retried by its supervisor, whose status shows the error. */
-  #afterStop(start: () => Promise<void> | false): void {
-    this.#stopped
-      .then(start)
-      .catch((error: unknown) =>
-        this.#deps.log.debug({ error: messageOf(error) }, "accounting has not started"),
-      );
+  #hasDatabase(): boolean {
+    return this.#isRootApplied && this.#mariadb.status().state === "running";
   }
+
+  /** Never rejects. The supervisor retries a start that fails, and its status shows the error. */
+  async #startMariadb(root: string): Promise<void> {
+    await this.#stopped.catch(() => undefined);
+    if (this.#root !== root) return;
+    await this.#mariadb.apply(root).catch(() => undefined);
+    if (this.#root === root) this.#isRootApplied = true;
+  }
+
+  /** Never rejects, like `#startMariadb`. */
+  async #startSlurmdbd(input: SlurmdbdInput): Promise<void> {
+    await this.#stopped.catch(() => undefined);
+    if (this.#slurmdbdInput !== input) return;
+    await this.#slurmdbd.apply(input).catch(() => undefined);
+    if (this.#slurmdbdInput === input) this.#isInputApplied = true;
+  }
+}
+
+function notRunning(name: string, error: string | undefined): AccountingStatus {
+  return {
+    running: false,
+    detail: error ?? `${name} is starting`,
+    ...(error === undefined && { starting: true }),
+  };
 }

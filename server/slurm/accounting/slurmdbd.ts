@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Log } from "../../lib/log.ts";
 import { replaceFile } from "../../os/files.ts";
 import type { Program } from "../../os/program.ts";
-import { parseConf } from "../conf-syntax.ts";
+import { isYes, parseConf } from "../conf-syntax.ts";
 import { fatalError } from "../daemon-errors.ts";
 import { makeDirectory } from "../files.ts";
 import { type SandboxDeps, sandboxedDaemon } from "../sandbox.ts";
@@ -32,18 +32,28 @@ const fixed: Readonly<Record<string, string | number>> = {
   StorageLoc: databaseAccess.name,
 };
 
+const archiveKeys = ["Events", "Jobs", "Resvs", "Steps", "Suspend", "TXN", "Usage"].map(
+  (kind) => `Archive${kind}`,
+);
+
 /** slurmdbd has a munged of its own, so that it works while the controller restarts. */
 const startScript = `mkdir /run/munge
 munged --force --key-file=${settingsDirectory}/munge.key --pid-file=/run/munged.pid --seed-file=/run/munged.seed --log-file=/run/munged.log
 exec slurmdbd -D`;
 
-/** @throws if the site sets a key that only Provision may set */
+/** @throws if the site sets a key that only Provision may set, or asks for archive files */
 export function slurmdbdConf(site: string): string {
   const { settings } = parseConf(site);
   const reserved = [...Object.keys(fixed), "AuthInfo", "StoragePass", "Include"].filter((key) =>
     settings.has(key.toLowerCase()),
   );
   if (reserved.length > 0) throw new Error(`${reserved.join(", ")} cannot be set in slurmdbd.conf`);
+  // slurmdbd would write the records to the sandbox's temporary directory, and then delete them from the database.
+  const archived = archiveKeys.filter((key) => isYes(settings.get(key.toLowerCase())));
+  if (archived.length > 0)
+    throw new Error(
+      `${archived.join(", ")} cannot be turned on in slurmdbd.conf, because archive files would be lost`,
+    );
   const lines = Object.entries(fixed).map(([key, value]) => `${key}=${value}`);
   // The site's lines come first, so that Slurm's errors have their line numbers.
   return `${[site, ...lines].join("\n")}\n`;

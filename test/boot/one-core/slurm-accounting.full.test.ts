@@ -1,9 +1,19 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { after, before, test } from "node:test";
-import { readOrEmpty } from "../../../server/os/files.ts";
+import { execa } from "execa";
+import { readOrEmpty, replaceFile } from "../../../server/os/files.ts";
 import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
 import { until } from "../../support/until.ts";
 
@@ -64,17 +74,10 @@ before(async () => {
   await rack.report("n1", processor);
   await rack.enable();
   await rack.startSlurmd("n1", processor);
+  await shows(/^idle$/, "sinfo", "-hN", "-n", "n1", "-o", "%T");
 });
 
 after(() => rack.stop());
-
-test("accounting is refused while the site has its own server", async () => {
-  rack.write("slurm.conf", `${withoutCgroups["slurm.conf"]}AccountingStorageHost=elsewhere\n`);
-  const { exitCode, stderr } = await head.provision("slurm", "enable", "--accounting", "--dry-run");
-  rack.write("slurm.conf", withoutCgroups["slurm.conf"]);
-  assert.equal(exitCode, 1);
-  assert.match(stderr, /remove AccountingStorageHost/);
-});
 
 test("running and queued jobs survive when accounting is enabled, and are recorded", async () => {
   await submit("running");
@@ -91,7 +94,10 @@ test("a user runs a job and finds it with sacct, with its memory", async () => {
   await shows(/^idle$/, "sinfo", "-hN", "-n", "n1", "-o", "%T");
   await asUser("srun", "-J", "mine", "-wn1", "sleep", "1");
   await recorded(/^mine\|COMPLETED$/m);
-  assert.match(await asUser("sacct", "-nP", "-o", "JobName,User,MaxRSS"), /^mine\|nobody\|\nsleep\|\|\d+K?$/);
+  assert.match(
+    await asUser("sacct", "-nP", "--noconvert", "-o", "JobName,User,MaxRSS"),
+    /^mine\|nobody\|\nsleep\|\|\d+K?$/,
+  );
   await assert.rejects(asUser("sacctmgr", "-i", "add", "account", "mine"));
 });
 
@@ -138,8 +144,38 @@ test("jobs start while the database is down, also after a restart of the head, a
   await recorded(/^while-down\|COMPLETED$/m);
 });
 
-test("a backup restores the jobs and the accounts on a head without its state", async () => {
+test("a controller that has started before slurmdbd gets new accounts", async () => {
   await slurm("sacctmgr", "-i", "add", "account", "physics");
+  await shows(/Account=physics/, "scontrol", "show", "assoc_mgr", "flags=assoc");
+});
+
+test("jobs start if a new image's MariaDB does not", async () => {
+  const current = join(rack.imageStore, "debian-13/current");
+  const [good, version] = [realpathSync(current), "20990101-00000000"];
+  const bad = join(dirname(good), version);
+  await execa("cp", ["-al", good, bad]);
+  // These replace the files, because their hard links are shared with the tests' image store.
+  const manifest = JSON.parse(readFileSync(join(good, "manifest.json"), "utf8"));
+  replaceFile(join(bad, "manifest.json"), JSON.stringify({ ...manifest, version }));
+  replaceFile(join(bad, "rootfs/usr/sbin/mariadbd"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+  const select = (place: string): void => {
+    symlinkSync(basename(place), `${current}.new`);
+    renameSync(`${current}.new`, current);
+  };
+  select(bad);
+  await until("the controller has the image", async () =>
+    (await rack.status()).controller.detail.endsWith(version),
+  );
+  await accountingIs(/^false MariaDB died/);
+  await runsJob("bad-image");
+  select(good);
+  await until("the controller has its former image", async () =>
+    (await rack.status()).controller.detail.endsWith(basename(good)),
+  );
+  await recorded(/^bad-image\|COMPLETED$/m);
+});
+
+test("a backup restores the jobs and the accounts on a head without its state", async () => {
   const backup = join(directory, "head.db");
   assert.doesNotMatch(await provision("backup", backup), /accounting/);
   await head.stop();
@@ -149,7 +185,8 @@ test("a backup restores the jobs and the accounts on a head without its state", 
   await accountingIs(/^true/);
   await runsJob("restored");
   await recorded(/^(?=[^]*^while-down\|COMPLETED$)(?=[^]*^restored\|COMPLETED$)/m);
-  assert.match(await slurm("sacctmgr", "-nP", "show", "account", "format=account"), /physics/);
+  await slurm("sacctmgr", "-i", "add", "user", "nobody", "account=physics");
+  assert.match(await slurm("sacctmgr", "-nP", "show", "assoc", "format=account,user"), /^physics\|nobody$/m);
 });
 
 test("a database of another release of MariaDB is upgraded", async () => {
@@ -169,6 +206,7 @@ test("a queued job starts after accounting is turned off", async () => {
   const id = await slurm("sbatch", "--parsable", "--hold", "-wn1", "--output=/dev/null", "--wrap=true");
   await rack.enable("--no-accounting");
   await shows(/AccountingStorageType += \(null\)/, "scontrol", "show", "config");
+  assert.match(await provision("backup"), /accounting records since .*accounting is off/);
   await slurm("scontrol", "release", id);
   await shows(/^COMPLETED$/, "squeue", "-h", "--states=all", "-j", id, "-o", "%T");
 });
@@ -179,6 +217,10 @@ test("the controller accepts a database that was created again", async () => {
   await head.stop();
   rmSync(accounting, { recursive: true });
   await head.start();
+  await until(
+    "the database is being created",
+    async () => (await rack.status()).accounting?.starting === true,
+  );
   await accountingIs(/^true/);
   await runsJob("fresh");
   await recorded(/^fresh\|COMPLETED$/m);

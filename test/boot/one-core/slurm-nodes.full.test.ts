@@ -176,12 +176,15 @@ test("a node that sleeps can be drained and released", async () => {
   await nodeIs("n1", /^idle~ /);
 });
 
-test("srun powers the node on, and gets its GPU", async () => {
-  const job = slurm("srun", "--gres=gpu:1", "hostname");
+test("srun powers the node on and gets its GPU, also after a restart of the head", async () => {
+  await rack.head.stop();
+  await rack.head.start();
+  await nodeIs("n1", /^idle~ /);
+  const job = slurm("srun", "--gres=gpu:1", "sh", "-c", "echo $(hostname) $CUDA_VISIBLE_DEVICES");
   await powerIs("on");
   stopAgent = await rack.report("n1", processor, gpus);
   await startN1();
-  assert.equal(await job, "n1");
+  assert.equal(await job, "n1 0");
   await awaitSleep();
 });
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GpuReport } from "../../../common/gpus.ts";
-import { type GpuNode, gresConf, parametersWithGpus } from "../../../server/slurm/gres.ts";
+import { describesGpus, type GpuNode, gresConf, parametersWithGpus } from "../../../server/slurm/gres.ts";
+import { textFile } from "../../../server/slurm/site.ts";
 
 const unusable: GpuReport = { vendor: "nvidia", pciAddress: "0000:3b:00.0", pciId: "10de:20b0" };
 const nvidia = (minor: number, model = "NVIDIA A100-SXM4-40GB"): GpuReport => ({
@@ -62,4 +63,18 @@ test("a node's own Gres names the type and keeps other resources, but cannot cla
   assert.deepEqual(parametersWithGpus(withOne), ["Gres=gpu:a100:1,shard:8,scratch:4"]);
   assert.match(linesOf(withOne).join(), / Type=a100 /);
   assert.deepEqual(parametersWithGpus(node({ parameters })), ["Gres=scratch:4"]);
+});
+
+test("a site that describes its GPUs keeps its description", () => {
+  const options = { enforceLimits: true };
+  assert.equal(describesGpus({ conf: "", files: [] }, options), true);
+  assert.equal(describesGpus({ conf: "GresTypes=gpu", files: [] }, options), false);
+  assert.equal(describesGpus({ conf: "", files: [textFile("gres.conf", "")] }, options), false);
+});
+
+test("an upgrade takes no GPU from the jobs of a site that constrains devices", () => {
+  const site = (text: string) => ({ conf: "", files: [textFile("cgroup.conf", text)] });
+  assert.equal(describesGpus(site("ConstrainDevices=yes"), {}), false);
+  assert.equal(describesGpus(site("ConstrainDevices=no"), {}), true);
+  assert.equal(describesGpus(site("ConstrainDevices=yes"), { enforceLimits: true }), true);
 });

@@ -72,14 +72,19 @@ describe("the packages that Slurm needs", () => {
   it("include those of accounting only for the image with the newest Slurm", (context) => {
     const store = temporaryTree(context);
     const add = (name: string, packageVersion: string, more = {}): void =>
-      void storeImage(store, {
+      storeImage(store, {
         name,
         architecture: hostArchitecture,
         files: { ...complete, ...more },
         packages: ["slurm-slurmctld"],
         packageVersion,
       });
-    const accounting = emptyFiles("usr/sbin/slurmdbd", "usr/sbin/mariadbd", "usr/bin/mariadb-dump");
+    const accounting = emptyFiles(
+      "usr/sbin/slurmdbd",
+      "usr/sbin/mariadbd",
+      "usr/bin/mariadb-dump",
+      "usr/bin/mariadb-upgrade",
+    );
     add("old", "24.05.1-1", accounting);
     add("new", "24.11.5-1");
     add("patched", "24.11.1-1", accounting);
@@ -87,7 +92,10 @@ describe("the packages that Slurm needs", () => {
       plannedImages({ joining: ["old"], present }, { accounting: true }, createImageCatalog(store)).map(
         ({ reference, missingPackages }) => [reference, ...missingPackages].join(" "),
       );
-    assert.deepEqual(missing("new"), ["old", "new slurm-slurmdbd mariadb-server mariadb"]);
+    assert.deepEqual(missing("new"), [
+      "old",
+      "new slurm-slurmdbd mariadb-server mariadb mariadb-server-utils",
+    ]);
     assert.deepEqual(missing("new", "patched"), ["old"]);
   });
 });

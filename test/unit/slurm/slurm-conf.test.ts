@@ -114,7 +114,7 @@ it("adds the nodes that must stay on to the site's own list", () => {
   const listOf = (site: string): string[] =>
     slurmConf({ head: { name: "pc1", address: "" }, nodes: [], site, options })
       .split("\n")
-      .filter((line) => /^SuspendExcNodes/.test(line));
+      .filter((line) => line.startsWith("SuspendExcNodes"));
   assert.deepEqual(listOf("#SuspendExcNodes=n9"), ["SuspendExcNodes=n[1,3]"]);
   assert.deepEqual(listOf('SuspendExcNodes="n9" # login'), ['SuspendExcNodes="n9,n[1,3]" # login']);
   assert.deepEqual(listOf("SuspendExcNodes=n[5-9]:2"), ["SuspendExcNodes=n[5-9]:2,n1,n3"]);

@@ -52,6 +52,9 @@ The command fails if jobs would be lost. No reboot is needed.`,
 /** How long `enable` waits for the controller to respond. */
 const startTimeoutMs = 120_000;
 
+/** Creating, importing or converting the accounting database takes minutes on a slow disk. */
+const databaseTimeoutMs = 900_000;
+
 type EnableOptions = InstallOptions &
   Omit<SlurmOptions, "powerOffIdleSeconds"> & { powerOffIdle?: number | false };
 
@@ -179,10 +182,13 @@ async function finish(
 async function nextSteps(run: Run, isRebuilt: boolean): Promise<string[]> {
   if (!(await headListens(run.config().socket))) return ["The controller starts with the head."];
   const signal = run.context.interrupt();
-  const endMs = performance.now() + startTimeoutMs;
+  const beginMs = performance.now();
+  let endMs = beginMs + startTimeoutMs;
   const read = (): Promise<SlurmStatusResponse> => run.head((head) => head.call("GET /api/v1/slurm"));
   let status = await read();
   while ((!status.controller.running || status.accounting?.running === false) && status.nodes.length > 0) {
+    if (status.accounting?.starting === true)
+      endMs = Math.min(performance.now() + startTimeoutMs, beginMs + databaseTimeoutMs);
     if (performance.now() > endMs) {
       const waiting = status.controller.running
         ? `accounting has not started: ${status.accounting?.detail}`
