@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import pLimit from "p-limit";
 import { hostArchitecture } from "../../model/image-architecture.ts";
 import type { AccountingStatus } from "../../model/responses/slurm.ts";
 import type { SlurmSetup } from "../../model/slurm.ts";
@@ -23,8 +24,8 @@ export class Accounting {
   #isInputApplied = false;
   #lacksPackages = false;
   #dump: { done: Promise<void>; cancel: AbortController } | undefined;
-  /** The latest stop. A start waits for it, and the controller's loop waits for neither. */
-  #stopped: Promise<void> = Promise.resolve();
+  /** Runs the stops. A start waits for them, and the controller's loop waits for neither. */
+  readonly #inOrder = pLimit(1);
 
   constructor(deps: MariadbDeps & { address: string }) {
     this.#deps = deps;
@@ -50,7 +51,7 @@ export class Accounting {
     if (isDeepStrictEqual(input, this.#slurmdbdInput)) return;
     this.#slurmdbdInput = input;
     this.#isInputApplied = false;
-    if (input === undefined) this.#stopped = this.#stopped.then(() => this.#slurmdbd.stop());
+    if (input === undefined) void this.#inOrder(() => this.#slurmdbd.stop());
     else void this.#startSlurmdbd(input);
   }
 
@@ -84,17 +85,21 @@ export class Accounting {
 
   /** Stops the programs, and keeps the database. */
   stop(): Promise<void> {
-    if (this.#root === undefined) return this.#stopped;
+    if (this.#root === undefined) return this.#stopsDone();
     this.#root = undefined;
     this.#slurmdbdInput = undefined;
     this.#isRootApplied = this.#isInputApplied = false;
     const dump = this.#dump;
     dump?.cancel.abort();
-    this.#stopped = this.#stopped
-      .then(() => dump?.done.catch(() => undefined))
-      .then(() => this.#slurmdbd.stop())
-      .then(() => this.#mariadb.stop());
-    return this.#stopped;
+    return this.#inOrder(async () => {
+      await dump?.done.catch(() => undefined);
+      await this.#slurmdbd.stop();
+      await this.#mariadb.stop();
+    });
+  }
+
+  #stopsDone(): Promise<void> {
+    return this.#inOrder(() => undefined);
   }
 
   #hasDatabase(): boolean {
@@ -103,7 +108,7 @@ export class Accounting {
 
   /** Never rejects. The supervisor retries a start that fails, and its status shows the error. */
   async #startMariadb(root: string): Promise<void> {
-    await this.#stopped.catch(() => undefined);
+    await this.#stopsDone();
     if (this.#root !== root) return;
     await this.#mariadb.apply(root).catch(() => undefined);
     if (this.#root === root) this.#isRootApplied = true;
@@ -111,7 +116,7 @@ export class Accounting {
 
   /** Never rejects, like `#startMariadb`. */
   async #startSlurmdbd(input: SlurmdbdInput): Promise<void> {
-    await this.#stopped.catch(() => undefined);
+    await this.#stopsDone();
     if (this.#slurmdbdInput !== input) return;
     await this.#slurmdbd.apply(input).catch(() => undefined);
     if (this.#slurmdbdInput === input) this.#isInputApplied = true;
