@@ -34,6 +34,7 @@ export type HeadFacts = {
         images: readonly ImageVersion[];
         faults: readonly ErrorDetail[];
         problems?: readonly StoredProblem[];
+        hasOldSlurmLimits?: boolean;
       }
     | { problem: unknown };
 };
@@ -266,8 +267,15 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
     ),
     imageCheck(config.image, images),
     settingsCheck(config, faults),
+    ...(store.hasOldSlurmLimits === true ? [oldSlurmLimits] : []),
   ];
 }
+
+const oldSlurmLimits = warn(
+  "Slurm's limits",
+  "Provision does not keep jobs to the memory and the GPUs that they request",
+  "provision slurm enable --enforce-limits, or --no-enforce-limits to keep this",
+);
 
 function hasProcess({ running, starting }: StatusResponse): boolean {
   return running || starting === true;

@@ -105,6 +105,12 @@ export class SlurmUseCases {
     }
   }
 
+  /** Earlier releases did not enforce limits, and a cluster keeps that until its administrator has chosen. */
+  hasOldLimits(): boolean {
+    const { setup } = this.#deps.slurm;
+    return setup !== undefined && setup.enforceLimits === undefined;
+  }
+
   async status(): Promise<SlurmStatusResponse> {
     const { config, directory, slurm, tracker, catalog, running } = this.#deps;
     if (slurm.setup === undefined) {

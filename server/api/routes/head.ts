@@ -23,9 +23,10 @@ export const headRoutes = {
     // Errors can quote templates and the content of files.
     role: "admin",
     response: checkSchema,
-    handler: async (_, { cluster, storedData }) => ({
+    handler: async (_, { cluster, storedData, slurm }) => ({
       faults: summarizeErrors(await cluster.check()).map(toErrorDetail),
       problems: storedData.problems(),
+      hasOldSlurmLimits: slurm.hasOldLimits(),
     }),
   }),
   "POST /api/v1/backups": jsonRoute({

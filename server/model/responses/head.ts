@@ -44,20 +44,17 @@ export const statusSchema = named("Status", "The state of the head, and a summar
 });
 export type StatusResponse = z.output<typeof statusSchema>;
 
-const storedProblems = rows({
-  subject: z.enum(["database", "image store", "Slurm's limits"]),
-  message: text,
-  hint: text,
-});
+const storedProblems = rows({ subject: z.enum(["database", "image store"]), message: text, hint: text });
 export type StoredProblem = z.output<typeof storedProblems>[number];
 
 export const checkSchema = z.strictObject({
   faults: rows({ place: text, message: text }).describe(
     "Stored values that the configuration makes invalid.",
   ),
-  problems: storedProblems
-    .exactOptional()
-    .describe("Data that is damaged, unwritable or too new, and outdated defaults."),
+  problems: storedProblems.exactOptional().describe("Data that is damaged, unwritable or too new."),
+  hasOldSlurmLimits: optionalFlag.describe(
+    "True if an earlier release has set up Slurm, and `enforceLimits` has not been chosen since.",
+  ),
 });
 
 export const snapshotSchema = z.strictObject({

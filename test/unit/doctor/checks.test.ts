@@ -177,6 +177,10 @@ describe("doctor on a head", () => {
     assert.equal(check.state, "fail");
     assert.match(check.detail, /\nn0: bonds\.bond0: no\n.*\nn19: bonds\.bond0: no\nand 10 more$/s);
   });
+  it("a Slurm cluster that an earlier release has set up", () => {
+    const store = { status, images: [image], faults: [], hasOldSlurmLimits: true };
+    assert.equal(find(head({ store }), "Slurm's limits").state, "warn");
+  });
   it("no usable NFS server", () => {
     const problem = new AppError("environment", "no usable NFS server", {
       hint: "apt-get install nfs-ganesha",

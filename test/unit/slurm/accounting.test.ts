@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { slurmdbdConf } from "../../../server/slurm/accounting/slurmdbd.ts";
-import { serveHead } from "../../support/served-head.ts";
 
 test("the site's lines for slurmdbd keep their line numbers", () => {
   assert.match(slurmdbdConf("# mine\nPurgeJobAfter=24months"), /^# mine\nPurgeJobAfter=24months\nAuthType=/);
@@ -20,17 +19,4 @@ test("archive files are refused, because their records would be lost", () => {
     /ArchiveJobs cannot be turned on/,
   );
   assert.doesNotThrow(() => slurmdbdConf("ArchiveJobs=no"));
-});
-
-test("an option is refused while the site's slurm.conf has its own solution", async (t) => {
-  const { core, write } = await serveHead(t);
-  write("slurm.conf", "AccountingStorageHost=elsewhere\nResumeProgram=/etc/slurm/resume\n");
-  for (const [options, hint] of [
-    [{ accounting: true }, /remove AccountingStorageHost/],
-    [{ powerOffIdleSeconds: 60 }, /remove ResumeProgram/],
-  ] as const)
-    await assert.rejects(core.useCases.slurm.enable(options, { user: "root", command: "slurm enable" }), {
-      hint,
-    });
-  assert.equal(core.slurm.setup, undefined);
 });

@@ -150,14 +150,14 @@ async function storeOf(
 ): Promise<HeadFacts["store"] & { plainNodes?: readonly PlainNodeResponse[] }> {
   try {
     return await run.head(async (head) => {
-      const [status, images, { faults, problems = [] }] = await Promise.all([
+      const [status, images, check] = await Promise.all([
         head.call("GET /api/v1/status"),
         head.list("GET /api/v1/images"),
         head.call("GET /api/v1/check"),
       ]);
       // A running head of an earlier release does not have this route.
       const plainNodes = await head.list("GET /api/v1/plain-nodes").catch(() => undefined);
-      return { status, images, faults, problems, ...(plainNodes && { plainNodes }) };
+      return { status, images, ...check, ...(plainNodes && { plainNodes }) };
     });
   } catch (problem) {
     return { problem };
