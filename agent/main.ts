@@ -48,8 +48,8 @@ import { System } from "./probes/system.ts";
 const [configFile = "/etc/provision/agent.json", stateDirectory = "/run/provision", root = "/"] =
   process.argv.slice(2);
 
-/** Longer than a healthy head ever takes, shorter than anybody waits for a machine to go down. */
-const farewellLimitMs = 1000;
+/** The last report needs a TLS handshake on a machine that is busy shutting down. BusyBox's rcK waits 3 s for the agent. */
+const farewellLimitMs = 2000;
 
 const diskCheckMs = 2000;
 

@@ -105,7 +105,7 @@ describe("agent bundle", { timeout: 60_000 }, () => {
     assert.deepEqual(await agent.exit, [0, null]);
     assert.match(
       agent.output(),
-      /could not notify the head that this node is shutting down: .*no response within 1000 ms/,
+      /could not notify the head that this node is shutting down: .*no response within 2000 ms/,
     );
     head.reply = () => 204;
   });
