@@ -1,3 +1,4 @@
+import type { NodeProblem } from "../../common/contract.ts";
 import type { GpuReport } from "../../common/gpus.ts";
 import type { NodeJobsResponse } from "./responses/jobs.ts";
 
@@ -14,6 +15,13 @@ export type HardwareSummary = {
 
 /** The hardware that a node is expected to have, and the hardware that it reported last. */
 export type HardwareRecord = { expected: HardwareSummary; reported: HardwareSummary };
+
+/** Returns the health check that has found a problem, or undefined for one that is reported without a check, such as a missing mount. */
+export function checkBehind({ kind, subject }: NodeProblem): string | undefined {
+  if (kind === "hardware" || kind === "check") return subject;
+  if (kind === "clock" || kind === "disk-space") return kind;
+  return kind === "gpu" ? "gpus" : undefined;
+}
 
 /** Describes failed checks in one line: `memory: 384 MiB instead of 512 MiB; fans: fan 2 has stopped (exit status 1)`. */
 export function failuresText(failures: readonly FailedCheck[]): string {

@@ -2,6 +2,7 @@ import { problemText } from "../../../common/contract.ts";
 import { settingsOfCheck, siteCheckDefaults } from "../../../common/health-checks.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { RecordedEvent } from "../../model/boot-record.ts";
+import { checkBehind } from "../../model/health.ts";
 import type { ClusterNode } from "../../model/node.ts";
 import { type Phase, stepIndex } from "../../model/phase.ts";
 import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../model/rollout.ts";
@@ -12,7 +13,7 @@ import type { UseCaseDeps } from "../deps.ts";
 
 export type HealthDeps = Pick<
   UseCaseDeps,
-  "directory" | "tracker" | "storage" | "jobRules" | "bootScripts" | "running"
+  "directory" | "nodeChecks" | "tracker" | "storage" | "jobRules" | "bootScripts" | "running"
 >;
 
 type Watched = {
@@ -125,15 +126,18 @@ export class NodeHealth {
 
   /** Returns a node's problems by their subjects, such as `unit x.service`, because the messages differ from boot to boot. */
   #problemsOf(node: ClusterNode): Map<string, string> {
-    const { tracker, storage } = this.#deps;
+    const { tracker, storage, nodeChecks } = this.#deps;
     const status = tracker.statusOf(node);
+    // A check that only reports must not stop a rollout either. In the configuration of an earlier release, all built-in ones do that.
+    const problems = status.problems.filter((problem) => {
+      const check = checkBehind(problem);
+      return check === undefined || nodeChecks.drains(node, check);
+    });
     const disks = storage.stateOf(node.id);
     const texts = [...(disks === undefined ? [] : storageFindings(disks)), ...linkTroubles(status)];
     return new Map([
       ...texts.map((text) => [text.replaceAll(/\d+ ?%/g, ""), text] as const),
-      ...status.problems.map(
-        (problem) => [`${problem.kind} ${problem.subject}`, problemText(problem)] as const,
-      ),
+      ...problems.map((problem) => [`${problem.kind} ${problem.subject}`, problemText(problem)] as const),
     ]);
   }
 }

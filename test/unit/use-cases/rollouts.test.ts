@@ -149,9 +149,17 @@ test("a health check that stays undecided holds up a wave only for its time limi
   assert.deepEqual(head.ordered(), ["n2"]);
 });
 
+test("a health check that does not drain does not stop a rollout", async (t) => {
+  const head = await rack(t);
+  await head.start(1);
+  await head.boot("n1", [{ kind: "hardware", subject: "cpus", message: "16 instead of 32" }]);
+  assert.deepEqual(head.ordered(), ["n2"]);
+});
+
 test("a problem that the previous agent could not see does not stop a rollout", async (t) => {
   const head = await rack(t);
   const problem = { kind: "gpu", subject: "0000:3b:00.0", message: "has no driver" };
+  await head.inventory.setNodes({ range: "all", settings: ["healthChecks.gpus.drain=true"] });
   head.report("n2", [], []);
   await head.start(1);
   await head.boot("n1", [problem]);
