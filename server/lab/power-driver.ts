@@ -4,6 +4,7 @@ import { AppError, messageOf } from "../lib/errors.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { PowerDriver } from "../model/power.ts";
 import { isRunning } from "../os/processes.ts";
+import { controlMachine } from "./control.ts";
 import { labPower } from "./machines.ts";
 import { labPaths, machinePaths } from "./paths.ts";
 import { type LabMachine, openState } from "./state.ts";
@@ -23,6 +24,11 @@ export function labPowerDriver(lab: string): PowerDriver {
     control: ({ node }) => ({
       state: async () => (isRunning(machineOf(node).process) ? "on" : "off"),
       set: async (state) => void (await labPower(lab, machineOf(node).name, state)),
+      press: async (button) => {
+        const { name } = machineOf(node);
+        if (button === "reset") await labPower(lab, name, "reset");
+        else await controlMachine(machinePaths(paths, name).control, "system_powerdown");
+      },
       // Lab machines boot only from the network.
       bootFromNetwork: async () => {},
     }),

@@ -7,8 +7,16 @@ export type PowerState = (typeof powerStates)[number];
 /** A power state as a BMC reports it. The API shows `powering-on`, `powering-off` and `paused` as `on`. */
 export type PowerReading = PowerState | "powering-on" | "powering-off" | "paused";
 
-export const powerChanges = ["on", "off", "cycle"] as const;
+export const powerChanges = ["on", "off", "cycle", "shutdown", "reset"] as const;
 export type PowerChange = (typeof powerChanges)[number];
+
+/** `shutdown` is a short press of the power button, which the operating system handles. `reset` is the reset button. */
+export type PowerButton = Extract<PowerChange, "shutdown" | "reset">;
+
+/** Returns true for the actions after which a machine boots. */
+export function startsMachine(action: PowerChange): boolean {
+  return action !== "off" && action !== "shutdown";
+}
 
 /** The machine that a power driver (such as IPMI or Redfish) acts on. */
 export type PowerTarget = {
@@ -30,6 +38,8 @@ export type PowerControl = {
   state: () => Promise<PowerReading>;
   /** Switches the power on or off. The BMC may apply the change after this call has returned. */
   set: (state: "on" | "off") => Promise<void>;
+  /** Presses a button of a machine that is on. Absent if the driver cannot do that. */
+  press?: (button: PowerButton) => Promise<void>;
   /** Makes the next boot a network boot, and verifies that the BMC stored this. Absent if the driver cannot choose the boot device. */
   bootFromNetwork?: () => Promise<void>;
   /** Returns whether the BMC is still set to boot from the network. Absent if the driver cannot read the boot device. */

@@ -68,7 +68,7 @@ export type RolloutRequest = z.output<typeof rolloutRequestSchema>;
 
 export const powerRequestSchema = z.strictObject({
   range: z.string().min(1).describe("The nodes, as a range such as `n[001-004],@gpu`."),
-  action: z.enum(powerChanges),
+  action: z.enum(powerChanges).describe("Only `shutdown` lets the operating system stop first."),
   networkBoot: flag.describe("Make the next boot, and only that one, a network boot."),
   staggerSeconds: z
     .number()

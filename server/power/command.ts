@@ -48,6 +48,7 @@ export function commandDriver(
         throw noResponse(`${target.bmc.command} status must print on, off or unknown`);
       },
       set: async (state) => void (await run(target, state)),
+      press: async (button) => void (await run(target, button)),
       bootFromNetwork: async () => void (await run(target, "network-boot")),
     }),
     console: async (target, { onData }) => consoleProgram(program(target, "console"), target.bmc, onData),

@@ -5,9 +5,11 @@ import type { PowerControl } from "../model/power.ts";
 export function fenced(control: PowerControl, fence: Fence | undefined): PowerControl {
   if (fence === undefined) return control;
   const bootFromNetwork = control.bootFromNetwork?.bind(control);
+  const press = control.press?.bind(control);
   return {
     state: () => control.state(),
     set: (state) => fence.confirm().then(() => control.set(state)),
+    ...(press && { press: (button) => fence.confirm().then(() => press(button)) }),
     ...(bootFromNetwork && { bootFromNetwork: () => fence.confirm().then(bootFromNetwork) }),
     ...(control.willBootFromNetwork && { willBootFromNetwork: control.willBootFromNetwork.bind(control) }),
     close: async () => control.close?.(),

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError, messageOf } from "../lib/errors.ts";
-import type { PowerControl, PowerReading, PowerState } from "../model/power.ts";
+import type { PowerButton, PowerControl, PowerReading, PowerState } from "../model/power.ts";
 import type { PowerRequest } from "../model/requests.ts";
 import type { PowerResult } from "../model/responses/power.ts";
 import { cancelled, isFailure, noResponse } from "./failures.ts";
@@ -27,8 +27,8 @@ type Switching = {
   abandoned: AbortSignal;
   /** The hint for a BMC that has not responded when the time is up. */
   silenceHint?: string | undefined;
-  /** Called for each state that the machine has been switched to. */
-  onSwitched?: ((state: "on" | "off") => void) | undefined;
+  /** Called for each state that the machine has been switched to, and for a reset. */
+  onSwitched?: ((state: "on" | "off" | "reset") => void) | undefined;
 };
 
 /** Carries out one request for one machine, and repeats what fails until the time is up. Its methods never reject. */
@@ -46,6 +46,8 @@ export class PowerSwitch {
   /** Whether the latest reading has succeeded, and is newer than the latest request to switch. */
   #isCurrent = false;
   #hasSwitched = false;
+  /** Whether the BMC has accepted a request for a shutdown. */
+  #isShuttingDown = false;
 
   constructor(control: PowerControl, options: Switching) {
     this.#control = control;
@@ -69,6 +71,7 @@ export class PowerSwitch {
     try {
       if (networkBoot && this.#control.bootFromNetwork === undefined)
         throw new AppError("invalid", "this driver cannot choose the boot device");
+      if (action === "shutdown" || action === "reset") return await this.#press(action, networkBoot, dryRun);
       const reading = await this.#firstReading();
       const changed = action !== (reading === "powering-on" ? "on" : reading);
       if (!dryRun && action !== "off") await this.#start(action === "cycle", networkBoot);
@@ -77,6 +80,36 @@ export class PowerSwitch {
     } catch (error) {
       return this.#stopped(this.#explained(error), action === "cycle");
     }
+  }
+
+  /** Never cuts the power. A reset is not confirmed, because a BMC reports the machine as on throughout. */
+  async #press(button: PowerButton, networkBoot: boolean, dryRun: boolean): Promise<PowerOutcome> {
+    const press = this.#control.press?.bind(this.#control, button);
+    if (press === undefined) throw new AppError("invalid", `this driver has no ${button} action`);
+    const state = stateOf(await this.#firstReading());
+    if (state === "off" && button === "reset")
+      throw new AppError("conflict", "the machine is off", { hint: "power the node on instead" });
+    if (state === "off" || dryRun) return { state, changed: state !== "off" };
+    if (button === "shutdown") await this.#shutDown(press);
+    else {
+      if (networkBoot) await this.#setDeviceEarly(false);
+      await this.#persist(press);
+      this.#options.onSwitched?.("reset");
+    }
+    return { state: stateOf(this.#reading), changed: true };
+  }
+
+  async #shutDown(press: () => Promise<void>): Promise<void> {
+    await this.#persist(async () => {
+      // A request that seems to have failed may have worked, and the power button starts a machine that is off.
+      const reading = await this.#read();
+      if (reading !== "off" && reading !== "powering-off") await press();
+    });
+    this.#hasSwitched = true;
+    this.#isShuttingDown = true;
+    if (this.#reading === "unknown") return;
+    await this.#awaitOff();
+    this.#switched("off");
   }
 
   /** Nothing has been set yet, so this request is interrupted as soon as the caller has gone. */
@@ -300,6 +333,12 @@ export class PowerSwitch {
     if (this.#reading === undefined && abandoned.aborted) return cancelled();
     if (this.#lastError !== undefined) return prefixed(limit.message(), this.#lastError);
     if (this.#reading === undefined) return noResponse(limit.message(), silenceHint);
+    if (this.#isShuttingDown) {
+      return noResponse(
+        `the machine is still on ${Math.round(limit.elapsedMs() / 1000)} s after the request to shut down`,
+        "check its state again later, or power it off",
+      );
+    }
     return noResponse(`${limit.message()}; it last reported the state ${this.#reading}`);
   }
 

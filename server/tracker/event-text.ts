@@ -61,6 +61,7 @@ export function textOf(event: BootEvent): string {
     case "stopping": {
       return "is shutting down";
     }
+    case "reset":
     case "powered-on":
     case "powered-off": {
       return `was ${event.kind.replace("-", " ")} by ${event.by}`;

@@ -2,6 +2,7 @@ import { AppError } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
+import { startsMachine } from "../model/power.ts";
 import type { PowerRequest } from "../model/requests.ts";
 import type { WhyResponse } from "../model/responses/boots.ts";
 import type { PowerResponse, PowerResult } from "../model/responses/power.ts";
@@ -24,7 +25,8 @@ type StatusOptions = {
   signal?: AbortSignal | undefined;
 };
 
-type Talk = StatusOptions & Pick<Turn, "kind" | "staggerMs"> & { onSwitched?: (state: "on" | "off") => void };
+type Talk = StatusOptions &
+  Pick<Turn, "kind" | "staggerMs"> & { onSwitched?: (state: "on" | "off" | "reset") => void };
 
 /** Reads and switches the power of nodes. A BMC that fails or hangs affects only the result of its own node. */
 export class PowerUseCases {
@@ -53,9 +55,9 @@ export class PowerUseCases {
    * cycle that has cut the power restores it.
    */
   async change(request: PowerRequest, by: string, signal?: AbortSignal): Promise<PowerResponse> {
-    if (request.action === "off" && request.networkBoot === true) {
+    if (!startsMachine(request.action) && request.networkBoot === true) {
       throw new AppError("invalid", "a network boot cannot be combined with powering off", {
-        faults: [{ path: ["networkBoot"], message: "only for the actions on and cycle" }],
+        faults: [{ path: ["networkBoot"], message: "only for the actions on, cycle and reset" }],
       });
     }
     const { dryRun = false, staggerSeconds = 0 } = request;
@@ -175,12 +177,17 @@ export class PowerUseCases {
     }
   }
 
-  #record(node: ClusterNode, state: "on" | "off", by: string): void {
+  #record(node: ClusterNode, state: "on" | "off" | "reset", by: string): void {
     const { tracker } = this.#deps;
     const subject = tracker.subjectOf(node);
     this.#recent.delete(node.id);
     // Events belong to a boot.
     if (subject !== undefined && tracker.lastBootOf(node) !== undefined)
-      tracker.record({ kind: `powered-${state}`, ...subject, atMs: Date.now(), by });
+      tracker.record({
+        kind: state === "reset" ? state : `powered-${state}`,
+        ...subject,
+        atMs: Date.now(),
+        by,
+      });
   }
 }

@@ -60,6 +60,7 @@ case "$1 $2" in
   "get boot") echo "boot:$(cat boot 2>/dev/null || echo default)" ;;
   "set boot") [ ! -e refuse ] || { echo refused; exit 1; }; [ -e forget ] || echo "$3" >boot; echo "$*" >>calls ;;
   "set power") echo "$3" >power; echo "$*" >>calls ;;
+  "set shutdown") echo 0 >power; echo "$*" >>calls ;;
   *) echo "$*" >>calls ;;
 esac`;
   // The key is not UTF-8, and has bytes that a shell treats specially.
@@ -74,6 +75,15 @@ esac`;
     assert.match(await provision("power", "status", "n1"), /n1 +on/);
     const calls = readFileSync(join(directory, "calls"), "utf8");
     assert.equal(calls, "set power 1\nset boot pxe\nset power 0\nset power 1\n");
+  });
+
+  await t.test("reset and shutdown", async () => {
+    writeFileSync(join(directory, "calls"), "");
+    assert.match(await provision("power", "reset", "n1"), /n1 +reset/);
+    assert.match(await provision("power", "shutdown", "n1"), /n1 +shut down/);
+    await provision("power", "on", "n1");
+    const calls = readFileSync(join(directory, "calls"), "utf8");
+    assert.equal(calls, "set reset 1\nset shutdown 1\nset power 1\n");
   });
 
   for (const [habit, error] of [

@@ -98,6 +98,8 @@ export class RedfishMock {
   readonly switches: string[] = [];
   /** The boot mode of the latest start. */
   bootedMode: string | undefined;
+  /** The reset types that it lists and accepts. */
+  resetTypes = ["On", "ForceOff", "GracefulShutdown", "ForceRestart", "Resume"];
   readonly tokens = new Set<string>();
   readonly requests: string[] = [];
   readonly server = createServer();
@@ -233,7 +235,7 @@ export class RedfishMock {
   }
 
   #system(bootPath: string): object {
-    const allowed = { "ResetType@Redfish.AllowableValues": ["On", "ForceOff", "GracefulShutdown", "Resume"] };
+    const allowed = { "ResetType@Redfish.AllowableValues": this.resetTypes };
     return {
       ...link(system),
       Id: "1",
@@ -295,7 +297,7 @@ export class RedfishMock {
     return this.#quirk === "applies-and-refuses" ? refusal(400, "IDRAC.1.6.SYS444") : { status: 204 };
   }
 
-  /** Like many BMCs, it knows neither `PowerCycle` nor a restart of a machine that is off. */
+  /** Like many BMCs, it does not restart a machine that is off. */
   #reset(requested: string | undefined): Reply {
     if (this.power === "Paused" && requested !== "ForceOff") {
       if (requested === "Resume") this.power = "On";
@@ -304,7 +306,8 @@ export class RedfishMock {
     const aliases: Record<string, string> = this.#quirk === "force-on" ? { ForceOn: "On", On: "" } : {};
     const type = aliases[requested ?? ""] ?? requested;
     if (type === "On" && this.#shows("ignores-on", 1)) return { status: 204 };
-    if (type !== "On" && type !== "ForceOff") return refusal(400, "Base.1.0.ActionParameterNotSupported");
+    if (!this.resetTypes.includes(type ?? "")) return refusal(400, "Base.1.0.ActionParameterNotSupported");
+    if (type !== "On" && type !== "ForceOff") return this.#press(type ?? "");
     if (this.#shows("busy-sys518", 3)) return refusal(500, "IDRAC.2.8.SYS518");
     if (this.#shows("busy-state", 3)) return refusal(400, "iLO.2.14.InvalidOperationForSystemState", false);
     if (type === "On" && this.#shows("conflict-after-off", 3)) return refusal(409, "IDRAC.2.9.PSU502");
@@ -320,6 +323,14 @@ export class RedfishMock {
       return { status: 202, headers: { Location: "/redfish/v1/TaskMonitors/1" } };
     if (this.#quirk !== "slow-power") this.#finish();
     return this.#quirk === "already-there" ? refusal(409, "Base.1.0.NoOperation") : { status: 204 };
+  }
+
+  #press(type: string): Reply {
+    if (this.power === "Off" && type === "PushPowerButton") return this.#reset("On");
+    if (this.power === "Off") return refusal(409, "Base.1.0.NoOperation");
+    if (type === "GracefulShutdown" || type === "PushPowerButton") this.power = "Off";
+    this.switches.push(type);
+    return { status: 204 };
   }
 
   #finish(): void {

@@ -16,7 +16,7 @@ export const powerRoutes = {
     handler: (request, { power, signal }) => power.status(request.range, { signal }),
   }),
   "POST /api/v1/power": jsonRoute({
-    summary: "Power nodes on or off, or power-cycle them",
+    summary: "Power nodes on or off, power-cycle them, shut them down or reset them",
     role: "operator",
     slow: true,
     request: powerRequestSchema,

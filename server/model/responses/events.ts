@@ -75,7 +75,7 @@ const variants = [
   }),
   event(["root", "up"], "The node has mounted its root file system, or finished booting.", { uptimeSeconds }),
   event(["stopping", "returned", "local"], "The node shuts down, is no longer lost, or boots its disk.", {}),
-  event(["powered-on", "powered-off"], "The machine was switched through its BMC.", {
+  event(["powered-on", "powered-off", "reset"], "The machine was switched or reset through its BMC.", {
     by: text.describe("The user who switched it."),
   }),
   event(["failed"], "The node reported that it cannot boot.", { message: text.describe("The error.") }),

@@ -28,6 +28,8 @@ export class IpmiDriver implements PowerDriver {
     return {
       state: () => readPower(ipmitool),
       set: async (state) => void (await ipmitool.run(["chassis", "power", state])),
+      press: async (button) =>
+        void (await ipmitool.run(["chassis", "power", button === "shutdown" ? "soft" : "reset"])),
       bootFromNetwork: () => setNetworkBoot(ipmitool, target.firmware),
       willBootFromNetwork: async () => (await bootProblem(ipmitool, target.firmware)) === undefined,
     };

@@ -1,5 +1,5 @@
 import { AppError } from "../../lib/errors.ts";
-import type { PowerControl, PowerReading, PowerTarget } from "../../model/power.ts";
+import type { PowerButton, PowerControl, PowerReading, PowerTarget } from "../../model/power.ts";
 import { systemId } from "../../model/settings/bmc-address.ts";
 import { noResponse, refused } from "../failures.ts";
 import { BootOverride } from "./boot-override.ts";
@@ -7,8 +7,13 @@ import { isBusy, isSuccess, textAt, valueAt } from "./replies.ts";
 import type { RedfishSession } from "./session.ts";
 import type { HttpReply } from "./transport.ts";
 
-/** The `ResetType`s that reach each state, in order of preference. */
-const resetTypes = { on: ["On", "ForceOn"], off: ["ForceOff"] } as const;
+/** The `ResetType`s of each action, in order of preference. IBM's OpenBMC has no `ForceRestart`. */
+const resetTypes = {
+  on: ["On", "ForceOn"],
+  off: ["ForceOff"],
+  shutdown: ["GracefulShutdown"],
+  reset: ["ForceRestart", "PowerCycle"],
+} as const;
 
 /** The values of `PowerState`, in lower case because some BMCs write `ON`. */
 const readings: ReadonlyMap<string, PowerReading> = new Map([
@@ -44,16 +49,27 @@ export class RedfishSystem implements PowerControl {
     return readingOf(system);
   }
 
-  async set(state: "on" | "off"): Promise<void> {
+  set(state: "on" | "off"): Promise<void> {
+    return this.#reset(state, `power ${state}`);
+  }
+
+  press(button: PowerButton): Promise<void> {
+    return this.#reset(button, button === "reset" ? "reset the machine" : "shut the machine down");
+  }
+
+  async #reset(wanted: keyof typeof resetTypes, what: string): Promise<void> {
     this.#system ??= await this.#read();
     const action = valueAt(this.#system, "Actions", "#ComputerSystem.Reset");
     const path = textAt(action, "target");
     if (path === undefined) throw refused("the BMC offers no action to switch the power");
-    const isResumed = state === "on" && readingOf(this.#system) === "paused";
-    const types = [...(isResumed ? ["Resume"] : []), ...resetTypes[state]];
+    const isResumed = wanted === "on" && readingOf(this.#system) === "paused";
+    const types = [...(isResumed ? ["Resume"] : []), ...resetTypes[wanted]];
     // The list may be absent, or depend on the present state.
     const allowed = new Set([valueAt(action, "ResetType@Redfish.AllowableValues")].flat());
     const listed = types.filter((type) => allowed.has(type));
+    // HPE iLO 4 has only this type for a shutdown. It is never tried after a refusal, because it starts a machine that is off.
+    if (wanted === "shutdown" && listed.length === 0 && allowed.has("PushPowerButton"))
+      listed.push("PushPowerButton");
     let first: HttpReply | undefined;
     for (const type of listed.length > 0 ? listed : types) {
       const reply = await this.#session.call({ method: "POST", path, body: { ResetType: type } });
@@ -61,7 +77,7 @@ export class RedfishSystem implements PowerControl {
       first ??= reply;
       if (reply.status !== 400 || isBusy(reply)) break;
     }
-    if (first !== undefined) throw this.#session.failure(`power ${state}`, first);
+    if (first !== undefined) throw this.#session.failure(what, first);
   }
 
   async bootFromNetwork(): Promise<void> {

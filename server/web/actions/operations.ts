@@ -1,5 +1,5 @@
 import type { JobRulesChange } from "../../model/requests.ts";
-import type { PowerChange } from "../../model/power.ts";
+import { type PowerChange, startsMachine } from "../../model/power.ts";
 import type { PowerResult } from "../../model/responses/power.ts";
 import type { Values } from "../text.ts";
 import type { Action } from "./action.ts";
@@ -22,14 +22,22 @@ function jobRule(
   };
 }
 
-const powerTexts: Readonly<Record<PowerChange, { planned: string; done: string }>> = {
+const cutNote = "The power is cut without a shutdown. Running jobs are lost.";
+
+const powerTexts: Readonly<Record<PowerChange, { planned: string; done: string; note?: string }>> = {
   on: { planned: "power on", done: "powered on" },
-  off: { planned: "power off", done: "powered off" },
-  cycle: { planned: "power off, then on", done: "power-cycled" },
+  off: { planned: "power off", done: "powered off", note: cutNote },
+  cycle: { planned: "power off, then on", done: "power-cycled", note: cutNote },
+  shutdown: { planned: "shut down", done: "shut down", note: "Running jobs are stopped." },
+  reset: {
+    planned: "reset",
+    done: "reset",
+    note: "The machine restarts without a shutdown. Running jobs are lost.",
+  },
 };
 
 function power(verb: string, action: PowerChange): Action {
-  const { planned, done } = powerTexts[action];
+  const { planned, done, note } = powerTexts[action];
   const plannedFor = ({ state }: PowerResult): string => (state === "off" ? powerTexts.on.planned : planned);
   return {
     route: "POST /api/v1/power",
@@ -38,7 +46,7 @@ function power(verb: string, action: PowerChange): Action {
     isDestructive: action !== "on",
     skipsRecheck: true,
     options: [
-      ...(action === "off" ? [] : [{ name: "networkBoot", label: "Make the next boot a network boot" }]),
+      ...(startsMachine(action) ? [{ name: "networkBoot", label: "Make the next boot a network boot" }] : []),
       { name: "staggerSeconds", label: "Seconds between two nodes", isNumber: true },
     ],
     run: async (values, { useCases, author, dryRun, signal }) => {
@@ -53,7 +61,7 @@ function power(verb: string, action: PowerChange): Action {
         failed: nodes.flatMap(({ name, error, hint }) =>
           error === undefined ? [] : { name, message: hint === undefined ? error : `${error}; try: ${hint}` },
         ),
-        notes: action === "on" ? [] : ["The power is cut without a shutdown. Running jobs are lost."],
+        notes: note === undefined ? [] : [note],
       };
     },
   };
@@ -129,6 +137,8 @@ export const operationActions: Readonly<Record<string, Action>> = {
   "power-on": power("Power on", "on"),
   "power-off": power("Power off", "off"),
   "power-cycle": power("Power-cycle", "cycle"),
+  "power-shutdown": power("Shut down", "shutdown"),
+  "power-reset": power("Reset", "reset"),
   "cancel-reboot": jobRule("Cancel reboot", () => ({ kind: "cancel-reboot" }), {
     title: (values) => `Cancel the reboot of ${values("range")}`,
   }),

@@ -54,7 +54,13 @@ const logs: Step[] = [
 ];
 
 const power: Step[] = [
-  ...["on n006 --network-boot", "cycle n006 --network-boot", "off n006"].flatMap((line) => [
+  ...[
+    "on n006 --network-boot",
+    "reset n006 --network-boot",
+    "shutdown n006",
+    "cycle n006 --network-boot",
+    "off n006",
+  ].flatMap((line) => [
     cli(`power ${line} --dry-run --json`),
     cli(`power ${line} --parallel 2 --stagger 0 --json`),
   ]),

@@ -92,6 +92,7 @@ state=${root}/power/$2.state
 case $1 in
   status) cat "$state" 2>/dev/null || echo off ;;
   on | off) echo "$1" >"$state" ;;
+  shutdown) echo off >"$state" ;;
   console) echo "$2 $BMC_ADDRESS $BMC_PORT $BMC_USER $BMC_PASSWORD $BMC_SYSTEM" && exec cat ;;
 esac
 `;

@@ -21,6 +21,21 @@ test("power switches only what differs, and reports failures per node", async (t
   assert.deepEqual(calls(), ["network-boot n2", "on n2", "on n1", "on n3", "off n1", "on n1"]);
 });
 
+test("shutdown and reset act only on nodes that are on, and appear in the events", async (t) => {
+  const { run, provision, calls, core } = await rack(t);
+  await run("power", "on", "n1");
+  const mac = core.directory.byName("n1")?.macs[0] ?? assert.fail();
+  core.tracker.record({ kind: "offered", mac, atMs: Date.now(), client: "firmware", firmware: "bios" });
+  assert.match(await run("power", "shutdown", "n1", "--dry-run"), /n1 +on; would shut down/);
+  const { stdout, stderr, status } = await provision("power", "reset", "n[1-2]", "--network-boot");
+  assert.match(stdout, /n1 +reset/);
+  assert.match(stderr, /n2: the machine is off\ntry: power the node on/);
+  assert.equal(status, 1);
+  assert.match(await run("power", "shutdown", "n[1-2]"), /n1 +shut down\nn2 +already off/);
+  assert.deepEqual(calls(), ["on n1", "network-boot n1", "reset n1", "shutdown n1"]);
+  assert.match(await run("events", "n1"), /was reset by [^]*was powered off by /);
+});
+
 test("--stagger spaces the starts", async (t) => {
   const { run } = await rack(t);
   const startedAtMs = performance.now();

@@ -79,7 +79,8 @@ while [ -e "$1-$2.hold" ]; do touch "$1-$2.held"; sleep 0.1; done
 case $1 in
   status) cat "$2" 2>/dev/null || echo off ;;
   console) echo "console of $2"; while read -r line; do eval "$line"; done ;;
-  network-boot) echo "$1 $2" >>calls ;;
+  network-boot | reset) echo "$1 $2" >>calls ;;
+  shutdown) echo "$1 $2" >>calls; echo off >"$2" ;;
   *) mkdir busy 2>/dev/null || touch overlap; echo "$1 $2" >>calls; echo "$1" >"$2"; sleep 0.1; rmdir busy; true ;;
 esac
 `;

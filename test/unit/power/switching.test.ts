@@ -256,3 +256,62 @@ it("a head that is deposed during a cycle switches nothing more, and reports tha
   assert.deepEqual(state.calls, ["off"]);
   assert.match(outcome.error ?? "", /left off.*no longer the active head/);
 });
+
+describe("a shutdown or reset", { concurrency: 4 }, () => {
+  const shutdown = { action: "shutdown" } as const;
+  const reset = { action: "reset" } as const;
+  const down = { state: "off", changed: true };
+
+  for (const [change, offered, sent] of [
+    [shutdown, ["PushPowerButton", "GracefulShutdown"], "GracefulShutdown"],
+    [shutdown, ["PushPowerButton"], "PushPowerButton"],
+    [reset, ["PowerCycle", "ForceRestart"], "ForceRestart"],
+    [reset, ["GracefulRestart", "PowerCycle"], "PowerCycle"],
+  ] as const) {
+    it(`sends ${sent} to a Redfish BMC that lists ${offered.join(" and ")}`, async (t) => {
+      const mock = await new RedfishMock().listen(t);
+      mock.resetTypes = ["On", "ForceOff", ...offered];
+      assert.deepEqual(await switchMock(t, mock, change), change === reset ? cycled : down);
+      assert.deepEqual(mock.switches, [sent]);
+    });
+  }
+
+  it("does not cut the power if the BMC refuses", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    mock.resetTypes = ["On", "ForceOff"];
+    assert.match((await switchMock(t, mock, shutdown)).error ?? "", /refused to shut the machine down/);
+    assert.match((await switchMock(t, mock, reset)).error ?? "", /refused to reset the machine/);
+    assert.deepEqual(mock.switches, []);
+  });
+
+  it("does not press the power button again after a lost response", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    mock.resetTypes = ["On", "ForceOff", "PushPowerButton"];
+    mock.intercept = (_route, { ResetType }) => {
+      if (ResetType === undefined || mock.power === "Off") return undefined;
+      mock.power = "Off";
+      return "reset";
+    };
+    assert.deepEqual(await switchMock(t, mock, shutdown), down);
+    assert.deepEqual(mock.switches, []);
+  });
+
+  it("leaves a machine on that ignores the power button", async () => {
+    const { driver, state } = machine(() => {}, { press: async (button) => void state.calls.push(button) });
+    const { error, state: reported } = await switchWith(driver, shutdown, { timing: short });
+    assert.match(error ?? "", /^the machine is still on \d+ s after the request to shut down$/);
+    assert.deepEqual([reported, state.calls], ["on", ["shutdown"]]);
+  });
+
+  it("is refused by a driver without buttons, and by a head that is no longer active", async () => {
+    const { driver, state } = machine(() => {});
+    assert.equal((await switchWith(driver, reset)).error, "this driver has no reset action");
+    const control: PowerControl = {
+      ...driver.control(),
+      press: async (button) => void state.calls.push(button),
+    };
+    const deposed = fenced(control, { holds: () => true, confirm: () => Promise.reject(notActiveError()) });
+    assert.notEqual((await switchWith({ control: () => deposed }, reset)).error, undefined);
+    assert.deepEqual(state.calls, []);
+  });
+});

@@ -8,6 +8,14 @@ import type { Run } from "../../run.ts";
 
 export type Pace = { parallel?: number };
 
+const actionTexts: Readonly<Record<PowerChange, readonly [verb: string, done: string]>> = {
+  on: ["power on", "powered on"],
+  off: ["power off", "powered off"],
+  cycle: ["power cycle", "power-cycled"],
+  shutdown: ["shut down", "shut down"],
+  reset: ["reset", "reset"],
+};
+
 /** Sends one request per node, so that there is progress to show and Ctrl-C spares the nodes that have not had their turn. */
 export async function askEach(
   run: Run<Pace>,
@@ -72,9 +80,9 @@ function resultText(
 ): string {
   if (action === undefined) return state;
   if (!changed) return `already ${state}`;
-  if (dryRun) return `${state}; would power ${action}`;
-  if (state === "unknown") return `power ${action} requested; the state cannot be read`;
-  return action === "cycle" ? "power-cycled" : `powered ${state}`;
+  const [verb, done] = actionTexts[action];
+  if (dryRun) return `${state}; would ${verb}`;
+  return state === "unknown" ? `power ${action} requested; the state cannot be read` : done;
 }
 
 function namesOf(results: readonly PowerResult[]): string {

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { limits } from "../../../lib/limits.ts";
-import type { PowerChange } from "../../../model/power.ts";
+import { type PowerChange, powerChanges, startsMachine } from "../../../model/power.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
@@ -54,7 +54,7 @@ const changeTexts: Readonly<Record<PowerChange, CommandText>> = {
   },
   off: {
     summary: "cut the power of nodes",
-    description: `Cuts the power at once, without a shutdown, and waits until the BMCs confirm it. Running jobs and unsaved data are lost; run provision drain first.`,
+    description: `Cuts the power at once, without a shutdown, and waits until the BMCs confirm it. Running jobs and unsaved data are lost; run provision drain first, or use provision power shutdown.`,
     examples: [["provision power off 'n[001-004]'", "power off four nodes"]],
     exitStatus,
   },
@@ -62,6 +62,18 @@ const changeTexts: Readonly<Record<PowerChange, CommandText>> = {
     summary: "power nodes off and on again",
     description: `Cuts the power at once, without a shutdown, and powers the nodes on again. A node that is off is powered on. Running jobs are lost; for a node that still responds, use provision reboot.`,
     examples: [["provision power cycle n003", "restart a node that hangs"]],
+    exitStatus,
+  },
+  shutdown: {
+    summary: "shut nodes down and wait until they are off",
+    description: `Presses the power button of each node, so that its operating system shuts down, and waits up to 90 seconds until the BMC reports that it is off. It never cuts the power. Running jobs are stopped; run provision drain first.`,
+    examples: [["provision power shutdown @compute", "shut a group down before work on the power supply"]],
+    exitStatus,
+  },
+  reset: {
+    summary: "restart nodes as their reset buttons do",
+    description: `Restarts nodes at once, without a shutdown and without cutting the power. It fails for a node that is off. Running jobs are lost; for a node that still responds, use provision reboot.`,
+    examples: [["provision power reset n003", "restart a node that hangs"]],
     exitStatus,
   },
 };
@@ -87,7 +99,7 @@ export function addPower(program: Command, context: CliContext): void {
       return reportPower(run, results);
     },
   );
-  for (const action of ["on", "off", "cycle"] as const) addChange(power, action, context);
+  for (const action of powerChanges) addChange(power, action, context);
 }
 
 function addChange(power: Command, action: PowerChange, context: CliContext): void {
@@ -97,7 +109,8 @@ function addChange(power: Command, action: PowerChange, context: CliContext): vo
     "wait this long between the starts for two nodes",
     parseStagger,
   );
-  if (action !== "off") command.option("--network-boot", "boot from the network, for the next boot only");
+  if (startsMachine(action))
+    command.option("--network-boot", "boot from the network, for the next boot only");
   act<Pace & { networkBoot?: boolean; stagger?: number }>(
     command,
     text,
