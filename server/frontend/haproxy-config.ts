@@ -2,10 +2,10 @@ import { createHash } from "node:crypto";
 import { defaultTimeoutSeconds, type Endpoint, type HttpService } from "../model/http-service.ts";
 
 // Renders haproxy.cfg for HAProxy 2.6 and later. Paths are relative to the front end's directory, so no path that an
-// administrator chose appears in it. Names and check paths have been validated against narrow character sets.
+// administrator chose appears in it. Names, check paths and hosts have been validated against narrow character sets.
 
 /** The part of a service that takes a reload to change. */
-export type Listener = Pick<HttpService, "name" | "port" | "check" | "timeoutSeconds"> & {
+export type Listener = Pick<HttpService, "name" | "port" | "check" | "checkHost" | "timeoutSeconds"> & {
   endpoint: Endpoint;
   /** Name of the head's copy of the certificate and key. */
   pemFile?: string;
@@ -111,7 +111,15 @@ function sections(
 }
 
 function proxyLines(listener: Listener, servers: readonly ServerEntry[]): string[] {
-  const { name, port, endpoint, check, pemFile, timeoutSeconds = defaultTimeoutSeconds } = listener;
+  const {
+    name,
+    port,
+    endpoint,
+    check,
+    checkHost,
+    pemFile,
+    timeoutSeconds = defaultTimeoutSeconds,
+  } = listener;
   const tls = pemFile === undefined ? "" : ` ssl crt ${pemFile} alpn h2,http/1.1`;
   // A socket for both IP versions reports an IPv4 client with a mapped address (RFC 4291, section 2.5.5.2).
   const client = endpoint.address === "::" ? "src,regsub(^::ffff:,)" : "src";
@@ -124,7 +132,7 @@ function proxyLines(listener: Listener, servers: readonly ServerEntry[]): string
     `  http-request set-header X-Forwarded-For %[${client}]`,
     `  http-request set-header X-Forwarded-Proto ${pemFile === undefined ? "http" : "https"}`,
     "  option httpchk",
-    `  http-check send meth GET uri '${check ?? "/"}' ver HTTP/1.1 hdr Host localhost`,
+    `  http-check send meth GET uri '${check ?? "/"}' ver HTTP/1.1 hdr Host ${checkHost ?? "localhost"}`,
     `  http-check expect status ${check === undefined ? "200-499" : "200-399"}`,
     ...servers.map(
       (each) => `  server ${each.name} ${each.address}:${port} weight ${each.weight} ${serverOptions}`,

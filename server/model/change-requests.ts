@@ -109,6 +109,7 @@ export const serviceSchema = z.strictObject({
   port: z.number().exactOptional(),
   listen: text.exactOptional(),
   check: text.nullable().exactOptional(),
+  checkHost: text.nullable().exactOptional(),
   certificate: text.nullable().exactOptional(),
   key: text.nullable().exactOptional(),
   timeoutSeconds: z.number().nullable().exactOptional(),

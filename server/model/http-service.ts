@@ -43,3 +43,8 @@ export function endpointsOverlap(one: Endpoint, other: Endpoint): boolean {
 export function isCheckPath(text: string): boolean {
   return text.length <= 1000 && /^\/(?:[\w\-.~!$&()*+,;=:@/?]|%[0-9a-f]{2})*$/i.test(text);
 }
+
+/** Returns true for a host with an optional port (RFC 9110, section 7.2). HAProxy would expand a percent sign, so none is allowed. */
+export function isCheckHost(text: string): boolean {
+  return /^(?:\w[\w.-]{0,253}|\[[0-9a-f:.]{2,45}\])(?::\d{1,5})?$/i.test(text);
+}

@@ -108,6 +108,16 @@ test("a node that fails its health check gets no requests until it passes again"
   await rack.waitForStates(allUp);
 });
 
+test("the health check sends the service's Host header", options, async () => {
+  await rack.run("set-service", "web", "--check", "/named");
+  await rack.waitForStates("n1:down n2:down n3:down");
+  await rack.run("set-service", "web", "--check-host", "shop.example.org:8443");
+  await rack.waitForStates(allUp);
+  await until("every node passes a check", async () => (await responders()) === "n1 n2 n3");
+  await rack.run("set-service", "web", "--check", "/health", "--no-check-host");
+  await rack.waitForStates(allUp);
+});
+
 test("nodes leave, join and drain under load without a reload or a failed request", options, async () => {
   const worker = await workerPid();
   const load = light();

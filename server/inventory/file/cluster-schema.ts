@@ -91,6 +91,7 @@ export const serviceSchema = z.strictObject(
     port: z.number("expected a port number").exactOptional(),
     listen: text.exactOptional(),
     check: text.exactOptional(),
+    checkHost: text.exactOptional(),
     certificate: text.exactOptional(),
     key: text.exactOptional(),
     timeoutSeconds: z.number("expected a number of seconds").exactOptional(),

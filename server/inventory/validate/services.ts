@@ -6,6 +6,7 @@ import {
   endpointsOverlap,
   formatListen,
   type HttpService,
+  isCheckHost,
   isCheckPath,
   isPort,
   parseListen,
@@ -18,7 +19,7 @@ const maxTimeoutSeconds = 86_400;
 
 /** Validates the fields of one service and returns it in canonical form, or undefined if it has errors. */
 export function readService(described: DescribedService, report: Report): HttpService | undefined {
-  const { name, nodes, port, listen, check, certificate, key, timeoutSeconds } = described;
+  const { name, nodes, port, listen, check, checkHost, certificate, key, timeoutSeconds } = described;
   const endpoint = listen === undefined ? undefined : parseListen(listen);
   const errors: Readonly<Record<string, string | undefined>> = {
     name: nameError("service", name),
@@ -26,6 +27,7 @@ export function readService(described: DescribedService, report: Report): HttpSe
     port: portError(port),
     listen: endpoint === undefined ? listenError(listen) : undefined,
     check: check === undefined ? undefined : checkError(check),
+    checkHost: checkHostError(checkHost),
     certificate: pathError(certificate),
     key: key !== undefined && certificate === undefined ? "needs a certificate" : pathError(key),
     timeoutSeconds: timeoutError(timeoutSeconds),
@@ -40,6 +42,7 @@ export function readService(described: DescribedService, report: Report): HttpSe
     port,
     listen: formatListen(endpoint),
     ...(check === undefined ? {} : { check }),
+    ...(checkHost === undefined ? {} : { checkHost }),
     ...(certificate === undefined ? {} : { certificate }),
     ...(key === undefined ? {} : { key }),
     ...(timeoutSeconds === undefined ? {} : { timeoutSeconds }),
@@ -63,6 +66,11 @@ function listenError(listen: string | undefined): string {
 function checkError(check: string): string | undefined {
   if (isCheckPath(check)) return undefined;
   return `expected a URL path of up to 1000 characters such as /healthz, with spaces, quotes and other special characters percent-encoded, got ${quoted(check)}`;
+}
+
+function checkHostError(host: string | undefined): string | undefined {
+  if (host === undefined || isCheckHost(host)) return undefined;
+  return `expected a host name with an optional port, such as shop.example.org, got ${quoted(host)}`;
 }
 
 function pathError(path: string | undefined): string | undefined {

@@ -29,6 +29,7 @@ export const serviceSchema = named("Service", "An HTTP service, which HAProxy di
   port: number.describe("The TCP port of the web server on each node."),
   listen: text.describe("Where the head listens: `:80`, `192.0.2.1:80` or `[::]:80`."),
   check: optionalText.describe("A path that must return 2xx or 3xx. Absent: `/` must not return 5xx."),
+  checkHost: optionalText.describe("The `Host` header of the health check. Absent: `localhost`."),
   certificate: optionalText.describe("The path on the head of the PEM certificates. Absent: plain HTTP."),
   key: optionalText.describe("The path on the head of the PEM key. Absent: it is in the certificate file."),
   timeoutSeconds: optionalNumber.describe("How long a backend or client may be silent during a request."),

@@ -8,12 +8,19 @@ const fields: readonly Field[] = [
   { name: "port", label: "Port on the nodes", example: "8000" },
   { name: "listen", label: "Address on the head", example: ":80" },
   { name: "check", label: "Path of the health check", help: "Optional.", example: "/health" },
+  {
+    name: "checkHost",
+    label: "Host header of the health check",
+    help: "Optional.",
+    example: "shop.example.org",
+  },
 ];
 
 /** Returns the fields that the user has changed. An emptied health check is removed. */
 function requestOf(values: Values, dryRun: boolean): ServiceRequest {
   const port = /^\d{1,9}$/.test(values("port")) ? Number(values("port")) : values("port");
-  const all = { nodes: values("nodes"), port, listen: values("listen"), check: values("check") || null };
+  const checks = { check: values("check") || null, checkHost: values("checkHost") || null };
+  const all = { nodes: values("nodes"), port, listen: values("listen"), ...checks };
   const changed = Object.entries(all).filter(([name]) => values(name) !== values(`was.${name}`));
   return checked(serviceSchema, { name: values("name"), ...Object.fromEntries(changed), dryRun });
 }
@@ -34,8 +41,8 @@ export const httpServiceActions: Readonly<Record<string, Action>> = {
     title: (values) => `Edit service ${values("name")}`,
     fields,
     current: async (values, { frontend }) => {
-      const { nodes, port, listen, check = "" } = await frontend.get(values("name"));
-      return { nodes, port: String(port), listen, check };
+      const { nodes, port, listen, check = "", checkHost = "" } = await frontend.get(values("name"));
+      return { nodes, port: String(port), listen, check, checkHost };
     },
     run: (values, { useCases, author, dryRun }) =>
       useCases.frontend.update(requestOf(values, dryRun), author),

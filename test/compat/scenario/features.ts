@@ -90,6 +90,8 @@ const services: Step[] = [
   cli(
     `set-service web --nodes n[007-008] --port 8001 --listen :8444 --check /up --certificate ${root}/other.pem --key ${root}/other.pem --timeout 5 --json`,
   ),
+  cli("set-service web --check-host shop.example.org --json"),
+  cli("set-service web --no-check-host --json"),
   fails(cli("set-service missing --port 80")),
   cli("remove-service web --dry-run --json"),
   apiAs("admin", "POST /api/v1/services", {

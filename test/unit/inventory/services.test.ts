@@ -49,7 +49,9 @@ test("set-service changes and unsets single values, and a dry run changes nothin
     /port 8080 -> 1\nwould change: web/,
   );
   assert.match(await run("set-service", "web", "--listen", "0.0.0.0:80"), /^unchanged: web/);
-  await run("set-service", "web", "--no-certificate", "--no-check", "--timeout", "5");
+  await run("set-service", "web", "--check-host", "shop.example.org");
+  assert.match(await run("export"), /\n {4}checkHost: shop\.example\.org\n/);
+  await run("set-service", "web", "--no-certificate", "--no-check", "--no-check-host", "--timeout", "5");
   assert.deepEqual(core.directory.services(), [
     { name: "web", nodes: "@web", port: 8080, listen: ":80", timeoutSeconds: 5 },
   ]);
@@ -105,6 +107,7 @@ test("names, check paths and addresses cannot carry HAProxy syntax", async (t) =
   ]) {
     assert.match(await refuse("add-service", text, ...web.slice(1)), /is not a valid service name/);
     assert.match(await refuse("add-service", ...web, "--check", `/${text}`), /--check: expected a URL path/);
+    assert.match(await refuse("add-service", ...web, "--check-host", text), /--check-host: expected a host/);
     assert.match(await refuse("add-service", ...web, "--listen", `:80${text}`), /--listen: expected/);
   }
   assert.deepEqual(core.directory.services(), []);

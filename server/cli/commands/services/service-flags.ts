@@ -12,6 +12,7 @@ export type ServiceOptions = {
   port?: number;
   listen?: string;
   check?: string | false;
+  checkHost?: string | false;
   certificate?: string | false;
   key?: string | false;
   timeout?: number;
@@ -24,6 +25,7 @@ const flagOfField = {
   port: "--port",
   listen: "--listen",
   check: "--check",
+  checkHost: "--check-host",
   certificate: "--certificate",
   key: "--key",
   timeoutSeconds: "--timeout",
@@ -41,6 +43,7 @@ export function addServiceFlags(command: Command): void {
       "--check <url-path>",
       "health check, which must return 2xx or 3xx (default: / must return a status below 500)",
     )
+    .option("--check-host <name>", "Host header of the health check (default: localhost)")
     .option(
       "--certificate <file>",
       "serve HTTPS with this PEM certificate chain; the head loads it again when it changes",
@@ -55,11 +58,12 @@ export function addServiceFlags(command: Command): void {
 
 /** Returns the fields of the request. Those without a flag are undefined. */
 export function serviceFields(options: ServiceOptions): ServiceFields {
-  const { nodes, port, listen, check, certificate, key, timeout } = options;
+  const { nodes, port, listen, check, checkHost, certificate, key, timeout } = options;
   const file = (path: string | false | undefined): string | null | undefined =>
     path === false ? null : path && resolve(path);
   const files = { certificate: file(certificate), key: file(key) };
-  return { nodes, port, listen, check: check === false ? null : check, ...files, timeoutSeconds: timeout };
+  const checks = { check: check === false ? null : check, checkHost: checkHost === false ? null : checkHost };
+  return { nodes, port, listen, ...checks, ...files, timeoutSeconds: timeout };
 }
 
 /** Adds or updates a service, and reports errors at their flags. */

@@ -24,6 +24,7 @@ export function addSetService(program: Command, context: CliContext): void {
   addServiceFlags(command);
   command
     .option("--no-check", "use the default health check")
+    .option("--no-check-host", "send Host: localhost in the health check")
     .option("--no-certificate", "serve plain HTTP")
     .option("--no-key", "read the private key from the certificate file");
   act<ServiceOptions>(command, text, "changes", context, async (run, name = "") => {
