@@ -12,6 +12,15 @@ const additions: Readonly<Record<string, string>> = {
   "networks[].leaseSeconds": "Overrides `leaseSeconds` in this subnet.",
   "networks[].cache": "The rack cache for the nodes of this subnet. The global `cache` is not inherited.",
   "networks[].options": "DHCP options for this subnet. Each overrides the same option in `options`.",
+  "networkServices.dnsRecords.NAME.addresses": "The IPv4 and IPv6 addresses of the name.",
+  "networkServices.dnsRecords.NAME.cname": "Makes the name an alias of another host in `domain`.",
+  "networkServices.dnsRecords.NAME.srv": "The servers of a name such as `_ldap._tcp`.",
+  "networkServices.dnsRecords.NAME.srv[].target":
+    "The server's host name. A name without a dot is in `domain`.",
+  "networkServices.dnsRecords.NAME.srv[].port": "The server's port.",
+  "networkServices.dnsRecords.NAME.srv[].priority": "Clients try the lowest priority first.",
+  "networkServices.dnsRecords.NAME.srv[].weight":
+    "The share of clients among servers with the same priority.",
   "api.tls.certificate": "The PEM file with the certificate, followed by any intermediate certificates.",
   "api.tls.key": "The PEM file with the unencrypted private key.",
   "ports.dhcp": "The UDP port of the DHCP server.",

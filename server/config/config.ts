@@ -3,6 +3,7 @@ import type { ValidationError } from "../lib/errors.ts";
 import type { Ipv4, Subnet } from "../lib/ipv4.ts";
 import type { Ip, Ipv6 } from "../lib/ipv6.ts";
 import type { LoaderKind } from "../model/arch.ts";
+import type { DnsRecords } from "../model/dns-records.ts";
 import type { HeadExport } from "../model/mounts.ts";
 import type { Network } from "../model/network.ts";
 import type { DhcpOption } from "../model/node.ts";
@@ -108,6 +109,7 @@ export type Config = {
     dns: boolean;
     /** Absent: the servers in the head's /etc/resolv.conf. */
     dnsForwarders?: readonly Ip[];
+    dnsRecords?: DnsRecords;
     nat: boolean;
     ntp: boolean;
     logs: boolean;

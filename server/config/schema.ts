@@ -19,6 +19,7 @@ import type { UserRule } from "../../common/membership.ts";
 import { apiSchema } from "./api-schema.ts";
 import type { Config } from "./config.ts";
 import { cronPatterns } from "./cron.ts";
+import { dnsRecordErrors, dnsRecordsSchema } from "./dns-records.ts";
 import { exportClashes, exportsSchema, nfsSourceSchema } from "./exports.ts";
 import { serverClashes, withServerDefaults } from "./network-services.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";
@@ -189,6 +190,7 @@ export const configSchema = z.strictObject({
         .array(anyAddress, "expected a list of IP addresses")
         .max(3, "must have at most 3 addresses")
         .exactOptional(),
+      dnsRecords: dnsRecordsSchema(anyAddress, port).exactOptional(),
       nat: serverSwitch,
       ntp: serverSwitch,
       logs: serverSwitch,
@@ -323,6 +325,10 @@ function* clashes(config: Sound): Generator<ValidationError> {
   yield* networkClashes(config);
   yield* exportClashes(config);
   yield* serverClashes(config);
+  if (config.domain !== undefined) {
+    const others = (config.networks ?? []).flatMap(({ domain }) => domain ?? []);
+    yield* dnsRecordErrors(config.networkServices?.dnsRecords ?? {}, [config.domain, ...others]);
+  }
   for (const key of ["imageStore", "stateDirectory"] as const) {
     if (`${config[key]}/`.startsWith(`${config.sharedDirectory}/`)) {
       yield {

@@ -132,6 +132,7 @@ function entriesOf(values: ConfigValues): Entry[] {
         "Services for the nodes. `provision init` turns on those that cannot clash. Nodes follow a change at their next boot.\n" +
         "dns: answer DNS queries for the nodes, the head and DHCP leases, and forward other queries.\n" +
         "dnsForwarders: up to 3 DNS servers for other names. If unset, those in the head's /etc/resolv.conf are used.\n" +
+        "dnsRecords: more names in `domain`, such as `login: { cname: n001 }`. Each has `addresses`, `cname` or `srv`.\n" +
         "nat: let nodes reach the head's other networks through NAT. Needs the package nftables.\n" +
         "ntp: serve the head's time to the nodes. Needs the package chrony.\n" +
         "logs: collect the nodes' journals for `provision logs`.\n" +

@@ -1,6 +1,7 @@
 import type { Answer } from "dns-packet";
 import { isIpv4, type Subnet } from "../lib/ipv4.ts";
 import type { Ip, Ipv6Prefix } from "../lib/ipv6.ts";
+import type { DnsRecord } from "../model/dns-records.ts";
 import { isStandardQuery, type Query, type Question, type Reply } from "./codec.ts";
 import type { Hosts } from "./hosts.ts";
 import { addressOfName, locateReverseName } from "./reverse-names.ts";
@@ -37,21 +38,57 @@ export function decide(query: Query, zones: Zones): Decision {
   const name = question.name.toLowerCase();
   if (name.endsWith(".in-addr.arpa") || name.endsWith(".ip6.arpa"))
     return reverseLookup(question, name, zones);
-  return forwardLookup(question, name, zones);
+  return forwardLookup(question, name, zones, query.id);
 }
 
-function forwardLookup(question: Question, name: string, zones: Zones): Decision {
+/** `turn` selects the address that comes first in a record of the site. */
+function forwardLookup(question: Question, name: string, zones: Zones, turn: number): Decision {
   const { domains, hosts } = zones;
   if (domains.includes(name)) return apexReply(question, name, zones);
   const dot = name.indexOf(".");
   if (dot === -1) return bareNameLookup(question, hosts.addressesOf(name));
   const parent = name.slice(dot + 1);
-  const addresses = domains.includes(parent) ? hosts.addressesOf(name.slice(0, dot)) : [];
-  if (addresses.length > 0) return recordsReply(addressRecords(question, addresses), parent, zones);
-  const [zone] = domains.filter((domain) => name.endsWith(`.${domain}`)).sort((a, b) => b.length - a.length);
+  const [zone] = domains.includes(parent)
+    ? [parent]
+    : domains.filter((domain) => name.endsWith(`.${domain}`)).sort((a, b) => b.length - a.length);
   if (zone === undefined) return "forward";
-  const hasZoneBelow = domains.some((domain) => domain.endsWith(`.${name}`));
-  return negativeReply(hasZoneBelow ? "NOERROR" : "NXDOMAIN", zone, zones);
+  return hostReply(question, name.slice(0, -zone.length - 1), zone, zones, turn);
+}
+
+function hostReply(question: Question, host: string, zone: string, zones: Zones, turn: number): Reply {
+  const { domains, hosts } = zones;
+  const record = hosts.recordOf(host);
+  if (record?.cname !== undefined) {
+    const name = `${record.cname}.${zone}`;
+    const alias: Answer = { type: "CNAME", name: question.name, ttl: ttlSeconds, data: name };
+    if (wants(question, "CNAME")) return recordsReply([alias], zone, zones);
+    // The response code is that of the target (RFC 6604, section 3).
+    const reply = hostReply({ ...question, name }, record.cname, zone, zones, turn);
+    return { ...reply, answers: [alias, ...(reply.answers ?? [])] };
+  }
+  if (record !== undefined) return recordsReply(siteRecords(question, record, zone, turn), zone, zones);
+  const addresses = hosts.addressesOf(host);
+  if (addresses.length > 0) return recordsReply(addressRecords(question, addresses), zone, zones);
+  // NXDOMAIN would also deny every name below this one (RFC 8020).
+  const hasNamesBelow =
+    hosts.records.hasRecordsBelow(host) || domains.some((domain) => domain.endsWith(`.${host}.${zone}`));
+  return negativeReply(hasNamesBelow ? "NOERROR" : "NXDOMAIN", zone, zones);
+}
+
+/** Rotates the addresses, because most clients use the first. */
+function siteRecords(
+  question: Question,
+  { addresses = [], srv = [] }: DnsRecord,
+  zone: string,
+  turn: number,
+): Answer[] {
+  const records = addressRecords(question, addresses);
+  records.push(...records.splice(0, turn % Math.max(records.length, 1)));
+  for (const server of wants(question, "SRV") ? srv : []) {
+    const target = server.target.endsWith(".") ? server.target.slice(0, -1) : `${server.target}.${zone}`;
+    records.push({ type: "SRV", name: question.name, ttl: ttlSeconds, data: { ...server, target } });
+  }
+  return records;
 }
 
 /** Tools such as dig apply no search list. Other queries for a single label concern a top-level domain. */
@@ -63,18 +100,26 @@ function bareNameLookup(question: Question, addresses: readonly Ip[]): Decision 
 function reverseLookup(question: Question, name: string, zones: Zones): Decision {
   const labels = name.split(".");
   const address = addressOfName(labels);
-  const host = address === undefined ? undefined : zones.hosts.nameOf(address);
+  const located = locateReverseName(labels, zones.subnets, zones.prefix);
+  const host = address === undefined ? undefined : hostOf(address, zones.hosts, located !== undefined);
   const target = host === undefined ? undefined : fullName(host, zones);
   if (target !== undefined && wants(question, "PTR")) {
     const answers: Answer[] = [{ type: "PTR", name: question.name, ttl: ttlSeconds, data: target }];
     return { rcode: "NOERROR", authoritative: true, answers };
   }
-  const located = locateReverseName(labels, zones.subnets, zones.prefix);
   if (located === undefined)
     return target === undefined ? "forward" : { rcode: "NOERROR", authoritative: true };
   if (located.position === "apex") return apexReply(question, located.zone, zones);
   const exists = target !== undefined || located.position === "branch";
   return negativeReply(exists ? "NOERROR" : "NXDOMAIN", located.zone, zones);
+}
+
+/** A record can name a host of another network, whose own DNS server knows its name. */
+function hostOf(address: Ip, hosts: Hosts, isInOwnZone: boolean): string | undefined {
+  const host = hosts.nameOf(address);
+  if (host !== undefined || !isInOwnZone) return host;
+  const name = hosts.records.nameOf(address);
+  return name === undefined || hosts.recordOf(name) === undefined ? undefined : name;
 }
 
 function addressRecords(question: Question, addresses: readonly Ip[]): Answer[] {

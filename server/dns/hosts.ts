@@ -2,15 +2,21 @@ import { type Ipv4, isIpv4 } from "../lib/ipv4.ts";
 import { type Ip, type Ipv6, isLinkLocal } from "../lib/ipv6.ts";
 import { atOnce, eachInSteps, inSlices, type Steps } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
+import type { DnsRecord } from "../model/dns-records.ts";
 import { staticAddresses } from "../model/node-addresses.ts";
-import { namedAddresses } from "../model/node-names.ts";
+import { bmcNamedAddress, type NamedAddress, namedAddresses } from "../model/node-names.ts";
 import { type ClusterNode, isNodeName, nameClash } from "../model/node.ts";
+import type { SiteRecords } from "./site-records.ts";
 
-/** The host names that the head knows, as single labels in lower case. */
+/** The host names that the head knows, in lower case and without the domain. */
 export type Hosts = {
-  /** Returns an empty list for an unknown name. */
+  /** Returns an empty list for an unknown name, and the target's addresses for an alias. */
   addressesOf: (name: string) => readonly Ip[];
+  /** Returns the name of an address of the head, a node or a lease. */
   nameOf: (address: Ip) => string | undefined;
+  /** Returns the site's record for a name, unless the head or a node has that name. */
+  recordOf: (name: string) => DnsRecord | undefined;
+  records: SiteRecords;
 };
 
 /** The host names that DHCP clients have sent for their current pool leases. */
@@ -22,6 +28,7 @@ type LeaseNames = {
 export type HostSources = {
   head: { name: string; addresses: readonly Ip[] };
   directory: Directory;
+  records: SiteRecords;
   /** Returns undefined in proxy mode. */
   leases: () => LeaseNames | undefined;
   nowMs: () => number;
@@ -33,8 +40,9 @@ const discoveryNames: ReadonlySet<string> = new Set(["wpad", "isatap"]);
 /** A larger inventory is indexed in the background. */
 const nodesAtOnce = 2000;
 
-/** Looks names up in the live inventory and leases. The head takes precedence over nodes, and nodes over leases. */
+/** Looks names up in the live inventory and leases. The order of precedence is: head, nodes, the site's records, leases. */
 export class LiveHosts implements Hosts {
+  readonly records: SiteRecords;
   readonly #sources: HostSources;
   /** Names by address, for the addresses that the inventory does not index itself. */
   #otherAddresses: ReadonlyMap<Ip, string> = new Map();
@@ -43,15 +51,16 @@ export class LiveHosts implements Hosts {
 
   constructor(sources: HostSources) {
     this.#sources = sources;
+    this.records = sources.records;
   }
 
   addressesOf(name: string): readonly Ip[] {
-    const { head, directory, leases, nowMs } = this.#sources;
-    if (name === head.name) return head.addresses;
-    const node = directory.byName(name);
-    if (node !== undefined) return [node.ip, ...this.#ipv6Of(node)];
-    const ofLink = this.#linkAddressesOf(name);
-    if (ofLink.length > 0) return ofLink;
+    const { leases, nowMs } = this.#sources;
+    const own = this.#inventoryAddressesOf(name);
+    if (own.length > 0) return own;
+    const record = this.records.get(name);
+    if (record?.cname !== undefined) return this.addressesOf(record.cname);
+    if (record !== undefined) return record.addresses ?? [];
     const leased = leases()?.addressOf(name, nowMs());
     return leased !== undefined && mayBeLeased(name) ? [leased] : [];
   }
@@ -68,13 +77,33 @@ export class LiveHosts implements Hosts {
     return name !== undefined && this.addressesOf(name).includes(address) ? name : undefined;
   }
 
-  /** Resolves NODE-INTERFACE. Both parts can contain hyphens. */
+  recordOf(name: string): DnsRecord | undefined {
+    const record = this.records.get(name);
+    return record === undefined || this.#inventoryAddressesOf(name).length > 0 ? undefined : record;
+  }
+
+  #inventoryAddressesOf(name: string): readonly Ip[] {
+    const { head, directory } = this.#sources;
+    if (name === head.name) return head.addresses;
+    const node = directory.byName(name);
+    return node === undefined ? this.#linkAddressesOf(name) : [node.ip, ...this.#ipv6Of(node)];
+  }
+
+  /** Returns the names of a node's interfaces and BMC. An interface that is named `bmc` takes precedence. */
+  #otherNamesOf(node: ClusterNode): NamedAddress[] {
+    const { directory } = this.#sources;
+    const links = namedAddresses(node, directory).slice(1);
+    const bmc = bmcNamedAddress(node, directory);
+    return bmc === undefined || links.some(({ name }) => name === bmc.name) ? links : [bmc, ...links];
+  }
+
+  /** Resolves NODE-INTERFACE and NODE-bmc. Both parts can contain hyphens. */
   #linkAddressesOf(name: string): Ip[] {
     const { directory } = this.#sources;
     const addresses: Ip[] = [];
     for (let end = name.indexOf("-"); end !== -1; end = name.indexOf("-", end + 1)) {
       const node = directory.byName(name.slice(0, end));
-      for (const named of node === undefined ? [] : namedAddresses(node, directory))
+      for (const named of node === undefined ? [] : this.#otherNamesOf(node))
         if (named.name === name) addresses.push(named.ip);
     }
     return addresses;
@@ -100,7 +129,7 @@ export class LiveHosts implements Hosts {
     const names = new Map<Ip, string>();
     yield* eachInSteps(nodes, (node) => {
       for (const address of this.#ipv6Of(node)) names.set(address, node.name);
-      for (const { name, ip } of namedAddresses(node, this.#sources.directory).slice(1)) names.set(ip, name);
+      for (const { name, ip } of this.#otherNamesOf(node)) names.set(ip, name);
     });
     this.#otherAddresses = names;
     this.#indexedRevision = revision;

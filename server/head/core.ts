@@ -350,6 +350,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
       site,
       hasImage: (reference) => catalog.find(reference) !== undefined,
       headName: name,
+      dnsRecords: config.networkServices.dnsRecords,
       commandLineLength: commandLineMeter({ site: config, catalog, urls, rootArgument }),
       get discovered() {
         return tracker.discovered();

@@ -5,6 +5,7 @@ import { headName } from "../config/head-name.ts";
 import type { DhcpServer } from "../dhcp/server.ts";
 import { LiveHosts } from "../dns/hosts.ts";
 import { DnsServer } from "../dns/server.ts";
+import { SiteRecords } from "../dns/site-records.ts";
 import { systemResolvers } from "../dns/system-resolvers.ts";
 import { systemClock as clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
@@ -12,6 +13,7 @@ import { formatSubnet, isIpv4, type Subnet, subnetContains } from "../lib/ipv4.t
 import { type Ip, isLinkLocal, parseIpv6, prefixOf } from "../lib/ipv6.ts";
 import type { Log } from "../lib/log.ts";
 import { JournalReceiver } from "../logs/receiver.ts";
+import { namesText } from "../model/names-text.ts";
 import { subnetsText } from "../model/network.ts";
 import { NatGateway } from "../nat/gateway.ts";
 import { readTable, removeNat } from "../nat/kernel.ts";
@@ -49,7 +51,14 @@ export function serverComponents(
 function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined, log: Log): Component {
   const { interface: device, address, domain, ipv6, networks } = config;
   const head = { name: headName(config), addresses: [address, ipv6?.address ?? []].flat() };
-  const { dnsForwarders } = config.networkServices;
+  const { dnsForwarders, dnsRecords = {} } = config.networkServices;
+  const hosts = new LiveHosts({
+    head,
+    directory,
+    records: new SiteRecords(dnsRecords, domain),
+    leases: () => dhcp?.names(),
+    nowMs: () => clock.nowMs(),
+  });
   const firstSerial = Math.floor(clock.nowMs() / 1000);
   const server = new DnsServer({
     // The head's own queries can arrive on the loopback interface.
@@ -62,7 +71,7 @@ function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined,
       subnets: config.dhcp.mode === "proxy" ? [] : networks.map(({ subnet }) => subnet),
       prefix: ipv6 === undefined ? undefined : prefixOf(ipv6.address),
       headName: head.name,
-      hosts: new LiveHosts({ head, directory, leases: () => dhcp?.names(), nowMs: () => clock.nowMs() }),
+      hosts,
       serial: () => firstSerial + directory.revision(),
     },
     isServed: servedClients(config),
@@ -76,10 +85,12 @@ function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined,
     const isFailing = server.forwarder.failures >= failuresUntilDegraded;
     const forwarding = isFailing ? `no response from the forwarders ${servers}` : `forwarding to ${servers}`;
     const detail = `${address}:${dnsPort} on ${device}, ${domain}; ${servers === "" ? "no forwarders" : forwarding}`;
+    const taken = Object.keys(dnsRecords).filter((name) => hosts.recordOf(name) === undefined);
+    const ignored = `; ignoring the dnsRecords ${namesText(taken)}, because a node or the head has the same name`;
     return {
-      detail,
+      detail: taken.length === 0 ? detail : detail + ignored,
       counters: server.counters(),
-      ...(isFailing && servers !== "" ? { state: "degraded" } : {}),
+      ...((isFailing && servers !== "") || taken.length > 0 ? { state: "degraded" } : {}),
     };
   };
   return optionalComponent(

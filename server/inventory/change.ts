@@ -1,6 +1,7 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { mapInSteps, type Steps } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
+import type { DnsRecords } from "../model/dns-records.ts";
 import type { HttpService } from "../model/http-service.ts";
 import { namesText } from "../model/names-text.ts";
 import type { Network } from "../model/network.ts";
@@ -27,6 +28,8 @@ export type InventoryView = {
   hasImage: (reference: string) => boolean;
   /** The head's name in /etc/hosts of the nodes. */
   headName?: string;
+  /** The site's own DNS records, whose names no node can get. */
+  dnsRecords?: DnsRecords | undefined;
   /** Returns the length of a node's whole kernel command line in the given inventory. */
   commandLineLength?: (node: ClusterNode, directory: Directory) => number;
   /** In the order first seen. */

@@ -1,6 +1,8 @@
+import { parseIpv4 } from "../lib/ipv4.ts";
 import { type Ip, isLinkLocal, parseIpv6 } from "../lib/ipv6.ts";
 import type { Directory } from "./directory.ts";
 import { type ClusterNode, isNodeName, nameClash } from "./node.ts";
+import { bmcOf } from "./settings/bmc.ts";
 import { effectiveSettings } from "./settings/effective.ts";
 import { linksIn } from "./settings/link-addresses.ts";
 import { parseLinkAddress } from "./settings/words.ts";
@@ -31,4 +33,17 @@ export function namedAddresses(
     }
   }
   return named;
+}
+
+/** Returns `NODE-bmc` if the node's BMC has an IP address. The address of a site's own power program may be that of a shared PDU. */
+export function bmcNamedAddress(
+  node: ClusterNode,
+  directory: Pick<Directory, "lineage">,
+): NamedAddress | undefined {
+  const { driver, address = "" } = bmcOf(node, directory);
+  if (driver !== "ipmi" && driver !== "redfish") return undefined;
+  const [name, ip] = [`${node.name}-bmc`, parseIpv4(address) ?? parseIpv6(address)];
+  // Simulated BMCs listen on the head's loopback address, whose name must stay `localhost`.
+  if (ip === undefined || /^(?:127\.|::1$)/.test(ip) || !isNodeName(name)) return undefined;
+  return { name, ip };
 }

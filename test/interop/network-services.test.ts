@@ -101,7 +101,22 @@ before(async () => {
   head = createHeadProcess(rack, directory, {
     nfsBackend: "none",
     ipv6: { address: "fd77::1" },
-    networkServices: { dns: true, nat: true, ntp: true },
+    networkServices: {
+      dns: true,
+      nat: true,
+      ntp: true,
+      dnsRecords: {
+        login: { cname: "n007" },
+        files: { addresses: ["10.77.0.5", "10.77.0.6"] },
+        "n007-bmc": { addresses: ["10.77.0.7"] },
+        "_ldap._tcp": {
+          srv: [
+            { target: "files", port: 389 },
+            { target: "ldap.example.org", port: 636, priority: 10, weight: 5 },
+          ],
+        },
+      },
+    },
   });
   await Promise.all([listens(site, 53), ...hosts.map((host) => listens(host, 8000))]);
 });
@@ -164,6 +179,23 @@ test("dig and glibc find a node as soon as it is added, both ways", async () => 
   );
   assert.match(await dig("n007.cluster.lan AAAA"), /status: NOERROR[^]*ANSWER: 0, AUTHORITY: 1/);
   assert.match(await dig("+edns=1 +noednsnegotiation n007.cluster.lan"), /status: BADVERS/);
+});
+
+test("dig and glibc find the site's records, and a node's BMC takes precedence over one", async () => {
+  assert.equal(await dig("+short login.cluster.lan"), "n007.cluster.lan.\n10.77.0.77");
+  assert.match(await sh(node, "getent ahostsv4 login"), /^10\.77\.0\.77 +STREAM n007\.cluster\.lan/);
+  assert.equal(await dig("+short files.cluster.lan | sort"), "10.77.0.5\n10.77.0.6");
+  assert.equal(
+    await dig("+short _ldap._tcp.cluster.lan SRV"),
+    "0 0 389 files.cluster.lan.\n10 5 636 ldap.example.org.",
+  );
+  const bmc = ["address=10.99.0.{ip4}", "user=admin"].flatMap((each) => ["--setting", `bmc.${each}`]);
+  assert.equal((await head.provision("set-node", "n007", ...bmc)).stderr, "");
+  assert.equal(await dig("+short n007-bmc.cluster.lan -x 10.99.0.77"), "10.99.0.77\nn007-bmc.cluster.lan.");
+  const { state, detail = "" } = (await part("dns")) ?? {};
+  assert.match(`${state}: ${detail}`, /^degraded: .*ignoring the dnsRecords n007-bmc/);
+  assert.equal((await head.provision("set-node", "n007", "--unset", "bmc")).stderr, "");
+  assert.equal((await part("dns"))?.state, "running");
 });
 
 test("a DHCP client gets the head as DNS server, router and NTP server, and its name resolves", async () => {

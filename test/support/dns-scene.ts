@@ -2,10 +2,12 @@ import dnsPacket, { type Packet, type RecordType } from "dns-packet";
 import { LeaseTable } from "../../server/dhcp/leases.ts";
 import { LiveHosts } from "../../server/dns/hosts.ts";
 import type { ResponderDeps } from "../../server/dns/responder.ts";
+import { SiteRecords } from "../../server/dns/site-records.ts";
 import { LiveDirectory } from "../../server/inventory/live-directory.ts";
 import { Counters } from "../../server/lib/counters.ts";
 import { type Ipv4, parseSubnet } from "../../server/lib/ipv4.ts";
 import { type Ipv6, prefixOf } from "../../server/lib/ipv6.ts";
+import type { DnsRecords } from "../../server/model/dns-records.ts";
 import type { ClusterNode } from "../../server/model/node.ts";
 
 export type DnsScene = {
@@ -24,7 +26,7 @@ export function dnsNode(id: number, name: string, ip: string, addresses?: readon
 }
 
 /** A head `pc1` in cluster.lan with the nodes n001 and n002. Its forwarder never responds. */
-export function dnsScene(): DnsScene {
+export function dnsScene(records: DnsRecords = {}): DnsScene {
   const subnets = ["10.0.1.0/24", "10.8.0.0/14", "192.168.5.64/26"].flatMap(
     (each) => parseSubnet(each) ?? [],
   );
@@ -40,6 +42,7 @@ export function dnsScene(): DnsScene {
   const hosts = new LiveHosts({
     head: { name: "pc1", addresses: ["10.0.1.1" as Ipv4, ipv6] },
     directory,
+    records: new SiteRecords(records, "cluster.lan"),
     leases: () => leases.names,
     nowMs: () => clock.nowMs,
   });

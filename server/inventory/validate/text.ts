@@ -24,7 +24,10 @@ export function* validateText(
   const proposed = { ...view.directory, lineage };
   const validateNode = (before: ClusterNode | undefined, after: ClusterNode): void => {
     const own = below(report, ["node", after.name]);
-    const clash = after.name === before?.name ? undefined : nameClash(after.name, view.headName);
+    const clash =
+      after.name === before?.name
+        ? undefined
+        : (nameClash(after.name, view.headName) ?? recordClash(after.name, view));
     if (clash !== undefined) own(["name"], clash);
     validateOwner(before, after, own);
     const length = inheritedLength(after, proposed);
@@ -83,6 +86,12 @@ export function* storedTextErrors(view: InventoryView): Steps<ValidationError[]>
       own(["kernelArguments"], `${tooLong}; the arguments that do not fit are ignored`);
   });
   return errors.list();
+}
+
+function recordClash(name: string, { dnsRecords = {} }: InventoryView): string | undefined {
+  return Object.hasOwn(dnsRecords, name)
+    ? `the name ${name} is a DNS record in networkServices.dnsRecords`
+    : undefined;
 }
 
 function validateOwner(before: Group | undefined, after: Group, report: Report): void {

@@ -20,10 +20,12 @@ import {
 
 const metrics: Step[] = [
   { kind: "dhcp", mac: "52:54:00:00:00:01", options: pxeOptions },
-  ...["n001.rack.test", "n006-ib0.rack.test", "missing.rack.test", "outside.test"].map((name): Step => ({
-    kind: "dns",
-    name,
-  })),
+  ...["n001.rack.test", "n006-ib0.rack.test", "files.rack.test", "missing.rack.test", "outside.test"].map(
+    (name): Step => ({
+      kind: "dns",
+      name,
+    }),
+  ),
   journal(1, "c", ["an entry"]),
   node(1, "POST /report", credential(1), {
     ...fullReport,

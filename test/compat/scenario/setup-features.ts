@@ -12,7 +12,7 @@ export const apiUrl = `https://${headAddress}:${apiPort}`;
 
 /** A section may be repeated with other keys. NAT and NTP are on only in the suite that checks them. */
 export const featureKeys = `version: 1
-networkServices: { dns: true, dnsForwarders: [10.77.0.2], nat: false, ntp: false, logs: true, logMebibytes: 64 }
+networkServices: { dns: true, dnsForwarders: [10.77.0.2], dnsRecords: { login: { cname: n001 }, files: { addresses: [10.77.0.5] }, _ldap._tcp: { srv: [{ target: files, port: 389, priority: 1, weight: 2 }] } }, nat: false, ntp: false, logs: true, logMebibytes: 64 }
 api:
   enabled: true
   address: 0.0.0.0

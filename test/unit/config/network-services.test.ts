@@ -51,6 +51,32 @@ test("invalid values are reported with their keys", () => {
   );
   assert.match(errorsOf(`${allOn}ports: { http: 8514 }`), /ports\.logs: must differ/);
   assert.match(errorsOf("ports: { http: 8514 }"), /"logs":false/);
+  for (const [records, error] of [
+    ["a: {}", /dnsRecords\.a: needs addresses, cname or srv/],
+    ["a: { cname: b, addresses: [10.9.0.5] }", /an alias cannot have/],
+    [
+      "a: { cname: b }, b: { cname: a.cluster.lan }",
+      /a\.cname: b is an alias[^]*b\.cname: a\.cluster\.lan is an alias/,
+    ],
+    ["a: { cname: nas.example.org }", /must name a host in cluster\.lan/],
+    ["a: { cname: 10.9.0.5 }", /a\.cname: expected a host name/],
+    ["a: { addresses: [nas] }", /addresses\.0: .* not an IP address/],
+    ["a.cluster.lan: { cname: b }", /without the domain cluster\.lan/],
+    ['"*": { cname: b }', /expected a lower-case name/],
+    ["localhost: { cname: b }", /is reserved/],
+    [`${"a.".repeat(122)}a: { cname: b }`, /longer than 253/],
+    ["ldap: { srv: [{ target: b, port: 389 }] }", /must start with _SERVICE\._PROTOCOL/],
+    ["_a._tcp: { srv: [{ target: b }] }", /srv\.0\.port: is missing/],
+    ["_a._tcp: { srv: [{ target: b, port: 1 }] }, b: { cname: c }", /srv\.0\.target: b is an alias/],
+    ["a: { addresses: 10.9.0.5 }, b: { cname: A }", /"a":{"addresses":\["10\.9\.0\.5"\]},"b":{"cname":"a"}/],
+  ] as const)
+    assert.match(errorsOf(`networkServices: { dnsRecords: { ${records} } }`), error);
+});
+
+test("a node cannot get the name of a DNS record", async (t) => {
+  const { run, refuse } = await serveHead(t, "networkServices: { dnsRecords: { login: { cname: n1 } } }");
+  assert.match(await refuse("add-node", "login"), /the name login is a DNS record/);
+  assert.match(await run("add-node", "constructor"), /constructor/);
 });
 
 test("a node's overlay follows the services and the node's own options", async (t) => {

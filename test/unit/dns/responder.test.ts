@@ -252,3 +252,70 @@ test("resolv.conf yields its valid name servers", () => {
     "# nameserver 192.0.2.9\nsearch a\nnameserver\t192.0.2.1 # x\r\nnameserver bad\nnameserver fd00::53\r\n";
   assert.deepEqual(parseNameservers(text), ["192.0.2.1", "fd00::53"]);
 });
+
+const siteRecords = {
+  login: { cname: "n001.cluster.lan." },
+  gone: { cname: "n009" },
+  files: { addresses: ["10.0.1.5", "10.0.1.5", "fd77::5"] as Ipv4[] },
+  "www.lab": { cname: "files" },
+  nas: { addresses: ["192.0.2.5"] as Ipv4[] },
+  n002: { addresses: ["10.0.1.6"] as Ipv4[] },
+  pc1: { cname: "n001" },
+  "_ldap._tcp": { srv: [{ target: "files", port: 389, priority: 0, weight: 0 }] },
+};
+
+test("the site's records are served, but take no name from a node or the head", () => {
+  const scene = dnsScene(siteRecords);
+  for (const [name, type, expected] of [
+    ["login.cluster.lan", "A", "NOERROR n001.cluster.lan 10.0.1.11"],
+    ["login.cluster.lan", "AAAA", "NOERROR n001.cluster.lan SOA:cluster.lan"],
+    ["login.cluster.lan", "CNAME", "NOERROR n001.cluster.lan"],
+    ["login.r2.racks.cluster.lan", "A", "NOERROR n001.r2.racks.cluster.lan 10.0.1.11"],
+    ["login", "A", "NOERROR 10.0.1.11"],
+    ["gone.cluster.lan", "A", "NXDOMAIN n009.cluster.lan SOA:cluster.lan"],
+    ["www.lab.cluster.lan", "AAAA", "NOERROR files.cluster.lan fd77::5"],
+    ["files.cluster.lan", "A", "NOERROR 10.0.1.5"],
+    ["_LDAP._tcp.cluster.lan", "SRV", "NOERROR SRV"],
+    ["_ldap._tcp.cluster.lan", "A", "NOERROR SOA:cluster.lan"],
+    ["_tcp.cluster.lan", "SRV", "NOERROR SOA:cluster.lan"],
+    ["_udp.cluster.lan", "SRV", "NXDOMAIN SOA:cluster.lan"],
+    ["constructor.cluster.lan", "A", "NXDOMAIN SOA:cluster.lan"],
+    ["n002.cluster.lan", "A", "NOERROR 10.0.1.12"],
+    ["pc1.cluster.lan", "A", "NOERROR 10.0.1.1"],
+    ["5.1.0.10.in-addr.arpa", "PTR", "NOERROR files.cluster.lan"],
+    ["6.1.0.10.in-addr.arpa", "PTR", "NXDOMAIN SOA:1.0.10.in-addr.arpa"],
+    ["5.2.0.192.in-addr.arpa", "PTR", "forwarded"],
+  ] as const)
+    assert.equal(lookUp(scene, name, type), expected, `${name} ${type}`);
+});
+
+test("each address of a record comes first for some queries", () => {
+  const addresses = ["10.0.1.5", "10.0.1.6", "10.0.1.7"] as Ipv4[];
+  const scene = dnsScene({ files: { addresses } });
+  const firsts = [0, 1, 2].map(
+    (id) => exchange(scene, dnsQuery("files.cluster.lan", "A", { id })).answers?.[0],
+  );
+  assert.partialDeepStrictEqual(
+    firsts,
+    addresses.map((data) => ({ data })),
+  );
+});
+
+test("NODE-bmc has the address of a BMC, but not that of a PDU or the loopback", () => {
+  const scene = dnsScene();
+  const bmcs = [
+    { address: "10.0.9.{ip4}" },
+    { address: "https://[fd99::4]:8443" },
+    { address: "{name}-bmc" },
+    { address: "10.0.9.200", driver: "command", command: "pdu" },
+    { address: "127.0.0.1" },
+  ] as const;
+  scene.directory.apply(
+    bmcs.map((bmc, at) => ({ ...dnsNode(at + 3, `b${at}`, `10.0.1.2${at}`), settings: { bmc } })),
+  );
+  assert.deepEqual(
+    bmcs.map((_, at) => lookUp(scene, `b${at}-bmc.cluster.lan`, "ANY")),
+    ["NOERROR 10.0.9.20", "NOERROR fd99::4", ...Array.from({ length: 3 }, () => "NXDOMAIN SOA:cluster.lan")],
+  );
+  assert.equal(lookUp(scene, "20.9.0.10.in-addr.arpa", "PTR"), "NOERROR b0-bmc.cluster.lan");
+});
