@@ -16,6 +16,10 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   root: "Where the root file system is: the image's root file on the head (`nfs`), its directory on the head (`nfs-directory`), the root file in the node's memory (`ram`), or a copy of it on the node's disk (`disk`). Default: `nfs`.",
   rootDisk:
     "For `root=disk`: the mount point of the file system that holds the copies. Default: the only ext4 file system on a single disk.",
+  timezone:
+    "The time zone: `head`, or a name such as `Europe/Vienna`. Default: `timezone` of the configuration.",
+  locale:
+    "The value of `LANG`, such as `en_US.UTF-8`. The image must have the locale. Default: that of the image, or else `C.UTF-8`.",
   "network.renderer":
     "The program in the image that configures the network. Default: the one that the image uses.",
 

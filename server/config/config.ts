@@ -139,6 +139,8 @@ export type Config = {
   health: { drain: boolean };
   /** Whether running nodes receive changes to their files and accounts. */
   liveUpdates: boolean;
+  /** The time zone of nodes without the setting: `head` or a name. Absent: that of their image. */
+  timezone?: string;
   /** If true, no node gets its secrets in plain text, so image versions without TLS cannot boot. */
   requireTls: boolean;
   /** `bootServer`: PXE's own port for boot servers and proxyDHCP, 4011. */

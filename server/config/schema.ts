@@ -15,6 +15,7 @@ import type { DhcpOption } from "../model/node.ts";
 import { parseRackCache } from "../model/rack-cache.ts";
 import { loaderKinds } from "../model/arch.ts";
 import { currentTag, isImageName, isTagName, parseReference } from "../model/image-reference.ts";
+import { timeZoneForm, timeZonePattern } from "../model/time-zone.ts";
 import type { UserRule } from "../../common/membership.ts";
 import { apiSchema } from "./api-schema.ts";
 import type { Config } from "./config.ts";
@@ -302,6 +303,10 @@ export const configSchema = z.strictObject({
     .strictObject({ drain: z.boolean({ error: "expected true or false" }).default(false) })
     .prefault({}),
   liveUpdates: z.boolean({ error: "expected true or false" }).exactOptional(),
+  timezone: z
+    .string(`expected ${timeZoneForm}`)
+    .regex(timeZonePattern, `expected ${timeZoneForm}`)
+    .exactOptional(),
   requireTls: z.boolean({ error: "expected true or false" }).default(false),
   ports: z
     .strictObject({

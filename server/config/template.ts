@@ -36,6 +36,7 @@ export type ConfigValues = {
   accounts?: boolean;
   liveUpdates?: boolean;
   requireTls?: boolean;
+  timezone?: string;
   ports?: { dhcp?: number; bootServer?: number; tftp?: number; http?: number; nfs?: number };
 };
 
@@ -394,6 +395,14 @@ function entriesOf(values: ConfigValues): Entry[] {
       comment:
         "Whether running nodes receive changes to accounts, host names, SSH keys and the `files` setting within seconds.\n" +
         "If false, these changes wait for a reboot. If unset, it has the value of accounts.enabled.",
+    },
+    {
+      key: "timezone",
+      value: values.timezone,
+      fallback: "head",
+      comment:
+        "The time zone of nodes without the setting `timezone`: `head` for that of this machine, or a name such as Europe/Vienna.\n" +
+        "If unset, nodes keep that of their image, which is usually UTC. `provision init` writes `head`.",
     },
     {
       key: "requireTls",

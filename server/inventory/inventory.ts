@@ -121,7 +121,7 @@ export class Inventory {
       ...(await inSlices(storedTextErrors(view()))),
     ];
     const rendered = await inSlices(
-      filterInSteps(nodes, (node) => hasTemplates(effectiveSettings(node, directory))),
+      filterInSteps(nodes, (node) => usesHeadFiles(effectiveSettings(node, directory))),
     );
     return [
       ...addresses.flat(),
@@ -159,13 +159,13 @@ export class Inventory {
     const { directory } = this.#deps;
     const nodes = [...(await inSlices(mapInSteps(added, asNode))), ...updated.map(({ after }) => after)];
     const groups = [...directory.groups(), ...savedGroups.map(({ after }) => after)];
-    if (![...groups, ...nodes].some(({ settings }) => hasTemplates(settings))) return;
+    if (![...groups, ...nodes].some(({ settings }) => usesHeadFiles(settings))) return;
     const proposed = await this.#proposed(change);
     const ids = new Set(nodes.map(({ id }) => id));
     const names = new Set(savedGroups.map(({ after }) => after.name));
     const isAffected = (node: ClusterNode): boolean =>
       (ids.has(node.id) || proposed.lineage(node.groups).some(({ group }) => names.has(group.name))) &&
-      hasTemplates(effectiveSettings(node, proposed));
+      usesHeadFiles(effectiveSettings(node, proposed));
     const affected = await inSlices(filterInSteps(proposed.nodes(), isAffected));
     const faults = await this.newTemplateErrors(affected, proposed);
     if (faults.length > 0)
@@ -281,6 +281,8 @@ export class Inventory {
   }
 }
 
-function hasTemplates(settings: Settings | undefined): boolean {
+/** Returns true if only rendering shows whether the settings are valid, because they name a template or a time zone on the head. */
+function usesHeadFiles(settings: Settings | undefined): boolean {
+  if (settings?.timezone !== undefined) return true;
   return Object.values(settings?.files ?? {}).some((file) => file?.template !== undefined);
 }

@@ -13,6 +13,8 @@ export type ContributedFile = {
   owner?: string;
   secret?: boolean;
   reload?: string;
+  /** Makes it a symbolic link to this path. `content` must then be empty. */
+  link?: string;
 };
 
 export type Contribution = {

@@ -124,6 +124,7 @@ export function overlayFiles(
     textFile("/etc/systemd/system/provision-agent.service.d/jobs.conf", "[Service]\nDelegate=yes\n"),
     // PAM logs an error at every login if the image has no locale. This creates the file only if it is missing.
     textFile("/usr/lib/tmpfiles.d/provision-locale.conf", "f /etc/locale.conf - - - - LANG=C.UTF-8\\n\n"),
+    ...localeFiles(input.settings),
     ...shutdownFiles,
     ...healthCheckFiles(input.settings),
     ...rootDiskFiles(templates, input),
@@ -149,6 +150,15 @@ export function overlayFiles(
   const all = [...made, ...own, ...unitLinks(services)];
   const files = [...new Map(all.map((file) => [`${file.place} ${file.path}`, file])).values()];
   return [...files, ...ownersList(files)];
+}
+
+/** systemd and Enterprise Linux read the first file. PAM on Debian and Ubuntu reads the second, which only newer releases link to it. */
+function localeFiles({ locale }: OverlayInput["settings"]): OverlayFile[] {
+  if (locale === undefined) return [];
+  return [
+    { ...textFile("/etc/locale.conf", `LANG=${locale}\n`), live: true },
+    { ...symbolicLink("/etc/default/locale", "../locale.conf"), live: true },
+  ];
 }
 
 /** Only root can read the file, because a command may name an internal server. */

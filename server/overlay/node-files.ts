@@ -33,6 +33,7 @@ import { templateDirectory } from "../paths.ts";
 import { createTemplates, type Templates } from "../template/engine.ts";
 import { CrossPrograms } from "./cross-programs.ts";
 import { RenderInputs } from "./render-inputs.ts";
+import { TimeZones } from "./time-zones.ts";
 
 /** What is one node's alone, and one boot's. */
 type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs" | "image"> & {
@@ -98,6 +99,7 @@ export class NodeFiles {
   readonly #common = new ClusterFiles();
   readonly #sources: FileSource[] = [];
   readonly #inputs: RenderInputs;
+  readonly #timeZones: TimeZones;
   readonly #hostKeyChanges: () => OverlayInput["hostKeyChanges"];
   readonly crossPrograms: CrossPrograms;
   #programs: Promise<Programs> | undefined;
@@ -117,6 +119,8 @@ export class NodeFiles {
     this.#sharedMount = sharedMount(exportsOf(config));
     this.#own = config.templates === undefined ? undefined : createTemplates(config.templates);
     this.#inputs = new RenderInputs(config, this.#own);
+    this.#timeZones = new TimeZones(config.timezone);
+    this.addSource(this.#timeZones.source);
     this.crossPrograms = new CrossPrograms(join(config.stateDirectory, "native"));
   }
 
@@ -274,6 +278,11 @@ export class NodeFiles {
   ): ValidationError[] {
     const settings = effectiveSettings(node, directory);
     if (sound.has(settings) && settings.files === undefined) return [];
+    const zoneError = settings.timezone === undefined ? undefined : this.#timeZones.error(settings.timezone);
+    if (zoneError !== undefined) {
+      const { kind, name } = ownerOf(node, ["timezone"], directory);
+      return [{ path: [kind, name, "settings", "timezone"], message: zoneError }];
+    }
     const input = this.#input(node, directory, withoutSecrets(node, noPrograms));
     try {
       // Of the nodes that share their settings, only the administrator's templates can fail for one and not for another.
@@ -290,7 +299,7 @@ export class NodeFiles {
           message,
         }));
       return own.flatMap(({ path, faults }) => {
-        const { kind, name } = ownerOf(node, path, directory);
+        const { kind, name } = ownerOf(node, ["files", path], directory);
         return faults.map((error) => ({
           path: [kind, name, "settings", "files", path],
           message: formatError(error),
@@ -356,10 +365,10 @@ function errorMessages({ message, faults }: AppError): string[] {
   return faults.length === 0 ? [message] : faults.map(formatError);
 }
 
-/** Who says what a file is made of. */
-function ownerOf(node: ClusterNode, file: string, directory: Directory): Owner {
-  const origins = settingOrigins(node, directory).filter(
-    ({ path }) => path[0] === "files" && path[1] === file,
+/** Returns the node or group that sets a setting. For a file, that is the one that names its template. */
+function ownerOf(node: ClusterNode, setting: readonly string[], directory: Directory): Owner {
+  const origins = settingOrigins(node, directory).filter(({ path }) =>
+    setting.every((key, at) => path[at] === key),
   );
   const from = (origins.find(({ path }) => path[2] === "template") ?? origins[0])?.from ?? "node";
   return from === "node"

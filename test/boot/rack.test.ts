@@ -21,6 +21,7 @@ import { longTest } from "../support/long-test.ts";
 import { compileNfsPairs } from "../support/nfs-guest.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 import { testAccounts } from "./rack/accounts.ts";
+import { testAdministration } from "./rack/administration.ts";
 import { testHealth } from "./rack/health.ts";
 import { heartbeatTests } from "./rack/heartbeats.ts";
 import { testLocks } from "./rack/locks.ts";
@@ -422,6 +423,7 @@ longTest(
 
 testHealth(rack);
 heartbeatTests(rack);
+testAdministration(rack);
 
 test("a node whose power is cut is lost, and why says what that may be", async (t) => {
   const cutAtMs = Date.now();

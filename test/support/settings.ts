@@ -37,6 +37,8 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
   allowPlainBoot: fc.boolean(),
   root: fc.constantFrom("nfs", "nfs-directory", "ram", "disk"),
   rootDisk: fc.constantFrom("/scratch", "/data"),
+  timezone: fc.constantFrom("head", "Europe/Vienna"),
+  locale: fc.constantFrom("C.UTF-8", "en_US.UTF-8"),
   tpm: fields({
     required: fc.boolean(),
     enrol: fc.constantFrom("first-boot", "approval", "never"),

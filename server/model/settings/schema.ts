@@ -3,6 +3,7 @@ import { readMac } from "../../lib/read-address.ts";
 import { parseBmcAddress } from "./bmc-address.ts";
 import { listSyntax } from "../../lib/yaml-by-schema.ts";
 import { fingerprintForm, fingerprintPattern } from "./tpm-fingerprint.ts";
+import { timeZoneForm, timeZonePattern } from "../time-zone.ts";
 import { contentError } from "./file-content.ts";
 import { mountOptionSyntax } from "./mount-options.ts";
 import {
@@ -424,6 +425,13 @@ export const settingsSchema = z.strictObject(
     root: choice(["nfs", "nfs-directory", "ram", "disk"]).exactOptional(),
     /** For `root=disk`: the mount point of the file system that holds the copies. Default: the only ext4 file system on a single disk. */
     rootDisk: cleanPath.exactOptional(),
+    /** The time zone: `head`, or a name such as `Europe/Vienna`. Default: `timezone` of the head's configuration. */
+    timezone: words(timeZonePattern, timeZoneForm).exactOptional(),
+    /** The value of `LANG`. The image must have the locale. Default: that of the image, or else `C.UTF-8`. */
+    locale: words(
+      /^(?:C|[a-z]{2,3}_[A-Z]{2})\.(?:UTF-8|utf8)(?:@[a-z]{1,20})?$/,
+      "a UTF-8 locale such as C.UTF-8 or en_US.UTF-8",
+    ).exactOptional(),
     /** Settings for the node's network configuration as a whole. */
     network: thing({
       /** The program in the image that configures the network. Default: the one that the image uses. */

@@ -25,6 +25,7 @@ accounts: { enabled: true, extraUsers: [archiver], extraGroups: [physics], pollS
 liveUpdates: true
 health: { drain: false }
 requireTls: false
+timezone: UTC
 boot: { natAddresses: [10.77.0.250, 10.77.9.0/24] }
 nfs: { clients: nodes }
 ports: { logs: 8515 }
@@ -42,6 +43,8 @@ nodes:
     settings:
       boot: network
       allowPlainBoot: true
+      timezone: Europe/Vienna
+      locale: C.UTF-8
       interfaces:
         lan0: { mac: "52:54:00:00:00:06" }
       infiniband:

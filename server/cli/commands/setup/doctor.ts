@@ -14,6 +14,7 @@ import { identityChecks } from "../../../doctor/identity-checks.ts";
 import { machineChecks } from "../../../doctor/machine-checks.ts";
 import { failoverChecks, memberChecks } from "../../../doctor/pair-checks.ts";
 import { serverChecks } from "../../../doctor/server-checks.ts";
+import { timeZoneChecks } from "../../../doctor/time-zone-check.ts";
 import { tlsChecks } from "../../../doctor/tls-checks.ts";
 import { readMembership } from "../../../heads/membership.ts";
 import { AppError, formatError, orUndefined } from "../../../lib/errors.ts";
@@ -106,6 +107,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     ...cacheChecks("status" in store ? store.status.parts : []),
     ...healthWarnings(config, "status" in store ? store.status : undefined),
     ...(store.plainNodes === undefined ? [] : tlsChecks(config, store.plainNodes)),
+    ...timeZoneChecks(config, new Date().getTimezoneOffset()),
     ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
     ...(local === config || isRunning
       ? await serverChecks(config, "status" in store ? store.status.parts : [], searchPath)

@@ -65,7 +65,13 @@ export function addInit(program: Command, context: CliContext): void {
         hint: "--force to overwrite it, or --dry-run to print the new configuration",
       });
     }
-    const values = { ...(await settle(run)), accounts: true, liveUpdates: true, requireTls: true };
+    const values = {
+      ...(await settle(run)),
+      accounts: true,
+      liveUpdates: true,
+      requireTls: true,
+      timezone: "head",
+    };
     check(renderConfigFile(values), file); // before anybody is asked by an interface that may not be up
     const settled = await besideOthers(run, values);
     const { without = [] } = run.options;
