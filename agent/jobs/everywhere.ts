@@ -1,7 +1,7 @@
+import { foldOutputs } from "../../common/fold-outputs.ts";
 import { decodeExit, frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { orRefused } from "./client.ts";
-import { foldOutputs } from "./fold.ts";
 import type { JobHome, Placer } from "./home.ts";
 import type { JobPort, JobWords } from "./sending.ts";
 import type { RunRequest } from "./run-request.ts";

@@ -29,6 +29,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "show-rollout": async () => (await import("./commands/nodes/show-rollout.ts")).addShowRollout,
     power: async () => (await import("./commands/power/power.ts")).addPower,
     console: async () => (await import("./commands/power/console.ts")).addConsole,
+    exec: async () => (await import("./commands/nodes/exec.ts")).addExec,
     "wipe-disks": async () => (await import("./commands/nodes/wipe-disks.ts")).addWipeDisks,
     "accept-hardware": async () => (await import("./commands/nodes/accept-hardware.ts")).addAcceptHardware,
     "enrol-tpm": async () => (await import("./commands/nodes/enrol-tpm.ts")).addEnrolTpm,

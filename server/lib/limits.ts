@@ -85,6 +85,9 @@ export const limits = {
   /** Serial consoles that are connected at once. */
   consoles: 256,
   consoleLogBytes: mebibyte,
+  /** Bytes that `provision exec` keeps of each output stream of a node, and of all together. */
+  execNodeOutputBytes: mebibyte,
+  execOutputBytes: 128 * mebibyte,
   /** Files and directories in a backup, besides the database. */
   backupFiles: 50_000,
   backupFileBytes: 16 * mebibyte,

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { test } from "node:test";
 import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import { longTest } from "../../support/long-test.ts";
 
@@ -6,6 +7,10 @@ import { longTest } from "../../support/long-test.ts";
 export function testAdministration({ provision, on, waitForPhase, eventsOf }: BootLab): void {
   const run = async (...words: string[]): Promise<string> =>
     expectSuccess(await provision(...words), words).stdout;
+
+  test("exec runs a command as root on every node", async () => {
+    assert.match(await run("exec", "n001,n002", "id -un"), /^-+\nn\[001-002\] \(2\)\n-+\nroot$/);
+  });
 
   longTest("a node takes a time zone and a locale while it runs", { timeout: 300_000 }, async () => {
     const script = "date +%z; cat /etc/default/locale";

@@ -52,6 +52,8 @@ const rows: Record<keyof typeof limits, string> = {
   staggerSeconds: "Seconds between two nodes of a staggered power request",
   consoles: "Open serial consoles",
   consoleLogBytes: "Size of a node's console log",
+  execNodeOutputBytes: "Standard output or standard error of one node",
+  execOutputBytes: "Output of all nodes",
   includeDepth: "Nesting of included files",
   workbookBytes: "Unpacked size of a workbook",
   workbookCells: "Cells of a workbook",

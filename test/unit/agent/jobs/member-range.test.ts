@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { fc } from "../../../support/fast-check.ts";
-import { foldOutputs } from "../../../../agent/jobs/fold.ts";
+import { foldOutputs } from "../../../../common/fold-outputs.ts";
 import { MemberRangeError, namesInRange } from "../../../../agent/jobs/member-range.ts";
 import { testMember } from "../../../support/peer-pair.ts";
 

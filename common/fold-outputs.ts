@@ -1,13 +1,12 @@
-import { foldNames } from "../../common/fold-names.ts";
+import { foldNames } from "./fold-names.ts";
 
-/** What one node said. */
-export type NodeOutput = { name: string; text: string };
+type NodeOutput = { name: string; text: string };
 
 const line = "---------------";
 
 /**
- * Equal outputs once, below the names of all nodes that said it, in the order of the first of each. A single output needs no names. Nodes that said
- * nothing are not in it.
+ * Returns each different output once, below the names of the nodes that printed it, as `clush -b` does. Nodes without output
+ * are left out.
  */
 export function foldOutputs(outputs: readonly NodeOutput[]): string {
   const groups = [...Map.groupBy(outputs, ({ text }) => text)].filter(([text]) => text !== "");

@@ -1,0 +1,143 @@
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import pLimit from "p-limit";
+import { foldNames } from "../../../../common/fold-names.ts";
+import { foldOutputs } from "../../../../common/fold-outputs.ts";
+import { labOfConfig, labPaths } from "../../../lab/paths.ts";
+import { exceedsLimit, limits } from "../../../lib/limits.ts";
+import type { NodeResponse } from "../../../model/responses/nodes.ts";
+import { requireProgram } from "../../../os/processes.ts";
+import { inNamespace } from "../../../system/namespace.ts";
+import { act, type CommandText, define, wholeNumber } from "../../define.ts";
+import { usageError } from "../../output/problem.ts";
+import type { CliContext, Run } from "../../run.ts";
+import { type ExecResult, SshCommand, sshFailed } from "./exec-ssh.ts";
+
+const text: CommandText = {
+  summary: "run a command as root on nodes, over SSH",
+  description: `Runs a shell command as root on each node of a range. When all have finished, it prints each different output once, below the names of the nodes that printed it. The command gets no input and no terminal.
+
+Options must come before the range. Everything after the range is joined with spaces and passed to the node's shell, as with ssh.
+
+It runs ssh on this machine with your own keys, one of which must be in authorizedKeys of the head's configuration. Host keys are checked against the inventory. It needs no agent, and ignores drains and Slurm.
+
+Ctrl-C and --timeout close the connections and print the output so far. A command that has started may keep running on its node.`,
+  examples: [
+    ["provision exec all 'uname -r'", "show which nodes run which kernel"],
+    ["provision exec --timeout 10 @compute 'df /scratch | tail -1'", "give up on a node after 10 seconds"],
+  ],
+  exitStatus: [
+    "0  the command exited with 0 on every node",
+    "1  it failed on at least one node, or a node could not be reached",
+    "2  usage error or invalid value; nothing was run",
+  ],
+};
+
+type Options = { parallel: number; timeout?: number; identity?: string };
+
+/** `provision exec` */
+export function addExec(program: Command, context: CliContext): void {
+  const command = define(program, "exec", text)
+    .usage("[OPTIONS] RANGE COMMAND...")
+    .passThroughOptions()
+    .argument("<range>", "nodes (see provision help ranges)")
+    .argument("<command...>", "the command to run")
+    .option("--parallel <count>", "number of nodes to run on at once (default: 64)", wholeNumber(1, 256), 64)
+    .option("--timeout <seconds>", "time limit for each node (default: none)", wholeNumber(1, 1_000_000))
+    .option("-i, --identity <file>", "private SSH key (default: those that ssh finds)");
+  act<Options>(command, text, "changes", context, async (run, range = "", ...words) => {
+    const script = scriptOf(words);
+    const nodes = await run.head((head) => head.list("GET /api/v1/nodes", { range }));
+    const { dryRun = false, json = false } = run.options;
+    if (nodes.length === 0) throw usageError("", `${range} selects no node`);
+    if (dryRun) {
+      if (json) run.json({ dryRun, command: script, nodes: nodes.map(({ name }) => ({ name })) });
+      else run.terminal.out(`would run on ${namesOf(nodes)}: ${script}`);
+      return 0;
+    }
+    const results = await runOnAll(run, nodes, new SshCommand(sshOf(run), script));
+    if (json) run.json({ dryRun, command: script, nodes: results });
+    else print(run, results, nodes);
+    context.interrupt().throwIfAborted();
+    return results.some(({ error }) => error !== undefined) ? 1 : 0;
+  });
+}
+
+function scriptOf(words: readonly string[]): string {
+  const script = (words[0] === "--" ? words.slice(1) : words).join(" ");
+  if (script.trim() === "") throw usageError("", "the command is empty", "provision help exec");
+  if (script.startsWith("-"))
+    throw usageError("", "options must come before the range", "provision help exec");
+  return script;
+}
+
+/** Returns ssh with its first arguments. The nodes of a lab are in its network namespace, and accept its key. */
+function sshOf(run: Run<Options>): string[] {
+  const { identity } = run.options;
+  const file = requireProgram("ssh", "openssh-client", run.context.env["PATH"] ?? "");
+  const ssh = [file, ...(identity === undefined ? [] : ["-i", resolve(identity)])];
+  const lab = run.remote() === undefined ? labOfConfig(run.configFile()) : undefined;
+  if (lab === undefined) return ssh;
+  const { namespace, key } = labPaths(lab);
+  return inNamespace(namespace, [...ssh, "-F", "/dev/null", "-i", key]);
+}
+
+async function runOnAll(
+  run: Run<Options>,
+  nodes: readonly NodeResponse[],
+  command: SshCommand,
+): Promise<ExecResult[]> {
+  const { parallel, timeout } = run.options;
+  const { progress } = run.terminal;
+  const interrupt = run.context.interrupt();
+  const running = new Set<AbortController>();
+  interrupt.addEventListener("abort", () => running.forEach((each) => each.abort("interrupted")));
+  let done = 0;
+  const results = await pLimit(parallel).map(nodes, async (node): Promise<ExecResult> => {
+    if (interrupt.aborted) return { name: node.name, stdout: "", stderr: "", error: "not started" };
+    const stop = new AbortController();
+    running.add(stop);
+    const timer =
+      timeout === undefined
+        ? undefined
+        : setTimeout(() => stop.abort(`timed out after ${timeout} s`), timeout * 1000);
+    try {
+      return await command.run(node, stop.signal);
+    } finally {
+      clearTimeout(timer);
+      running.delete(stop);
+      progress?.show(`${(done += 1)} of ${nodes.length} nodes done`);
+    }
+  });
+  progress?.show("");
+  return results;
+}
+
+function print({ terminal }: Run, results: readonly ExecResult[], nodes: readonly NodeResponse[]): void {
+  const fold = (write: (text: string) => void, textOf: (result: ExecResult, at: number) => string): void => {
+    const outputs = results.map((result, at) => ({
+      name: result.name,
+      text: textOf(result, at).replaceAll("\r\n", "\n"),
+    }));
+    const folded = foldOutputs(outputs);
+    if (folded !== "") write(folded.slice(0, -1));
+  };
+  fold(terminal.out, ({ stdout }) => stdout);
+  // ssh names the address in its errors, which would keep equal errors apart.
+  fold(terminal.err, ({ status, stderr }, at) =>
+    status === sshFailed ? stderr.replaceAll(nodes[at]?.ip ?? "NODE", "NODE") : stderr,
+  );
+  const cut = results.filter(({ truncated }) => truncated);
+  if (cut.length > 0) {
+    const limit = `${exceedsLimit(limits.execNodeOutputBytes, "bytes")}, or that of all nodes ${exceedsLimit(limits.execOutputBytes, "bytes")}`;
+    terminal.err(`provision: ${namesOf(cut)}: the output is incomplete, because it ${limit}`);
+  }
+  for (const [error, same] of Map.groupBy(results, (result) => result.error))
+    if (error !== undefined) terminal.err(`provision: ${namesOf(same)}: ${error}`);
+  if (results.some(({ status, stderr }) => status === sshFailed && stderr.includes("Permission denied (")))
+    terminal.err("try: add your public key to authorizedKeys in the head's configuration, or use --identity");
+}
+
+function namesOf(nodes: readonly { name: string }[]): string {
+  return foldNames(nodes.map(({ name }) => name));
+}

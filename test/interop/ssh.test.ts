@@ -1,0 +1,107 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { parse } from "yaml";
+import type { SshHostKey } from "../../server/model/node.ts";
+import { generateSshHostKey } from "../../server/nodeconfig/ssh-host-key.ts";
+import { provisionCommand } from "../../server/paths.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
+import { createRack, type Rack } from "../support/netns.ts";
+import { sshdCommand } from "../support/ssh-packages.ts";
+import { until } from "../support/until.ts";
+
+// n1 to n3 run OpenSSH with their host keys from the inventory. n4 has another key, and n5 and n6 have no SSH server.
+
+const directory = mkdtempSync(join(tmpdir(), "provision-test-"));
+const key = join(directory, "key");
+const bar = "-".repeat(15);
+let rack: Rack;
+let head: HeadProcess;
+
+async function provision(...words: string[]): Promise<string> {
+  const { stdout, stderr, exitCode } = await head.provision(...words);
+  assert.equal(exitCode, 0, stderr);
+  return stdout;
+}
+
+const execLine = (...words: string[]): string[] => [provisionCommand, "--config", head.config, "exec", ...words];
+const exec = (...words: string[]) => rack.exec(rack.head, execLine("-i", key, ...words), { reject: false });
+
+before(async () => {
+  rack = await createRack({
+    clients: [1, 2, 3, 4, 5, 6].map((each) => ({ name: `n${each}`, address: `10.77.0.1${each}/24` })),
+  });
+  head = createHeadProcess(rack, directory, { nfsBackend: "none" });
+  await head.start();
+  await provision("add-node", "n[1-6]", "--ip", "10.77.0.11+");
+  const user = generateSshHostKey("user");
+  writeFileSync(key, user.privateKey, { mode: 0o600 });
+  const { nodes } = parse(await provision("export", "--secrets")) as { nodes: Record<string, { sshHostKey: SshHostKey }> };
+  for (const name of ["n1", "n2", "n3", "n4"]) {
+    const home = join(directory, name);
+    const { privateKey } = name === "n4" ? generateSshHostKey("other") : (nodes[name]?.sshHostKey ?? assert.fail());
+    mkdirSync(home);
+    writeFileSync(join(home, "host-key"), privateKey, { mode: 0o600 });
+    writeFileSync(join(home, "authorized_keys"), user.publicKey);
+    writeFileSync(join(home, "kind"), name === "n2" ? "odd one\n" : "usual\n");
+    void rack.spawn(rack.client(name), sshdCommand(home), { stdio: "ignore" });
+    await until(`${name} listens`, async () => (await rack.exec(rack.client(name), ["ss", "-Hltn"])).stdout !== "");
+  }
+});
+
+after(async () => {
+  await head.stop();
+  await rack.dispose();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+test("exec folds equal output, and passes options after the range to the command", async () => {
+  assert.partialDeepStrictEqual(await exec("n[1-3]", "cat", "-n", "kind", "&& id -u"), {
+    stdout: `${bar}\nn[1,3] (2)\n${bar}\n     1\tusual\n0\n${bar}\nn2\n${bar}\n     1\todd one\n0`,
+    stderr: "",
+    exitCode: 0,
+  });
+});
+
+test("exec names the nodes that fail, have another host key or cannot be reached", async () => {
+  const { stdout, stderr, exitCode } = await exec("all", "--", "touch ran; grep -q usual kind || { printf 'a\\033[2J' >&2; exit 3; }");
+  assert.deepEqual([stdout, exitCode], ["", 1]);
+  assert.match(stderr, /\nn2\n-+\na\\u001b\[2J\n/);
+  assert.match(stderr, /\nn4\n[^]*Host key verification failed/);
+  assert.match(stderr, /\nn\[5-6\] \(2\)\n-+\nssh: connect to host NODE port 22: Connection refused\n/);
+  assert.match(stderr, /provision: n2: exit status 3\nprovision: n\[4-6\]: exit status 255$/);
+  assert.deepEqual(["n3", "n4"].map((name) => existsSync(join(directory, name, "ran"))), [true, false]);
+});
+
+test("exec explains a key that the nodes refuse, and runs nothing in a dry run or after a usage error", async () => {
+  const other = join(directory, "other-key");
+  writeFileSync(other, generateSshHostKey("other").privateKey, { mode: 0o600 });
+  const refused = await rack.exec(rack.head, execLine("-i", other, "n1", "true"), { reject: false });
+  assert.match(refused.stderr, /Permission denied[^]*try: add your public key to authorizedKeys/);
+  assert.equal((await exec("--dry-run", "n[1-2]", "touch", "dry")).stdout, "would run on n[1-2]: touch dry");
+  const late = await exec("n1", "--dry-run", "touch", "dry");
+  assert.deepEqual([late.exitCode, existsSync(join(directory, "n1/dry"))], [2, false]);
+});
+
+test("exec limits the time and the output of each node", async () => {
+  const script = "grep -q usual kind || { echo waiting; sleep 100; }; head -c 3M /dev/zero | tr '\\0' x";
+  const { stdout, exitCode } = await exec("--json", "--timeout", "10", "n[1-2]", script);
+  assert.deepEqual((JSON.parse(stdout) as { nodes: unknown }).nodes, [
+    { name: "n1", status: 0, stdout: "x".repeat(2 ** 20), stderr: "", truncated: true },
+    { name: "n2", stdout: "waiting\n", stderr: "", error: "timed out after 10 s" },
+  ]);
+  assert.equal(exitCode, 1);
+});
+
+test("Ctrl-C prints the output so far, and starts no further node", async () => {
+  const script = "cat kind; grep -q usual kind || { touch waits; sleep 100; }";
+  const running = rack.spawn(rack.head, execLine("-i", key, "--parallel", "1", "n[1-3]", script));
+  await until("n2 waits", () => existsSync(join(directory, "n2/waits")));
+  running.kill("SIGINT");
+  const { stdout, stderr, exitCode } = await running;
+  assert.match(String(stdout), /^-+\nn1\n-+\nusual/);
+  assert.equal(stderr, "provision: n2: interrupted\nprovision: n3: not started\nprovision: interrupted");
+  assert.equal(exitCode, 130);
+});
