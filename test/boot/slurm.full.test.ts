@@ -10,17 +10,21 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { execa } from "execa";
 import type { JobStatusResponse } from "../../server/model/responses/jobs.ts";
 import type { SlurmStatusResponse } from "../../server/model/responses/slurm.ts";
+import { inNamespace } from "../../server/system/namespace.ts";
 import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { mpiPackages, mpiProgram, twoRanks } from "../support/mpi-program.ts";
 import { privateStore } from "../support/private-store.ts";
+import { ansibleCommand, writeInventoryScript } from "../support/ssh-packages.ts";
 import { testSupervision } from "../support/supervisor-contract.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
 
 const { lab, on, json, provision, paths, waitForPhase } = bootLab(`slurm-${process.pid}`);
 const images = await privateStore("debian-13");
-await images.create(["build-image", "debian-13", "--package", mpiPackages.join(",")]);
+await images.create(["build-image", "debian-13", "--package", [...mpiPackages, "python3"].join(",")]);
 const currentImage = (): string => readlinkSync(join(images.store, "debian-13/current"));
 const plainImage = currentImage();
 /** Stands for the head's root file system, so that nothing is installed on this machine. */
@@ -104,6 +108,26 @@ test("plain srun starts one MPI program on two nodes, from a node and from the h
   );
   assert.deepEqual((await asUser("srun -N2 ./ranks")).split("\n").toSorted(), twoRanks);
   assert.deepEqual((await onHead("srun", "-N2", "./ranks")).split("\n").toSorted(), twoRanks);
+});
+
+test("Debian's Ansible pings every node through the exported inventory", long, async (t) => {
+  const directory = temporaryDirectory(t);
+  const inventory = writeInventoryScript(directory, paths.config);
+  const words = [
+    "-i",
+    inventory,
+    "--private-key",
+    paths.key,
+    "--timeout",
+    "60",
+    "--one-line",
+    "-m",
+    "ping",
+    "all",
+  ];
+  const [file = "", ...args] = inNamespace(paths.namespace, ansibleCommand(directory, "ansible", ...words));
+  const { stdout } = await execa(file, args, { stdin: "ignore" });
+  assert.deepEqual(stdout.match(/^\w+ \| \w+/gm)?.toSorted(), ["n001 | SUCCESS", "n002 | SUCCESS"]);
 });
 
 test("Slurm nodes accept remote mexec jobs only if allowed", long, async () => {

@@ -9,7 +9,7 @@ import { generateSshHostKey } from "../../server/nodeconfig/ssh-host-key.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack } from "../support/netns.ts";
-import { sshdCommand } from "../support/ssh-packages.ts";
+import { ansibleCommand, sshdCommand, writeInventoryScript } from "../support/ssh-packages.ts";
 import { until } from "../support/until.ts";
 
 // n1 to n3 run OpenSSH with their host keys from the inventory. n4 has another key, and n5 and n6 have no SSH server.
@@ -26,7 +26,13 @@ async function provision(...words: string[]): Promise<string> {
   return stdout;
 }
 
-const execLine = (...words: string[]): string[] => [provisionCommand, "--config", head.config, "exec", ...words];
+const execLine = (...words: string[]): string[] => [
+  provisionCommand,
+  "--config",
+  head.config,
+  "exec",
+  ...words,
+];
 const exec = (...words: string[]) => rack.exec(rack.head, execLine("-i", key, ...words), { reject: false });
 
 before(async () => {
@@ -38,16 +44,22 @@ before(async () => {
   await provision("add-node", "n[1-6]", "--ip", "10.77.0.11+");
   const user = generateSshHostKey("user");
   writeFileSync(key, user.privateKey, { mode: 0o600 });
-  const { nodes } = parse(await provision("export", "--secrets")) as { nodes: Record<string, { sshHostKey: SshHostKey }> };
+  const { nodes } = parse(await provision("export", "--secrets")) as {
+    nodes: Record<string, { sshHostKey: SshHostKey }>;
+  };
   for (const name of ["n1", "n2", "n3", "n4"]) {
     const home = join(directory, name);
-    const { privateKey } = name === "n4" ? generateSshHostKey("other") : (nodes[name]?.sshHostKey ?? assert.fail());
+    const { privateKey } =
+      name === "n4" ? generateSshHostKey("other") : (nodes[name]?.sshHostKey ?? assert.fail());
     mkdirSync(home);
     writeFileSync(join(home, "host-key"), privateKey, { mode: 0o600 });
     writeFileSync(join(home, "authorized_keys"), user.publicKey);
     writeFileSync(join(home, "kind"), name === "n2" ? "odd one\n" : "usual\n");
     void rack.spawn(rack.client(name), sshdCommand(home), { stdio: "ignore" });
-    await until(`${name} listens`, async () => (await rack.exec(rack.client(name), ["ss", "-Hltn"])).stdout !== "");
+    await until(
+      `${name} listens`,
+      async () => (await rack.exec(rack.client(name), ["ss", "-Hltn"])).stdout !== "",
+    );
   }
 });
 
@@ -66,13 +78,20 @@ test("exec folds equal output, and passes options after the range to the command
 });
 
 test("exec names the nodes that fail, have another host key or cannot be reached", async () => {
-  const { stdout, stderr, exitCode } = await exec("all", "--", "touch ran; grep -q usual kind || { printf 'a\\033[2J' >&2; exit 3; }");
+  const { stdout, stderr, exitCode } = await exec(
+    "all",
+    "--",
+    "touch ran; grep -q usual kind || { printf 'a\\033[2J' >&2; exit 3; }",
+  );
   assert.deepEqual([stdout, exitCode], ["", 1]);
   assert.match(stderr, /\nn2\n-+\na\\u001b\[2J\n/);
   assert.match(stderr, /\nn4\n[^]*Host key verification failed/);
   assert.match(stderr, /\nn\[5-6\] \(2\)\n-+\nssh: connect to host NODE port 22: Connection refused\n/);
   assert.match(stderr, /provision: n2: exit status 3\nprovision: n\[4-6\]: exit status 255$/);
-  assert.deepEqual(["n3", "n4"].map((name) => existsSync(join(directory, name, "ran"))), [true, false]);
+  assert.deepEqual(
+    ["n3", "n4"].map((name) => existsSync(join(directory, name, "ran"))),
+    [true, false],
+  );
 });
 
 test("exec explains a key that the nodes refuse, and runs nothing in a dry run or after a usage error", async () => {
@@ -104,4 +123,45 @@ test("Ctrl-C prints the output so far, and starts no further node", async () => 
   assert.match(String(stdout), /^-+\nn1\n-+\nusual/);
   assert.equal(stderr, "provision: n2: interrupted\nprovision: n3: not started\nprovision: interrupted");
   assert.equal(exitCode, 130);
+});
+
+test("Ansible reads the same hosts and groups from the script and from the file", async () => {
+  await provision("add-group", "gpu-a100", "--group", "compute");
+  for (const name of ["2u", "ungrouped", "plugin"]) await provision("add-group", name);
+  await provision("set-node", "n[1-2]", "--group", "gpu-a100,2u");
+  await provision("set-node", "n[3-4]", "--group", "compute,ungrouped");
+  await provision("set-node", "n6", "--rename", "no");
+  const file = join(directory, "hosts.json");
+  await provision("export", "--format", "ansible", file);
+  const read = async (inventory: string): Promise<unknown> => {
+    const { stdout, stderr } = await rack.exec(
+      rack.head,
+      ansibleCommand(directory, "ansible-inventory", "-i", inventory, "--list"),
+    );
+    assert.equal(stderr, "");
+    const { all: _all, ...rest } = JSON.parse(stdout) as Record<string, unknown>;
+    return rest;
+  };
+  const listed = await read(writeInventoryScript(directory, head.config));
+  assert.partialDeepStrictEqual(listed, {
+    compute: { children: ["gpu_a100"], hosts: ["n3", "n4"] },
+    gpu_a100: { hosts: ["n1", "n2"] },
+    _2u: { hosts: ["n1", "n2"] },
+    _ungrouped: { hosts: ["n3", "n4"] },
+    ungrouped: { hosts: ["n5", "no"] },
+    _meta: { hostvars: { no: { ansible_host: "10.77.0.16", ansible_user: "root" } } },
+  });
+  assert.deepEqual(await read(file), listed);
+});
+
+test("Ansible pings the nodes that have their host key from the inventory", async () => {
+  const inventory = writeInventoryScript(directory, head.config);
+  const python = "ansible_python_interpreter=/usr/bin/python3";
+  const words = ["-i", inventory, "--private-key", key, "-e", python, "--one-line", "-m", "ping", "n2,n3,n4"];
+  const { stdout, stderr } = await rack.exec(rack.head, ansibleCommand(directory, "ansible", ...words), {
+    reject: false,
+  });
+  const outcomes = stdout.match(/^n\d \| \w+/gm)?.toSorted();
+  assert.deepEqual(outcomes, ["n2 | SUCCESS", "n3 | SUCCESS", "n4 | UNREACHABLE"], stdout + stderr);
+  assert.doesNotMatch(stderr, /transfer mechanism failed/);
 });

@@ -181,6 +181,7 @@ const reading: Step[] = [
   fails(exec("provision serve")),
   cli("export"),
   cli("export --format csv"),
+  cli("export --format ansible --json"),
   cli("exec --parallel 2 --timeout 5 --identity key --dry-run --json n001 uname -r"),
   fails(cli("exec -i key missing true")),
   cli("export --secrets secrets.yaml"),

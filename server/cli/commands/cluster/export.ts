@@ -1,18 +1,23 @@
 import { type Command, Option } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
-import type { CliContext } from "../../run.ts";
+import { usageError } from "../../output/problem.ts";
+import type { CliContext, Run } from "../../run.ts";
 import { writeTextFile } from "../../text-file.ts";
+import { fileInventory, scriptInventory } from "./ansible-inventory.ts";
 
 const text: CommandText = {
-  summary: "export the inventory as a cluster file or as CSV",
+  summary: "export the inventory as a cluster file, as CSV or for Ansible",
   description: `Writes all groups and nodes as one YAML file, with consecutive nodes folded into ranges. The same inventory always produces the same text. Use the file with provision plan and provision apply, on this head or another.
 
 By default the content of secret files is omitted, and applying the file leaves that content unchanged. --secrets includes it, along with the machine ID and SSH host key of every node. That is enough to recreate the same nodes on another head.
 
-With --format csv, each node is a row, and each group is a row named @GROUP. provision import converts the table back to a cluster file.`,
+With --format csv, each node is a row, and each group is a row named @GROUP. provision import converts the table back to a cluster file.
+
+With --format ansible, it prints the JSON of a dynamic inventory, for a script that Ansible runs. With a file argument, it writes a static inventory instead. Both have the groups, and each node's address and public host key.`,
   examples: [
     ["provision export cluster.yaml", "write a file to edit and pass to provision plan and provision apply"],
     ["provision export --format csv nodes.csv", "write a table for a spreadsheet"],
+    ["provision export --format ansible hosts.json", "write an inventory for ansible -i hosts.json"],
     ["provision export", "print the cluster file"],
     ["provision export --secrets all.yaml", "include secrets; only the owner can read the file (mode 0600)"],
   ],
@@ -22,15 +27,18 @@ With --format csv, each node is a row, and each group is a row named @GROUP. pro
 export function addExport(program: Command, context: CliContext): void {
   const command = define(program, "export", text)
     .argument("[file]", "output file (default: standard output)")
-    .addOption(new Option("--format <format>", "output format").choices(["yaml", "csv"]).default("yaml"))
+    .addOption(
+      new Option("--format <format>", "output format").choices(["yaml", "csv", "ansible"]).default("yaml"),
+    )
     .option("--secrets", "include the content of secret files, machine IDs and SSH host keys");
-  act<{ secrets?: boolean; format: "yaml" | "csv" }>(
+  act<{ secrets?: boolean; format: "yaml" | "csv" | "ansible" }>(
     command,
     text,
     "reads",
     context,
     async (run, file?: string) => {
       const { secrets = false, json = false } = run.options;
+      if (run.options.format === "ansible") return exportForAnsible(run, file);
       const cluster = await run.head((head) => head.call("GET /api/v1/cluster", { secrets }));
       const answer = run.options.format === "csv" ? { text: await asTable(cluster.text) } : cluster;
       if (file === undefined && json) run.json(answer);
@@ -38,6 +46,16 @@ export function addExport(program: Command, context: CliContext): void {
       else writeTextFile(file, answer.text, secrets);
     },
   );
+}
+
+async function exportForAnsible(run: Run<{ secrets?: boolean }>, file = "-"): Promise<void> {
+  if (run.options.secrets === true) throw usageError("--secrets", "an Ansible inventory has no secrets");
+  const [nodes, groups] = await run.head((head) =>
+    Promise.all([head.list("GET /api/v1/nodes"), head.list("GET /api/v1/groups")]),
+  );
+  if (file === "-") return run.json(scriptInventory(nodes, groups));
+  // Ansible reads JSON as YAML, in which a node named `no` would otherwise need quotes.
+  writeTextFile(file, `${JSON.stringify(fileInventory(nodes, groups), undefined, 2)}\n`, false);
 }
 
 async function asTable(cluster: string): Promise<string> {
