@@ -109,12 +109,12 @@ test("a node that fails its health check gets no requests until it passes again"
 });
 
 test("the health check sends the service's Host header", options, async () => {
-  await rack.run("set-service", "web", "--check", "/named");
-  await rack.waitForStates("n1:down n2:down n3:down");
+  const sends = (host: string): Promise<void> =>
+    until(`the check sends ${host}`, async () => (await direct("n1", "host")) === host);
   await rack.run("set-service", "web", "--check-host", "shop.example.org:8443");
-  await rack.waitForStates(allUp);
-  await until("every node passes a check", async () => (await responders()) === "n1 n2 n3");
-  await rack.run("set-service", "web", "--check", "/health", "--no-check-host");
+  await sends("shop.example.org:8443");
+  await rack.run("set-service", "web", "--no-check-host");
+  await sends("localhost");
   await rack.waitForStates(allUp);
 });
 
