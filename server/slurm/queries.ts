@@ -1,5 +1,5 @@
 import type { RunSlurm } from "./client.ts";
-import { expandHostList } from "./conf-syntax.ts";
+import { expandHostList, parseConf } from "./conf-syntax.ts";
 
 export type SlurmNodeDetails = {
   /** As sinfo(1) prints it, such as `idle`, `draining` or `down*`. */
@@ -32,6 +32,13 @@ export async function unfinishedJobs(run: RunSlurm): Promise<SlurmJob[]> {
   // One element of an array has the array's own ID in %A, and scancel takes that ID for all elements.
   const rows = rowsOf(await run("squeue", "--noheader", "--all", `--states=${states}`, "--format=%i|%N"));
   return rows.map(([id = "", nodes = ""]) => ({ id, nodes: nodes === "" ? [] : expandHostList(nodes) }));
+}
+
+/** Returns true if the accounting database has the cluster that this slurm.conf describes. */
+export async function isInDatabase(run: RunSlurm, conf: string): Promise<boolean> {
+  const name = parseConf(conf).settings.get("clustername")?.toLowerCase();
+  const rows = rowsOf(await run("sacctmgr", "--noheader", "--parsable", "show", "cluster", "format=cluster"));
+  return rows.some(([cluster]) => cluster === name);
 }
 
 function rowsOf(output: string): string[][] {

@@ -21,6 +21,7 @@ import { controllerDigest, type ControllerInput, controllerProgram, writeAccount
 import { lastGoodSite, readLastGood, saveLastGood } from "./last-good.ts";
 import type { SlurmLayout } from "./layout.ts";
 import { PowerSaving, type SwitchPower } from "./power-saving.ts";
+import { isInDatabase } from "./queries.ts";
 import { hasQueue } from "./queue.ts";
 import { readSite, type Site } from "./site.ts";
 import { reservedKeysIn } from "./slurm-conf.ts";
@@ -79,6 +80,8 @@ export class SlurmSupervisor {
   #hasFiles = true;
   /** True if the controller has run with the head's slurmdbd and this queue. It then has the cache to start without slurmdbd. */
   #knowsAccounting = false;
+  /** True once the head has looked for the cluster in the database, since slurmdbd last started. */
+  #hasCheckedDatabase = false;
 
   readonly #members = reconcile({
     inputs: () => [...this.#deps.cluster.memberInputs(), ...this.#deps.hardwareInputs()],
@@ -168,7 +171,7 @@ export class SlurmSupervisor {
   /** Returns the state of accounting. It counts as running only once the controller uses it. */
   accountingStatus(): AccountingStatus {
     const status = this.accounting.status();
-    return status.running && !this.#knowsAccounting
+    return status.running && !(this.#knowsAccounting && this.#hasCheckedDatabase)
       ? { running: false, detail: "waiting for the controller" }
       : status;
   }
@@ -217,12 +220,15 @@ export class SlurmSupervisor {
     }
     this.#writeAccounts(source.image.root, accounts() ?? noAccounts);
     this.accounting.apply(setup, source.accountingRoot);
+    if (!this.accounting.isUp()) this.#hasCheckedDatabase = false;
     if (pauses) return;
     const site = this.#settledSite();
     const isDue = site !== this.#appliedSite || performance.now() - this.#appliedAtMs >= restartIntervalMs;
     const restarts = isDue && (await this.#apply(setup, source, site));
     const { state, rejection } = this.#controller.status();
     if (!restarts && state === "running") {
+      if (await this.#isMissingInDatabase())
+        return await this.#pauseController("restarting to register in a new accounting database");
       cluster.confError = this.#applied?.error ?? (rejection && `${notStartedWith}: ${rejection}`);
       await cluster.drains.apply(
         nodes.map((node) => ({ name: node.name, rules: rulesOf(node.id), isUp: isUp(node) })),
@@ -232,6 +238,16 @@ export class SlurmSupervisor {
       if ((setup.powerOffIdleSeconds ?? 0) > 0) await this.powerSaving.apply(nodes, performance.now());
     }
     this.#problem = undefined;
+  }
+
+  /** A controller adds its cluster to the database only when it starts, and slurmdbd discards the records of an unknown cluster. */
+  async #isMissingInDatabase(): Promise<boolean> {
+    const running = this.#running;
+    if (this.#hasCheckedDatabase || running?.hasAccounting !== true || !this.accounting.isUp()) return false;
+    // A failed query is not repeated, because it can hold up the drains for half a minute.
+    const isKnown = await isInDatabase(this.run, running.conf).catch(() => true);
+    this.#hasCheckedDatabase = true;
+    return !isKnown;
   }
 
   /** Returns the site's files once they were the same twice. A half-written file could lack a partition, whose jobs Slurm then ends. */

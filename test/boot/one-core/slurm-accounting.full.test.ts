@@ -92,12 +92,10 @@ test("running and queued jobs survive when accounting is enabled, and are record
 test("a user runs a job and finds it with sacct, with its memory", async () => {
   await rack.startSlurmd("n1", processor);
   await shows(/^idle$/, "sinfo", "-hN", "-n", "n1", "-o", "%T");
-  await asUser("srun", "-J", "mine", "-wn1", "sleep", "1");
+  await asUser("srun", "-J", "mine", "-wn1", "--acctg-freq=task=1", "sleep", "3");
   await recorded(/^mine\|COMPLETED$/m);
-  assert.match(
-    await asUser("sacct", "-nP", "--noconvert", "-o", "JobName,User,MaxRSS"),
-    /^mine\|nobody\|\nsleep\|\|\d+K?$/,
-  );
+  assert.equal(await asUser("sacct", "-XnP", "-o", "JobName,User"), "mine|nobody");
+  await shows(/^[1-9]\d*K?$/m, "sacct", "--user=nobody", "-nP", "--noconvert", "-o", "MaxRSS");
   await assert.rejects(asUser("sacctmgr", "-i", "add", "account", "mine"));
 });
 

@@ -58,7 +58,7 @@ before(async () => {
 after(() => rack.stop());
 
 test("a new cluster enforces limits on memory and devices, unless that is turned off", async () => {
-  await shows(/ConstrainDevices += yes[^]*ConstrainRAMSpace += yes/, "scontrol", "show", "config");
+  assert.match(controllerFile("cgroup.conf"), /^ConstrainRAMSpace=yes$[^]*^ConstrainDevices=yes$/m);
   await rack.enable("--no-enforce-limits");
   await until("the limits are gone", () => controllerFile("cgroup.conf") === "ConstrainCores=yes\n");
   rack.write("cgroup.conf", withoutCgroups["cgroup.conf"]);
@@ -180,6 +180,8 @@ test("srun powers the node on and gets its GPU, also after a restart of the head
   await rack.head.stop();
   await rack.head.start();
   await nodeIs("n1", /^idle~ /);
+  // The test's nodes use the head's munged, whose directory is a new one now.
+  await rack.startSlurmd("n2", processor);
   const job = slurm("srun", "--gres=gpu:1", "sh", "-c", "echo $(hostname) $CUDA_VISIBLE_DEVICES");
   await powerIs("on");
   stopAgent = await rack.report("n1", processor, gpus);

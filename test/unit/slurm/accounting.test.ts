@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { slurmdbdConf } from "../../../server/slurm/accounting/slurmdbd.ts";
+import { isInDatabase } from "../../../server/slurm/queries.ts";
 
 test("the site's lines for slurmdbd keep their line numbers", () => {
   assert.match(slurmdbdConf("# mine\nPurgeJobAfter=24months"), /^# mine\nPurgeJobAfter=24months\nAuthType=/);
@@ -19,4 +20,9 @@ test("archive files are refused, because their records would be lost", () => {
     /ArchiveJobs cannot be turned on/,
   );
   assert.doesNotThrow(() => slurmdbdConf("ArchiveJobs=no"));
+});
+
+test("a cluster is found in the database by its name in lower case", async () => {
+  const isIn = (output: string): Promise<boolean> => isInDatabase(async () => output, "ClusterName=Lab");
+  assert.deepEqual([await isIn("former|\nlab|"), await isIn("lab2|"), await isIn("")], [true, false, false]);
 });
