@@ -213,16 +213,16 @@ test("the history keeps the newest 10,000 actions, and shortens long texts", asy
 
 test("Slurm's options keep their values, and a cluster of an earlier release gets no new limits", async (t) => {
   const { core, run } = await serveHead(t);
-  const { actions, storedData } = core.useCases;
+  const { actions, slurm } = core.useCases;
   await run("add-node", "n[1-2]");
   await core.slurm.save({ allNodes: false, mungeKey: "a2V5" });
   await actions.enableSlurm({ range: "n1", accounting: true }, anna);
   await actions.enableSlurm({ powerOffIdleSeconds: 1800 }, anna);
   const expected = { allNodes: false, mungeKey: "a2V5", accounting: true, powerOffIdleSeconds: 1800 };
   assert.deepEqual(core.slurm.setup, expected);
-  assert.match(storedData.problems()[0]?.hint ?? "", /--enforce-limits/);
+  assert.equal(slurm.hasOldLimits(), true);
   await actions.enableSlurm({ enforceLimits: false }, anna);
-  assert.deepEqual(storedData.problems(), []);
+  assert.equal(slurm.hasOldLimits(), false);
   assert.deepEqual(await summariesOf(core), [
     "enable Slurm on n1, accounting: on",
     "enable Slurm, power saving: after 30 min",
