@@ -283,7 +283,9 @@ export class Registry {
     if (ids !== this.#kept.members) await this.#setKeys(forMembers(this.#kept, ids, nowMs));
     const { keys, staleAtMs } = acceptedKeys(this.#kept, nowMs);
     const authorities = authoritiesVersion(this.authorityCertificate());
-    const version = digest(JSON.stringify([keys, authorities, members, ...Object.values(this.#settings())])).slice(0, 16);
+    const version = digest(
+      JSON.stringify([keys, authorities, members, ...Object.values(this.#settings())]),
+    ).slice(0, 16);
     return { version, keys, authorities, members, staleAtMs };
   }
 

@@ -109,7 +109,7 @@ test("a boot, its reports and a live update show no secret on the wire", async (
   await setSecret("secret-of-the-boot");
   await using capture = await startCapture(rack.head.namespace, rack.head.device);
   const { place, run, read } = await load("n001");
-  assert.deepEqual(readdirSync(place, { recursive: true }).toSorted(), [
+  assert.deepEqual(readdirSync(place, { recursive: true, encoding: "utf8" }).toSorted(), [
     "authority.pem",
     "boot.env",
     "tpm.env",

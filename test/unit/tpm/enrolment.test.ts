@@ -33,7 +33,9 @@ test("approval of a range skips nodes that no TPM or several TPMs have claimed",
   present("n2", "ecc");
   // Other refusals must not make the head forget the first TPM.
   for (const ticket of ["none", "failed once", "failed twice"])
-    await assert.rejects(core.identities.admit(nodeOf("n2"), { bootId: "boot", address: "10.9.0.7" }, ticket));
+    await assert.rejects(
+      core.identities.admit(nodeOf("n2"), { bootId: "boot", address: "10.9.0.7" }, ticket),
+    );
   present("n2", "rsa");
   const { changed, failed } = await core.useCases.identities.enrol({ range: "all", dryRun: true });
   assert.deepEqual(changed, ["n1"]);

@@ -45,7 +45,10 @@ export class SshCommand {
   }
 
   /** Kills ssh when `signal` aborts, and returns the output so far. The reason of the signal becomes the error. */
-  async run(node: Pick<NodeResponse, "name" | "ip" | "sshHostKey">, signal: AbortSignal): Promise<ExecResult> {
+  async run(
+    node: Pick<NodeResponse, "name" | "ip" | "sshHostKey">,
+    signal: AbortSignal,
+  ): Promise<ExecResult> {
     const [file = "", ...first] = this.#ssh;
     const options = [...sshOptions, hostKeyOption(node)].flatMap((option) => ["-o", option]);
     // Its own process group includes a ProxyCommand, which would otherwise keep the pipes open.
@@ -56,7 +59,9 @@ export class SshCommand {
     const [stdout, stderr] = [this.#collect(child.stdout), this.#collect(child.stderr)];
     const kill = (): void => signalGroup(child.pid, "SIGKILL");
     signal.addEventListener("abort", kill);
-    const [status, killedBy] = (await once(child, "close").finally(() => signal.removeEventListener("abort", kill))) as [number | null, string | null];
+    const [status, killedBy] = (await once(child, "close").finally(() =>
+      signal.removeEventListener("abort", kill),
+    )) as [number | null, string | null];
     const stop = signal.aborted ? String(signal.reason) : `ssh was killed by ${killedBy}`;
     return {
       name: node.name,
