@@ -45,6 +45,7 @@ export class Asks {
   readonly #deps: AskDeps;
   readonly #conversations = new Map<number, Conversation>();
   #last = 0;
+  #meetings = 0;
 
   constructor(deps: AskDeps) {
     this.#deps = deps;
@@ -94,9 +95,16 @@ export class Asks {
     return this.#conversations.has(member);
   }
 
-  /** Opens it before there is anything to ask. */
+  /** Whether a connection that `meet` started is still being set up. */
+  get isMeeting(): boolean {
+    return this.#meetings > 0;
+  }
+
+  /** Opens the connection before there is anything to ask. */
   meet(member: number): void {
-    this.#conversation(member);
+    this.#meetings += 1;
+    const ended = (): void => void (this.#meetings -= 1);
+    this.#conversation(member).channel.then(ended, ended);
   }
 
   /** A connection is given up only when nothing is open on it. */

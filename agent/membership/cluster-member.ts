@@ -284,6 +284,8 @@ export class ClusterMember {
       asks.endIdle();
       return;
     }
+    // On a busy node, concurrent handshakes would all exceed their time limit and be repeated.
+    if (asks.isMeeting) return;
     const others = this.#alive().filter(({ id, role }) => id !== own.id && role === "node");
     const unconnected = others.filter(({ id }) => !asks.knows(id));
     const next = unconnected.find(({ id }) => id > this.#lastMet) ?? unconnected[0];

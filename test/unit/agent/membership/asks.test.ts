@@ -124,6 +124,16 @@ test("members meet before there is anything to ask", async () => {
   assert.deepEqual(released, [5]);
 });
 
+test("a meeting lasts until its connection is open or has failed", async () => {
+  const { asks } = pair(() => undefined);
+  for (const member of [2, 3]) {
+    asks.meet(member);
+    assert.equal(asks.isMeeting, true);
+    while (asks.isMeeting) await turn();
+  }
+  assert.deepEqual([asks.knows(2), asks.knows(3)], [true, false]);
+});
+
 test("a member that was not asked for a minute is left, so that its connection can end, and asked again", async () => {
   const accepted: Reply = { kind: "accepted", reservation: 1, estimate };
   const { asks, clock, muxes } = pair(() => accepted);
