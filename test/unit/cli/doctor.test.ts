@@ -16,6 +16,13 @@ describe("provision doctor", { concurrency: 2 }, () => {
       "GET /api/v1/status": status,
       "GET /api/v1/images": page(image),
       "GET /api/v1/check": { faults: [] },
+      "GET /api/v1/plain-nodes": page(),
+      "GET /api/v1/identities": Object.fromEntries(
+        ["tpm", "address", "none", "unapproved", "failed", "refused"].map((key) => [
+          key,
+          { count: 0, names: "" },
+        ]),
+      ),
       "GET /api/v1/heads": { address: "10.9.0.1", canFailOver: false, members: [], problems: [] },
     });
     const outcome = await provision(["doctor", "--json", "--config", head.config]);
