@@ -101,6 +101,7 @@ describe("help", { concurrency: 2 }, () => {
       const [typed = ""] = example
         .trim()
         .replace(/^sudo /, "")
+        .replaceAll(/(?<= )'[^']*'/g, "quoted")
         .split(/ \(| \| | -- /);
       const words = typed.split(/\s+/).slice(1);
       const [name = "", second = ""] = words;
