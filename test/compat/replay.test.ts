@@ -37,10 +37,11 @@ function withInvalidRoot<T>(steps: readonly T[]): T[] {
 for (const release of readReleases()) {
   test(`${release.name}: every command and flag exists and takes the same arguments`, async () => {
     const commands = await listCommands(checkout);
-    // A flag may become optional, and an argument may start to accept several values.
+    // A flag or an argument may become optional, and an argument may start to accept several values.
     for (const [name, before] of Object.entries(release.interface.commands)) {
       const now = commands[name];
       if (now === undefined) continue;
+      now.required = Math.max(now.required, before.required);
       now.mandatoryFlags = [...new Set([...before.mandatoryFlags, ...now.mandatoryFlags])];
       for (const [index, arity] of Object.entries(before.arguments))
         if (arity === "one" && now.arguments[index] === "many") now.arguments[index] = arity;

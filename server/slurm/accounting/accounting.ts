@@ -8,7 +8,7 @@ import { Supervisor } from "../../os/supervisor.ts";
 import { type MariadbDeps, mariadbProgram, writeDump } from "./mariadb.ts";
 import { type SlurmdbdInput, slurmdbdProgram } from "./slurmdbd.ts";
 
-const lacksPackages = `no image of the Slurm nodes has MariaDB and the controller's release of slurmdbd for ${hostArchitecture}; run provision slurm enable again`;
+const lacksPackages = `no image of the Slurm nodes has MariaDB and the controller's release of slurmdbd for ${hostArchitecture}; run provision slurm enable --accounting again`;
 
 /** Runs MariaDB and slurmdbd while accounting is enabled. */
 export class Accounting {

@@ -72,7 +72,7 @@ async function runsJob(name: string): Promise<void> {
 before(async () => {
   for (const [name, text] of Object.entries(withoutCgroups)) rack.write(name, text);
   await rack.report("n1", processor);
-  await rack.enable();
+  await rack.enable("all");
   await rack.startSlurmd("n1", processor);
   await shows(/^idle$/, "sinfo", "-hN", "-n", "n1", "-o", "%T");
 });

@@ -36,7 +36,7 @@ test("jobs survive a new MUNGE key, even if they end while their node still has 
   );
   write("cgroup.conf", "CgroupPlugin=disabled\n");
   const stopAgent = await rack.report("n1", { fast: 2, efficient: 0 });
-  await rack.enable();
+  await rack.enable("all");
   await shows(/^n1 4$/m, "sinfo", "-hN", "-o", "%N %c");
   copyFileSync(at("state/slurm/etc/munge/munge.key"), at("n1.key"));
   const node = rack.runOn("n1", nodeScript);

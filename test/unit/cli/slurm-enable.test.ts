@@ -25,6 +25,14 @@ async function planFor(context: TestContext, name: string): ReturnType<typeof pr
   return await provision(["slurm", "enable", "all", "--dry-run", "--root", directory, "--config", config]);
 }
 
+it("provision slurm enable needs a range or an option", async (context) => {
+  const { directory, config } = headDirectory(context);
+  const flags = ["--dry-run", "--root", directory, "--config", config];
+  const { status, stderr } = await provision(["slurm", "enable", ...flags]);
+  assert.equal(status, 2);
+  assert.match(stderr, /give a range of nodes or an option/);
+});
+
 describe("provision slurm enable, if no node has the head's architecture", { concurrency: 2 }, () => {
   it("also builds a defined image for the controller", async (context) => {
     const { status, stdout, stderr } = await planFor(context, "rocky-9");

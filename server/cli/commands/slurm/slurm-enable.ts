@@ -13,6 +13,7 @@ import { headListens } from "../../client.ts";
 import { act, type CommandText, define, seconds } from "../../define.ts";
 import { localCommandError } from "../../head-choice.ts";
 import { reportChange } from "../../output/changes.ts";
+import { usageError } from "../../output/problem.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { addInstallOptions, type InstallOptions, runSession } from "../setup/install-session.ts";
 import { optionLines } from "./slurm-status.ts";
@@ -81,8 +82,11 @@ export function addSlurmEnable(slurm: Command, context: CliContext): void {
     context,
     async (run, range?: string) => {
       const { dryRun = false, json = false } = run.options;
-      requireLocalRoot(run);
       const request = { ...(range !== undefined && { range }), ...clusterOptions(run.options) };
+      // An empty shell variable must not add all nodes.
+      if (Object.keys(request).length === 0)
+        throw usageError("", "give a range of nodes or an option", "provision slurm enable all");
+      requireLocalRoot(run);
       const readPlan = (): Promise<SlurmChangeResponse> =>
         run.head((head) => head.call("POST /api/v1/slurm/enable", { ...request, dryRun: true }));
       const { additionBuilds, firstBuilds, isForNodes, runBuilds } = await import("./slurm-images.ts");
