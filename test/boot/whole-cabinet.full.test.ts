@@ -17,12 +17,16 @@ const { lab, name, nodeOf, on, paths } = cluster;
 const names = Array.from({ length: 16 }, (_, index) => `n${String(index + 1).padStart(3, "0")}`);
 after(() => lab("down"));
 
+const groupsOf = (nodes, count) => Object.values(Object.groupBy(nodes, (_, index) => index % count));
+
 /**
  * The disks are smaller than in the file, because an emulated machine needs hours to synchronize a RAID 5 of 24 GB.
- * The bonds send fewer ARP requests, because each one interrupts all 96 emulated NICs.
+ * The bonds send fewer ARP requests, because each one interrupts all 96 emulated NICs. The clock check is off,
+ * because the clock of a paused machine falls behind.
  */
 const cabinet = readFileSync(join(checkout, "vagrant/cabinet.yaml"), "utf8")
   .replace("size: 17GB-19GB", "size: 134MB")
+  .replace("      interfaces:\n", "      healthChecks: { clock: { enabled: false } }\n$&")
   .replace("size: 6GB", "size: 40MB")
   .replace("arp_interval: 500,", "arp_interval: 5000,");
 
@@ -39,7 +43,7 @@ test("all nodes are up at once, with their bonds and arrays", { timeout: 4_000_0
     await setRunning(paths, [node], false);
   });
   // The agents now connect to each other, which takes 120 TLS handshakes.
-  await inTurns(paths, names, 7, () =>
+  await inTurns(paths, groupsOf(names, 7), () =>
     on(
       "n009",
       "until [ $(ss -Htn state established 'sport 7946 or dport 7946' | wc -l) -ge 15 ]; do sleep 5; done; sleep 10",
@@ -51,7 +55,7 @@ test("all nodes are up at once, with their bonds and arrays", { timeout: 4_000_0
   );
   let found;
   // With more than three groups, the heartbeats would be too far apart for the head.
-  await inTurns(paths, names, 3, () =>
+  await inTurns(paths, groupsOf(names, 3), () =>
     eventually(
       "every node is up, with its bond and arrays",
       600,
@@ -77,11 +81,13 @@ test("all nodes are up at once, with their bonds and arrays", { timeout: 4_000_0
 
 test("mpmake spreads one build over at least 14 nodes", { timeout: 2_000_000 }, async (t) => {
   const build = labBuild(cluster);
-  writeProgram(build.tree, 48, 4);
+  writeProgram(build.tree, 31, 4);
   await build.prepare();
   const expected = await build.expectedDigest();
   const recording = join(paths.shared, "load.jsonl");
-  const status = await inTurns(paths, names, 3, async () => {
+  // The node that runs make starts every job, so it shares its turn with only one other.
+  const groups = [names.slice(0, 2), ...groupsOf(names.slice(2), 2)];
+  const status = await inTurns(paths, groups, async () => {
     // A slowed node would let its NFS lease expire again and again. Its console has a shell, and an SSH login would take a minute.
     for (const node of names) {
       const terminal = connect(machinePaths(paths, node).console).resume();

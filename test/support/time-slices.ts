@@ -17,19 +17,18 @@ export async function setRunning(
 }
 
 /**
- * Lets paused machines run in turns while `body` runs, in `groupCount` groups. Their clocks slow down by that factor, so that the
+ * Lets paused machines run in turns while `body` runs. Their clocks slow down by the number of groups, so that the
  * agents' time limits suffice on a host with few cores. An idle emulated node alone needs more than a tenth of a core.
  */
 export async function inTurns<T>(
   paths: LabPaths,
-  nodes: readonly string[],
-  groupCount: number,
+  groups: readonly (readonly string[])[],
   body: () => Promise<T>,
 ): Promise<T> {
   const stopped = new AbortController();
   const loop = (async () => {
-    for (let turn = 0; !stopped.signal.aborted; turn = (turn + 1) % groupCount) {
-      const group = nodes.filter((_, index) => index % groupCount === turn);
+    for (let turn = 0; !stopped.signal.aborted; turn = (turn + 1) % groups.length) {
+      const group = groups[turn] ?? [];
       await setRunning(paths, group, true);
       await delay(sliceMs);
       await setRunning(paths, group, false);
