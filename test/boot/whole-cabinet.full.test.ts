@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
-import { connect } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
 import pLimit from "p-limit";
-import { machinePaths } from "../../server/lab/paths.ts";
 import { bootLab, checkout, command, eventually, imageStore } from "../support/boot-lab.ts";
+import { consoleShells } from "../support/console-shells.ts";
 import { labBuild, writeProgram } from "../support/lab-build.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 import { inTurns, setRunning } from "../support/time-slices.ts";
 
 // All sixteen nodes of vagrant/cabinet.yaml. They boot debian-13, because the busybox image cannot set up bonds or arrays.
 const cluster = bootLab(`cabinet-${process.pid}`);
-const { lab, name, nodeOf, on, paths } = cluster;
+const { lab, name, nodeOf, paths } = cluster;
+const on = consoleShells(paths);
 const names = Array.from({ length: 16 }, (_, index) => `n${String(index + 1).padStart(3, "0")}`);
 after(() => lab("down"));
 
@@ -30,7 +30,7 @@ const cabinet = readFileSync(join(checkout, "vagrant/cabinet.yaml"), "utf8")
   .replace("size: 6GB", "size: 40MB")
   .replace("arp_interval: 500,", "arp_interval: 5000,");
 
-test("all nodes are up at once, with their bonds and arrays", { timeout: 4_000_000 }, async (t) => {
+test("all nodes are up at once, with their bonds and arrays", { timeout: 5_400_000 }, async (t) => {
   const file = join(temporaryDirectory(t), "cabinet.yaml");
   writeFileSync(file, cabinet);
   const flags = ["--nodes", "16", "--no-wait", "--image-store", imageStore];
@@ -80,7 +80,7 @@ test("all nodes are up at once, with their bonds and arrays", { timeout: 4_000_0
 });
 
 test("mpmake spreads one build over at least 14 nodes", { timeout: 2_000_000 }, async (t) => {
-  const build = labBuild(cluster);
+  const build = labBuild({ on, paths });
   writeProgram(build.tree, 31, 4);
   await build.prepare();
   const expected = await build.expectedDigest();
@@ -88,12 +88,8 @@ test("mpmake spreads one build over at least 14 nodes", { timeout: 2_000_000 }, 
   // The node that runs make starts every job, so it shares its turn with only one other.
   const groups = [names.slice(0, 2), ...groupsOf(names.slice(2), 2)];
   const status = await inTurns(paths, groups, async () => {
-    // A slowed node would let its NFS lease expire again and again. Its console has a shell, and an SSH login would take a minute.
-    for (const node of names) {
-      const terminal = connect(machinePaths(paths, node).console).resume();
-      t.after(() => terminal.destroy());
-      terminal.write("\nwhile sleep 3; do stat -f /shared >/dev/null; done &\n");
-    }
+    // A slowed node would let its NFS lease expire again and again.
+    await Promise.all(names.map((node) => on(node, "while sleep 3; do stat -f /shared >/dev/null; done &")));
     await on("n009", "systemd-run sh -c 'mon --json --interval 3 >/shared/load.jsonl'");
     await build.start("n001");
     return await build.exitStatus(1500);

@@ -16,7 +16,10 @@ process.execve("/bin/sh", ["sh", "-c", process.argv[2]], process.env);
 const digestOf = (file: string): string => createHash("sha256").update(readFileSync(file)).digest("hex");
 
 /** A build with mpmake of the C files in `/shared/tree` of a lab. */
-export function labBuild({ on, paths }: BootLab) {
+export function labBuild({
+  on,
+  paths,
+}: Pick<BootLab, "paths"> & { on: (node: string, script: string) => Promise<unknown> }) {
   const tree = join(paths.shared, "tree");
   const log = (): string => readFileSync(join(tree, "log"), "utf8");
   return {
