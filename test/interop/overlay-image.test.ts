@@ -57,7 +57,7 @@ test("a boot and its live updates keep their version when the tag moves", async 
   assert.deepEqual((await core.liveUpdates.stateOf(node, core.bootScripts.planOf(node)))?.rebootFor, [
     "image",
   ]);
-  assert.equal(current.mock.calls[0]?.arguments[2]?.version, first);
+  assert.equal(current.mock.calls[0]?.arguments[3]?.version, first);
 });
 
 test("without a cross compiler a node gets no mexec, until one is installed", async (t) => {
