@@ -138,6 +138,7 @@ async function run(): Promise<void> {
       },
       updates: () => updater.report(),
       secrets: () => ({ ...updater.secrets(), ...joining.secrets() }),
+      exchanged: () => joining.credentialExchanged(),
       reported: (secret, answer) => {
         void joining.reported(secret, answer.members).then(() => updater.announced(secret, answer.updates));
         void order.heard(answer.reboot);

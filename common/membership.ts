@@ -52,8 +52,11 @@ export const maxGossipSlowdown = 8;
 /** The present version, in the head's answer to every report: a member that has another asks for the list. */
 export const membersHeader = "Provision-Members";
 
-/** `publicKey`: the member's own, made in this boot. P-256, SPKI in PEM. Older agents omit `architecture`. */
-export type CertificateRequest = { publicKey: string; architecture?: ProcessorArchitecture };
+/**
+ * `publicKey`: the member's own, made in this boot. P-256, SPKI in PEM. Older agents omit `architecture`. `boot` is the number in the
+ * certificate that the member has for this key. A restored head keeps it, because another number would end the member's jobs.
+ */
+export type CertificateRequest = { publicKey: string; architecture?: ProcessorArchitecture; boot?: number };
 
 /** PEM. After a rotation, cross certificates follow the member's own. During one, `authority` has the new and the old authority. */
 export type CertificateResponse = { certificate: string; authority: string };

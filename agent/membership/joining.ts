@@ -26,6 +26,7 @@ type KeyPair = { privateKey: string; publicKey: string };
 export class Joining {
   readonly #deps: JoiningDeps;
   #secret: string | undefined;
+  #isKeyKnown = true;
   #busy = false;
   #failure = "";
 
@@ -42,15 +43,20 @@ export class Joining {
     };
   }
 
+  /** Presents the key again after the next report. A head that had lost the credential has also lost the key, which live updates need. */
+  credentialExchanged(): void {
+    this.#isKeyKnown = false;
+  }
+
   /** Whatever could not be had now is asked for after the next report. `version`: undefined from a head that knows of no cluster. */
   async reported(secret: string, version: string | undefined): Promise<void> {
     const { members, say } = this.#deps;
-    const isCurrent =
-      secret === this.#secret && version === members.current?.version && !this.#hasOldCertificate();
+    const isIdentified = secret === this.#secret && this.#isKeyKnown;
+    const isCurrent = isIdentified && version === members.current?.version && !this.#hasOldCertificate();
     if (version === undefined || isCurrent || this.#busy) return;
     this.#busy = true;
     try {
-      if (secret !== this.#secret) await this.#identify(secret);
+      if (!isIdentified) await this.#identify(secret);
       if (version !== members.current?.version) await this.#learnMembers(secret);
       if (this.#hasOldCertificate()) await this.#identify(secret);
       this.#failure = "";
@@ -72,7 +78,9 @@ export class Joining {
   async #identify(secret: string): Promise<void> {
     const { head, members, say } = this.#deps;
     const { privateKey, publicKey } = this.#openKey(secret);
-    let answer = await head.post("/certificate", secret, { publicKey, architecture: ownArchitecture });
+    const kept = members.own?.key === privateKey && { boot: members.own.boot };
+    const request = { publicKey, architecture: ownArchitecture, ...kept };
+    let answer = await head.post("/certificate", secret, request);
     // A head of version 0.2.0 or earlier rejects a request with the architecture.
     if (answer.status === 400) answer = await head.post("/certificate", secret, { publicKey });
     const { certificate, authority } = parsed(answer, "/certificate") as CertificateResponse;
@@ -83,6 +91,7 @@ export class Joining {
     this.#deps.adopt?.({ certificate, authority });
     members.identify(own);
     this.#secret = secret;
+    this.#isKeyKnown = true;
     say(`received a certificate from the head as cluster member ${own.id}`);
   }
 

@@ -23,6 +23,8 @@ export type SessionDeps = {
   clock: SessionClock;
   /** Called with the node's credential after every accepted report, and after every heartbeat that stands for one. */
   reported?: (secret: string, answer: HeadResponse) => void;
+  /** Called when the head has accepted the credential, also after a restored head has refused it. */
+  exchanged?: () => void;
   /** Returns what the node is waiting for before it reports that it is up, or undefined if it is ready. */
   waitingFor?: () => string | undefined;
   /** Returns the state of the node's files, for each report. */
@@ -112,8 +114,10 @@ export class Session {
     switch (stage) {
       case "made": {
         const accepted = await this.#insist("/credential", () => credentialRequest(this.#credential));
-        if (accepted) this.#advance("exchanged", "the head accepted this node's credential");
-        return accepted;
+        if (!accepted) return false;
+        this.#advance("exchanged", "the head accepted this node's credential");
+        this.#deps.exchanged?.();
+        return true;
       }
       case "exchanged": {
         const accepted = (await this.#awaitReady()) && (await this.#insist("/phase", () => this.#phaseUp()));

@@ -39,6 +39,7 @@ export const tpmChallengeRequestSchema = z.strictObject({ evidence: z.base64() }
 export const certificateRequestSchema: z.ZodType<CertificateRequest> = z.strictObject({
   publicKey: z.string().max(1000),
   architecture: z.enum(architectures).exactOptional(),
+  boot: z.int().positive().exactOptional(),
 });
 
 export const nextBootRequestSchema: z.ZodType<NextBootRequest> = z.strictObject({

@@ -205,7 +205,10 @@ export class Registry {
     return this.#known(nowMs);
   }
 
-  async #bind(node: Holder, { nowMs, ...certified }: KeyToCertify): Promise<MemberBinding | undefined> {
+  async #bind(
+    node: Holder,
+    { nowMs, boot: kept = 0, ...certified }: KeyToCertify,
+  ): Promise<MemberBinding | undefined> {
     const { id: nodeId, name, ip } = node;
     const { credentialDigest, publicKey } = certified;
     const known = this.#bindings.get(nodeId);
@@ -213,7 +216,8 @@ export class Registry {
       return known.publicKey === publicKey ? known : undefined;
     if (!isMemberKey(publicKey) || nodeId > lastMember) return undefined;
     // Newer than all before, even where the clock was set back.
-    const boot = Math.max(Math.floor(nowMs / 1000), (known?.boot ?? 0) + 1);
+    const newest = Math.max(Math.floor(nowMs / 1000), (known?.boot ?? 0) + 1);
+    const boot = kept > (known?.boot ?? 0) ? Math.min(kept, newest) : newest;
     const binding = { nodeId, boot, ...certified, given: { name, ip } };
     await this.#deps.store.saveBinding(binding);
     this.#give(node, binding);

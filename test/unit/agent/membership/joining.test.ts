@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
+import { createHash, createPublicKey } from "node:crypto";
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { connectHead } from "../../../../agent/session/head-client.ts";
+import { connectHead, type HeadClient } from "../../../../agent/session/head-client.ts";
 import { Joining } from "../../../../agent/membership/joining.ts";
 import { Members } from "../../../../agent/membership/members.ts";
 import { openBootRack } from "../../../support/boot-rack.ts";
@@ -66,6 +66,29 @@ test("a node joins after its first report, learns of changes, and is the same me
   await again.joining.reported("later", "1");
   assert.notEqual(again.members.own?.key, members.own?.key);
   assert.ok((again.members.own?.boot ?? 0) > (members.own?.boot ?? 0));
+});
+
+test("a head that has lost a node's key learns it again, and the node keeps the number of its boot", async (t) => {
+  const [first, restored] = [await rackFor(t), await rackFor(t)];
+  const [before, after] = [first, restored].map(({ base }) => connectHead(`${base}/node/n1`));
+  t.after(() => [before, after].forEach((each) => each.close()));
+  const head: HeadClient = { ...before };
+  const members = new Members();
+  const keyFile = join(temporaryDirectory(t), "member-key");
+  const joining = new Joining({ head, members, keyFile, say: () => undefined });
+  await boot(first, "mine");
+  await joining.reported("mine", "1");
+  const { boot: number, key } = members.own;
+
+  const later = restored.clock.nowMs() + 60_000;
+  t.mock.method(restored.clock, "nowMs", () => later);
+  await boot(restored, "mine");
+  Object.assign(head, after);
+  joining.credentialExchanged();
+  await joining.reported("mine", members.current?.version);
+  const digest = createHash("sha256").update("mine").digest("hex");
+  assert.ok(restored.registry.holdsKey(restored.node.id, digest, createPublicKey(key)));
+  assert.equal(members.own?.boot, number);
 });
 
 test("what the head refuses is said once, and tried again with the next report", async (t) => {
