@@ -7,6 +7,7 @@ import { Agent, type IncomingMessage, request } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type NodeReport, type PhaseReport, reportIntervalMs } from "../../common/contract.ts";
+import { useHeadTls } from "../../common/head-tls.ts";
 import { installedFile, type UpdatesReport } from "../../common/updates.ts";
 import { readArchive } from "../../server/simulate/overlay-archive.ts";
 import { bootEnvironment } from "../../server/simulate/system.ts";
@@ -23,11 +24,15 @@ export type ReportingNode = {
 
 const [base = "", file = ""] = process.argv.slice(2);
 const nodes = JSON.parse(readFileSync(file, "utf8")) as ReportingNode[];
-const agent = new Agent({ keepAlive: true, maxSockets: 64, timeout: 5000 });
+const agentOptions = { keepAlive: true, maxSockets: 64, timeout: 5000 };
+const plainAgent = new Agent(agentOptions);
+/** Carries the requests below `/node/` if the image version uses TLS. */
+let tlsAgent: Agent | undefined;
 const gibibyte = 2 ** 30;
 
 async function send(url: string, secret?: string, body?: object): Promise<Buffer> {
   const headers = { authorization: `Bearer ${secret}`, "content-type": "application/json" };
+  const agent = (body && tlsAgent) ?? plainAgent;
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request(url, { agent, ...(body === undefined ? {} : { method: "POST", headers }) }, resolve)
       .on("error", reject)
@@ -76,10 +81,16 @@ async function boot(node: ReportingNode): Promise<void> {
   let overlay: Buffer = Buffer.alloc(0);
   for (const [, url = ""] of script.toString().matchAll(/^(?:kernel|initrd) --name \S+ (\S+)/gm))
     overlay = await send(url);
-  const files = readArchive(overlay);
-  const { url, token } = bootEnvironment(files);
-  const installed = Buffer.from(files.find(({ path }) => path.endsWith(installedFile))?.content ?? []);
-  const { version, boot: digests } = JSON.parse(installed.toString()) as UpdatesReport;
+  let files = readArchive(overlay);
+  const { url, token: bootId, authority } = bootEnvironment(files);
+  if (authority !== undefined) {
+    tlsAgent ??= useHeadTls(new Agent(agentOptions), () => ({ url, authority }));
+    files = readArchive(await send(`${url}/overlay`, bootId, {}));
+  }
+  const read = (name: string): unknown =>
+    JSON.parse(Buffer.from(files.find(({ path }) => path.endsWith(name))?.content ?? []).toString());
+  const { token } = read("/etc/provision/agent.json") as { token: string };
+  const { version, boot: digests } = read(installedFile) as UpdatesReport;
   node.report = { ...node.report, updates: { version, boot: digests } };
   await send(`${url}/phase`, token, { phase: "starting", uptimeSeconds: 8 });
   if (node.stopsWith !== undefined) return void (await send(`${url}/phase`, token, node.stopsWith));
