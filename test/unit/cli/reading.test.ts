@@ -57,7 +57,7 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
     text: [
       /^NAME +PHASE +IP +MAC +GROUPS +IMAGE +CPU +MEMORY +NICS +IDENTITY +JOBS +HEARTBEAT$/m,
       /^n001 +up +10\.9\.0\.2 +52:54:00:00:00:01,52:54:00:00:01:01 +compute,gpu +debian-13@20261122-3f9a1c04 +4 × Test CPU +512 MiB +ens3,ens4- +- +at most 4 +\d+ (?:s|min) ago$/m,
-      /^n002 +new +10\.9\.0\.3 +- +- +debian-13 +- +- +- +- +-$/m,
+      /^n002 +new +10\.9\.0\.3 +- +- +debian-13 +- +- +- +- +- +-$/m,
     ],
   },
   {
