@@ -165,7 +165,7 @@ test("an idle node powers off without counting as a failure, and one without a B
   const { stdout } = await rack.head.provision("slurm", "status");
   assert.match(stdout, /kept on \(no BMC\): n2\n[^]*n1: idle~ \(powered off\)/);
   const why = JSON.parse((await rack.head.provision("why", "n1", "--json")).stdout);
-  assert.deepEqual([why.phase, why.stuck], ["down", false]);
+  assert.deepEqual([why.phase, why.steps.filter(({ state }) => state === "failed")], ["down", []]);
   assert.match(why.summary, /Slurm's power saving/);
 });
 
