@@ -6,8 +6,8 @@ import { join } from "node:path";
 import type { Job } from "./plan.ts";
 import type { Counts, Outcome } from "./schedule.ts";
 
-/** Ends a job that hangs, so that the run still reports the others. */
-const jobTimeoutMs = 30 * 60_000;
+/** The limit ends a job that hangs, so that the run still reports the others. */
+const defaultTimeoutMinutes = 30;
 
 const countingReporter = join(import.meta.dirname, "counting-reporter.ts");
 
@@ -31,7 +31,7 @@ export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSig
   const child = spawn(program, args, {
     env,
     stdio: ["ignore", descriptor, descriptor],
-    timeout: jobTimeoutMs,
+    timeout: (job.timeoutMinutes ?? defaultTimeoutMinutes) * 60_000,
   });
   const stop = (): void => void child.kill();
   signal.addEventListener("abort", stop);

@@ -11,6 +11,8 @@ export type Job = {
   cores: number;
   /** Names of the jobs that must pass first. */
   needs: readonly string[];
+  /** Set for a job that may take longer than those of the default run. */
+  timeoutMinutes?: number;
 };
 
 export type Selection = { patterns: readonly string[]; full: boolean };
@@ -53,7 +55,7 @@ const imageNames = images.map(({ name }) => name);
  * These jobs run only for the one test that needs them: the packages are large, and the emulated build would use up much of the
  * test's time limit. The build runs alone, because other tests build images in the same store.
  */
-const arm64 = {
+const arm64: { test: string; jobs: readonly Job[] } = {
   test: "test/boot/arm64.full.test.ts",
   jobs: [
     {
@@ -70,7 +72,7 @@ const arm64 = {
       cores: Infinity,
       needs: [],
     },
-  ] satisfies Job[],
+  ],
 };
 
 /**
@@ -91,6 +93,9 @@ const storm = "test/interop/simulate.full.test.ts";
 
 /** Each of these files runs two heads and three members of etcd, and restarts them all the time. */
 const pairFaults = "test/interop/pair-faults/";
+
+/** The longest scenario boots sixteen emulated machines, which takes more than an hour on two slow cores. */
+const longTimeoutMinutes = 150;
 
 const isLong = ({ name }: Job): boolean => name.endsWith(".full.test.ts");
 
@@ -125,9 +130,12 @@ export function planRun(files: readonly string[], { patterns, full }: Selection)
     full || jobs.every(isLong) ? jobs : jobs.filter((job) => !isLong(job));
   const matching = (pattern: string): readonly Job[] => wanted(all.filter((job) => matches(job, pattern)));
   const selected = patterns.length === 0 ? wanted(all) : patterns.flatMap(matching);
+  // With `full`, the files of the default run also contain long scenarios.
+  const withTimeout = (job: Job): Job =>
+    full || isLong(job) || arm64.jobs.includes(job) ? { ...job, timeoutMinutes: longTimeoutMinutes } : job;
   const names = new Set(selected.flatMap(({ name, needs }) => [name, ...needs]));
   return {
-    jobs: [...arm64.jobs, ...all].filter(({ name }) => names.has(name)),
+    jobs: [...arm64.jobs, ...all].filter(({ name }) => names.has(name)).map(withTimeout),
     unmatched: patterns.filter((pattern) => matching(pattern).length === 0),
   };
 }

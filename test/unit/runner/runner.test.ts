@@ -49,6 +49,21 @@ test("the arm64 image is built only for the test that boots it", () => {
   assert.deepEqual([isBuilt([], true), isBuilt(["arm64"], false)], [true, true]);
 });
 
+test("long scenarios get a longer time limit, and a job that passes its limit fails", async () => {
+  const limit = (pattern: string, full: boolean) =>
+    planRun(files, { patterns: [pattern], full }).jobs.at(-1)?.timeoutMinutes;
+  assert.deepEqual(
+    [limit("rack", false), limit("rack", true), limit("proxy.full", false)],
+    [undefined, 150, 150],
+  );
+  const hung = await execute(
+    { ...job("hung"), command: ["/bin/sleep", "5"], timeoutMinutes: 0.001 },
+    {},
+    signal,
+  );
+  assert.deepEqual([hung.failed, hung.output], [1, "exited with SIGTERM\n"]);
+});
+
 test("a test file outside every suite is an error", () => {
   assert.throws(
     () => planRun(["test/new/a.test.ts"], { patterns: [], full: false }),
