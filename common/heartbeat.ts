@@ -1,7 +1,8 @@
 /**
  * Heartbeats, which replace the reports of a node while only its load changes. Part of the contract (contract.ts).
  *
- * A head that accepts them adds `Provision-Heartbeats: NODE-ID RUN` to its response to a report. The agent then sends a `Heartbeat` in
+ * A head that accepts them adds `Provision-Heartbeats: NODE-ID RUN SPREAD` to its response to a report. SPREAD is the number of seconds
+ * that the head needs for a report from every node. The agent then sends a `Heartbeat` in
  * each report interval to the UDP port with the number of the HTTP port, and the head returns a `HeartbeatReply`. A datagram is:
  *
  *     kind (1 byte) | node ID (4 bytes, big-endian) | JSON | the first 16 bytes of the HMAC-SHA-256 of the bytes before

@@ -1,4 +1,4 @@
-import type { NodeReport } from "../../common/contract.ts";
+import { type NodeReport, reportIntervalMs } from "../../common/contract.ts";
 import type { HeartbeatReply } from "../../common/heartbeat.ts";
 import { KeyedDigest } from "../../common/keyed-digest.ts";
 import type { HeadResponse } from "./head-client.ts";
@@ -16,6 +16,7 @@ export type AfterHeartbeat =
 type Accepted = {
   sender: HeartbeatSender;
   run: string;
+  spreadSeconds: number;
   uptimeSeconds: number;
   details: string;
   response: HeadResponse;
@@ -37,6 +38,8 @@ export class Heartbeats {
   #sequence = 0;
   #misses = 0;
   #reportsWithoutReply = 0;
+  /** The number of further unanswered heartbeats that are not followed by a report. */
+  #missesToSkip = 0;
 
   constructor(client: HeartbeatClient, say: (line: string) => void) {
     this.#client = client;
@@ -51,18 +54,30 @@ export class Heartbeats {
   /** Records a report that the head accepted. Returns true if the head may have restarted since the report before. */
   accepted(report: NodeReport, response: HeadResponse, credentialDigest: string): boolean {
     const before = this.#accepted?.run;
-    const [nodeId, run] = response.heartbeats?.split(" ") ?? [];
+    const [nodeId, run, spread] = response.heartbeats?.split(" ") ?? [];
     if (run === undefined) {
       this.forget();
       return response.newConnection;
     }
     const sender = { nodeId: Number(nodeId), key: new KeyedDigest(credentialDigest) };
     const { uptimeSeconds } = report;
-    this.#accepted = { sender, run, uptimeSeconds, details: detailsOf(report), response };
+    const spreadSeconds = Number(spread) || 0;
+    this.#accepted = { sender, run, spreadSeconds, uptimeSeconds, details: detailsOf(report), response };
     this.#run = run;
     if (this.#misses > 0 && ++this.#reportsWithoutReply === missesBeforeWarning)
       this.#say("the head does not answer heartbeats, so full reports are sent; allow UDP to its HTTP port");
     return run !== before;
+  }
+
+  /**
+   * Records a failed report. If the heartbeats fail too, the head is away or overloaded, and the next report waits for a reply or for a
+   * random time. Otherwise the TLS handshakes of a large cluster would keep the head too busy to reply. `chance` is from 0 to 1.
+   */
+  failed(chance: number): void {
+    // An agent whose heartbeats are blocked depends on its reports.
+    if (this.#misses < missesBeforeReport || this.#reportsWithoutReply > 0) return;
+    const spreadMs = (this.#accepted?.spreadSeconds ?? 0) * 1000;
+    this.#missesToSkip = Math.floor((chance * spreadMs) / reportIntervalMs);
   }
 
   /** Stops the heartbeats until the head accepts another report. */
@@ -74,6 +89,11 @@ export class Heartbeats {
     const accepted = this.#accepted;
     if (accepted === undefined) return { kind: "report" };
     const replied = this.#exchange(accepted, report);
+    if (this.#missesToSkip > 0 && (await replied) === undefined) {
+      this.#missesToSkip -= 1;
+      return { kind: "nothing" };
+    }
+    this.#missesToSkip = 0;
     // A change does not wait for the reply. The heartbeat still keeps the node up if the head is too busy for the report.
     if (hasInventory(report) || detailsOf(report) !== accepted.details) return { kind: "report" };
     const reply = await replied;

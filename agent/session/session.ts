@@ -194,6 +194,7 @@ export class Session {
     else {
       // Otherwise an outage would give every node something to report, and they would all connect when the head returns.
       if (hasInventory(report)) this.#sampler.notTaken();
+      this.#heartbeats.failed(this.#deps.clock.chance());
       this.#unanswered("/report", outcome.failure);
     }
     return outcome !== "refused";

@@ -33,7 +33,7 @@ type Orders = { reboot: RebootWhen | undefined };
 type LastReport = Pick<NodeReport, "uptimeSeconds" | "updates"> & { address: string; hadOrders: boolean };
 
 /** After a restart, the head needs a report from every node. It asks at a rate that leaves time for heartbeats and boots. */
-const firstReportRate = { burst: 500, perSecond: 250 };
+export const firstReportRate = { burst: 500, perSecond: 250 };
 
 /** Processes what the initrd and the agent of a node send. The caller has authenticated the node. */
 export class NodeReportUseCases {

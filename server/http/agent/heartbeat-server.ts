@@ -15,10 +15,10 @@ import { heartbeatSchema } from "../../model/node-reports.ts";
 import { type DatagramPort, openDatagramPort } from "../../net/datagram-port.ts";
 import type { DeviceAddress } from "../../net/device-socket.ts";
 import type { RefusalLog } from "../../tracker/refusal-log.ts";
-import type { NodeReportUseCases } from "../../use-cases/node-reports.ts";
+import { firstReportRate, type NodeReportUseCases } from "../../use-cases/node-reports.ts";
 
 export type HeartbeatServerDeps = {
-  directory: Pick<Directory, "byId">;
+  directory: Pick<Directory, "byId" | "nodes">;
   credentials: Pick<Credentials, "digestOf">;
   nodeReports: Pick<NodeReportUseCases, "heartbeat">;
   refusals: Pick<RefusalLog, "warn">;
@@ -74,7 +74,9 @@ export class HeartbeatServer {
 
   /** Returns the value of the header that invites a node to send heartbeats, or undefined if the server is not listening. */
   offerFor(nodeId: number): string | undefined {
-    return this.#ports.length === 0 ? undefined : `${nodeId} ${this.#run}`;
+    if (this.#ports.length === 0) return undefined;
+    const spreadSeconds = Math.floor(this.#deps.directory.nodes().length / firstReportRate.perSecond);
+    return `${nodeId} ${this.#run} ${spreadSeconds}`;
   }
 
   counters(): Readonly<Record<string, number>> {

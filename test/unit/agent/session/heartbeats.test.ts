@@ -231,6 +231,36 @@ test("a restarted head limits the reports that it asks for, but a node with a pr
   assert.equal((await rounds(2)).length, 1);
 });
 
+/** Makes the head offer heartbeats as it does with 2,500 nodes. */
+async function largeScene(t: TestContext) {
+  const made = await scene(t);
+  t.mock.method(made.head.rack.directory, "nodes", () => Array.from({ length: 2500 }, () => made.node));
+  made.agent.problems = [problem];
+  await made.rounds(1);
+  assert.match(made.agent.responses.at(-1)?.heartbeats ?? "", / 10$/);
+  return made;
+}
+
+test("in a large cluster, an agent seldom tries to report while the head is away, and reports when it replies", async (t) => {
+  const { agent, rounds, restart, status } = await largeScene(t);
+  const before = agent.reports.length;
+  agent.problems = [];
+  await restart(13);
+  assert.equal(agent.reports.length - before, 3);
+  agent.problems = [problem];
+  await rounds(1);
+  assert.deepEqual(status().problems, [problem]);
+});
+
+test("in a large cluster, an agent whose heartbeats are blocked repeats a failed report at once", async (t) => {
+  const { agent, rounds, restart } = await largeScene(t);
+  agent.losesDatagrams = true;
+  await rounds(3);
+  const before = agent.reports.length;
+  await restart(4);
+  assert.equal(agent.reports.length - before, 4);
+});
+
 test("the agent returns to reports if the head is replaced by one without heartbeats", async (t) => {
   const { agent, rounds, restart } = await scene(t);
   await restart(0, false);
