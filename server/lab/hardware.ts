@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { formatDiskSize } from "../../common/sizes.ts";
 import { AppError } from "../lib/errors.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
 import { imageArchitectures } from "../model/image-architecture.ts";
@@ -118,7 +119,10 @@ export function describeHardware({
   for (const { bytes } of disks) sizes.set(bytes, (sizes.get(bytes) ?? 0) + 1);
   return [
     ...[...cards].map(([kind, { length }]) => kind.replace(" ", ` ${length}×`)),
-    ...[...sizes].map(([bytes, count]) => `${count} ${count === 1 ? "disk" : "disks"} of ${bytes / 1e9} GB`),
+    ...[...sizes].map(
+      ([bytes, count]) =>
+        `${count} ${count === 1 ? "disk" : "disks"} of ${formatDiskSize(bytes).replace(".0 ", " ")}`,
+    ),
     `boots from ${bootPorts.join(", then ")}`,
     ...ports.filter(({ cut }) => cut).map((port) => `${portName(port)} disconnected`),
     ...disks.filter(({ present }) => !present).map(({ name }) => `${name} removed`),

@@ -32,6 +32,8 @@ test("ports follow the cards; each has a MAC of its own, and neighbours go to di
   assert.deepEqual(cabinet.bootPorts, ["onboard/1"]);
   const built = "onboard 2×e1000, znyx 4×tulip, 3 disks of 18 GB, boots from onboard/1";
   assert.equal(describeHardware(cabinet), built);
+  const small = cabinet.disks.map((disk) => ({ ...disk, bytes: 133_999_616 }));
+  assert.match(describeHardware({ ...cabinet, disks: small }), /3 disks of 134 MB,/);
   const ports = cabinet.ports.with(3, { ...(cabinet.ports[3] ?? assert.fail()), cut: true });
   const disks = cabinet.disks.with(1, { ...(cabinet.disks[1] ?? assert.fail()), present: false });
   assert.equal(
