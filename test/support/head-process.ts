@@ -78,7 +78,12 @@ export function createHeadProcess(
       // In a namespace of `ip netns exec` there are none until they are mounted again.
       const mount = 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"';
       const argv = groups ? ["sh", "-c", mount, "sh", ...words] : words;
-      const started = rack.spawn(rack.head, argv, { stdin: "ignore", env: cachedCompilerEnv });
+      // A head that is stopped soon after its first start finishes compiling mexec, which can exceed execa's 5 s.
+      const started = rack.spawn(rack.head, argv, {
+        stdin: "ignore",
+        env: cachedCompilerEnv,
+        forceKillAfterDelay: 90_000,
+      });
       child = started;
       said = "";
       started.stdout?.on("data", (chunk: Buffer) => (said += chunk.toString()));
@@ -94,10 +99,10 @@ export function createHeadProcess(
     },
     stop: async (signal = "SIGTERM") => {
       child?.kill(signal);
-      await child;
+      const ended = await child;
       child = undefined;
       if (signal === "SIGTERM" && existsSync(join(directory, "api.sock")))
-        throw new Error("the head left its socket behind");
+        throw new Error(`the head left its socket behind (${ended?.signal ?? ended?.exitCode}):\n${said}`);
     },
   };
 }
