@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import type { ImageVersion } from "../model/image.ts";
 import type { Run } from "./backend.ts";
@@ -43,6 +43,9 @@ export async function mountRoot(root: RootFile, run: Run): Promise<void> {
     await run({ file: "losetup", args: ["--detach", device] });
     rmSync(wrapper, { force: true });
   }
+  // Both NFS servers get the UUID from libblkid, which returns that of the device's previous file unless the device looks modified.
+  const mounted = await outputOf(run, "findmnt", "--noheadings", "--output", "SOURCE", mountPoint);
+  utimesSync(mounted, new Date(), new Date());
 }
 
 /**
