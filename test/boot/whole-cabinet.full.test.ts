@@ -79,6 +79,12 @@ test("all nodes are up at once, with their bonds and arrays", { timeout: 5_400_0
   );
 });
 
+/**
+ * A slowed node would let its NFS lease expire, and its jobs would get I/O errors. Each lookup of a new name renews the
+ * lease. The loop starts no program, because that takes too long on a busy node.
+ */
+const renewLease = "exec 3<> <(:); while :; do read -t 1 -u 3; test -e /shared/absent-$((++n)); done";
+
 test("mpmake spreads one build over at least 14 nodes", { timeout: 2_000_000 }, async (t) => {
   const build = labBuild({ on, paths });
   writeProgram(build.tree, 31, 4);
@@ -88,8 +94,7 @@ test("mpmake spreads one build over at least 14 nodes", { timeout: 2_000_000 }, 
   // The node that runs make starts every job, so it shares its turn with only one other.
   const groups = [names.slice(0, 2), ...groupsOf(names.slice(2), 2)];
   const status = await inTurns(paths, groups, async () => {
-    // A slowed node would let its NFS lease expire again and again.
-    await Promise.all(names.map((node) => on(node, "while sleep 3; do stat -f /shared >/dev/null; done &")));
+    await Promise.all(names.map((node) => on(node, `nice -n -20 bash -c '${renewLease}' &`)));
     await on("n009", "systemd-run sh -c 'mon --json --interval 3 >/shared/load.jsonl'");
     await build.start("n001");
     return await build.exitStatus(1500);
