@@ -127,8 +127,9 @@ test("nginx with the generated configuration is a rack cache", { timeout: 300_00
 
   await t.test("status, doctor, why and the metrics show a stopped cache", async () => {
     await cache.stop();
-    await cachesWhen(head, ({ state }) => state === "degraded");
     const problem = `the cache ${cacheName} does not work: connection refused`;
+    // The state may still be degraded because of the damaged file, so the test waits for this problem.
+    await cachesWhen(head, ({ state, detail }) => state === "degraded" && detail.includes(problem));
     const [status, doctor, why, metrics] = await Promise.all([
       head.provision("status"),
       head.provision("doctor", "--json"),
