@@ -426,6 +426,8 @@ heartbeatTests(rack);
 testAdministration(rack);
 
 test("a node whose power is cut is lost, and why says what that may be", async (t) => {
+  // An earlier test may have rebooted n002, and its peers hear of that some seconds after the head does.
+  await waitForState("n001", ["n002"], 60, "alive");
   const cutAtMs = Date.now();
   expectSuccess(await lab("power", "n002", "off"), ["power off"]);
   await waitForPhase("n002", 60, "lost");
