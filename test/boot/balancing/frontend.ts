@@ -33,15 +33,22 @@ export function frontendTests({ on, lab, provision, paths, waitForPhase }: BootL
     return [...new Set(stdout.split("\n"))].toSorted().join(" ");
   }
 
+  // The end of a boot keeps an emulated node busy, so the front end may exclude it again after it was first up.
+  const waitForEveryNode = (): Promise<true> =>
+    eventually(
+      "every node responds",
+      180,
+      async () => ((await states()) === allUp && (await responders()) === "n001 n002 n003") || undefined,
+      async () => JSON.stringify(await service()),
+    );
+
   test("curl reaches a web server on each node", async () => {
     const source = readFileSync(join(import.meta.dirname, "../../support/web-server-driver.ts"), "utf8");
     writeFileSync(join(paths.shared, "web-server.mjs"), stripTypeScriptTypes(source));
     await Promise.all(["n001", "n002", "n003"].map(startServer));
     const words = ["add-service", "web", "--nodes", "all", "--port", "8080", "--listen", ":80"];
     expectSuccess(await provision(...words), words);
-    await eventually("every node responds", 180, async () => {
-      return ((await states()) === allUp && (await responders()) === "n001 n002 n003") || undefined;
-    });
+    await waitForEveryNode();
   });
 
   test("a node gets no requests while a batch job takes its CPU", async () => {
@@ -77,8 +84,7 @@ export function frontendTests({ on, lab, provision, paths, waitForPhase }: BootL
     await waitForPhase("n003", 300, "kernel", "initrd", "overlay", "starting");
     await waitForPhase("n003", 600, "up");
     await startServer("n003");
-    await waitForStates(allUp);
-    assert.equal(await responders(), "n001 n002 n003");
+    await waitForEveryNode();
     expectSuccess(await provision("remove-service", "web"), ["remove-service"]);
     await Promise.all(["n001", "n002", "n003"].map((node) => on(node, "systemctl stop web")));
   });
