@@ -33,8 +33,9 @@ cd "$2"
 ls | cpio --create --format=newc --quiet >> ../initrd
 `;
 
+// The unpacked files may take only half of the memory that the initrd leaves free.
 const guest =
-  "-M q35 -accel tcg,tb-size=128 -cpu max,-erms,-fsrm,-la57 -m 1600 -nographic -no-reboot -device virtio-rng-pci";
+  "-M q35 -accel tcg,tb-size=128 -cpu max,-erms,-fsrm,-la57 -m 2400 -nographic -no-reboot -device virtio-rng-pci";
 
 const nativeSources = fileURLToPath(import.meta.resolve("../../agent/native/mpsh"));
 
