@@ -104,6 +104,9 @@ function machineProblems({ id, name, address, seat }: RosterMember, facts: PairF
     if (id !== self.id && seen.unreachable.includes(other.name) && facts.observe(other.id) !== undefined)
       problems.push(blocking(`${name} cannot reach ${other.name}`, `open ${ports} between them`));
   }
+  // A member can get its vote before its next report, so a report without etcd does not show that etcd works.
+  if (seat?.votes === true && etcd === undefined && facts.status.hasMajority)
+    problems.push(blocking(`${name}: etcd is starting`, "wait a few seconds"));
   // Without a majority, every etcd reports that it has no leader.
   if (
     seat?.votes === true &&

@@ -30,7 +30,7 @@ export type MachineReport = {
   version: string;
   nowMs: number;
   freeBytes: number | undefined;
-  /** Absent if the member has no seat. */
+  /** Absent if the member has no seat, or has not checked its etcd yet. */
   etcd: EtcdHealth | undefined;
   /** The names of the members that this one cannot reach. */
   unreachable: string[];
@@ -64,7 +64,7 @@ export class MemberMachine {
   readonly #stopping = new AbortController();
   #membership: Membership;
   #seatId: string | undefined;
-  #health: EtcdHealth = { problem: "etcd is starting" };
+  #health: EtcdHealth | undefined;
   #loops: Promise<unknown> | undefined;
 
   constructor(options: MachineOptions) {
@@ -170,7 +170,7 @@ export class MemberMachine {
     await this.#supervisor.stop();
     if (this.#stopping.signal.aborted) return;
     this.#seatId = seatId;
-    this.#health = { problem: "etcd is starting" };
+    this.#health = undefined;
     // The supervisor logs and reports a failure, and keeps trying.
     if (seatId !== undefined) void this.#supervisor.apply(this.#membership).catch(() => undefined);
     removeEtcdData(this.#options.stateDirectory, seatId);

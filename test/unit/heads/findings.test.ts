@@ -69,6 +69,14 @@ test("a failover needs a standby that is ready and reaches a working witness", (
   assert.deepEqual(verdict(describe({}, { isAlive: false })), [false, "head2 is loading"]);
 });
 
+test("a failover waits until a member with a new vote has reported on its etcd", () => {
+  const { canFailOver, problems } = describe({ witness: { etcd: undefined } });
+  assert.equal(canFailOver, false);
+  assert.deepEqual(problems, [
+    { message: "witness: etcd is starting", hint: "wait a few seconds", blocks: true },
+  ]);
+});
+
 test("another version, a wrong clock and little space are warnings", () => {
   const { canFailOver, problems } = describe({
     witness: { version: "1.1.0", clockOffsetMs: 60_000, freeBytes: 1024 },
