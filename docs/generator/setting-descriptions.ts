@@ -125,6 +125,14 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "healthChecks.NAME.drain":
     "Set to `false` to only report a failure. Default: `true` for a command, otherwise the value of `health.drain`.",
 
+  recovery: "How the node [returns to service](recovery.md) after a crash or a hang.",
+  "recovery.reboot":
+    "Reboots the node after a kernel panic or a hang. Default: `recovery.reboot` of the configuration.",
+
+  "recovery.powerCycle":
+    "Lets the head power-cycle the node if it stays silent. Default: `recovery.powerCycle` of the configuration.",
+  "recovery.drain": "Drains the node if it keeps crashing. Default: `recovery.drain` of the configuration.",
+
   slurm: "The node's part in [Slurm](slurm.md). It takes effect after `provision slurm enable`.",
   "slurm.enabled":
     "Makes the node a Slurm node. Default: `true` after `provision slurm enable all`, otherwise `false`.",

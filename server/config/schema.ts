@@ -302,6 +302,14 @@ export const configSchema = z.strictObject({
   health: z
     .strictObject({ drain: z.boolean({ error: "expected true or false" }).default(false) })
     .prefault({}),
+  recovery: z
+    .strictObject({
+      limits: z.boolean({ error: "expected true or false" }).default(false),
+      reboot: z.boolean({ error: "expected true or false" }).default(false),
+      powerCycle: z.boolean({ error: "expected true or false" }).default(false),
+      drain: z.boolean({ error: "expected true or false" }).default(false),
+    })
+    .prefault({}),
   liveUpdates: z.boolean({ error: "expected true or false" }).exactOptional(),
   timezone: z
     .string(`expected ${timeZoneForm}`)

@@ -420,6 +420,16 @@ function entriesOf(values: ConfigValues): Entry[] {
         "  is only reported. `provision init` writes `true`.",
     },
     {
+      key: "recovery",
+      value: { limits: true, reboot: true, powerCycle: true, drain: true },
+      comment:
+        "How nodes recover without a command. `provision init` writes `true` for each key. A node's settings take precedence.\n" +
+        "limits: whether nodes limit their users' memory, processes and files in RAM, so that the system keeps running.\n" +
+        "reboot: whether a node reboots after a kernel panic or a hang.\n" +
+        "powerCycle: whether the head power-cycles a node that has a BMC and stays silent.\n" +
+        "drain: whether a node that keeps crashing takes no new work.",
+    },
+    {
       key: "ports",
       value: values.ports === undefined ? undefined : ports,
       fallback: ports,

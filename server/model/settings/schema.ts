@@ -5,6 +5,8 @@ import { listSyntax } from "../../lib/yaml-by-schema.ts";
 import { fingerprintForm, fingerprintPattern } from "./tpm-fingerprint.ts";
 import { timeZoneForm, timeZonePattern } from "../time-zone.ts";
 import { contentError } from "./file-content.ts";
+import { choice, flag, read, thing, whole, words } from "./field-types.ts";
+import { recoverySettings } from "./recovery-schema.ts";
 import { mountOptionSyntax } from "./mount-options.ts";
 import {
   countedAddress,
@@ -36,36 +38,6 @@ export const settingHints = z.registry<{
   alternatives?: readonly (readonly string[])[];
 }>();
 
-function words(pattern: RegExp, expected: string) {
-  return z.string({ error: `expected ${expected}` }).regex(pattern, `expected ${expected}`);
-}
-
-function read(parse: (text: string) => unknown, expected: string) {
-  return z.string({ error: `expected ${expected}` }).refine((text) => parse(text) !== undefined, {
-    error: ({ input }) => `${JSON.stringify(input)} is not ${expected}`,
-  });
-}
-
-function choice<const T extends readonly string[]>(values: T) {
-  return z.enum(values, { error: `expected one of ${values.join(", ")}` });
-}
-
-function whole(least: number, most: number, what: string) {
-  const error = `expected ${what} from ${least} to ${most}`;
-  return z.int(error).min(least, error).max(most, error);
-}
-
-/** Returns the schema of a map with fixed fields. `readSettings` reports unknown fields. */
-function thing<T extends z.ZodRawShape>(fields: T) {
-  return z.strictObject(fields, {
-    error: ({ code }) =>
-      code === "invalid_type"
-        ? `expected a map with keys such as ${Object.keys(fields).slice(0, 3).join(", ")}`
-        : undefined,
-  });
-}
-
-const flag = z.boolean("expected true or false");
 const name = words(
   /^[a-z0-9](?:[a-z0-9_-]{0,30}[a-z0-9])?$/i,
   "a name of at most 32 letters, digits, hyphens and underscores that starts and ends with a letter or digit",
@@ -465,6 +437,8 @@ export const settingsSchema = z.strictObject(
     files: named(cleanPath, file, "files"),
     /** Health checks, keyed by name: the site's own, and changes to the built-in ones. */
     healthChecks: named(name, healthCheck, "health checks"),
+    /** How the node returns to service after a crash or a hang. */
+    recovery: recoverySettings.exactOptional(),
     /** The node's part in Slurm. It takes effect after `provision slurm enable`. */
     slurm: thing({
       /** Makes the node a Slurm node. Default: true after `provision slurm enable all`, otherwise false. */
