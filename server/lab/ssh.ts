@@ -7,6 +7,12 @@ import { inNamespace } from "../system/namespace.ts";
 import { type LabPaths, labPaths } from "./paths.ts";
 import { openState } from "./state.ts";
 
+/**
+ * These options end a session about three minutes after its machine has lost power; without them, ssh waits for hours.
+ * The limit is generous, because an emulated node stalls while the host is busy or its NFS server restarts.
+ */
+export const keepAlive = { ServerAliveInterval: "15", ServerAliveCountMax: "12" };
+
 /** ssh's command line: with the lab's key, to a host that must have the key the inventory made for it. */
 export function sshArguments(paths: LabPaths, ip: string, words: readonly string[], user = "root"): string[] {
   const options = {
@@ -16,6 +22,7 @@ export function sshArguments(paths: LabPaths, ip: string, words: readonly string
     StrictHostKeyChecking: "yes",
     PasswordAuthentication: "no",
     ConnectTimeout: "20",
+    ...keepAlive,
     LogLevel: "ERROR",
   };
   return [

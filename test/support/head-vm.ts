@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa, type ResultPromise } from "execa";
+import { keepAlive } from "../../server/lab/ssh.ts";
 import { lastLines } from "../../server/os/processes.ts";
 import { buildDisk, diskCache, type DiskFile } from "../../server/vagrant/disk.ts";
 import { describeTree } from "./file-tree.ts";
@@ -158,6 +159,7 @@ export class HeadVm {
       "StrictHostKeyChecking=no",
       "UserKnownHostsFile=/dev/null",
       "ConnectTimeout=120",
+      ...Object.entries(keepAlive).map((option) => option.join("=")),
       "ControlMaster=auto",
       "ControlPersist=yes",
       `ControlPath=${join(this.#directory, address)}`,

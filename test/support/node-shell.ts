@@ -15,7 +15,7 @@ export function nodeShell(paths: LabPaths, lookUp: (node: string) => Promise<Hos
   const hosts = new Map<string, Host>();
   let generation = 0;
   return {
-    /** Uses new connections from now on; one to a node that lost power would hang. */
+    /** Uses new connections from now on; one to a node that lost power would hang until its keep-alive ends it. */
     reconnect: (): void => void (generation += 1),
     /** Looks up the host keys again, and checks them on new connections. */
     forgetHostKeys(): void {

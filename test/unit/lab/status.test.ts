@@ -102,6 +102,12 @@ test("a step's seconds are from the last power on to its first event of this mac
   assert.equal(stepsDone("unregistered"), 0);
 });
 
+test("ssh gives up on a node that has been silent for three minutes", () => {
+  const line = sshArguments(labPaths("b"), "10.77.0.11", []).join(" ");
+  const value = (name: string): number => Number(new RegExp(` -o ${name}=(\\d+) `).exec(line)?.[1]);
+  assert.equal(value("ServerAliveInterval") * value("ServerAliveCountMax"), 180);
+});
+
 test("ssh takes the lab's key and only the host key that the inventory made", () => {
   const argv = sshArguments(labPaths("b"), "10.77.0.11", ["ls", "-l"]);
   assert.deepEqual(argv.slice(-4), ["root@10.77.0.11", "--", "ls", "-l"]);

@@ -50,7 +50,7 @@ const sshText: CommandText = {
   ],
   exitStatus: [
     "0-254  exit status of the remote command",
-    "255    ssh itself failed",
+    "255    ssh itself failed, or the node was silent for three minutes",
     "1  the lab or the node does not exist",
   ],
 };
