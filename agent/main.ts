@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../common/errors.ts";
 import { type AgentChecks, agentChecks } from "./health/agent-checks.ts";
 import { nvidiaDeviceCreator } from "./health/nvidia-devices.ts";
+import { IncidentQueue } from "./incidents/queue.ts";
 import { readText } from "./lib/files.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { authorityOf, loadConfig } from "./config.ts";
@@ -72,6 +73,12 @@ async function run(): Promise<void> {
   say(`agent started on ${config.node}, reporting to ${config.url}`);
 
   const head = connectHead(config.url, authorityOf(config, configFile));
+  const incidents = new IncidentQueue({
+    file: join(stateDirectory, "incidents"),
+    post: (secret, batch) => head.post("/incidents", secret, batch),
+    uptimeSeconds: uptime,
+    say,
+  });
   const members = new Members();
   const joining = new Joining({
     head,
@@ -142,6 +149,7 @@ async function run(): Promise<void> {
       reported: (secret, answer) => {
         void joining.reported(secret, answer.members).then(() => updater.announced(secret, answer.updates));
         void order.heard(answer.reboot);
+        void incidents.send(secret);
       },
       say,
     },

@@ -9,6 +9,7 @@
  *     POST /credential   boot token                 CredentialRequest    204; 403 when the token is spent
  *     POST /report       credential                 NodeReport           204; 403 when the credential is not this boot's
  *     POST /wipe         boot token, spent or not   WipeRequest          204: spent, wipe now; 403: never
+ *     POST /incidents    credential                 see incidents.ts     204: stored; 429: repeat it later
  *     POST /next-boot    credential                 see next-boot.ts
  *     GET  /updates      its own TLS                see updates.ts
  *

@@ -53,6 +53,7 @@ import { BootStore } from "../store/boot-store.ts";
 import { type Database, openDatabase } from "../store/database.ts";
 import { EnrolmentStore } from "../store/enrolment-store.ts";
 import { HistoryStore } from "../store/history-store.ts";
+import { IncidentStore } from "../store/incident-store.ts";
 import { JobRulesTable } from "../store/job-rules-table.ts";
 import { LeaseLog } from "../store/leases/lease-log.ts";
 import { NodeStore } from "../store/node-store.ts";
@@ -68,6 +69,7 @@ import { WipeOrders } from "../store/wipe-orders.ts";
 import { ownAddressCheck } from "../system/own-addresses.ts";
 import { createTemplates, type Templates } from "../template/engine.ts";
 import { Identities } from "../tpm/identities.ts";
+import { IncidentLog } from "../tracker/incidents.ts";
 import { RefusalLog } from "../tracker/refusal-log.ts";
 import { StorageWatch } from "../tracker/storage-watch.ts";
 import { Tracker } from "../tracker/tracker.ts";
@@ -166,6 +168,12 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const phaseOf = (node: ClusterNode): Phase => tracker.stateOf(node).phase;
   const storage = new StorageWatch({ store: storageStore, record, subjectOf, clock, log });
   const refusals = new RefusalLog({ record, subjectOf, clock, log });
+  const incidents = new IncidentLog({
+    store: new IncidentStore(database),
+    tracker,
+    clock,
+    elapsedMs: () => performance.now(),
+  });
 
   // These take a node that fails a health check out of service.
   const isUp = (node: ClusterNode): boolean => phaseOf(node) === "up";
@@ -401,6 +409,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     journals,
     tracker,
     storage,
+    incidents,
     nodeChecks,
     healthDrains,
     refusals,
@@ -431,6 +440,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     setRunning: (value) => void (running = value),
     close: async () => {
       await useCases.power.stop();
+      await incidents.flush();
       await tracker.flush();
       await credentials.stop();
       await addresses.stop();

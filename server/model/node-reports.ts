@@ -1,5 +1,6 @@
 import { architectures } from "../../common/architecture.ts";
 import type { Heartbeat } from "../../common/heartbeat.ts";
+import { type IncidentBatch, incidentLimits } from "../../common/incidents.ts";
 import type { CertificateRequest } from "../../common/membership.ts";
 import type { NextBootRequest } from "../../common/next-boot.ts";
 import { z } from "zod";
@@ -201,6 +202,21 @@ export const problemsSchema: z.ZodType<readonly NodeProblem[]> = z
     }),
   )
   .max(problemLimits.count);
+
+export const incidentBatchSchema: z.ZodType<IncidentBatch> = z.strictObject({
+  id: z.uuid(),
+  incidents: z
+    .array(
+      z.strictObject({
+        kind: z.string().regex(/^[a-z-]{1,32}$/, "expected up to 32 lower-case letters and hyphens"),
+        message: z.string().max(incidentLimits.message),
+        count: z.int().min(1),
+        ageSeconds: size.max(2 ** 32),
+        endedBoot: z.literal(true).exactOptional(),
+      }),
+    )
+    .max(incidentLimits.count),
+});
 
 export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   uptimeSeconds: size,

@@ -61,6 +61,7 @@ export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
     case "refused":
     case "bond":
     case "health":
+    case "incident":
     case "powered-on":
     case "reset":
     case "waiting": {

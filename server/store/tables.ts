@@ -91,6 +91,16 @@ export type Tables = {
   node_exchanges: { node_id: number; value: string };
   /** JSON: Enrolment */
   tpm_enrolments: { id: number; machine_id: string; value: string };
+  incidents: {
+    id: number;
+    node_id: number;
+    at_ms: number;
+    kind: string;
+    message: string;
+    count: number;
+    batch: string | null;
+    next_boot: number | null;
+  };
   history: {
     number: number;
     bytes: number;

@@ -15,6 +15,8 @@ export type BootState = {
    * The number of authenticated events from the node in this boot. They are counted separately, so that forged events cannot block them.
    */
   ownEvents: number;
+  /** The number of incidents in this boot. They are counted separately, so that a flood of them cannot block other events. */
+  incidents: number;
   /** The rate limit for unauthenticated events, which any client can cause in this machine's name. */
   seen: Allowance | undefined;
   /** The rate limit for the node's own authenticated reports. */
@@ -27,6 +29,8 @@ export type Step = { begins: boolean; phase: Phase; phaseSinceMs: number };
 const eventRate = { burst: 100, perSecond: 2 };
 /** The maximum number of events in one boot. Events that change the phase are still recorded beyond it. */
 const eventsOfBoot = 1000;
+/** The maximum number of incident events that are stored for one boot. Later ones still reach `why` and the live stream. */
+const incidentsOfBoot = 200;
 
 /** The kinds of event that come from a node's authenticated reports. */
 const ownWords: ReadonlySet<BootEvent["kind"]> = new Set([
@@ -52,6 +56,7 @@ export function newBootState(phaseSinceMs: number): BootState {
     boot: undefined,
     events: 0,
     ownEvents: 0,
+    incidents: 0,
     seen: undefined,
     said: undefined,
   };
@@ -67,13 +72,15 @@ export function stepOf(state: BootState, event: BootEvent): Step {
 }
 
 /** Returns whether to store the event. Once a boot has too many events, those about lost and resumed heartbeats are dropped. */
-export function isKept({ events }: BootState, { kind }: BootEvent): boolean {
+export function isKept({ events, incidents }: BootState, { kind }: BootEvent): boolean {
+  if (kind === "incident") return incidents <= incidentsOfBoot;
   return events <= eventsOfBoot || (kind !== "lost" && kind !== "returned");
 }
 
 /** Returns false if the machine has exceeded its event limits. The tracker then ignores the event. */
 export function isWithinRate(state: BootState, event: BootEvent, step: Step): boolean {
   if (event.kind === "lost" || event.kind === "returned") return true; // The head creates these events itself.
+  if (event.kind === "incident") return true; // IncidentLog limits their rate.
   const count = isOwnEvent(event) ? state.ownEvents : state.events;
   if (count >= eventsOfBoot && step.phase === state.phase && !step.begins) return false;
   if (isOwnEvent(event)) return (state.said ??= new Allowance(eventRate)).take(event.atMs);

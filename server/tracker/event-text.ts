@@ -1,3 +1,4 @@
+import { incidentText } from "../../common/incidents.ts";
 import { formatBytes } from "../../common/sizes.ts";
 import { assertNever } from "../lib/assert.ts";
 import type { BootEvent, Transfer } from "../model/boot-event.ts";
@@ -72,6 +73,9 @@ export function textOf(event: BootEvent): string {
     case "health":
     case "storage": {
       return event.message;
+    }
+    case "incident": {
+      return incidentText({ ...event, kind: event.incident });
     }
     case "lost": {
       return `lost: no heartbeat for ${(event.silentMs / 1000).toFixed(1)} s`;

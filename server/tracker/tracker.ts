@@ -396,10 +396,12 @@ export class Tracker {
       bootState.boot = begun;
       bootState.events = 0;
       bootState.ownEvents = 0;
+      bootState.incidents = 0;
     }
     bootState.phase = step.phase;
     bootState.phaseSinceMs = step.phaseSinceMs;
-    bootState.events += 1;
+    if (event.kind === "incident") bootState.incidents += 1;
+    else bootState.events += 1;
     if (isOwnEvent(event)) bootState.ownEvents += 1;
     this.#sequence += 1;
     const recorded = { sequence: this.#sequence, bootId: bootState.boot?.id ?? 0, nodeId, event, begun };

@@ -33,6 +33,7 @@ import type { RotationStore } from "../store/rotation-store.ts";
 import type { TokenStore } from "../store/token-store.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
 import type { Identities } from "../tpm/identities.ts";
+import type { IncidentLog } from "../tracker/incidents.ts";
 import type { StorageWatch } from "../tracker/storage-watch.ts";
 import type { Tracker } from "../tracker/tracker.ts";
 import type { CrossPrograms } from "../overlay/cross-programs.ts";
@@ -72,6 +73,7 @@ export type UseCaseDeps = {
   leaseLog: LeaseLog;
   bootStore: BootStore;
   storage: StorageWatch;
+  incidents: IncidentLog;
   nodeChecks: NodeChecks;
   healthDrains: HealthDrains;
   wipeOrders: WipeOrders;

@@ -22,6 +22,7 @@ import { withCacheFindings } from "../tracker/cache-findings.ts";
 import { diagnose } from "../tracker/diagnosis.ts";
 import { withHealthFindings } from "../tracker/health-findings.ts";
 import { withIdentityFindings } from "../tracker/identity-findings.ts";
+import { withIncidentFindings } from "../tracker/incident-findings.ts";
 import { withNodeFindings } from "../tracker/node-findings.ts";
 import { withUpdateFindings } from "../tracker/update-findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
@@ -37,6 +38,7 @@ type Deps = Pick<
   | "jobRules"
   | "healthDrains"
   | "identities"
+  | "incidents"
   | "bootStore"
   | "bootScripts"
   | "storage"
@@ -130,7 +132,12 @@ export class DiagnoseUseCases {
       nowMs: systemClock.nowMs(),
     });
     const { unhealthy } = deps.jobRules.of(node.id);
-    return withHealthFindings(withProblems, unhealthy, deps.healthDrains.alarmsOf(node.id));
+    const withIncidents = withIncidentFindings(
+      withProblems,
+      await deps.incidents.of(node),
+      systemClock.nowMs(),
+    );
+    return withHealthFindings(withIncidents, unhealthy, deps.healthDrains.alarmsOf(node.id));
   }
 
   async #mexecFindings(architecture: ImageArchitecture = hostArchitecture): Promise<string[]> {

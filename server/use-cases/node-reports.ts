@@ -1,5 +1,6 @@
 import type { NodeReport, PhaseReport, RebootWhen } from "../../common/contract.ts";
 import type { Heartbeat, HeartbeatOutcome } from "../../common/heartbeat.ts";
+import type { IncidentBatch } from "../../common/incidents.ts";
 import type { NextBoot, NextBootRequest } from "../../common/next-boot.ts";
 import { bootOfToken } from "../boot/boot-number.ts";
 import type { Proof } from "../boot/credentials.ts";
@@ -16,6 +17,7 @@ type Deps = Pick<
   "tracker" | "storage" | "jobRules" | "wipeOrders" | "credentials" | "access" | "addresses" | "registry"
 > & {
   fastReboots: FastRebootUseCases;
+  incidents: Pick<UseCaseDeps["incidents"], "reported">;
   nodeChecks: Pick<UseCaseDeps["nodeChecks"], "reported" | "heard">;
   healthDrains: Pick<UseCaseDeps["healthDrains"], "failed">;
   liveUpdates: Pick<UseCaseDeps["liveUpdates"], "reported">;
@@ -111,6 +113,11 @@ export class NodeReportUseCases {
     if (last.updates !== undefined && last.updates.version !== filesVersion)
       last.updates = { ...last.updates, version: filesVersion };
     return { next: "current", ...(await this.#versionsFor(node, address, last.updates)) };
+  }
+
+  /** Stores a batch of incidents. Returns false if the node must repeat it later. */
+  incidents(node: ClusterNode, batch: IncidentBatch): Promise<boolean> {
+    return this.#deps.incidents.reported(node, batch);
   }
 
   /** Returns how a node that is ready to reboot starts its next kernel. */

@@ -22,6 +22,7 @@ import {
   defaultConnectionLimits,
 } from "../../server/http/server.ts";
 import { BootStore } from "../../server/store/boot-store.ts";
+import { IncidentStore } from "../../server/store/incident-store.ts";
 import { StorageStore } from "../../server/store/storage-store.ts";
 import { TrustStore } from "../../server/store/trust-store.ts";
 import { JobRulesTable } from "../../server/store/job-rules-table.ts";
@@ -34,6 +35,7 @@ import { silentLog } from "../../server/lib/log.ts";
 import { Rope } from "../../server/lib/rope.ts";
 import type { ImageCatalog, ImageVersion } from "../../server/model/image.ts";
 import { createTemplates } from "../../server/template/engine.ts";
+import { IncidentLog } from "../../server/tracker/incidents.ts";
 import { RefusalLog } from "../../server/tracker/refusal-log.ts";
 import { StorageWatch } from "../../server/tracker/storage-watch.ts";
 import { Tracker } from "../../server/tracker/tracker.ts";
@@ -226,9 +228,12 @@ export async function openBootRack(
     clock,
   );
   fastReboots.resume();
+  const elapsedMs = options.elapsedMs ?? (() => performance.now());
+  const incidents = new IncidentLog({ store: new IncidentStore(database), tracker, clock, elapsedMs });
   const nodeReports = new NodeReportUseCases(
     {
       fastReboots,
+      incidents,
       tracker,
       storage,
       jobRules,
@@ -288,6 +293,7 @@ export async function openBootRack(
     server.close();
     await caches.stop();
     heartbeats.stop();
+    await incidents.flush();
     await tracker.stop();
     await credentials.stop();
     await addresses.stop();
@@ -331,6 +337,7 @@ export async function openBootRack(
     nodeReports,
     heartbeats,
     fastReboots,
+    incidents,
     templates,
     close,
     kill,

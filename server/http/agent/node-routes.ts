@@ -25,6 +25,7 @@ import { clientAddress, isEncrypted } from "../client-address.ts";
 import {
   certificateRequestSchema,
   credentialRequestSchema,
+  incidentBatchSchema,
   nextBootRequestSchema,
   nodeReportSchema,
   overlayRequestSchema,
@@ -107,6 +108,12 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
     if (reboot !== undefined) response.set(rebootHeader, reboot);
     response.status(204).end();
+  });
+
+  router.post("/node/:id/incidents", body, async (request, response) => {
+    const { node } = memberOf(deps, request);
+    const isStored = await deps.nodeReports.incidents(node, checked(incidentBatchSchema, request.body));
+    response.status(isStored ? 204 : 429).end();
   });
 
   router.post("/node/:id/next-boot", body, async (request, response) => {

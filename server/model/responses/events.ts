@@ -109,6 +109,12 @@ const variants = [
     change: z.enum(["failed", "recovered"]).describe("Whether the node is now drained for a health check."),
     message: text.describe("The change as text."),
   }),
+  event(["incident"], "A mishap occurred on a node, such as a kernel panic or an out-of-memory kill.", {
+    incident: text.describe("The kind of incident, such as `panic`, `oom` or `disk`."),
+    message: text.describe("What happened. It may contain text that the node's users chose."),
+    count: number.describe("The number of incidents that were merged. The message is that of the last one."),
+    occurredAtMs: number.describe("When it occurred. For a crash, this is when it was noticed."),
+  }),
   event(["refused"], "The head could not serve a request.", {
     step: z
       .enum(["offered", "loader", "script", "kernel", "initrd", "overlay", "image", "tpm", "credential"])

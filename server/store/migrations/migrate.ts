@@ -24,6 +24,7 @@ import * as actions from "./0015-actions.ts";
 import * as nodeExchanges from "./0016-node-exchanges.ts";
 import * as expectedHardware from "./0017-expected-hardware.ts";
 import * as tpmEnrolments from "./0018-tpm-enrolments.ts";
+import * as incidents from "./0019-incidents.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -45,6 +46,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0016-node-exchanges": nodeExchanges,
     "0017-expected-hardware": expectedHardware,
     "0018-tpm-enrolments": tpmEnrolments,
+    "0019-incidents": incidents,
   };
 }
 

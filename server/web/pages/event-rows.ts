@@ -25,6 +25,8 @@ function stateOf(event: EventResponse): RackState {
     case "health":
     case "storage":
       return ["recovered", "rebuilt", "created"].includes(event.change) ? "up" : "degraded";
+    case "incident":
+      return "degraded";
     case "stopping":
     case "powered-off":
     case "local":

@@ -79,6 +79,6 @@ function kindStyle(event: EventResponse): Style {
   const { kind } = event;
   if (event.kind === "bond" || event.kind === "health")
     return event.change === "recovered" ? "green" : "yellow";
-  if (kind === "failed" || kind === "refused" || kind === "lost") return "red";
+  if (kind === "failed" || kind === "refused" || kind === "lost" || kind === "incident") return "red";
   return kind === "up" || kind === "returned" ? "green" : "cyan";
 }

@@ -1,0 +1,124 @@
+import { type IncidentBatch, isIncidentKind } from "../../common/incidents.ts";
+import type { Clock } from "../lib/clock.ts";
+import type { IncidentChange, StoredIncident } from "../model/incident.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { Allowance } from "./allowance.ts";
+import type { Tracker } from "./tracker.ts";
+
+type Row = StoredIncident & { id: number };
+
+export type IncidentLogDeps = {
+  store: {
+    of: (nodeId: number) => Promise<Row[]>;
+    change: (nodeId: number, change: IncidentChange) => Promise<void>;
+  };
+  tracker: Pick<Tracker, "record" | "subjectOf" | "lastBootOf" | "flush">;
+  clock: Clock;
+  /** A monotonic clock. */
+  elapsedMs: () => number;
+};
+
+/** The rate of batches that the head accepts from one node. An agent sends at half of it. */
+const batchRate = { burst: 20, perSecond: 1 / 15 };
+
+/** Stores the incidents of nodes, and records each new one as an event. */
+export class IncidentLog {
+  readonly #deps: IncidentLogDeps;
+  readonly #allowances = new Map<number, Allowance>();
+  /** The last change of each node that has one in progress. */
+  readonly #changes = new Map<number, Promise<unknown>>();
+  readonly #counts = new Map<string, number>();
+
+  constructor(deps: IncidentLogDeps) {
+    this.#deps = deps;
+  }
+
+  /** Stores an agent's batch, unless it is a repetition. Returns false if the node has exceeded its rate. */
+  async reported(node: ClusterNode, { id, incidents }: IncidentBatch): Promise<boolean> {
+    const { tracker, clock, elapsedMs } = this.#deps;
+    const allowance = this.#allowances.get(node.id) ?? new Allowance(batchRate);
+    this.#allowances.set(node.id, allowance);
+    if (!allowance.take(elapsedMs())) return false;
+    const bootId = tracker.lastBootOf(node)?.id;
+    const add = incidents.map(({ ageSeconds, endedBoot, ...incident }) => ({
+      ...incident,
+      atMs: Math.round(clock.nowMs() - ageSeconds * 1000),
+      batch: id,
+      nextBoot: endedBoot && bootId,
+    }));
+    await this.change(node, (stored) => {
+      if (stored.some(({ batch }) => batch === id)) return undefined;
+      // The node's own account of a crash replaces what the head had concluded or received without authentication.
+      const replaced = stored.filter(
+        (row) =>
+          row.batch === undefined &&
+          add.some(
+            ({ kind, nextBoot }) =>
+              nextBoot !== undefined && nextBoot === row.nextBoot && [kind, "reset"].includes(row.kind),
+          ),
+      );
+      const announce = add.filter((each) => !replaced.some(({ kind }) => kind === each.kind));
+      return { add, remove: replaced.map((row) => row.id), announce };
+    });
+    return true;
+  }
+
+  /**
+   * Changes a node's incidents after all earlier changes. `decide` returns the change, and the incidents to record as events and to count.
+   * Resolves when both are on disk.
+   */
+  change(node: ClusterNode, decide: (stored: readonly Row[]) => Decision | Promise<Decision>): Promise<void> {
+    const { store, tracker } = this.#deps;
+    const done = this.#settled(node).then(async () => {
+      const change = await decide(await store.of(node.id));
+      if (change === undefined) return;
+      await store.change(node.id, change);
+      for (const incident of change.announce) this.#announce(node, incident);
+      if (change.announce.length > 0) await tracker.flush();
+    });
+    const settled: Promise<unknown> = done
+      .catch(() => undefined)
+      .then(() => this.#changes.get(node.id) === settled && this.#changes.delete(node.id));
+    this.#changes.set(node.id, settled);
+    return done;
+  }
+
+  /** Returns a node's stored incidents in the order in which they were stored. */
+  async of(node: ClusterNode): Promise<readonly StoredIncident[]> {
+    await this.#settled(node);
+    return this.#deps.store.of(node.id);
+  }
+
+  /** Returns the number of incidents by kind since the head started. Unknown kinds are counted as `other`. */
+  counts(): ReadonlyMap<string, number> {
+    return this.#counts;
+  }
+
+  /** Resolves when the changes in progress have ended. */
+  async flush(): Promise<void> {
+    await Promise.all(this.#changes.values());
+  }
+
+  #settled(node: ClusterNode): Promise<unknown> {
+    return this.#changes.get(node.id) ?? Promise.resolve();
+  }
+
+  #announce(node: ClusterNode, { kind, message, count, atMs }: StoredIncident): void {
+    const { tracker, clock } = this.#deps;
+    const label = isIncidentKind(kind) ? kind : "other";
+    this.#counts.set(label, (this.#counts.get(label) ?? 0) + count);
+    const subject = tracker.subjectOf(node);
+    if (subject !== undefined)
+      tracker.record({
+        kind: "incident",
+        ...subject,
+        atMs: clock.nowMs(),
+        incident: kind,
+        message,
+        count,
+        occurredAtMs: atMs,
+      });
+  }
+}
+
+type Decision = (IncidentChange & { announce: readonly StoredIncident[] }) | undefined;
