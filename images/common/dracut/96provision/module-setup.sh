@@ -39,6 +39,7 @@ install() {
     inst_hook cmdline 91 "$moddir/root-config.sh" # after parse-nfsroot (90)
     inst_hook cmdline 98 "$moddir/boot-interface.sh" # before networkd-config (99)
     inst_hook initqueue/online 50 "$moddir/report-online.sh"
+    inst_hook initqueue/settled 96 "$moddir/retry-dhcp.sh"
     inst_hook initqueue/settled 97 "$moddir/network-fallback.sh"
     inst_hook initqueue/settled 98 "$moddir/retry-root.sh"
     inst_hook pre-mount 00 "$moddir/overlay-memory.sh" # before prepare-overlayfs (01)

@@ -10,7 +10,10 @@ if [ -e "$RUN/provision/root-link" ] && [ ! -e "$RUN/provision/network-fallback"
     read -r _uptime _ </proc/uptime
     _uptime=${_uptime%%.*}
     : "${_network_since:=$_uptime}"
-    _limit=$(getarg provision.network_timeout=) || _limit=90
+    _limit=$(getarg provision.network_timeout=)
+    case $_limit in '' | *[!0-9]*) _limit=90 ;; esac
+    # dracut counts its rounds in main_loop and gives up after about 180 s (rd.retry). That time is for the boot NIC alone.
+    [ $((_uptime - _network_since)) -ge "$_limit" ] || main_loop=0
     _enough=12
     [ $((_uptime - _network_since)) -ge "$_limit" ] && _enough=3 && [ ! -e "$RUN/provision-online" ] && _enough=0
     if [ "${_tries:-0}" -ge "$_enough" ]; then
@@ -29,7 +32,8 @@ if [ -e "$RUN/provision/root-link" ] && [ ! -e "$RUN/provision/network-fallback"
         systemctl start systemd-networkd.service
         # The head recognizes this message by its first three words (server/tracker/diagnosis.ts).
         echo "the described network ($_root_link) could not reach the root file system within $((_uptime - _network_since)) s: this boot uses only the boot NIC" >"$RUN/provision/network-fallback"
-        _tries=0
+        _tries=0 main_loop=0
+        unset _dhcp_since
     fi
     unset _uptime _limit _enough _root_link _stack _link
 fi

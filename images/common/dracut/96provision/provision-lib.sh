@@ -31,6 +31,7 @@ DHCP=ipv4
 LinkLocalAddressing=no
 IPv6AcceptRA=no
 KeepConfiguration=yes
+IgnoreCarrierLoss=yes
 
 [DHCPv4]
 ClientIdentifier=mac

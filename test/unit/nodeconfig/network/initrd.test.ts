@@ -67,7 +67,7 @@ function machine(t: TestContext, nics: readonly Nic[]) {
     modprobe: "",
     sleep: "",
     systemctl: "",
-    ip: 'at=$(readlink "$SYS/class/net/$4"); mv "$at" "${at%/*}/$6"; rm "$SYS/class/net/$4"; ln -s "${at%/*}/$6" "$SYS/class/net/$6"',
+    ip: '[ "$1" != -4 ] || exec cat "$SYS/class/net/$6/inet" 2>/dev/null; at=$(readlink "$SYS/class/net/$4"); mv "$at" "${at%/*}/$6"; rm "$SYS/class/net/$4"; ln -s "${at%/*}/$6" "$SYS/class/net/$6"',
   };
   for (const [program, does] of Object.entries(programs)) {
     write(join(bin, program), `#!/bin/sh\necho "${program} $*" >>${root}/done\n${does}`);
@@ -268,7 +268,7 @@ test("a head that refuses for a minute does not cost a node its bond; one that h
   describe(unpack(render(bondOfTwo)), "52:54:00:00:00:02");
   writeFileSync(join(run, "provision-online"), "");
   const after = (seconds: number, tries: number): boolean => {
-    const since = `read -r now _ </proc/uptime; _tries=${tries} _network_since=$((\${now%%.*} - ${seconds}))`;
+    const since = `_tries=${tries}; ${ago("_network_since", seconds)}`;
     shell(hooks("52:54:00:00:00:02", since, "network-fallback.sh"));
     return existsSync(join(run, "provision/network-fallback"));
   };
@@ -277,6 +277,52 @@ test("a head that refuses for a minute does not cost a node its bond; one that h
   const alone = readFileSync(join(run, "systemd/network/10-provision-boot.network"), "utf8");
   assert.match(alone, /^PermanentMACAddress=52:54:00:00:00:02$/m);
   assert.match(alone, /^UseMTU=yes$/m);
+  assert.match(alone, /^IgnoreCarrierLoss=yes$/m);
+});
+
+/** Sets a variable of the hooks to the uptime of some seconds ago. */
+const ago = (name: string, seconds: number): string =>
+  `read -r now _ </proc/uptime; ${name}=$((\${now%%.*} - ${seconds}))`;
+
+test("DHCP starts again while the root's link has a carrier and no address", (t) => {
+  const { describe, shell, run, unpack, done } = machine(t, named);
+  describe(unpack(render(bondOfTwo)), "52:54:00:00:00:02");
+  const restartsAfter = (seconds: number, change: string): boolean => {
+    const restarts = (): number => done().filter((line) => line.startsWith("systemctl restart")).length;
+    const before = restarts();
+    shell(
+      hooks("52:54:00:00:00:02", 'cd "$SYS/class/net"', change, ago("_dhcp_since", seconds), "retry-dhcp.sh"),
+    );
+    return restarts() > before;
+  };
+  assert.equal(restartsAfter(15, "mkdir bond0; echo 0 >bond0/carrier"), false);
+  assert.equal(restartsAfter(0, "echo 1 >bond0/carrier"), false);
+  assert.equal(restartsAfter(15, ":"), true);
+  assert.equal(restartsAfter(15, "echo 10.0.1.11/24 >bond0/inet"), false);
+  writeFileSync(join(run, "provision/network-fallback"), "");
+  assert.equal(restartsAfter(15, "echo 1 >lan2/carrier"), true);
+  writeFileSync(join(run, "provision-online"), "");
+  assert.equal(restartsAfter(15, ":"), false);
+});
+
+test("dracut's own time limit starts at the fallback, however long provision.network_timeout is", (t) => {
+  const { describe, shell, run, unpack } = machine(t, named);
+  describe(unpack(render(bondOfTwo)), "52:54:00:00:00:02");
+  const after = (seconds: number): [string | undefined, boolean] => {
+    const output = shell(
+      hooks(
+        "52:54:00:00:00:02",
+        'getarg() { [ "$1" = BOOTIF= ] && echo 01-52-54-00-00-00-02 || echo 600; }',
+        `main_loop=359; ${ago("_network_since", seconds)}`,
+        "network-fallback.sh",
+        'echo "$main_loop"',
+      ),
+    );
+    return [output.trim().split("\n").at(-1), existsSync(join(run, "provision/network-fallback"))];
+  };
+  assert.deepEqual(after(400), ["0", false]);
+  assert.deepEqual(after(600), ["0", true]);
+  assert.deepEqual(after(700), ["359", true]);
 });
 
 test("ifupdown leaves alone the bond of a port that came up by itself, as one whose driver was late", (t) => {
@@ -351,6 +397,16 @@ test("the initrd sets up all links if the image lacks the renderer, and none if 
 
 test("NetworkManager is kept away from the boot NIC of a node without network settings", (t) => {
   assert.match(divided(t, {}, networkManager).unmanaged ?? "", /^interface-name:\w+;$/);
+});
+
+test("NetworkManager keeps the addresses of an interface that loses its link", (t) => {
+  const { shell, install } = machine(t, named);
+  install(networkManager);
+  const conf = 'cat "$PROVISION"/root/etc/NetworkManager/conf.d/*';
+  assert.match(
+    shell(hooks("52:54:00:00:00:02", "lay-network.sh", conf)),
+    /^\[main\][^[]*^ignore-carrier=\*$/m,
+  );
 });
 
 test("an image without networkd gets link files that an old udev matches correctly", (t) => {
