@@ -131,7 +131,19 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
 
   "recovery.powerCycle":
     "Lets the head power-cycle the node if it stays silent. Default: `recovery.powerCycle` of the configuration.",
+  "recovery.silentSeconds": "How long the node must be silent before the head power-cycles it. Default: 600.",
+  "recovery.bootSeconds":
+    "How long the node may be silent after a power cycle, or between two steps of a boot. It must cover the firmware's self-test. Default: 900.",
+  "recovery.attempts": "The number of power cycles after which the head gives up. Default: 3.",
+  "recovery.maxSilent":
+    "The head does not switch the node while more nodes than this are silent. It also limits how many are cycled at once. Default: 3.",
+  "recovery.maxTogether":
+    "If more nodes than this fail within 30 s, the head assumes a failed switch or power supply: it cuts no power and counts no crash. Default: 1.",
   "recovery.drain": "Drains the node if it keeps crashing. Default: `recovery.drain` of the configuration.",
+  "recovery.crashes": "The number of crashes within `crashWindowSeconds` that drains the node. Default: 3.",
+  "recovery.crashWindowSeconds": "The time in which crashes are counted together. Default: 3600.",
+  "recovery.stableSeconds":
+    "How long a node that is drained for its crashes must stay up to take work again. Default: 3600.",
 
   slurm: "The node's part in [Slurm](slurm.md). It takes effect after `provision slurm enable`.",
   "slurm.enabled":

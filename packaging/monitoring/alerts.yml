@@ -12,7 +12,7 @@ groups:
           description: Run provision status on the head. If it is running, check with provision list-tokens that the token has not expired.
 
       - alert: ProvisionComponentDown
-        expr: provision_component_up{component!~"caches|heads|health|schedules|image-builds"} == 0
+        expr: provision_component_up{component!~"caches|heads|health|recovery|schedules|image-builds"} == 0
         for: 2m
         labels:
           severity: critical
@@ -156,6 +156,15 @@ groups:
         annotations:
           summary: "The health check {{ $labels.check }} fails on {{ $value }} nodes, which still take work"
           description: Run provision status. Look for a common cause, such as a file server or the check itself.
+
+      - alert: ProvisionRecoveryStopped
+        expr: provision_recovery_nodes > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} silent nodes will not return by themselves ({{ $labels.state }})"
+          description: Run provision status, and provision why for one of the nodes.
 
       - alert: ProvisionDhcpPoolNearlyFull
         expr: provision_dhcp_pool_used_addresses / provision_dhcp_pool_addresses > 0.9

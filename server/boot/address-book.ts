@@ -82,14 +82,13 @@ export class AddressBook {
 
   /** Returns the addresses from which nodes mount NFS. */
   systemAddresses(): Ipv4[] {
-    const { directory } = this.#deps;
-    return directory
-      .nodes()
-      .flatMap((node) => [
-        ...configuredAddresses(node, directory),
-        ...(this.#seen.get(node.id)?.active ?? []),
-      ]);
+    return this.#deps.directory.nodes().flatMap(this.systemAddressesOf);
   }
+
+  readonly systemAddressesOf = (node: ClusterNode): Ipv4[] => [
+    ...configuredAddresses(node, this.#deps.directory),
+    ...(this.#seen.get(node.id)?.active ?? []),
+  ];
 
   /** Returns a counter that increases when `systemAddresses` changes. Changes to the inventory are not counted. */
   revision(): number {

@@ -47,6 +47,7 @@ import { LiveUpdates } from "../overlay/live-updates.ts";
 import { NodeFiles } from "../overlay/node-files.ts";
 import { rootDiskSource } from "../overlay/root-disk-source.ts";
 import { templateDirectory } from "../paths.ts";
+import { RecoveryHistory } from "../recovery/history.ts";
 import { SlurmCluster } from "../slurm/cluster.ts";
 import { checkSlurmInventory } from "../slurm/inventory-check.ts";
 import { BootStore } from "../store/boot-store.ts";
@@ -177,6 +178,16 @@ async function compose(config: Config, database: Database, options: CoreOptions)
 
   // These take a node that fails a health check out of service.
   const isUp = (node: ClusterNode): boolean => phaseOf(node) === "up";
+  const recoveryHistory: RecoveryHistory = new RecoveryHistory({
+    directory,
+    defaults: config.recovery,
+    store: new NodeValuesStore(database, "node_recovery"),
+    phaseOf,
+    rulesOf: jobRules.of,
+    onReleased: (node) => nodeChecks.evaluate(node),
+    onUnsaved: (error) => retryLog.error({ error: messageOf(error) }, "cannot save node recovery; retrying"),
+  });
+  tracker.subscribe(recoveryHistory.observe);
   const nodeChecks: NodeChecks = new NodeChecks({
     directory,
     config,
@@ -184,6 +195,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     reportOf: (node) => tracker.reportOf(node),
     storageOf: (nodeId) => storage.stateOf(nodeId),
     rulesOf: jobRules.of,
+    crashProblemOf: recoveryHistory.crashProblemOf,
     onUnsaved: (error) => retryLog.error({ error: messageOf(error) }, "cannot save node hardware; retrying"),
     clock,
   });
@@ -379,6 +391,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     storage,
     wipeOrders,
     jobRules,
+    recoveryHistory,
     nodeChecks,
     healthDrains,
     rolloutStore,
@@ -412,6 +425,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     incidents,
     nodeChecks,
     healthDrains,
+    recoveryHistory,
     refusals,
     credentials,
     addresses,
@@ -445,6 +459,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
       await credentials.stop();
       await addresses.stop();
       await nodeChecks.stop();
+      await recoveryHistory.stop();
       await leaseLog.close();
       await database.close();
     },

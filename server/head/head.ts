@@ -36,6 +36,7 @@ import {
 import { type Core, openCore } from "./core.ts";
 import { natComponent, serverComponents } from "./network-servers.ts";
 import { agentComponent, nfsComponent, nfsFaults, nfsNodes, slurmComponent } from "./programs.ts";
+import { recoveryComponent } from "./recovery.ts";
 
 /** Maximum number of invalid inventory values that are logged at the start. */
 const maxLoggedErrors = 20;
@@ -103,6 +104,7 @@ export async function createHead(
     mayFail: active !== undefined,
   });
   const slurm = slurmComponent(core, searchPath, log);
+  const recovery = recoveryComponent(core, log);
   const nfsServer = reachedByInterface(nfsComponent(config, nfs), link);
   // A takeover does not make DHCP and the agents wait for other programs.
   const split = (component: Component): [Component, ...Component[]] =>
@@ -155,6 +157,7 @@ export async function createHead(
       rotationComponent(useCases, log),
       ...awaitNfs,
       { name: "silence", start: async () => tracker.start(active && reconnectMs), stop: async () => {} },
+      recovery.component,
       ...servers.flatMap(([, ...finish]) => finish),
     ],
     log,
@@ -166,6 +169,7 @@ export async function createHead(
     hasStarted: () => components.hasStarted,
     faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(components, link)],
     slurm: slurm.supervisor,
+    powerCycles: recovery.powerCycles,
     components: () => components.statuses(),
   });
   return {

@@ -3,6 +3,7 @@ import { escapeControls } from "../../common/escape-controls.ts";
 import { builtInChecks, type HealthChecks, isEnabled, isOneOf } from "../../common/health-checks.ts";
 import { shorten } from "../../common/shorten.ts";
 import type { FailedCheck } from "../model/health.ts";
+import { crashCheck } from "../model/recovery.ts";
 import { arrayText } from "../model/storage-word.ts";
 
 /** What the head knows about a node. */
@@ -29,9 +30,9 @@ export const confirmMs = { usual: 8000, diskSpace: 20_000, fileServer: 75_000 } 
 
 const notMounted = "is not mounted";
 
-/** Returns the time for which a failure must last. Missing hardware drains at once, so that such a node gets no job at all. */
+/** Returns the time for which a failure must last. Missing hardware and crashes drain at once, so that such a node gets no job at all. */
 export function confirmationMs({ check, message }: FailedCheck): number {
-  if (isOneOf(["memory", "cpus", "gpus"], check)) return 0;
+  if (isOneOf(["memory", "cpus", "gpus", crashCheck], check)) return 0;
   if (check === "disk-space") return confirmMs.diskSpace;
   return check === "mounts" && !message.includes(notMounted) ? confirmMs.fileServer : confirmMs.usual;
 }
@@ -50,7 +51,7 @@ export function failedChecks(
   });
   const undecided = before.filter(({ check }) => !found.has(check) && evidence.isPending(check));
   return [...current, ...undecided]
-    .filter(({ check }) => isEnabled(evidence.checks, check))
+    .filter(({ check }) => check === crashCheck || isEnabled(evidence.checks, check))
     .toSorted((one, other) => one.check.localeCompare(other.check, "en"));
 }
 

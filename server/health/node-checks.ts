@@ -18,6 +18,7 @@ import type { FailedCheck, HardwareRecord } from "../model/health.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import { type HeadExport, isRequiredMount } from "../model/mounts.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { crashCheck } from "../model/recovery.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import { Clocks } from "./clocks.ts";
 import { failedChecks } from "./failures.ts";
@@ -34,6 +35,8 @@ export type NodeChecksDeps = {
   reportOf: (node: ClusterNode) => NodeReport | undefined;
   storageOf: (nodeId: number) => { arrays: readonly ArrayReport[]; unmounted: readonly string[] } | undefined;
   rulesOf: (nodeId: number) => JobRules;
+  /** Returns the message of the check `crashes`, if the node fails it. */
+  crashProblemOf: (node: ClusterNode) => string | undefined;
   onUnsaved: (error: unknown) => void;
   clock: Clock;
 };
@@ -155,6 +158,7 @@ export class NodeChecks {
 
   /** Returns true if the node could fail the check and be drained for it. */
   isSubjectTo(node: ClusterNode, check: string): boolean {
+    if (check === crashCheck) return true;
     if (!isEnabled(this.#checksOf(node), check) || !this.drains(node, check)) return false;
     if (check === "gpus") return this.expectedGpus(node.id).length > 0;
     return check !== "arrays" || (this.#deps.storageOf(node.id)?.arrays.length ?? 0) > 0;
@@ -183,6 +187,7 @@ export class NodeChecks {
         ),
         isRequiredMount: (target) => isRequiredMount(target, settings, config.exports),
         isPending: (check) =>
+          check !== crashCheck &&
           !isOneOf(hardwareChecks, check) &&
           (report === undefined || report.pendingChecks?.includes(check) === true),
       },
@@ -209,8 +214,10 @@ export class NodeChecks {
   #findProblems(node: ClusterNode, checks: HealthChecks | undefined): NodeProblem[] {
     const gpus = isEnabled(checks, "gpus") ? this.#records.get(node.id)?.reported.gpus : undefined;
     const clock = isEnabled(checks, "clock") ? this.#clocks.problemOf(node.id) : undefined;
+    const crashes = this.#deps.crashProblemOf(node);
     return [
       ...this.changesOf(node),
+      ...(crashes === undefined ? [] : [{ kind: "check", subject: crashCheck, message: crashes }]),
       ...(clock === undefined ? [] : [{ kind: "clock", subject: "offset", message: clock }]),
       ...gpuProblems(gpus ?? []),
     ].map((problem) => ({ ...problem, message: shorten(problem.message, problemLimits.message) }));

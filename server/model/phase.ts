@@ -62,6 +62,7 @@ export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
     case "bond":
     case "health":
     case "incident":
+    case "recovery":
     case "powered-on":
     case "reset":
     case "waiting": {

@@ -143,6 +143,17 @@ export class SlurmDrains {
   }
 }
 
+/** Returns why a node's state in Slurm forbids a power cycle. Provision's own drains, and Slurm's reactions to a silence, do not. */
+export function powerObstacle(node: SlurmNodeDetails | undefined): string | undefined {
+  if (node === undefined) return undefined;
+  const flag = node.flags.find((each) => /^(?:power(?:ed|ing)?_|reboot|maint)/.test(each));
+  if (flag !== undefined) return `its state in Slurm is ${flag}`;
+  const isClosed = isDrained(node) || node.flags.includes("down");
+  const isAutomatic = [replaceableReason, "Node unexpectedly rebooted"].includes(firstReason(node));
+  const isForeign = !hasOwnReason(node) && !isMismatch(node) && (isDrained(node) || !isAutomatic);
+  return isClosed && isForeign ? "it is drained or down in Slurm" : undefined;
+}
+
 /** A node in the state FAIL takes no jobs either, and a drain would replace that state. */
 function isDrained(node: SlurmNodeDetails | undefined): boolean {
   return node?.flags.some((flag) => flag === "drain" || flag === "fail") === true;

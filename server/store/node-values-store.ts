@@ -6,6 +6,7 @@ import { onConflict } from "./statements.ts";
 type Table =
   | "node_storage"
   | "expected_hardware"
+  | "node_recovery"
   | "wipe_orders"
   | "member_keys"
   | "job_rules"

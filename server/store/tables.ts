@@ -83,6 +83,8 @@ export type Tables = {
   member_keys: { node_id: number; value: string };
   /** JSON: HardwareRecord */
   expected_hardware: { node_id: number; value: string };
+  /** JSON: RecoveryRecord */
+  node_recovery: { node_id: number; value: string };
   /** JSON: JobRules */
   job_rules: { node_id: number; value: string };
   /** JSON: SeenAddresses */

@@ -70,6 +70,7 @@ export function textOf(event: BootEvent): string {
     case "failed": {
       return `failed: ${event.message}`;
     }
+    case "recovery":
     case "health":
     case "storage": {
       return event.message;

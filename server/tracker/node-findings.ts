@@ -1,6 +1,7 @@
 import { type NodeProblem, problemText } from "../../common/contract.ts";
 import { requiredMountWait } from "../../common/mount-options.ts";
 import { formatRoundedDuration } from "../../common/time.ts";
+import { crashCheck } from "../model/recovery.ts";
 import type { WhyResponse } from "../model/responses/boots.ts";
 
 /** What a booting node last reported that it is waiting for, after it mounted its root file system. */
@@ -50,7 +51,10 @@ function withWait(answer: WhyResponse, { wait, nowMs }: NodeCondition): WhyRespo
 function withProblems(answer: WhyResponse, { ip, problems }: NodeCondition): WhyResponse {
   if (problems.length === 0) return answer;
   const count = `${problems.length} problem${problems.length === 1 ? "" : "s"}`;
-  const hints = problems.flatMap(({ kind }) => hintFor(kind, answer.subject, ip) ?? []);
+  const hints = problems.flatMap(
+    ({ kind, subject }) =>
+      hintFor(kind === "check" && subject === crashCheck ? subject : kind, answer.subject, ip) ?? [],
+  );
   return {
     ...answer,
     summary: `${answer.summary}; it reports ${count}`,
@@ -70,6 +74,7 @@ function hintFor(kind: string, node: string, ip: string): string | undefined {
     ["hardware", `provision accept-hardware ${node}    (if the change is intended)`],
     ["gpu", `ssh root@${ip} dmesg    (shows why the driver has not loaded or has lost the GPU)`],
     ["check", `provision show-node ${node} --origins    (shows the command of each health check)`],
+    [crashCheck, `provision undrain ${node}    (if the cause of its crashes has been removed)`],
     ["disk-space", `ssh root@${ip} df    (with -i, it shows the inodes)`],
     ["clock", `ssh root@${ip} date    (if it is right, correct the head's clock)`],
     ["unit", `ssh root@${ip} systemctl status --failed`],

@@ -21,6 +21,8 @@ import type { Fence, Restart } from "../model/member.ts";
 import type { ClusterNode, Lease } from "../model/node.ts";
 import type { PowerDriver } from "../model/power.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
+import type { RecoveryHistory } from "../recovery/history.ts";
+import type { PowerCycles } from "../recovery/power-cycles.ts";
 import type { SlurmCluster } from "../slurm/cluster.ts";
 import type { SlurmSupervisor } from "../slurm/supervisor.ts";
 import type { BootStore } from "../store/boot-store.ts";
@@ -48,6 +50,7 @@ export type RunningHead = {
   /** Returns the state of the TCP listener of the REST API and the dashboard, if it is enabled. */
   listener?: () => ListenerStatus | undefined;
   slurm?: SlurmSupervisor;
+  powerCycles?: PowerCycles;
   components: () => readonly ComponentStatus[];
   leases: () => readonly Lease[];
   /** Returns the problems of the head's servers that would stop a boot. */
@@ -76,6 +79,7 @@ export type UseCaseDeps = {
   incidents: IncidentLog;
   nodeChecks: NodeChecks;
   healthDrains: HealthDrains;
+  recoveryHistory: RecoveryHistory;
   wipeOrders: WipeOrders;
   jobRules: JobRulesTable;
   rolloutStore: RolloutStore;

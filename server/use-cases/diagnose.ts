@@ -16,6 +16,7 @@ import { fallbackText } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
 import { rootNotes, storageFindings } from "../model/storage-word.ts";
+import { withRecoveryFindings } from "../recovery/report.ts";
 import { isAccessRefusal, withAccessFindings } from "../tracker/access-findings.ts";
 import { linkTroubles } from "../tracker/bond-changes.ts";
 import { withCacheFindings } from "../tracker/cache-findings.ts";
@@ -37,6 +38,7 @@ type Deps = Pick<
   | "tracker"
   | "jobRules"
   | "healthDrains"
+  | "recoveryHistory"
   | "identities"
   | "incidents"
   | "bootStore"
@@ -84,7 +86,8 @@ export class DiagnoseUseCases {
     const state = node === undefined ? undefined : tracker.stateOf(node);
     const before = node === undefined ? undefined : deps.bootScripts.placeOf(node);
     const machine = tracker.discovered().find((seen) => seen.mac === mac);
-    const timeline = events.map((recorded) => recorded.event);
+    // The head's decisions about a silent node are no progress of its boot.
+    const timeline = events.map((recorded) => recorded.event).filter(({ kind }) => kind !== "recovery");
     const diagnosis = diagnose({
       subject: node?.name ?? mac ?? subject,
       phase: state?.phase ?? (mac === undefined ? "new" : tracker.phaseOfMachine(mac)),
@@ -137,7 +140,12 @@ export class DiagnoseUseCases {
       await deps.incidents.of(node),
       systemClock.nowMs(),
     );
-    return withHealthFindings(withIncidents, unhealthy, deps.healthDrains.alarmsOf(node.id));
+    const withRecovery = withRecoveryFindings(
+      withIncidents,
+      deps.recoveryHistory.of(node),
+      running?.powerCycles?.standingOf(node),
+    );
+    return withHealthFindings(withRecovery, unhealthy, deps.healthDrains.alarmsOf(node.id));
   }
 
   async #mexecFindings(architecture: ImageArchitecture = hostArchitecture): Promise<string[]> {

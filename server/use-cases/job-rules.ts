@@ -11,6 +11,7 @@ import {
   withSlurmJobs,
 } from "../model/job-rules.ts";
 import { unhealthyText } from "../model/health.ts";
+import { crashCheck } from "../model/recovery.ts";
 import type { JobRulesRequest } from "../model/requests.ts";
 import type { JobStatusResponse, NodeJobsResponse } from "../model/responses/jobs.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -18,7 +19,10 @@ import { nodesOfRange } from "../model/node-lookup.ts";
 import { isMountWait } from "../tracker/node-findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
-type Deps = Pick<UseCaseDeps, "directory" | "tracker" | "jobRules" | "frontend" | "slurm" | "running">;
+type Deps = Pick<
+  UseCaseDeps,
+  "directory" | "tracker" | "jobRules" | "frontend" | "slurm" | "running" | "recoveryHistory" | "healthDrains"
+>;
 
 /** Controls which nodes accept remote jobs, and orders reboots. */
 export class JobRuleUseCases {
@@ -48,15 +52,17 @@ export class JobRuleUseCases {
     const said = { atMs: systemClock.nowMs(), by };
     const ids = nodes.map(({ id }) => id);
     await pause();
-    const changed = await jobRules.change(ids, (rules) => changedRules(rules, change, said), { dryRun });
+    const ruled = await jobRules.change(ids, (rules) => changedRules(rules, change, said), { dryRun });
+    const changed =
+      change.kind === "undrain" ? ruled.union(await this.#endCrashDrains(nodes, dryRun)) : ruled;
     if (!dryRun) for (const node of nodes) if (changed.has(node.id)) tracker.forgetJobs(node);
     await pause();
     const names = (wanted: boolean): string[] =>
       nodes.filter(({ id }) => changed.has(id) === wanted).map(({ name }) => name);
     const text = changeText(change);
     const stillUnhealthy = (change.kind === "undrain" ? nodes : []).flatMap(({ id, name }) => {
-      const { unhealthy } = jobRules.of(id);
-      return unhealthy === undefined ? [] : `${name}: ${unhealthyText(unhealthy)}`;
+      const unhealthy = jobRules.of(id).unhealthy?.filter(({ check }) => check !== crashCheck) ?? [];
+      return unhealthy.length === 0 ? [] : `${name}: ${unhealthyText(unhealthy)}`;
     });
     return {
       dryRun,
@@ -88,6 +94,17 @@ export class JobRuleUseCases {
         };
       }),
     };
+  }
+
+  /** Returns the IDs of the nodes that were drained for their crashes. */
+  async #endCrashDrains(nodes: readonly ClusterNode[], dryRun: boolean): Promise<Set<number>> {
+    const { recoveryHistory, healthDrains } = this.#deps;
+    const crashing = nodes.filter((node) => recoveryHistory.crashProblemOf(node) !== undefined);
+    if (!dryRun && crashing.length > 0) {
+      await recoveryHistory.forgetCrashes(crashing);
+      await healthDrains.update();
+    }
+    return new Set(crashing.map(({ id }) => id));
   }
 }
 

@@ -7,7 +7,10 @@ import { parseBmcAddress, systemId } from "../model/settings/bmc-address.ts";
 import { powerTiming } from "../power/timing.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
-export type PowerDeps = Pick<UseCaseDeps, "config" | "directory" | "tracker" | "labDriver" | "fence">;
+export type PowerDeps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "tracker" | "labDriver" | "fence" | "recoveryHistory"
+>;
 
 /** Chooses the driver for a node, and gives it what it needs to know. */
 export class PowerTargets {

@@ -3,6 +3,7 @@ import { exceedsLimit, limits } from "../lib/limits.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import { startsMachine } from "../model/power.ts";
+import { recoveryAuthor } from "../model/recovery.ts";
 import type { PowerRequest } from "../model/requests.ts";
 import type { WhyResponse } from "../model/responses/boots.ts";
 import type { PowerResponse, PowerResult } from "../model/responses/power.ts";
@@ -72,6 +73,7 @@ export class PowerUseCases {
       });
     }
     const pace = dryRun || staggerSeconds === 0 ? {} : { staggerMs: staggerSeconds * 1000 };
+    const isCommand = !dryRun && request.action !== "on" && by !== recoveryAuthor;
     const results = this.#select(request.range).map((node) =>
       this.#talk(
         node,
@@ -81,7 +83,11 @@ export class PowerUseCases {
           ...pace,
           onSwitched: (state) => this.#record(node, state, by),
         },
-        (power) => power.change(request),
+        async (power) => {
+          // The intent is stored even if the machine is off already or its BMC fails, so that the head never powers it on again.
+          if (isCommand) await this.#deps.recoveryHistory.commanded(node);
+          return await power.change(request);
+        },
       ),
     );
     return { nodes: await Promise.all(results) };

@@ -62,6 +62,7 @@ test("promtool accepts the metrics and rules, every alert fires for its fault, a
         "ArrayDegraded",
         "NodeProblem",
         "HealthAlarm",
+        "RecoveryStopped",
         "DhcpDropsRequests",
       ],
       panelTests,

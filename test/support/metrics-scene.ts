@@ -102,6 +102,7 @@ export async function fillMetrics(core: Core): Promise<void> {
     },
     nfs: { restarts: 2 },
     health: { "alarm.mounts": 3 },
+    recovery: { attempts: 3, failures: 1, "nodes.gave-up": 1, "nodes.held": 0 },
     caches: { "up.10.9.0.5:8080": 1 },
     accounts: { users: 7, groups: 8, changes: 1 },
   };

@@ -70,6 +70,7 @@ const belowUseCases = [
   "frontend",
   "caches",
   "health",
+  "recovery",
   "head-agent",
   "heads",
   "overlay",
@@ -119,6 +120,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/frontend": server("model", "config", "net"),
   "server/caches": server("model", "config", "template"),
   "server/health": server("model"),
+  "server/recovery": [...server("model", "config", "net"), ...agent("local/client.ts", "mon/sample.ts")],
   "server/boot": server("model", "template"),
   "server/image": server("model", "system/cross-compiler.ts"),
   "server/nodeconfig": server("model", "template", "system/cross-compiler.ts"),
@@ -246,6 +248,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "server/dns": ["forwarder.ts", "server.ts", "system-resolvers.ts"],
   "server/tracker": [],
   "server/health": [],
+  "server/recovery": ["signs-of-life.ts"],
   "server/tpm": [],
   "server/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts"],
   "server/simulate": [

@@ -115,6 +115,12 @@ const variants = [
     count: number.describe("The number of incidents that were merged. The message is that of the last one."),
     occurredAtMs: number.describe("When it occurred. For a crash, this is when it was noticed."),
   }),
+  event(["recovery"], "The head has acted on a silent node, or has decided not to.", {
+    change: z
+      .enum(["attempt", "failed", "gave-up", "held"])
+      .describe("It switches the power, its request to the BMC has failed, it gives up, or it holds back."),
+    message: text.describe("The decision as text."),
+  }),
   event(["refused"], "The head could not serve a request.", {
     step: z
       .enum(["offered", "loader", "script", "kernel", "initrd", "overlay", "image", "tpm", "credential"])

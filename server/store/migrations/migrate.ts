@@ -25,6 +25,7 @@ import * as nodeExchanges from "./0016-node-exchanges.ts";
 import * as expectedHardware from "./0017-expected-hardware.ts";
 import * as tpmEnrolments from "./0018-tpm-enrolments.ts";
 import * as incidents from "./0019-incidents.ts";
+import * as nodeRecovery from "./0020-node-recovery.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -47,6 +48,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0017-expected-hardware": expectedHardware,
     "0018-tpm-enrolments": tpmEnrolments,
     "0019-incidents": incidents,
+    "0020-node-recovery": nodeRecovery,
   };
 }
 

@@ -131,6 +131,24 @@ export const componentFamilies: readonly Family<Statuses>[] = [
     /^alarm\.(?<check>.+)/,
   ),
   family(
+    "provision_recovery_attempts_total",
+    "Attempts to recover a silent node through its BMC.",
+    /^recovery$/,
+    /^attempts$/,
+  ),
+  family(
+    "provision_recovery_failures_total",
+    "Attempts in which the request to the BMC failed.",
+    /^recovery$/,
+    /^failures$/,
+  ),
+  family(
+    "provision_recovery_nodes",
+    "Silent nodes on which the head has given up, or for which it holds back a power cycle.",
+    /^recovery$/,
+    /^nodes\.(?<state>.+)/,
+  ),
+  family(
     "provision_heartbeats_total",
     "Heartbeat datagrams from running nodes by outcome.",
     http,

@@ -27,6 +27,8 @@ function stateOf(event: EventResponse): RackState {
       return ["recovered", "rebuilt", "created"].includes(event.change) ? "up" : "degraded";
     case "incident":
       return "degraded";
+    case "recovery":
+      return event.change === "attempt" || event.change === "held" ? "degraded" : "failed";
     case "stopping":
     case "powered-off":
     case "local":

@@ -34,6 +34,8 @@ test("the metrics show boots, nodes, DHCP and components, and names from nodes s
     unhealthy_nodes 1
     node_unhealthy{node="n3",check="memory"} 1
     health_alarm_nodes{check="mounts"} 3
+    recovery_attempts_total 3
+    recovery_nodes{state="gave-up"} 1
     gpus{model="NVIDIA A100",driver="nvidia",usable="true"} 1
     node_gpus{node="n1",model="NVIDIA A100",driver="nvidia",usable="true"} 1
     degraded_bonds 1

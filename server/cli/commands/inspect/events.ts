@@ -77,6 +77,7 @@ function eventLine(event: EventResponse, { paint }: Terminal): string {
 
 function kindStyle(event: EventResponse): Style {
   const { kind } = event;
+  if (event.kind === "recovery") return event.change === "gave-up" ? "red" : "yellow";
   if (event.kind === "bond" || event.kind === "health")
     return event.change === "recovered" ? "green" : "yellow";
   if (kind === "failed" || kind === "refused" || kind === "lost" || kind === "incident") return "red";

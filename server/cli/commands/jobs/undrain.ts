@@ -6,7 +6,7 @@ import type { CliContext } from "../../run.ts";
 const text: CommandText = {
   summary: "allow remote jobs on drained nodes again",
   description:
-    "Reverses provision drain. Nodes that are up accept remote jobs again within seconds. Restrictions set with provision block and provision limit still apply.",
+    "Reverses provision drain, and ends the drain of a node that kept crashing. Nodes that are up accept remote jobs again within seconds. Restrictions set with provision block and provision limit still apply.",
   examples: [
     ["provision undrain n003", "return n003 to service"],
     ["provision undrain all --dry-run", "show which nodes are drained"],

@@ -75,7 +75,7 @@ function addSsh(lab: Command, cli: CliContext): void {
 
 const powerText: CommandText = {
   summary: "power a lab machine on or off, or reset it",
-  description: `Controls the power of the virtual machine without shutting down its operating system: off cuts the power, and reset is a hardware reset.`,
+  description: `Controls the power of the virtual machine without shutting down its operating system: off cuts the power, and reset is a hardware reset. The head sees these as failures, and powers the node on again after recovery.silentSeconds; provision power off keeps it off.`,
   examples: [
     ["sudo provision lab power n001 off", "cut the power; the head marks the node as lost within 10 s"],
     ["sudo provision lab power n001 on", "boot it again"],

@@ -88,11 +88,11 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
   return [renderFields(fields, paint), ...parts].join("\n");
 }
 
-/** Returns the table of components. The findings about accounts, rack caches and health checks follow it, because a cell would cut them off. */
+/** Returns the table of components. The findings about accounts, rack caches, health checks and recovery follow it, because a cell would cut them off. */
 function describeComponents(components: readonly ComponentStatus[], terminal: Terminal): string[] {
   const lines: string[] = [];
   const rows = components.map((each) => {
-    if (!["accounts", "caches", "health"].includes(each.name)) return each;
+    if (!["accounts", "caches", "health", "recovery"].includes(each.name)) return each;
     const [summary = "", ...findings] = each.detail?.split("; ") ?? [];
     lines.push(...findings.map((finding) => `${terminal.paint("yellow", `${each.name}:`)} ${finding}`));
     return { ...each, detail: summary };
