@@ -26,7 +26,9 @@ export type HostDeps = {
 };
 
 type Running = {
-  record: Omit<JobRecord, "cpuSeconds" | "memoryBytes">;
+  record: Omit<JobRecord, "startedAtMs" | "cpuSeconds" | "memoryBytes">;
+  /** The start by `performance.now`, so that the job's age stays right when the clock is set. */
+  startedMs: number;
   job: NativeJob;
   place: HeldPlace | undefined;
   /** Waits for the answer to `askUsage`. */
@@ -158,7 +160,7 @@ export class JobHost {
     place: HeldPlace | undefined,
     listener: (type: number, payload: Uint8Array) => void,
   ): NativeJob | undefined {
-    const { node, native, userName, nowMs } = this.#deps;
+    const { node, native, userName } = this.#deps;
     const maker = native();
     if (maker === undefined) {
       place?.end();
@@ -181,9 +183,9 @@ export class JobHost {
         uid,
         user: userName(uid),
         command: [...spec.command],
-        startedAtMs: nowMs(),
         state: "running",
       },
+      startedMs: performance.now(),
       job,
       place,
       usage: [],
@@ -200,7 +202,8 @@ export class JobHost {
         running.job.send(frame.askUsage, Buffer.alloc(0));
         const used = await promise;
         if (running.place !== undefined) running.place.usedMiB = used.memoryBytes / 2 ** 20;
-        return { ...running.record, ...used };
+        const startedAtMs = Math.round(this.#deps.nowMs() - (performance.now() - running.startedMs));
+        return { ...running.record, startedAtMs, ...used };
       }),
     );
   }

@@ -11,6 +11,8 @@ const checkMs = 1000;
 const retry = { refusedMs: 5000, failedMs: 15_000, failedMostMs: 1_800_000 };
 
 type Tracked = {
+  /** The start of the job by `performance.now`. */
+  startedMs: number;
   cpuSeconds: number;
   measuredAtMs: number;
   cpuShare: number;
@@ -39,7 +41,14 @@ export class Supervisor {
   }
 
   add(job: HostedJob): void {
-    const usage = { cpuSeconds: job.history.cpuSeconds, measuredAtMs: performance.now(), cpuShare: 0 };
+    // The job may have started on a node with another clock.
+    const startedMs = performance.now() - Math.max(0, Date.now() - job.description.startedAtMs);
+    const usage = {
+      startedMs,
+      cpuSeconds: job.history.cpuSeconds,
+      measuredAtMs: performance.now(),
+      cpuShare: 0,
+    };
     this.#tracked.set(job, { ...usage, waitShare: 0, memoryMiB: 0, failures: 0, retryAtMs: 0, stuck: false });
     void job.ended.then(() => this.#tracked.delete(job));
     this.#balancer.reset();
@@ -85,8 +94,8 @@ export class Supervisor {
     if (load === undefined) return;
     const jobs = due
       .filter(([job]) => job.restsUntilMs <= performance.now())
-      .map(([{ description, lastMoveMs }, { cpuShare, waitShare, memoryMiB }]): BalancedJob => {
-        const ageMs = Date.now() - description.startedAtMs;
+      .map(([{ description, lastMoveMs }, { startedMs, cpuShare, waitShare, memoryMiB }]): BalancedJob => {
+        const ageMs = performance.now() - startedMs;
         return { id: description.id, cpuShare, waitShare, memoryMiB, ageMs, lastMoveMs };
       });
     const others = jobs.length === 0 ? [] : candidates(this.#context);

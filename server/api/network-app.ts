@@ -1,6 +1,7 @@
 import type { RequestListener } from "node:http";
 import type { Request, RequestHandler } from "express";
-import { ipKeyGenerator, rateLimit } from "express-rate-limit";
+import { ipKeyGenerator, MemoryStore, rateLimit } from "express-rate-limit";
+import { onClockStep } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { limits } from "../lib/limits.ts";
 import type { Log } from "../lib/log.ts";
@@ -67,7 +68,11 @@ export function limiter(
   what: string,
   keyGenerator: (request: Request) => string,
 ): RequestHandler {
+  const store = new MemoryStore();
+  // The store ends its windows by the system time, so a client would stay locked out after the clock is set back.
+  onClockStep(() => void store.resetAll());
   return rateLimit({
+    store,
     windowMs: 60_000,
     limit,
     keyGenerator,

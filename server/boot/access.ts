@@ -1,5 +1,5 @@
 import { lostAfterMs } from "../../common/contract.ts";
-import type { Clock } from "../lib/clock.ts";
+import { type Clock, monotonicClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { isIpv4, type Subnet, subnetContains } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
@@ -38,7 +38,7 @@ const requests: Readonly<Record<Step, string>> = {
 /** Decides which clients may boot as a node. A denial is recorded and changes nothing else. */
 export class BootAccess {
   readonly #deps: BootAccessDeps;
-  /** The time of the last report from a system that is loading its successor with kexec, by node ID. */
+  /** The monotonic time of the last report from a system that is loading its successor with kexec, by node ID. */
   readonly #previousSystemMs = new Map<number, number>();
 
   constructor(deps: BootAccessDeps) {
@@ -88,7 +88,7 @@ export class BootAccess {
 
   /** Records that a system still runs on the node, although its next boot has started. The node is protected as if it were up. */
   notePreviousSystem(node: ClusterNode): void {
-    this.#previousSystemMs.set(node.id, this.#deps.clock.nowMs());
+    this.#previousSystemMs.set(node.id, monotonicClock.nowMs());
   }
 
   /** Returns true if the caller has an address of the node. Records nothing. */
@@ -104,7 +104,7 @@ export class BootAccess {
 
   /** Returns true if a system that is loading its successor with kexec has reported recently. */
   previousSystemRuns({ id }: ClusterNode): boolean {
-    return this.#deps.clock.nowMs() - (this.#previousSystemMs.get(id) ?? -Infinity) < lostAfterMs;
+    return monotonicClock.nowMs() - (this.#previousSystemMs.get(id) ?? -Infinity) < lostAfterMs;
   }
 
   #denyAddress(node: ClusterNode, { address, mac }: Caller): DenialReason | undefined {

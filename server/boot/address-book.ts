@@ -1,3 +1,4 @@
+import { onClockStep } from "../lib/clock.ts";
 import { DelayedWriter } from "../lib/delayed-writer.ts";
 import { type Ipv4, isIpv4, type Subnet } from "../lib/ipv4.ts";
 import { type Ip, type Ipv6, ipv6ToBytes, isLinkLocal, parseIpv6, prefixOf } from "../lib/ipv6.ts";
@@ -54,6 +55,13 @@ export class AddressBook {
       delayMs: saveAfterMs,
       write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#seen.get(id)])),
       onFailure: deps.onUnsaved,
+    });
+    onClockStep(({ move }) => {
+      for (const [id, seen] of this.#seen) {
+        if (seen.bootedAtMs === undefined) continue;
+        this.#seen.set(id, { ...seen, bootedAtMs: move(seen.bootedAtMs) });
+        this.#writer.changed(id);
+      }
     });
   }
 

@@ -96,7 +96,7 @@ async function reopened(named: FileHandle): Promise<ConfinedFile | undefined> {
 const settledMs = 2500;
 
 function identityOf({ dev, ino, size, mtimeNs, ctimeNs, ctimeMs }: BigIntStats): string | undefined {
-  const ageMs = Date.now() - Number(ctimeMs);
+  const ageMs = Math.abs(Date.now() - Number(ctimeMs));
   return ageMs > settledMs ? [dev, ino, size, mtimeNs, ctimeNs].join(":") : undefined;
 }
 

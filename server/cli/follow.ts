@@ -24,19 +24,19 @@ export async function followOnHead<State>(
 ): Promise<State> {
   const { terminal } = run;
   const signal = run.context.interrupt();
-  const endMs = Date.now() + (run.options.timeout ?? Infinity) * 1000;
-  let [state, shown, reachedMs] = [first, "", Date.now()];
+  const endMs = performance.now() + (run.options.timeout ?? Infinity) * 1000;
+  let [state, shown, reachedMs] = [first, "", performance.now()];
   try {
-    while (isRunning(state) && Date.now() < endMs) {
-      await pause(Math.min(pollMs, endMs - Date.now()), signal);
+    while (isRunning(state) && performance.now() < endMs) {
+      await pause(Math.min(pollMs, endMs - performance.now()), signal);
       let line = "waiting for the head to respond";
       try {
         state = await fetch();
         line = isRunning(state) ? await progressText(state) : "";
-        reachedMs = Date.now();
+        reachedMs = performance.now();
       } catch (error) {
         const isGone = error instanceof AppError && error.code === "unavailable";
-        if (!isGone || signal.aborted || Date.now() - reachedMs > reconnectMs) throw error;
+        if (!isGone || signal.aborted || performance.now() - reachedMs > reconnectMs) throw error;
       }
       if (line === shown || line === "") continue;
       if (terminal.progress === undefined) terminal.err(line);

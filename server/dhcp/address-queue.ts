@@ -30,6 +30,12 @@ export class AddressQueue {
     this.#rise(this.#heap.length - 1);
   }
 
+  /** Adds the same amount to all times, which keeps their order. */
+  shift(byMs: number): void {
+    for (const entry of this.#heap) entry.atMs += byMs;
+    for (const [ip, atMs] of this.#atMs) this.#atMs.set(ip, atMs + byMs);
+  }
+
   /** Gives the first address a later time. */
   deferFirst(atMs: number): void {
     const first = this.first();

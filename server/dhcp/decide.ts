@@ -52,7 +52,7 @@ export type Decision =
 /** How long an offer stands. EDK2 asks for the address 3 to 4 s after the offer, iPXE up to 3 s. */
 const holdMs = 10_000;
 /** How long nobody gets an address that a client found in use. */
-const quarantineMs = 3_600_000;
+export const quarantineMs = 3_600_000;
 
 /** Decides how to respond to one request. Has no side effects and never throws. */
 export function decide(request: DhcpRequest, view: DhcpView, nowMs: number): Decision {

@@ -13,6 +13,8 @@ export type LeaseStore = {
 /** More are dropped, not queued: the client asks again, and a late ACK helps nobody. */
 const maxWaiting = 4096;
 
+const correctedPerCommit = 500;
+
 /** `done` receives whether the leases were saved. It must not throw. */
 type Waiting = { leases: readonly Lease[]; done: (saved: boolean) => void };
 
@@ -54,6 +56,26 @@ export class LeaseWriter {
       this.#table.set(lease);
     }
     this.#waiting.push({ leases, done });
+    this.#running ??= this.#commitAll();
+  }
+
+  /** Replaces leases whose times have changed. They stay in the table even if they cannot be saved. */
+  correct(leases: readonly Lease[]): void {
+    // The table takes the lease that it gets last as the machine's current one.
+    const sorted = leases.toSorted((one, other) => one.expiresAtMs - other.expiresAtMs);
+    for (const lease of sorted) this.#table.set(lease);
+    this.#saveCorrected(sorted.map(({ ip }) => ip));
+  }
+
+  /** Saves in parts, so that the requests of clients do not wait for the whole table. */
+  #saveCorrected(ips: readonly Ipv4[]): void {
+    if (ips.length === 0) return;
+    const leases = ips.slice(0, correctedPerCommit).flatMap((ip) => this.#table.get(ip) ?? []);
+    for (const lease of leases) if (!this.#durable.has(lease.ip)) this.#durable.set(lease.ip, lease);
+    this.#waiting.push({
+      leases,
+      done: (saved) => saved && this.#saveCorrected(ips.slice(correctedPerCommit)),
+    });
     this.#running ??= this.#commitAll();
   }
 

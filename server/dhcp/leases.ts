@@ -197,6 +197,12 @@ export class LeaseTable {
     queue(place, pool);
   }
 
+  /** Moves the ends of the offers, and the times at which the pools check their addresses again, after a step of the clock. */
+  shift(byMs: number): void {
+    for (const { hold } of this.#places.values()) if (hold !== undefined) hold.untilMs += byMs;
+    for (const { used } of this.#pools.values()) used.shift(byMs);
+  }
+
   /** Who has the address now; undefined when it is free. */
   holder(ip: Ipv4, nowMs: number): Holder | undefined {
     const place = this.#places.get(ip);

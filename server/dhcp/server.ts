@@ -1,6 +1,6 @@
 import type { Config } from "../config/config.ts";
 import { ByteWriter } from "../lib/bytes.ts";
-import type { Clock } from "../lib/clock.ts";
+import { type Clock, monotonicClock, onClockStep } from "../lib/clock.ts";
 import { DecodeError, messageOf } from "../lib/errors.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../lib/ipv4.ts";
 import type { Log } from "../lib/log.ts";
@@ -22,6 +22,7 @@ import { everybody } from "./destination.ts";
 import { encode, replyLimit } from "./encode.ts";
 import { type LeaseStore, LeaseWriter } from "./lease-writer.ts";
 import type { LeaseNameIndex } from "./lease-names.ts";
+import { leaseAfterStep, shortenedLeases } from "./lease-times.ts";
 import { LeaseTable } from "./leases.ts";
 import { noAddress } from "./packet.ts";
 import type { BootUrls, DhcpSite, DhcpView } from "./site.ts";
@@ -33,7 +34,8 @@ type RawSocketOptions = {
     dhcp: Pick<Config["dhcp"], "probe" | "broadcast">;
   };
   log: Log;
-  clock: Clock;
+  /** Times the probes. Default: the monotonic clock. */
+  probeClock?: Clock;
   /** Default: by ARP on the interface and ICMP beyond it. */
   openProbe?: (device: string) => AddressProbe;
   /** Default: a packet socket of the interface. */
@@ -42,12 +44,12 @@ type RawSocketOptions = {
 
 /** Undefined where it is not wanted or not allowed: addresses are then offered without looking. */
 function openConflictCheck(options: RawSocketOptions): ConflictCheck | undefined {
-  const { config, clock, log, openProbe = openAddressProbe } = options;
+  const { config, log, openProbe = openAddressProbe, probeClock = monotonicClock } = options;
   if (config.dhcp.probe === "off") return undefined;
   return orWithout(
     log,
     "conflict detection is unavailable; pool addresses are offered without probing",
-    () => new ConflictCheck(openProbe(config.interface), () => clock.nowMs()),
+    () => new ConflictCheck(openProbe(config.interface), () => probeClock.nowMs()),
   );
 }
 
@@ -78,6 +80,7 @@ export type DhcpServerOptions = {
   store: LeaseStore;
   /** Returns false while another head may be serving. No reply is sent then. */
   isActive?: (() => boolean) | undefined;
+  clock: Clock;
   record: RecordEvent;
   note?: NoteContact;
   /** Default: a port bound to the interface. */
@@ -157,13 +160,18 @@ class Server {
     this.#ports = { server: options.config.ports.dhcp, client: options.config.ports.dhcp + 1 };
     this.#view = this.#viewOf([]);
     this.#writer = new LeaseWriter(this.#view.leases, options.store, options.log);
+    onClockStep((step) => {
+      this.#view.leases.shift(step.byMs);
+      this.#writer.correct(this.leases().map((lease) => leaseAfterStep(lease, step, this.#site.networks)));
+    });
   }
 
   async start(): Promise<void> {
-    const { store, log, config } = this.#options;
+    const { store, log, config, clock } = this.#options;
     if (!this.#hasLeases) {
       this.#view = this.#viewOf(await store.loadLeases());
       this.#writer = new LeaseWriter(this.#view.leases, store, log);
+      this.#writer.correct(shortenedLeases(this.leases(), clock.nowMs(), this.#site.networks));
       this.#hasLeases = true;
     }
     this.#conflicts = openConflictCheck(this.#options);

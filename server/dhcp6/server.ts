@@ -1,5 +1,5 @@
 import type dgram from "node:dgram";
-import type { Clock } from "../lib/clock.ts";
+import { type Clock, onClockStep } from "../lib/clock.ts";
 import { DecodeError, messageOf } from "../lib/errors.ts";
 import type { Ipv6, Ipv6Prefix } from "../lib/ipv6.ts";
 import type { Log } from "../lib/log.ts";
@@ -73,6 +73,9 @@ class Server {
 
   constructor(options: Dhcp6ServerOptions) {
     this.#options = options;
+    onClockStep(({ byMs }) => {
+      for (const [ip, untilMs] of this.#declinedUntilMs) this.#declinedUntilMs.set(ip, untilMs + byMs);
+    });
   }
 
   async start(): Promise<void> {

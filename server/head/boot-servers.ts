@@ -14,7 +14,7 @@ import { UpdateChannel } from "../http/agent/update-channel.ts";
 import { noteHttpContacts } from "../http/contacts.ts";
 import { defaultNodeFacingLimits, nodeFacing } from "../http/node-app.ts";
 import { createDeviceHttpServer } from "../http/server.ts";
-import { systemClock as clock } from "../lib/clock.ts";
+import { monotonicClock, systemClock as clock } from "../lib/clock.ts";
 import { type Ip, prefixOf } from "../lib/ipv6.ts";
 import type { Log } from "../lib/log.ts";
 import { nodeOfIdentity } from "../model/boot-identity.ts";
@@ -111,8 +111,8 @@ export function tftpComponent(core: Core, log: Log): Component {
         ? tracker.machineAt(machine.mac)?.firmware
         : tracker.firmwareOf(node, machine.mac);
     },
-    openLoader: shareOpens((path) => openLoader(directories(path), path), clock),
-    openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), clock),
+    openLoader: shareOpens((path) => openLoader(directories(path), path), monotonicClock),
+    openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), monotonicClock),
     fromBytes: fileInMemory,
     overlays: overlaysOf(core),
   });
@@ -132,7 +132,7 @@ export function tftpComponent(core: Core, log: Log): Component {
         if (outcome === "done") files.fetched(path, peer, bytes, durationMs);
       },
       log,
-      clock: { nowMs: () => performance.now() },
+      clock: monotonicClock,
     }),
   );
   return {

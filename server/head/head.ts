@@ -9,10 +9,11 @@ import { checkMachine } from "../config/machine.ts";
 import type { ActiveHead } from "../heads/member.ts";
 import type { Pair } from "../heads/pair.ts";
 import { createSocketHttpServer } from "../http/server.ts";
-import { systemClock as clock } from "../lib/clock.ts";
+import { onClockStep, systemClock as clock, watchClock } from "../lib/clock.ts";
 import { messageOf, toErrorDetail } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { summarizeErrors } from "../model/inventory-errors.ts";
+import type { RunningHead } from "../use-cases/deps.ts";
 import { neededRootFiles } from "../use-cases/image-uses.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import type { Restart } from "../model/member.ts";
@@ -81,6 +82,7 @@ export async function createHead(
 ): Promise<Lifecycle> {
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
+  const stopWatchingClock = watchClock();
   const core = await openCore(config, { log, purpose: "serve", searchPath, restart, active, pair });
   const { accounts, database, directory, frontend, leaseLog, tracker, useCases } = core;
   const nfs = createNfsServer({
@@ -162,7 +164,7 @@ export async function createHead(
     ],
     log,
   );
-  core.setRunning({
+  const running: RunningHead = {
     startedAtMs: clock.nowMs(),
     leases: () => dhcp?.leases() ?? [],
     listener: listener.status,
@@ -171,6 +173,14 @@ export async function createHead(
     slurm: slurm.supervisor,
     powerCycles: recovery.powerCycles,
     components: () => components.statuses(),
+  };
+  core.setRunning(running);
+  onClockStep(({ byMs, move }) => {
+    running.startedAtMs = move(running.startedAtMs);
+    log.warn(
+      { seconds: Math.round(byMs / 1000) },
+      `the system clock was set ${byMs < 0 ? "back" : "forward"}`,
+    );
   });
   return {
     start: async () => {
@@ -178,6 +188,7 @@ export async function createHead(
       void logInvalidInventory(useCases, log);
     },
     stop: async () => {
+      stopWatchingClock();
       await components.stop();
       await core.close();
     },

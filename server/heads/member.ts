@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import type { Config } from "../config/config.ts";
-import { systemClock } from "../lib/clock.ts";
+import { monotonicClock } from "../lib/clock.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../lib/log.ts";
 import type { Fence, HeadReport, Member, MemberRole, MemberStatus } from "../model/member.ts";
@@ -68,7 +68,7 @@ export class HeadMember implements Member, Lifecycle {
   constructor(options: MemberOptions) {
     const { etcd, cipher, name, takeoverMs, config } = options;
     this.#options = options;
-    this.#log = withoutRepeatedErrors(options.log, systemClock);
+    this.#log = withoutRepeatedErrors(options.log, monotonicClock);
     this.#pollMs = Math.min(takeoverMs / 20, 300);
     this.#address = new MovingAddress(config);
     this.#election = new Election(etcd, { name, takeoverMs });

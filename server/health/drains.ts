@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import pLimit from "p-limit";
-import type { Clock } from "../lib/clock.ts";
+import { type Clock, onClockStep } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { reconcile } from "../lib/reconcile.ts";
@@ -61,6 +61,9 @@ export class HealthDrains {
 
   constructor(deps: HealthDrainsDeps) {
     this.#deps = deps;
+    onClockStep(({ move }) => {
+      for (const alarm of this.#alarms.values()) alarm.lastMajorityMs = move(alarm.lastMajorityMs);
+    });
   }
 
   async load(): Promise<void> {
@@ -208,8 +211,7 @@ export class HealthDrains {
       const { check, sinceMs } = failure;
       if (!checks.drains(node, check) || this.#alarms.get(check)?.nodeIds.has(node.id) === true) return false;
       if (this.#isDrainedFor(node.id, check)) return true;
-      // The head's own clock may have been set back.
-      return Math.abs(nowMs - sinceMs) >= confirmationMs(failure);
+      return nowMs - sinceMs >= confirmationMs(failure);
     });
   }
 

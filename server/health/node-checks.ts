@@ -11,7 +11,7 @@ import {
   settingsOfCheck,
 } from "../../common/health-checks.ts";
 import { shorten } from "../../common/shorten.ts";
-import type { Clock } from "../lib/clock.ts";
+import { type Clock, type ClockStep, onClockStep } from "../lib/clock.ts";
 import { DelayedWriter } from "../lib/delayed-writer.ts";
 import type { Directory } from "../model/directory.ts";
 import type { FailedCheck, HardwareRecord } from "../model/health.ts";
@@ -64,6 +64,7 @@ export class NodeChecks {
       write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#records.get(id)])),
       onFailure: deps.onUnsaved,
     });
+    onClockStep(({ move }) => this.#moveTimes(move));
   }
 
   /** Loads the records. The job rules must have been loaded, because a node stays drained until it has reported again. */
@@ -76,6 +77,16 @@ export class NodeChecks {
       const clock = unhealthy?.find(({ check }) => check === "clock");
       if (clock !== undefined) this.#clocks.restore(id, clock.message);
     }
+    const nowMs = this.#deps.clock.nowMs();
+    this.#moveTimes((atMs) => Math.min(atMs, nowMs));
+  }
+
+  #moveTimes(move: ClockStep["move"]): void {
+    for (const [id, failures] of this.#failures)
+      this.#failures.set(
+        id,
+        failures.map((failure) => ({ ...failure, sinceMs: move(failure.sinceMs) })),
+      );
   }
 
   stop(): Promise<void> {

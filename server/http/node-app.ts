@@ -1,5 +1,6 @@
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import express, { type Express } from "express";
+import { monotonicClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
 import type { AcceptTls } from "../trust/head-tls.ts";
@@ -43,7 +44,7 @@ export type NodeFacing = {
 /** Creates the HTTP application for the nodes' network: boot files and the agent routes. */
 export function nodeFacing(deps: NodeFacingDeps, limits: NodeFacingLimits): NodeFacing {
   const gate = new ConnectionGate(limits.connections);
-  const files = new FileCache(limits, () => deps.clock.nowMs());
+  const files = new FileCache(limits, { monotonic: monotonicClock, system: deps.clock });
   const transfers = new Transfers(limits);
   const isExcess = ({ socket }: IncomingMessage): boolean => gate.isExcess(socket);
   const excessText = `too many connections (limit: ${limits.connections}); retry in 5 seconds`;

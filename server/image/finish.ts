@@ -138,7 +138,11 @@ export function publishVersion(
 ): ImageVersion {
   const directory = path.join(store, built.name);
   const version = versionName(built.builtAtMs, built.inputsDigest, new Set(readdirSync(directory)));
-  const manifest: Manifest = { formatVersion: imageFormatVersion, ...built, version };
+  const others = createImageCatalog(store)
+    .list()
+    .filter(({ name }) => name === built.name);
+  const sequence = 1 + Math.max(0, ...others.map((other) => other.sequence ?? 0));
+  const manifest: Manifest = { formatVersion: imageFormatVersion, ...built, version, sequence };
   const text = `${JSON.stringify(manifest, undefined, 2)}\n`;
   // The tag is on the disk at once: what it names has to be there before.
   writeFileSync(path.join(workspace, versionFiles.manifest), text, { flush: true });

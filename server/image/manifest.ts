@@ -36,6 +36,8 @@ export const manifestSchema = z.object({
   kernelVersion: z.string(),
   kernelArguments: z.array(z.string()),
   builtAtMs: z.int(),
+  /** Orders the versions of an image, whatever the clock showed. Versions of earlier releases have none. */
+  sequence: z.int().exactOptional(),
   /** The cache key: see inputs.ts. */
   inputsDigest: z.string(),
   /** SHA-256 of names, modes, owners, times and contents of the root tree: equal for equal builds. */

@@ -1,5 +1,5 @@
 import { AppError } from "../lib/errors.ts";
-import type { ImageVersion } from "../model/image.ts";
+import { type ImageVersion, newestFirst } from "../model/image.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { imageNameOf, isImageName, parseReference } from "../model/image-reference.ts";
 import { imageDefinitions } from "../paths.ts";
@@ -140,7 +140,7 @@ function previousVersion(
   const newest = (wanted?: ImageArchitecture): ImageVersion | undefined =>
     [name, ...(tag === undefined ? [] : [`${name}:${tag}`])]
       .flatMap((reference) => catalog.find(reference, wanted) ?? [])
-      .toSorted((left, right) => right.builtAtMs - left.builtAtMs)[0];
+      .toSorted(newestFirst)[0];
   return newest(architecture) ?? newest();
 }
 

@@ -1,4 +1,4 @@
-import type { ImageVersion } from "../model/image.ts";
+import { type ImageVersion, newestFirst } from "../model/image.ts";
 
 export type Kept = {
   /** Versions without a tag that each image keeps for each architecture, the newest. */
@@ -12,9 +12,7 @@ export type Kept = {
 export function collectable(images: readonly ImageVersion[], kept: Kept): ImageVersion[] {
   return [...Map.groupBy(images, (image) => `${image.name} ${image.architecture}`).values()].flatMap(
     (versions) => {
-      const untagged = versions
-        .filter((image) => image.tags.length === 0)
-        .sort((left, right) => right.builtAtMs - left.builtAtMs);
+      const untagged = versions.filter((image) => image.tags.length === 0).sort(newestFirst);
       return untagged.slice(kept.untagged).filter((image) => !kept.isUsed(image) && !kept.isWayBack(image));
     },
   );

@@ -3,7 +3,7 @@ import path from "node:path";
 import { errnoOf, messageOf, orUndefined } from "../lib/errors.ts";
 import { newerFormatError } from "../lib/newer-format.ts";
 import { hostArchitecture, imageArchitectures } from "../model/image-architecture.ts";
-import type { ImageCatalog, ImageVersion, UnreadableImage } from "../model/image.ts";
+import { type ImageCatalog, type ImageVersion, newestFirst, type UnreadableImage } from "../model/image.ts";
 import {
   currentTag,
   isImageName,
@@ -34,7 +34,7 @@ export function createImageCatalog(store: string): ImageCatalog {
     directoriesOf(store)
       .filter(isImageName)
       .flatMap(versionsOf)
-      .sort((left, right) => naturalOrder(left.name, right.name) || right.builtAtMs - left.builtAtMs);
+      .sort((left, right) => naturalOrder(left.name, right.name) || newestFirst(left, right));
   return {
     list,
     unreadable: () =>
@@ -109,6 +109,7 @@ function imageOf(
     kernelVersion: manifest.kernelVersion,
     kernelArguments: manifest.kernelArguments,
     builtAtMs: manifest.builtAtMs,
+    ...(manifest.sequence === undefined ? {} : { sequence: manifest.sequence }),
     inputsDigest: manifest.inputsDigest,
     current: tags.includes(currentTag),
     tags,

@@ -22,42 +22,52 @@ export type ClockStep = {
 const smallestStepMs = 1000;
 const checkEveryMs = 100;
 
-/** The system time minus the monotonic time at the last check. It is set while `watchClock` runs. */
-let offsetMs: number | undefined;
+type Listener = (step: ClockStep) => void;
+
+/** The state of `watchClock`. `offsetMs` is the system time minus the monotonic time at the last check. */
+let watch: { offsetMs: number; listeners: Listener[] } | undefined;
 
 /**
  * Counts from 1970-01-01 UTC. Use it for times that are shown or stored. While `watchClock` runs, a step takes effect only together with
- * the call of its listener, so no code compares a time from before the step with one from after it.
+ * the calls of its listeners, so no code compares a time from before the step with one from after it.
  */
 export const systemClock: Clock = {
   nowMs: () => {
     const wallMs = Date.now();
-    if (offsetMs === undefined) return wallMs;
-    const expectedMs = Math.round(monotonicClock.nowMs() + offsetMs);
+    if (watch === undefined) return wallMs;
+    const expectedMs = Math.round(monotonicClock.nowMs() + watch.offsetMs);
     return Math.abs(wallMs - expectedMs) < smallestStepMs ? wallMs : expectedMs;
   },
 };
 
-/** Calls `onStep` whenever the system time is set, until the returned function is called. A process has one such listener at a time. */
-export function watchClock(onStep: (step: ClockStep) => void): () => void {
+/**
+ * Calls `listener` after each step of the system time, until the head stops. An object that holds times of `systemClock` and compares
+ * them later moves them there. The listener must not throw. In a process without a running head, this function does nothing.
+ */
+export function onClockStep(listener: Listener): void {
+  watch?.listeners.push(listener);
+}
+
+/** Watches for steps of the system time, until the returned function is called. The head calls this before it creates its objects. */
+export function watchClock(): () => void {
   let startedAtMs = Date.now();
-  let knownMs = startedAtMs - monotonicClock.nowMs();
-  offsetMs = knownMs;
+  const own: typeof watch = { offsetMs: startedAtMs - monotonicClock.nowMs(), listeners: [] };
+  watch = own;
   const timer = setInterval(() => {
     const beforeMs = monotonicClock.nowMs();
-    const measuredMs = Date.now() - beforeMs;
+    const offsetMs = Date.now() - beforeMs;
     // A pause of the process between the two readings would look like a step.
     if (monotonicClock.nowMs() - beforeMs > checkEveryMs) return;
-    const [byMs, formerStartMs] = [Math.round(measuredMs - knownMs), startedAtMs];
-    offsetMs = knownMs = measuredMs;
+    const [byMs, formerStartMs] = [Math.round(offsetMs - own.offsetMs), startedAtMs];
+    own.offsetMs = offsetMs;
     if (Math.abs(byMs) < smallestStepMs) return;
     startedAtMs += byMs;
     const move = (atMs: number): number =>
       atMs >= formerStartMs ? atMs + byMs : Math.min(atMs, formerStartMs + byMs);
-    onStep({ byMs, move });
+    for (const listener of own.listeners) listener({ byMs, move });
   }, checkEveryMs).unref();
   return () => {
     clearInterval(timer);
-    offsetMs = undefined;
+    if (watch === own) watch = undefined;
   };
 }

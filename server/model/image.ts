@@ -4,6 +4,13 @@ import type { ImageResponse, ImagesResponse } from "./responses/images.ts";
 /** One immutable version of a node image in the image store. All paths are absolute. */
 export type ImageVersion = Omit<ImageResponse, "users">;
 
+type Build = Pick<ImageVersion, "sequence" | "builtAtMs">;
+
+/** Compares two versions of one image. The time decides only between versions of earlier releases, which have no sequence number. */
+export function newestFirst(left: Build, right: Build): number {
+  return (right.sequence ?? 0) - (left.sequence ?? 0) || right.builtAtMs - left.builtAtMs;
+}
+
 /** Read access to the image store for the boot services. It reads the disk, so do not call it while handling a DHCP packet. */
 export type ImageCatalog = {
   /**

@@ -1,3 +1,4 @@
+import { onClockStep } from "../lib/clock.ts";
 import type { Mac } from "../lib/mac.ts";
 import { isSameUuid, type Uuid } from "./machine-identity.ts";
 
@@ -17,6 +18,12 @@ type Shown = { mac: Mac | undefined; uuid: Uuid | undefined; isOwnUuid?: boolean
 export class UuidSightings {
   /** The last two UUIDs of each MAC address, the newest first. */
   readonly #byMac = new Map<Mac, readonly Sighting[]>();
+
+  constructor() {
+    onClockStep(({ move }) => {
+      for (const sightings of this.#byMac.values()) for (const each of sightings) each.atMs = move(each.atMs);
+    });
+  }
 
   note({ mac, uuid, isOwnUuid }: Shown, atMs: number): void {
     if (mac === undefined || uuid === undefined || isOwnUuid === true) return;

@@ -1,4 +1,4 @@
-import { systemClock } from "../lib/clock.ts";
+import { monotonicClock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../lib/log.ts";
 import type { Component } from "../system/components.ts";
@@ -12,7 +12,7 @@ const checkMs = 1000;
 /** Drives the reboots in waves, and watches the nodes that reboot with kexec. */
 export function rebootComponent({ directory, tracker, useCases }: Deps, log: Log): Component {
   const { rollouts, fastReboots } = useCases;
-  const retryLog = withoutRepeatedErrors(log, systemClock);
+  const retryLog = withoutRepeatedErrors(log, monotonicClock);
   const logged = (work: Promise<void>): Promise<void> =>
     work.catch((error: unknown) => retryLog.error({ error: messageOf(error) }, "cannot continue a reboot"));
   let advancing: Promise<void> | undefined;

@@ -1,4 +1,4 @@
-import { systemClock } from "../lib/clock.ts";
+import { monotonicClock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../lib/log.ts";
 import type { Component } from "../system/components.ts";
@@ -8,7 +8,7 @@ const checkMs = 1000;
 
 /** Drives the rotations of secrets. `provision status` shows it while one is running. */
 export function rotationComponent({ rotations, backups }: UseCases, log: Log): Component {
-  const retryLog = withoutRepeatedErrors(log, systemClock);
+  const retryLog = withoutRepeatedErrors(log, monotonicClock);
   let advancing: Promise<void> | undefined;
   let timer: NodeJS.Timeout | undefined;
   // Otherwise the newest backup would bring the old secret back, and running nodes would refuse its authority.

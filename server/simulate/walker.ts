@@ -61,7 +61,7 @@ class Rack {
       machine: machineOf(this.#spec, machine, random),
       atMs: startedMs + (atMs[index] ?? 0),
     }));
-    say({ line: "started", atMs: Date.now() });
+    say({ line: "started", atMs: Math.round(performance.now()) });
     const ticking = setInterval(() => this.#tellProgress(), progressMs);
     let next = 0;
     const worker = async (): Promise<void> => {
@@ -75,7 +75,7 @@ class Rack {
     clearInterval(ticking);
     this.#tellProgress();
     const { user, system } = process.cpuUsage();
-    say({ line: "ended", atMs: Date.now(), cpuMs: (user + system) / 1000 });
+    say({ line: "ended", atMs: Math.round(performance.now()), cpuMs: (user + system) / 1000 });
   }
 
   async #walkOne(name: string, machine: Machine): Promise<WalkOutcome> {

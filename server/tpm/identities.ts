@@ -1,6 +1,6 @@
 import { timingSafeEqual } from "node:crypto";
 import pLimit from "p-limit";
-import type { Clock } from "../lib/clock.ts";
+import { type Clock, onClockStep } from "../lib/clock.ts";
 import { AppError, DecodeError } from "../lib/errors.ts";
 import type { AccessRefusal } from "../model/boot-event.ts";
 import type { Directory } from "../model/directory.ts";
@@ -61,6 +61,13 @@ export class Identities {
 
   constructor(deps: IdentitiesDeps) {
     this.#deps = deps;
+    onClockStep(({ move }) => {
+      for (const [id, seen] of this.#sightings)
+        this.#sightings.set(id, {
+          ...seen,
+          refused: seen.refused.map((each) => ({ ...each, atMs: move(each.atMs) })),
+        });
+    });
   }
 
   async load(): Promise<void> {

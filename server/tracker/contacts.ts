@@ -1,3 +1,4 @@
+import type { ClockStep } from "../lib/clock.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Contact, NoteContact } from "../model/contact.ts";
 import type { Directory } from "../model/directory.ts";
@@ -52,6 +53,16 @@ export class Contacts {
     // Also look up the IP addresses that DHCP assigned, because TFTP and HTTP requests carry no MAC address.
     const all = [...own, ...own.flatMap(({ address }) => ofAddress(address))].sort(byTime);
     return [...new Map(all.map((contact) => [contact.protocol, contact])).values()].sort(byTime);
+  }
+
+  moveTimes(move: ClockStep["move"]): void {
+    // A set is needed because `#recent` and `#older` share lists.
+    for (const latest of new Set([
+      ...this.#ofNode.values(),
+      ...this.#recent.values(),
+      ...this.#older.values(),
+    ]))
+      for (const contact of latest) replace(latest, { ...contact, atMs: move(contact.atMs) });
   }
 
   /** Forgets the nodes that are no longer in the inventory. */

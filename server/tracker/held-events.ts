@@ -1,4 +1,5 @@
 import { RepeatFilter } from "../../common/repeat-filter.ts";
+import type { ClockStep } from "../lib/clock.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 
 /** The maximum number of held events per node. Firmware and loader cause fewer than this before they fetch the boot script. */
@@ -16,6 +17,14 @@ export class HeldEvents {
   hold(nodeId: number, event: BootEvent): void {
     const events = this.#events.get(nodeId) ?? [];
     if (events.length < maxEvents) this.#events.set(nodeId, [...events, event]);
+  }
+
+  moveTimes(move: ClockStep["move"]): void {
+    for (const [nodeId, events] of this.#events)
+      this.#events.set(
+        nodeId,
+        events.map((event) => ({ ...event, atMs: move(event.atMs) })),
+      );
   }
 
   /** Removes and returns the node's events, oldest first. */

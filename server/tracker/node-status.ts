@@ -5,6 +5,7 @@ import {
   type NodeReport,
   problemLimits,
 } from "../../common/contract.ts";
+import type { ClockStep } from "../lib/clock.ts";
 import type { BootFacts } from "../model/boot-record.ts";
 import type { HeardJobs } from "../model/job-rules.ts";
 import { type BootState, newBootState } from "./boot-state.ts";
@@ -47,6 +48,15 @@ export function newNodeBootState(phaseSinceMs: number): NodeBootState {
     firmware: undefined,
     image: undefined,
   };
+}
+
+/** Converts a node's times after a step of the clock. Returns true if one of those that are stored has changed. */
+export function moveNodeTimes(state: NodeBootState, move: ClockStep["move"]): boolean {
+  const { phaseSinceMs, lastHeartbeatMs, wait } = state;
+  state.phaseSinceMs = move(phaseSinceMs);
+  if (lastHeartbeatMs !== undefined) state.lastHeartbeatMs = move(lastHeartbeatMs);
+  if (wait !== undefined) state.wait = { ...wait, atMs: move(wait.atMs) };
+  return state.phaseSinceMs !== phaseSinceMs || state.lastHeartbeatMs !== lastHeartbeatMs;
 }
 
 /** Returns the latest report, unless another boot has started since. */

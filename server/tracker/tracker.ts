@@ -1,5 +1,5 @@
 import { type Hardware, lostAfterMs, type NodeProblem, type NodeReport } from "../../common/contract.ts";
-import type { Clock } from "../lib/clock.ts";
+import { type Clock, type ClockStep, onClockStep } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { BootEvent, Subject } from "../model/boot-event.ts";
@@ -12,10 +12,12 @@ import { bootsLocally } from "../model/settings/local-boot.ts";
 import { bondChanges } from "./bond-changes.ts";
 import { Bus } from "./bus.ts";
 import { Contacts } from "./contacts.ts";
+import { EventTimes } from "./event-times.ts";
 import { HeldEvents } from "./held-events.ts";
 import { HeardOrder } from "./last-seen.ts";
 import { Journal } from "./journal.ts";
 import {
+  moveNodeTimes,
   newNodeBootState,
   type NodeBootState,
   type NodeStatus,
@@ -85,6 +87,7 @@ export class Tracker {
   readonly #heard = new HeardOrder();
   readonly #held = new HeldEvents();
   readonly #journal: Journal;
+  readonly #eventTimes = new EventTimes();
   #sweptMs = 0;
   #bootId = 0;
   #sequence = 0;
@@ -101,6 +104,7 @@ export class Tracker {
       machine: (mac) => this.#unknownMachines.get(mac)?.machine,
       log: deps.log,
     });
+    onClockStep(({ move }) => this.#moveTimes(move));
   }
 
   async load(): Promise<void> {
@@ -120,6 +124,8 @@ export class Tracker {
       this.#nodes.set(nodeId, { ...newNodeBootState(phaseSinceMs), ...stored });
       if (phase === "up") this.#heard.hear(nodeId, nowMs);
     }
+    // The clock may have been set back since these times were stored.
+    this.#moveTimes((atMs) => Math.min(atMs, nowMs));
   }
 
   /** Starts to check for silent nodes. No node is marked as lost during the first `graceMs`. */
@@ -315,6 +321,11 @@ export class Tracker {
       .sort((one, other) => one.firstSeenMs - other.firstSeenMs);
   }
 
+  /** Returns a stored event with its time converted to the present clock, so that its age is right. */
+  onPresentClock(recorded: RecordedEvent): BootEvent {
+    return this.#eventTimes.convert(recorded);
+  }
+
   subscribe(listener: (event: RecordedEvent) => void): () => void {
     return this.#bus.subscribe(listener);
   }
@@ -322,6 +333,14 @@ export class Tracker {
   /** Resolves once everything recorded before the call has been written, or a write has failed. */
   flush(): Promise<void> {
     return this.#journal.flush();
+  }
+
+  #moveTimes(move: ClockStep["move"]): void {
+    this.#eventTimes.add(this.#sequence, move);
+    this.#held.moveTimes(move);
+    this.contacts.moveTimes(move);
+    for (const [id, state] of this.#nodes) if (moveNodeTimes(state, move)) this.#journal.state(id);
+    for (const mac of this.#unknownMachines.moveTimes(move)) this.#journal.machine(mac);
   }
 
   /** Checks for silent nodes in batches, so that the head still handles packets when a failed switch cuts off a whole rack. */

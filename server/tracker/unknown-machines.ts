@@ -1,3 +1,4 @@
+import type { ClockStep } from "../lib/clock.ts";
 import { isIpv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { BootEvent } from "../model/boot-event.ts";
@@ -36,6 +37,15 @@ export class UnknownMachines {
 
   values(): Iterable<UnknownMachine> {
     return this.#byMac.values();
+  }
+
+  /** Converts the times after a step of the clock. Returns the MAC addresses of the records that have changed. */
+  moveTimes(move: ClockStep["move"]): Mac[] {
+    return [...this.#byMac].flatMap(([mac, entry]) => {
+      const { firstSeenMs, lastSeenMs } = entry.machine;
+      entry.machine = { ...entry.machine, firstSeenMs: move(firstSeenMs), lastSeenMs: move(lastSeenMs) };
+      return entry.machine.lastSeenMs === lastSeenMs ? [] : [mac];
+    });
   }
 
   /** Returns false if too many new machines have appeared recently. */

@@ -26,6 +26,14 @@ export function forMembers(kept: KeptKeys, members: string, nowMs: number): Kept
   return { members, keys: [newKey(kept), ...former] };
 }
 
+/** Returns the keys with other times of retirement. */
+export function withRetirements(kept: KeptKeys, change: (retiredAtMs: number) => number): KeptKeys {
+  const keys = kept.keys.map((key) =>
+    key.retiredAtMs === undefined ? key : { ...key, retiredAtMs: change(key.retiredAtMs) },
+  );
+  return { ...kept, keys };
+}
+
 /** Adds a key that members accept but do not send with yet. Like the following steps of a rotation, it can be repeated. */
 export function withNextKey(kept: KeptKeys): KeptKeys {
   return { ...kept, next: kept.next ?? newKey(kept) };

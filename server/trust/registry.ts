@@ -9,13 +9,14 @@ import type {
   UserRule,
 } from "../../common/membership.ts";
 import { authoritiesVersion, gossipKeysVersion } from "../../common/secrets.ts";
+import { onClockStep, systemClock } from "../lib/clock.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { reconcile } from "../lib/reconcile.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Authority, KeptKeys, MemberBinding } from "../model/trust.ts";
 import { certify, certifyServer, isMemberKey, makeAuthority, successorOf } from "./authority.ts";
-import { acceptedKeys, forMembers } from "./gossip-keys.ts";
+import { acceptedKeys, forMembers, withRetirements } from "./gossip-keys.ts";
 
 export type TrustStore = {
   authority: (make: () => Authority) => Promise<Authority>;
@@ -79,12 +80,18 @@ export class Registry {
 
   constructor(deps: RegistryDeps) {
     this.#deps = deps;
+    onClockStep(({ move }) => {
+      this.#kept = withRetirements(this.#kept, move);
+      this.#known.invalidate();
+    });
   }
 
   async load(): Promise<void> {
     const { store } = this.#deps;
     this.#authority = await store.authority(makeAuthority);
-    this.#kept = (await store.keys()) ?? this.#kept;
+    // A retirement in the future means that the clock was set back. That key must not stay valid until then.
+    const nowMs = systemClock.nowMs();
+    this.#kept = withRetirements((await store.keys()) ?? this.#kept, (atMs) => (atMs > nowMs ? 0 : atMs));
     for (const binding of await store.bindings()) this.#bindings.set(binding.nodeId, binding);
   }
 

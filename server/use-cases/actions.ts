@@ -1,4 +1,4 @@
-import { systemClock } from "../lib/clock.ts";
+import { monotonicClock, systemClock } from "../lib/clock.ts";
 import { AppError, type ErrorCode, messageOf } from "../lib/errors.ts";
 import { namesText } from "../model/names-text.ts";
 import type * as requests from "../model/requests.ts";
@@ -211,7 +211,7 @@ export class ActionUseCases {
 
   async #addToSeries(verb: string, nodes: readonly NodeResult[], author: Author): Promise<void> {
     const { history } = this.#deps;
-    const [key, atMs] = [`${verb} ${author.command}`, systemClock.nowMs()];
+    const [key, atMs] = [`${verb} ${author.command}`, monotonicClock.nowMs()];
     const open = this.#seriesByUser.get(author.user);
     const continues =
       open?.key === key &&
@@ -224,7 +224,7 @@ export class ActionUseCases {
     const report = nodesReport(verb, [...series.nodes.values()], namesInSeries);
     if (report === undefined) return;
     if (series.sequence !== undefined) return await history.updateAction(await series.sequence, report);
-    series.sequence = history.addAction({ ...author, ...report, atMs });
+    series.sequence = history.addAction({ ...author, ...report, atMs: systemClock.nowMs() });
     // If the entry cannot be written, the next request of the series tries again.
     await series.sequence.catch(() => delete series.sequence);
   }

@@ -3,7 +3,7 @@ import { diskFaults, rebuildCommand } from "../boot/head-faults.ts";
 import { loaderDirectories } from "../boot/loader-directories.ts";
 import { RootFileChecks } from "../image/root-check.ts";
 import { findUnreadable } from "../image/versions.ts";
-import { systemClock } from "../lib/clock.ts";
+import { monotonicClock, systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
@@ -87,7 +87,9 @@ export class DiagnoseUseCases {
     const before = node === undefined ? undefined : deps.bootScripts.placeOf(node);
     const machine = tracker.discovered().find((seen) => seen.mac === mac);
     // The head's decisions about a silent node are no progress of its boot.
-    const timeline = events.map((recorded) => recorded.event).filter(({ kind }) => kind !== "recovery");
+    const timeline = events
+      .map((recorded) => tracker.onPresentClock(recorded))
+      .filter(({ kind }) => kind !== "recovery");
     const diagnosis = diagnose({
       subject: node?.name ?? mac ?? subject,
       phase: state?.phase ?? (mac === undefined ? "new" : tracker.phaseOfMachine(mac)),
@@ -111,7 +113,7 @@ export class DiagnoseUseCases {
       identity: deps.identities.of(node),
       rules: deps.identities.rulesOf(node),
       refused: deps.identities.refusalsOf(node),
-      bootStartedAtMs: boot?.startedAtMs ?? 0,
+      bootStartedAtMs: timeline[0]?.atMs ?? 0,
       nowMs: systemClock.nowMs(),
     });
     const storage = deps.storage.stateOf(node.id);
@@ -165,7 +167,7 @@ export class DiagnoseUseCases {
     const isSlow = (phase === "starting" || phase === "root") && nowMs - phaseSinceMs > slowStartMs;
     if (!isSlow && phase !== "failed" && phase !== "lost") return [];
     const image = catalog.find(tracker.bootFactsOf(node).image ?? "");
-    const damage = image && (await this.#rootChecks.damageOf(image, nowMs));
+    const damage = image && (await this.#rootChecks.damageOf(image, monotonicClock.nowMs()));
     if (image === undefined || damage === undefined) return [];
     const message = `the root file ${image.squashfs} is damaged on the head: ${damage}`;
     return [{ stops: "root", message, fix: rebuildCommand(image) }];

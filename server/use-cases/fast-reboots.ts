@@ -1,7 +1,7 @@
 import type { NextBoot, NextBootRequest } from "../../common/next-boot.ts";
 import { formatRoundedDuration } from "../../common/time.ts";
 import { sequenceOf } from "../boot/boot-number.ts";
-import type { Clock } from "../lib/clock.ts";
+import { type Clock, monotonicClock } from "../lib/clock.ts";
 import { type JobRules, kexecPatienceMs } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { stepIndex } from "../model/phase.ts";
@@ -23,7 +23,7 @@ export class FastRebootUseCases {
   readonly #deps: Deps;
   readonly #power: Pick<PowerUseCases, "driverOf" | "status" | "change">;
   readonly #clock: Clock;
-  /** The time of the last report from the previous system, by the ID of each node whose kexec has started. */
+  /** The monotonic time of the last report from the previous system, by the ID of each node whose kexec has started. */
   readonly #lastReportMs = new Map<number, number>();
 
   constructor(deps: Deps, power: Pick<PowerUseCases, "driverOf" | "status" | "change">, clock: Clock) {
@@ -52,10 +52,11 @@ export class FastRebootUseCases {
       return { kind: "firmware" };
     }
     if (boot.kind === "queued") return { kind: "later" };
-    const atMs = sequenceOf(boot.nonce);
+    const atMs = this.#clock.nowMs();
     const previousImage = order.kexec?.previousImage ?? tracker.bootFactsOf(node).image ?? "";
+    const kexec = { atMs: sequenceOf(boot.nonce), startedAtMs: atMs, previousImage };
     // The order is stored first. From then on, the reports of the running system cannot mark the new boot as up.
-    if (!(await this.#amend(node, { kexec: { atMs, previousImage } }))) return { kind: "later" };
+    if (!(await this.#amend(node, { kexec }))) return { kind: "later" };
     this.absorbReport(node);
     tracker.record({ kind: "stopping", ...subject, atMs });
     const next = { kind: "kexec", sources: boot.sources, commandLine: boot.commandLine } as const;
@@ -76,7 +77,7 @@ export class FastRebootUseCases {
    */
   absorbReport(node: ClusterNode): boolean {
     if (this.#deps.jobRules.of(node.id).rebooting?.kexec === undefined) return false;
-    this.#lastReportMs.set(node.id, this.#clock.nowMs());
+    this.#lastReportMs.set(node.id, monotonicClock.nowMs());
     this.#deps.access.notePreviousSystem(node);
     return true;
   }
@@ -110,7 +111,7 @@ export class FastRebootUseCases {
   /** Power-cycles the nodes whose new kernel has never reported. No watchdog runs between the two kernels, so nothing else would. */
   async resetHungNodes(): Promise<void> {
     const overdue = [...this.#lastReportMs].filter(
-      ([, atMs]) => this.#clock.nowMs() - atMs > kexecPatienceMs,
+      ([, atMs]) => monotonicClock.nowMs() - atMs > kexecPatienceMs,
     );
     for (const [id] of overdue) this.#lastReportMs.delete(id);
     const nodes = overdue.flatMap(([id]) => this.#deps.directory.byId(id) ?? []);
@@ -133,7 +134,8 @@ export class FastRebootUseCases {
     const { jobRules, tracker } = this.#deps;
     const { kexec, fallback } = jobRules.of(node.id).rebooting ?? {};
     const { phase } = tracker.stateOf(node);
-    const isCurrent = kexec !== undefined && tracker.lastBootOf(node)?.startedAtMs === kexec.atMs;
+    const isCurrent =
+      kexec !== undefined && tracker.lastBootOf(node)?.startedAtMs === (kexec.startedAtMs ?? kexec.atMs);
     return (
       isCurrent && fallback === undefined && phase !== "failed" && stepIndex(phase) < stepIndex("starting")
     );

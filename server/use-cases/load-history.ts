@@ -1,4 +1,5 @@
 import type { Load } from "../../common/contract.ts";
+import type { ClockStep } from "../lib/clock.ts";
 import { inBatches, pollSockets } from "../lib/steps.ts";
 import type { ClusterNode } from "../model/node.ts";
 
@@ -43,6 +44,10 @@ export class LoadHistory {
     // Frames from the future are dropped too: the clock was set back.
     this.#frames = this.#frames.filter((frame) => frame.atMs > atMs - keptMs && frame.atMs < atMs);
     this.#frames.push({ atMs, values, meanCpuBusy: count === 0 ? undefined : busy / count });
+  }
+
+  moveTimes(move: ClockStep["move"]): void {
+    for (const frame of this.#frames) frame.atMs = move(frame.atMs);
   }
 
   /** Returns a node's samples, oldest first. Earlier frames may belong to a removed node with the same ID. */

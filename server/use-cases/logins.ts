@@ -1,5 +1,5 @@
 import { hash, randomBytes } from "node:crypto";
-import { type Clock, systemClock } from "../lib/clock.ts";
+import { type Clock, monotonicClock, systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { limits } from "../lib/limits.ts";
 import type { Caller, Role } from "../model/access.ts";
@@ -16,9 +16,13 @@ export class LoginUseCases {
   readonly #tokens: TokenUseCases;
   readonly #clock: Clock;
   /** Unused links by the hash of their code, oldest first. */
-  readonly #links = new Map<string, Login & { expiresAtMs: number }>();
+  readonly #links = new Map<string, Login & { endMs: number }>();
 
-  constructor(status: Pick<StatusUseCases, "listener">, tokens: TokenUseCases, clock: Clock = systemClock) {
+  constructor(
+    status: Pick<StatusUseCases, "listener">,
+    tokens: TokenUseCases,
+    clock: Clock = monotonicClock,
+  ) {
     this.#status = status;
     this.#tokens = tokens;
     this.#clock = clock;
@@ -35,8 +39,9 @@ export class LoginUseCases {
       throw new AppError("unavailable", `the dashboard is not being served: ${listener.problem}`);
     for (const key of this.#links.keys()) if (this.#links.size >= limits.loginLinks) this.#links.delete(key);
     const code = randomBytes(32).toString("base64url");
-    const expiresAtMs = this.#clock.nowMs() + limits.loginLinkMinutes * 60_000;
-    this.#links.set(hash("sha256", code), { ...this.#loginOf({ name: caller.name, role }), expiresAtMs });
+    const lifetimeMs = limits.loginLinkMinutes * 60_000;
+    const [endMs, expiresAtMs] = [this.#clock.nowMs() + lifetimeMs, systemClock.nowMs() + lifetimeMs];
+    this.#links.set(hash("sha256", code), { ...this.#loginOf({ name: caller.name, role }), endMs });
     return { url: `${listener.url}/login?code=${code}`, user: caller.name, role, expiresAtMs };
   }
 
@@ -45,7 +50,7 @@ export class LoginUseCases {
     const key = hash("sha256", code);
     const link = this.#links.get(key);
     this.#links.delete(key);
-    if (link !== undefined && link.expiresAtMs > this.#clock.nowMs() && link.isValid()) return link;
+    if (link !== undefined && link.endMs > this.#clock.nowMs() && link.isValid()) return link;
     throw new AppError("unauthenticated", "the login link has been used, has expired or is incomplete");
   }
 

@@ -1,5 +1,5 @@
 import { type Load, problemText } from "../../common/contract.ts";
-import { systemClock } from "../lib/clock.ts";
+import { onClockStep, systemClock } from "../lib/clock.ts";
 import { reconcile } from "../lib/reconcile.ts";
 import { inBatches, pollSockets } from "../lib/steps.ts";
 import type { NodeState } from "../model/boot-record.ts";
@@ -82,6 +82,10 @@ export class RackUseCases {
   constructor(deps: Deps) {
     this.#deps = deps;
     this.#updates = new UpdateSurvey(deps);
+    onClockStep(({ move }) => {
+      this.#history.moveTimes(move);
+      for (const progress of this.#progress.values()) if (progress) progress.atMs = move(progress.atMs);
+    });
   }
 
   /** Starts to follow boots and to sample the load. */

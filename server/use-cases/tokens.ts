@@ -85,7 +85,7 @@ export class TokenUseCases {
         hint: "create a new one on the head with provision add-token",
       });
     // A database that cannot be written must not lock callers out. `status` reports that failure.
-    if (nowMs - (token.lastUsedAtMs ?? 0) >= lastUseStepMs)
+    if (Math.abs(nowMs - (token.lastUsedAtMs ?? 0)) >= lastUseStepMs)
       this.#store.markUsed(token, nowMs).catch(() => undefined);
     return { name: callerName(token), role: token.role };
   }

@@ -1,6 +1,6 @@
 import { hash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { CookieOptions, Request, Response } from "express";
-import { type Clock, systemClock } from "../lib/clock.ts";
+import { type Clock, monotonicClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { limits } from "../lib/limits.ts";
 import type { Login } from "../use-cases/logins.ts";
@@ -21,7 +21,7 @@ export class Sessions {
   readonly #clock: Clock;
   readonly #byId = new Map<string, Session>();
 
-  constructor(clock: Clock = systemClock) {
+  constructor(clock: Clock = monotonicClock) {
     this.#clock = clock;
   }
 

@@ -60,9 +60,9 @@ __attribute__((constructor)) static void create_turns(void) { sem_init(&turns, 0
 static bool begin_lookup(void) {
   if (is_stalled) return sem_trywait(&turns) == 0;
   struct timespec deadline;
-  clock_gettime(CLOCK_REALTIME, &deadline);
+  clock_gettime(CLOCK_MONOTONIC, &deadline);
   deadline.tv_sec += turn_wait_seconds;
-  while (sem_timedwait(&turns, &deadline) != 0) {
+  while (sem_clockwait(&turns, CLOCK_MONOTONIC, &deadline) != 0) {
     if (errno == EINTR) continue;
     is_stalled = true;
     return false;

@@ -1,4 +1,5 @@
 import type { FileHandle } from "node:fs/promises";
+import type { Clock } from "../../lib/clock.ts";
 import { BufferPool } from "./buffer-pool.ts";
 import { CachedFile } from "./cached-file.ts";
 import { type FileIdentity, type OpenFile, openRegular, streamedFile } from "./open-file.ts";
@@ -21,6 +22,9 @@ const streaming = { bufferBytes: 128 * 1024, limit: 512 };
  */
 const youngMs = 1000;
 
+/** The system clock is needed only for a comparison with the times of files. */
+type Clocks = Record<"monotonic" | "system", Clock>;
+
 export type FileCacheCounters = { hits: number; misses: number; streamed: number; bytes: number };
 
 /**
@@ -29,16 +33,16 @@ export type FileCacheCounters = { hits: number; misses: number; streamed: number
  */
 export class FileCache {
   readonly #limits: FileCacheLimits;
-  readonly #nowMs: () => number;
+  readonly #clocks: Clocks;
   readonly #pool = new BufferPool(streaming);
   /** In the order of use. */
   readonly #files = new Map<string, CachedFile>();
   readonly #looking = new Map<string, Promise<CachedFile | undefined>>();
   readonly #counters: FileCacheCounters = { hits: 0, misses: 0, streamed: 0, bytes: 0 };
 
-  constructor(limits: FileCacheLimits, nowMs = () => Date.now()) {
+  constructor(limits: FileCacheLimits, clocks: Clocks) {
     this.#limits = limits;
-    this.#nowMs = nowMs;
+    this.#clocks = clocks;
   }
 
   counters(): FileCacheCounters {
@@ -48,7 +52,7 @@ export class FileCache {
   /** @throws the system's error for a file that is missing or cannot be read; AppError for what is no file. */
   async open(path: string): Promise<OpenFile> {
     const known = this.#files.get(path);
-    if (known !== undefined && this.#nowMs() - known.checkedAtMs < this.#limits.recheckMs)
+    if (known !== undefined && this.#clocks.monotonic.nowMs() - known.checkedAtMs < this.#limits.recheckMs)
       return this.#lend(path, known);
     let looking = this.#looking.get(path);
     if (looking === undefined) {
@@ -72,12 +76,12 @@ export class FileCache {
     });
     const known = this.#files.get(path);
     if (known?.identity.stamp === identity.stamp) {
-      known.checkedAtMs = this.#nowMs();
+      known.checkedAtMs = this.#clocks.monotonic.nowMs();
       await handle.close();
       return known;
     }
     this.#detach(path);
-    const young = this.#nowMs() - identity.changedAtMs < youngMs;
+    const young = Math.abs(this.#clocks.system.nowMs() - identity.changedAtMs) < youngMs;
     if (young || !this.#makeRoom(identity.sizeBytes)) {
       await handle.close();
       return undefined;
@@ -86,7 +90,7 @@ export class FileCache {
   }
 
   #read(path: string, handle: FileHandle, identity: FileIdentity): CachedFile {
-    const file = new CachedFile(identity, this.#nowMs(), this.#limits.byKernel);
+    const file = new CachedFile(identity, this.#clocks.monotonic.nowMs(), this.#limits.byKernel);
     this.#counters.misses += 1;
     this.#counters.bytes += identity.sizeBytes;
     this.#files.set(path, file);

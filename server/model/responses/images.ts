@@ -21,6 +21,9 @@ export const imageSchema = named("Image", "One immutable version of a node image
   kernelVersion: text.describe("The release of the kernel."),
   kernelArguments: texts.describe("The kernel arguments in the image's definition."),
   builtAtMs: number.describe("When the version was built."),
+  sequence: optionalNumber.describe(
+    "A later build of the image has a higher number. Absent in older images.",
+  ),
   inputsDigest: text.describe("The SHA-256 of the definition and all inputs: the cache key of a build."),
   current: flag.describe("True for the version that nodes boot if they specify only the image's name."),
   tags: texts.describe("All tags of this version, including `current`, in sorted order."),

@@ -12,7 +12,13 @@ const drain = z.strictObject({
 const rebootOrder = drain.extend({
   fast: z.literal(true).exactOptional().describe("Set if the node is to skip its firmware with kexec."),
   kexec: z
-    .strictObject({ atMs: number, previousImage: text.describe("The version that the node ran before.") })
+    .strictObject({
+      atMs: number.describe("The time in the new boot's ID. It can be too late if the clock was set back."),
+      startedAtMs: number
+        .exactOptional()
+        .describe("When the new boot began. Absent in orders of earlier releases."),
+      previousImage: text.describe("The version that the node ran before."),
+    })
     .exactOptional()
     .describe("Set once the node has begun to load the next kernel. The reboot can no longer be cancelled."),
   fallback: optionalText.describe("Why the fast reboot goes through the firmware."),

@@ -1,4 +1,5 @@
 import { Counter, Histogram, Registry } from "@prometheus-io/client";
+import { onClockStep } from "../../lib/clock.ts";
 import type { RecordedEvent } from "../../model/boot-record.ts";
 import { bootSteps, type Phase, stepIndex } from "../../model/phase.ts";
 import type { UseCaseDeps } from "../deps.ts";
@@ -6,7 +7,7 @@ import type { UseCaseDeps } from "../deps.ts";
 type Deps = Pick<UseCaseDeps, "directory" | "tracker">;
 
 /** A boot that is under way. */
-type Progress = { bootId: number; phase: Phase; sinceMs: number };
+type Progress = { bootId: number; phase: Phase; sinceMs: number; startedAtMs: number };
 
 const files = ["loader", "kernel", "initrd", "overlay", "image"];
 
@@ -40,6 +41,10 @@ export class BootMetrics {
 
   constructor(deps: Deps) {
     this.#deps = deps;
+    onClockStep(({ move }) => {
+      for (const [id, boot] of this.#booting)
+        this.#booting.set(id, { ...boot, sinceMs: move(boot.sinceMs), startedAtMs: move(boot.startedAtMs) });
+    });
     // Prometheus does not see the first increase of a series that appears with a value above zero.
     for (const phase of bootSteps) if (phase !== "up") this.#phaseSeconds.zero({ phase });
     for (const kind of ["up", "lost", "failed", "refused"]) this.#events.inc({ kind }, 0);
@@ -68,14 +73,15 @@ export class BootMetrics {
     const before = known?.bootId === bootId ? known : undefined;
     if (before?.phase === phase) return;
     const isBooting = phase !== "up" && stepIndex(phase) >= 0;
-    if (isBooting) this.#booting.set(nodeId, { bootId, phase, sinceMs });
+    const { startedAtMs } = before ?? boot;
+    if (isBooting) this.#booting.set(nodeId, { bootId, phase, sinceMs, startedAtMs });
     else this.#booting.delete(nodeId);
 
     if (before === undefined) {
       if (isBooting && event.atMs === boot.startedAtMs) this.#started.inc();
     } else if (stepIndex(phase) > stepIndex(before.phase)) {
       this.#phaseSeconds.observe({ phase: before.phase }, secondsBetween(before.sinceMs, sinceMs));
-      if (phase === "up") this.#bootSeconds.observe(secondsBetween(boot.startedAtMs, sinceMs));
+      if (phase === "up") this.#bootSeconds.observe(secondsBetween(startedAtMs, sinceMs));
     }
   }
 
@@ -84,7 +90,7 @@ export class BootMetrics {
   }
 }
 
-/** The system clock can be set back during a boot. */
+/** A boot may have started before the head did, on a clock that was ahead. */
 function secondsBetween(startMs: number, endMs: number): number {
   return Math.max(0, endMs - startMs) / 1000;
 }

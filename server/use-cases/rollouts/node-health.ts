@@ -1,6 +1,6 @@
 import { problemText } from "../../../common/contract.ts";
 import { settingsOfCheck, siteCheckDefaults } from "../../../common/health-checks.ts";
-import type { Clock } from "../../lib/clock.ts";
+import { type Clock, onClockStep } from "../../lib/clock.ts";
 import type { RecordedEvent } from "../../model/boot-record.ts";
 import { checkBehind } from "../../model/health.ts";
 import type { ClusterNode } from "../../model/node.ts";
@@ -43,6 +43,12 @@ export class NodeHealth {
   constructor(deps: HealthDeps, clock: Clock) {
     this.#deps = deps;
     this.#clock = clock;
+    onClockStep(({ move }) => {
+      for (const watched of this.#watched.values()) {
+        watched.loadingMs = move(watched.loadingMs);
+        watched.trying.checkedMs &&= move(watched.trying.checkedMs);
+      }
+    });
   }
 
   /** Returns true if a node's wave should wait for its next report. A node that was lost just now may only be overloaded. */

@@ -1,5 +1,5 @@
 import pLimit from "p-limit";
-import type { Clock } from "../../lib/clock.ts";
+import { type Clock, monotonicClock } from "../../lib/clock.ts";
 import { AppError } from "../../lib/errors.ts";
 import { namesText } from "../../model/names-text.ts";
 import { nodesOfRange } from "../../model/node-lookup.ts";
@@ -39,6 +39,9 @@ export class RotationUseCases {
   readonly #steps: StepTable;
   readonly #survey: NodeSurvey;
   readonly #serially = pLimit(1);
+  /** The monotonic time at which this process began the current step of each rotation. */
+  readonly #stepSinceMs = new Map<RotatedSecret, number>();
+  readonly #createdMs = monotonicClock.nowMs();
 
   constructor(deps: Deps, clock: Clock) {
     this.#deps = deps;
@@ -71,6 +74,7 @@ export class RotationUseCases {
             startedAtMs: this.#clock.nowMs(),
             step: steps[0].name,
           };
+      if (!continues) this.#stepSinceMs.set(secret, monotonicClock.nowMs());
       await this.#deps.rotationStore.save(rotation);
       return { ...plan, rotation: await this.#responseOf(rotation) };
     });
@@ -139,6 +143,7 @@ export class RotationUseCases {
 
   async #apply(rotation: Rotation): Promise<void> {
     await this.#stepOf(rotation)?.apply?.(rotation);
+    this.#stepSinceMs.set(rotation.secret, monotonicClock.nowMs());
     await this.#deps.rotationStore.save({ ...rotation, appliedAtMs: this.#clock.nowMs() });
   }
 
@@ -182,8 +187,10 @@ export class RotationUseCases {
   }
 
   /** Returns the age of the step. The time before the head's start does not count, because nodes could not report then. */
-  #elapsedMs({ appliedAtMs, startedAtMs }: Rotation): number {
-    return this.#clock.nowMs() - Math.max(appliedAtMs ?? startedAtMs, this.#deps.running()?.startedAtMs ?? 0);
+  #elapsedMs({ secret, appliedAtMs, startedAtMs }: Rotation): number {
+    // A command that runs without a head has only the stored times.
+    if (this.#deps.running() === undefined) return this.#clock.nowMs() - (appliedAtMs ?? startedAtMs);
+    return monotonicClock.nowMs() - (this.#stepSinceMs.get(secret) ?? this.#createdMs);
   }
 
   #stateOf(rotation: Rotation): RotationResponse["state"] {

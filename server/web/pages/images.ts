@@ -1,3 +1,4 @@
+import { newestFirst } from "../../model/image.ts";
 import { clipped } from "../../lib/limits.ts";
 import { imageArchitectures } from "../../model/image-architecture.ts";
 import { namesText } from "../../model/names-text.ts";
@@ -14,7 +15,7 @@ export const imagesPage: Page = {
     const images = [...byName].map(([name, versions]) => ({
       name,
       rollbacks: rollbacksOf(name, versions),
-      versions: versions.toSorted((a, b) => b.builtAtMs - a.builtAtMs).map(versionRow),
+      versions: versions.toSorted(newestFirst).map(versionRow),
     }));
     return {
       template: "images",

@@ -12,6 +12,10 @@ export function clockStartingAt(startMs: number): string {
   return `${startMs} ${realNow()}`;
 }
 
+// The head would take a clock that is slower than its monotonic clock for one that is set back again and again.
+const realUptime = process.uptime.bind(process);
+process.uptime = () => realUptime() / (process.env["COMPAT_CLOCK"] === undefined ? 1 : slowdown);
+
 Date.now = () => {
   const [startMs, realStartMs] = process.env["COMPAT_CLOCK"]?.split(" ").map(Number) ?? [];
   if (startMs === undefined || realStartMs === undefined) return realNow();

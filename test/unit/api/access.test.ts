@@ -8,6 +8,7 @@ import { TokenUseCases } from "../../../server/use-cases/tokens.ts";
 import { serveApi } from "./api-fixture.ts";
 import { serveOverTcp } from "./network-fixture.ts";
 import { unversionedRoutes } from "../../../server/api/unversioned/routes.ts";
+import { settableClock } from "../../support/settable-clock.ts";
 
 const table = Object.entries<Route>({ ...routes, ...unversionedRoutes });
 const unlimited = { perToken: 100_000, unauthenticated: 100_000 };
@@ -184,4 +185,16 @@ test("failed attempts and each token are rate-limited separately", async (t) => 
   const limited = await send("GET /api/v1/caller", first);
   assert.ok(Number(limited.headers.get("retry-after")) > 0);
   assert.equal(((await limited.json()) as { code: string }).code, "rate-limited");
+});
+
+test("setting the clock back does not prolong a rate limit", async (t) => {
+  const setClock = settableClock(t);
+  const { core } = await serveApi(t);
+  const { send, token } = await serveOverTcp(t, core, { rates: { perToken: 1, unauthenticated: 1 } });
+  const secret = await token("viewer");
+  const status = async (): Promise<number> => (await send("GET /api/v1/caller", secret)).status;
+  assert.deepEqual([await status(), await status()], [200, 429]);
+  await setClock(-7_200_000);
+  t.mock.timers.tick(60_001);
+  assert.equal(await status(), 200);
 });

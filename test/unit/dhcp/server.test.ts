@@ -6,6 +6,7 @@ import type { LeaseStore } from "../../../server/dhcp/lease-writer.ts";
 import { option } from "../../../server/dhcp/option-table.ts";
 import type { DhcpPacket } from "../../../server/dhcp/packet.ts";
 import { type DhcpServer, createDhcpServer } from "../../../server/dhcp/server.ts";
+import { type Clock, systemClock } from "../../../server/lib/clock.ts";
 import { ipv4FromNumber } from "../../../server/lib/ipv4.ts";
 import { type Log, silentLog } from "../../../server/lib/log.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";
@@ -26,6 +27,7 @@ import {
   select,
   siteOf,
 } from "../../support/dhcp-scene.ts";
+import { settableClock } from "../../support/settable-clock.ts";
 
 const anna = { mac: "52:54:00:00:00:0a" };
 const bert = { mac: "52:54:00:00:00:0b" };
@@ -129,6 +131,7 @@ async function bench(
     linkFails?: string;
     warnings?: string[];
     isActive?: () => boolean;
+    clock?: Clock;
   } = {},
 ): Promise<Bench> {
   const wire = new Wire();
@@ -162,7 +165,8 @@ async function bench(
     isActive: changes.isActive,
     record: (event) => events.push(event),
     log,
-    clock: { nowMs: () => time.nowMs },
+    clock: changes.clock ?? { nowMs: () => time.nowMs },
+    probeClock: { nowMs: () => time.nowMs },
     openProbe: (device) => {
       assert.equal(device, "rack0");
       return changes.probe ?? assert.fail("nobody is asked");
@@ -659,4 +663,70 @@ test("a head that is no longer active sends no offer, and no ACK for a lease tha
   wire.receive(ask("DISCOVER", anna));
   assert.deepEqual(types(wire), []);
   assert.equal(server.counters()["dropped.not-active"], 2);
+});
+
+const yearMs = 365 * 86_400_000;
+const leaseMs = (siteOf().networks[0]?.leaseSeconds ?? 0) * 1000;
+
+/** Returns a server on the system clock whose whole pool has just been leased. */
+async function fullPool() {
+  const scene = await bench({ clock: systemClock });
+  const { wire, store } = scene;
+  for (let number = 1; ; number += 1) {
+    const client = { mac: `52:54:00:00:01:${number.toString(16).padStart(2, "0")}` };
+    const offered = offerFor(wire, client);
+    if (offered === undefined) return scene;
+    wire.receive(select(client, offered));
+    await settled();
+    await store.succeed();
+  }
+}
+
+function offerFor(wire: Wire, client: { mac: string }): string | undefined {
+  wire.sent.length = 0;
+  wire.receive(ask("DISCOVER", client));
+  return wire.sent[0]?.packet.yiaddr;
+}
+
+for (const byMs of [-yearMs, yearMs]) {
+  test(`leases keep their remaining time, also on disk, when the clock is set by ${byMs} ms`, async (t) => {
+    const setClock = settableClock(t);
+    const { wire, store } = await fullPool();
+    t.mock.timers.tick(1000);
+    await setClock(byMs);
+    await settled();
+    await store.succeed();
+    const left = [...store.disk.values()].map(({ expiresAtMs }) => expiresAtMs - Date.now());
+    assert.deepEqual(new Set(left), new Set([leaseMs - 1000]));
+    t.mock.timers.tick(leaseMs - 1001);
+    assert.equal(offerFor(wire, anna), undefined);
+    t.mock.timers.tick(1);
+    assert.ok(offerFor(wire, anna));
+  });
+}
+
+test("leases from a clock that was ahead end one lease time after the start", async (t) => {
+  settableClock(t);
+  const before = await fullPool();
+  const { wire, time, store } = await bench({ loaded: [...before.store.disk.values()] });
+  await settled();
+  await store.succeed();
+  assert.deepEqual(
+    new Set([...store.disk.values()].map(({ expiresAtMs }) => expiresAtMs)),
+    new Set([leaseMs]),
+  );
+  assert.equal(offerFor(wire, anna), undefined);
+  time.nowMs = leaseMs;
+  assert.ok(offerFor(wire, anna));
+});
+
+test("a stored lease keeps its end if only leaseSeconds has been lowered", async (t) => {
+  settableClock(t);
+  const before = await fullPool();
+  const loaded = [...before.store.disk.values()].map((lease) => ({
+    ...lease,
+    expiresAtMs: lease.expiresAtMs + leaseMs,
+  }));
+  const { server } = await bench({ loaded, clock: systemClock });
+  assert.deepEqual(server.leases(), loaded);
 });

@@ -10,6 +10,7 @@ import { silentLog } from "../../../server/lib/log.ts";
 import { configIn } from "../../support/head-config.ts";
 import { hardwareWith, healthScene } from "../../support/health-scene.ts";
 import { inventoryCommands, testAuthor } from "../../support/inventory.ts";
+import { settableClock } from "../../support/settable-clock.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 const names = ["n1", "n2", "n3", "n4", "n5"];
@@ -38,18 +39,20 @@ async function openHead(t: TestContext, state: string, config: string) {
   };
 }
 
+type Head = Awaited<ReturnType<typeof openHead>>;
+
 /** Returns a head whose five nodes are up, with two GPUs each and the site check `fans`. */
 async function rack(t: TestContext, config = "health: { drain: true }") {
-  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const setClock = settableClock(t);
   const head = await openHead(t, temporaryDirectory(t), config);
   await inventoryCommands(head.core.useCases).addNodes({ range: "n[1-5]", macs: ["52:54:00:00:00:01+"] });
   await head.set("all", "healthChecks.fans.command=check-fans");
   for (const name of names) await head.report(name, { hardware: hardwareWith({ gpus: 2 }) });
-  return head;
+  return { ...head, setClock };
 }
 
 test("a node that boots with less memory is drained before its report is answered, until the change is accepted", async (t) => {
-  let head = await rack(t);
+  let head: Head = await rack(t);
   const hardware = hardwareWith({ gpus: 2, gibibytes: 96 });
   head.reboot("n1");
   await head.report("n1", { hardware });
@@ -180,7 +183,7 @@ test("a file server that fails drains no node, although each node probes it only
 });
 
 test("a clock that stays off drains its node, also through a restart of the head, and a late heartbeat does not", async (t) => {
-  let head = await rack(t);
+  let head: Head = await rack(t);
   for (let count = 0; count < clockHeartbeats; count += 1) {
     await head.heartbeat("n1", Date.now() + 60_000);
     await head.heartbeat("n2", Date.now() - (count === 3 ? 0 : 60_000));
@@ -297,4 +300,14 @@ test("the expected hardware follows the node while the check is disabled", async
   await head.report("n1", { hardware: hardwareWith({ gpus: 2, cpus: 16 }) });
   await head.set("n1", "healthChecks.cpus.enabled=true");
   assert.deepEqual(await head.after(), []);
+});
+
+test("a step of the clock does not confirm a failure early", async (t) => {
+  const head = await rack(t);
+  await head.report("n1", { problems: [fans] });
+  for (const byMs of [7_200_000, -2 * 7_200_000]) {
+    await head.setClock(byMs);
+    assert.deepEqual(await head.after(1), []);
+  }
+  assert.equal((await head.after()).length, 1);
 });

@@ -14,6 +14,7 @@ import type { NextBoot } from "../../../common/next-boot.ts";
 import { serveTunnels } from "../../../server/http/agent/tls-tunnel.ts";
 import { changedRules } from "../../../server/model/job-rules.ts";
 import { openBootRack } from "../../support/boot-rack.ts";
+import { settableClock } from "../../support/settable-clock.ts";
 
 const report = {
   uptimeSeconds: 5,
@@ -82,7 +83,7 @@ test("a boot ID permits the initrd's phase reports and nothing else", async (t) 
 });
 
 test("a node that has used TLS gets nothing in plain text, also from a restarted head", async (t) => {
-  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  settableClock(t);
   const first = await openHead(t);
   await first.boot("mine");
   assert.equal((await first.plain.get("/members", "mine")).status, 403);
@@ -100,7 +101,7 @@ test("a node that has used TLS gets nothing in plain text, also from a restarted
 });
 
 test("after kexec, the private part waits until the previous system has been silent", async (t) => {
-  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  settableClock(t);
   const head = await openHead(t);
   await head.boot("old");
   t.mock.timers.tick(1000);

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { type ClockStep, monotonicClock, systemClock, watchClock } from "../../../server/lib/clock.ts";
+import {
+  type ClockStep,
+  monotonicClock,
+  onClockStep,
+  systemClock,
+  watchClock,
+} from "../../../server/lib/clock.ts";
 
 const hourMs = 3_600_000;
 const startMs = Date.parse("2030-01-01T12:00:00Z");
@@ -11,7 +17,8 @@ function watched(t: TestContext) {
   t.mock.method(process, "uptime", () => time.uptimeMs / 1000);
   t.mock.method(Date, "now", () => startMs + time.uptimeMs + time.setByMs);
   const steps: ClockStep[] = [];
-  const stop = watchClock((step) => steps.push(step));
+  const stop = watchClock();
+  onClockStep((step) => steps.push(step));
   t.after(stop);
   const pass = (ms: number): void => {
     time.uptimeMs += ms;
@@ -59,7 +66,7 @@ test("a long pause and a small correction are not steps", (t) => {
   assert.deepEqual(steps, []);
 });
 
-test("without a listener the system clock follows a step at once", (t) => {
+test("without a watch the system clock follows a step at once", (t) => {
   const { time, stop } = watched(t);
   stop();
   time.setByMs = hourMs;

@@ -9,6 +9,7 @@ import type { ClusterNode } from "../../../server/model/node.ts";
 import type { Authority, KeptKeys, MemberBinding } from "../../../server/model/trust.ts";
 import { formerKeyMs } from "../../../server/trust/gossip-keys.ts";
 import { Registry, type TrustStore } from "../../../server/trust/registry.ts";
+import { settableClock } from "../../support/settable-clock.ts";
 
 /** The disk of a head. */
 function disk(): TrustStore & { full: boolean } {
@@ -228,4 +229,19 @@ test("the list has the architecture that a node reported, and the head's for an 
     members.map(({ architecture }) => architecture),
     [ownArchitecture, ownArchitecture, other],
   );
+});
+
+test("setting the clock back does not keep a removed member's key valid, with or without a restart", async (t) => {
+  const setClock = settableClock(t);
+  const [store, nodes] = [disk(), [nodeOf(1), nodeOf(2)]];
+  const keyIds = async (registry: Registry): Promise<number[]> =>
+    (await registry.membership(Date.now())).keys.map(({ id }) => id);
+  const registry = await headOf(store, nodes);
+  await keyIds(registry);
+  nodes.pop();
+  assert.deepEqual(await keyIds(registry), [2, 1]);
+  await setClock(-7_200_000);
+  t.mock.timers.tick(formerKeyMs);
+  assert.deepEqual(await keyIds(registry), [2]);
+  assert.deepEqual(await keyIds(await headOf(store, nodes)), [2]);
 });

@@ -6,6 +6,7 @@ import { changedRules, kexecPatienceMs } from "../../../server/model/job-rules.t
 import type { JobRulesChange } from "../../../server/model/requests.ts";
 import { imageUses } from "../../../server/use-cases/image-uses.ts";
 import { openBootRack } from "../../support/boot-rack.ts";
+import { settableClock } from "../../support/settable-clock.ts";
 
 type Options = Parameters<typeof openBootRack>[2];
 
@@ -63,12 +64,12 @@ async function openHead(t: TestContext, state?: string, options?: Options) {
 
 /** Returns a head whose node is up with the credential `old`, and has a fast reboot order. */
 async function ordered(t: TestContext, options?: Options) {
-  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const setClock = settableClock(t);
   const head = await openHead(t, undefined, options);
   const firstScript = await head.bootByFirmware("old");
   t.mock.timers.tick(1000);
   await head.change({ kind: "reboot", now: false, fast: true });
-  return { ...head, firstScript };
+  return { ...head, firstScript, setClock };
 }
 
 test("a boot by kexec has its own timeline and token, and the arguments of a loader", async (t) => {
@@ -194,3 +195,26 @@ for (const [name, state, reports, expected] of [
     assert.equal(/power-cycled/.test(head.fallback() ?? ""), expected === 1);
   });
 }
+
+test("a node can boot again if the clock is set back after its fast reboot", async (t) => {
+  const head = await ordered(t);
+  await head.logIn((await head.load()).overlay, "new");
+  t.mock.timers.tick(60_000);
+  await head.setClock(-7_200_000);
+  await head.post("phase", "new", { phase: "stopping" });
+  assert.match(await head.script(), /^kernel /m);
+});
+
+test("a fast reboot starts at the present time if the previous boot ID is from a clock that was ahead", async (t) => {
+  const head = await ordered(t);
+  await head.setClock(-7_200_000);
+  await head.nextBoot();
+  assert.equal(head.tracker.stateOf(head.node).phaseSinceMs, Date.now());
+});
+
+test("setting the clock forward does not let a client boot as a node that still reports", async (t) => {
+  const head = await ordered(t);
+  await head.load();
+  await head.setClock(7_200_000);
+  assert.match(await head.script(), /still sending reports/);
+});

@@ -13,6 +13,7 @@ import { cancelRequests } from "../../../server/store/backups/contents.ts";
 import { configIn } from "../../support/head-config.ts";
 import { writeImageVersions } from "../../support/image-versions.ts";
 import { inventoryCommands } from "../../support/inventory.ts";
+import { settableClock } from "../../support/settable-clock.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 const [first, second] = ["20260101-00000001", "20260101-00000002"];
@@ -90,14 +91,14 @@ async function openHead(t: TestContext, state: string) {
 
 /** Returns a head with the nodes n1 to n4, which are up with the first version of their image. */
 async function rack(t: TestContext) {
-  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const setClock = settableClock(t);
   const state = temporaryDirectory(t);
   writeImageVersions(join(state, "images"), [first, second]);
   const head = await openHead(t, state);
   head.core.useCases.images.promote({ reference: `debian-13@${first}` });
   await head.inventory.addNodes({ range: "n[1-4]", macs: ["52:54:00:00:00:01+"], groups: ["compute"] });
   for (const name of ["n1", "n2", "n3", "n4"]) await head.boot(name);
-  return head;
+  return { ...head, setClock };
 }
 
 type Head = Awaited<ReturnType<typeof rack>>;
@@ -407,4 +408,50 @@ test("a reboot ends when the node is sent to its local disk", async (t) => {
   await head.advance();
   await component.stop();
   assert.deepEqual(head.ordered(), ["n2"]);
+});
+
+/** Returns the first line of `why`, as a running head gives it. */
+async function summaryOf({ core }: Pick<Head, "core">, name: string): Promise<string> {
+  const nothing = (): never[] => [];
+  core.setRunning({
+    startedAtMs: 0,
+    hasStarted: () => true,
+    components: nothing,
+    leases: nothing,
+    faults: nothing,
+  });
+  return (await core.useCases.diagnose.why(name)).summary;
+}
+
+for (const byMs of [-7_200_000, 7_200_000]) {
+  test(`a rollout continues when the clock is set by ${byMs} ms during a boot`, async (t) => {
+    const head = await rack(t);
+    await head.start(1);
+    head.beginBoot("n1");
+    await head.advance(1000);
+    await head.setClock(byMs);
+    await head.advance(1000);
+    assert.match(await summaryOf(head, "n1"), /is booting: .*, 2\.0 s ago/);
+    await head.core.jobRules.booted(head.core.directory.byName("n1")?.id ?? 0);
+    head.report("n1");
+    await head.setClock(byMs);
+    head.report("n1");
+    await head.advance(rolloutLimits.settleMs);
+    assert.deepEqual([head.rollout().state, head.ordered()], ["running", []]);
+    head.report("n1");
+    await head.advance();
+    assert.deepEqual(head.ordered(), ["n2"]);
+  });
+}
+
+test("a boot that stalls is noticed after a restart of the head with its clock set back", async (t) => {
+  const head = await rack(t);
+  await head.start(1);
+  head.beginBoot("n1");
+  await head.close();
+  t.mock.timers.setTime(Date.now() - 7_200_000);
+  const restarted = await openHead(t, head.state);
+  await restarted.advance(rolloutLimits.stepMs + 1000);
+  assert.equal(restarted.rollout().state, "failed");
+  assert.match(await summaryOf(restarted, "n1"), /stalled after boot step/);
 });

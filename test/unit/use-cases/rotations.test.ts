@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { hostKeyFile, knownHostsFile, mungeKeyFile } from "../../../common/secrets.ts";
+import { monotonicClock } from "../../../server/lib/clock.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
 import { pausesSlurm, type RotatedSecret, type RotationRequest } from "../../../server/model/rotation.ts";
 import type { SlurmSupervisor } from "../../../server/slurm/supervisor.ts";
@@ -32,17 +33,20 @@ async function rotationScene(t: TestContext, config?: string) {
     leases: nothing,
     faults: nothing,
   });
-  let nowMs = Date.now();
-  const rotations = new RotationUseCases(core, { nowMs: () => nowMs });
+  const time = { elapsedMs: 0, wallMs: Date.now() };
+  t.mock.method(monotonicClock, "nowMs", () => time.elapsedMs);
+  const rotations = new RotationUseCases(core, { nowMs: () => time.wallMs });
   const node = (name: string): ClusterNode => core.directory.byName(name) as ClusterNode;
   return {
     ...scene,
     controller,
+    time,
     rotations,
     node,
     begin: (request: RotationRequest) => rotations.begin(request, author),
     pass: async (ms = stepLimits.leastMs): Promise<void> => {
-      nowMs += ms;
+      time.elapsedMs += ms;
+      time.wallMs += ms;
       await rotations.advance();
     },
     /** Returns the state, the step and the nodes that are behind, such as `running announce pending:n2`. */
@@ -286,4 +290,17 @@ test("the command prints its plan, starts a rotation, and records it in the hist
 test("a rotation needs a running head", async (t) => {
   const { refuse } = await updateScene(t);
   assert.match(await refuse("rotate", "authority"), /no head is running/);
+});
+
+test("a step of the clock neither holds up a rotation nor makes it count as stalled", async (t) => {
+  const { boot, begin, pass, summary, time } = await rotationScene(t);
+  const n1 = await boot("n1");
+  await begin({ secret: "host-key", range: "n1" });
+  await pass();
+  time.wallMs += 7_200_000;
+  assert.match(await summary("host-key"), /^running announce/);
+  time.wallMs -= 2 * 7_200_000;
+  await n1.sync();
+  await pass();
+  assert.match(await summary("host-key"), /^running switch/);
 });

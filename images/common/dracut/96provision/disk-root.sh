@@ -66,9 +66,9 @@ find_partition() {
 mkdir -p "$mount_point" "${record%/*}"
 [[ -z $SKIP ]] || use_nfs "$SKIP"
 
-deadline=$((SECONDS + wait_seconds))
+# The loop counts its pauses, because $SECONDS follows the clock, which a response of the head may set.
 until partition=$(find_partition); do
-    ((SECONDS < deadline)) || use_nfs "no disk had the file system $TARGET; the disk was blank, missing or unreadable"
+    ((wait_seconds-- > 0)) || use_nfs "no disk had the file system $TARGET; the disk was blank, missing or unreadable"
     sleep 1
 done
 

@@ -121,13 +121,13 @@ type Settings = NodeImageSettings & { siteDirectory: string; force: boolean };
 
 async function build(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
   const { buildRequested } = await import("../../../image/build-recipe.ts");
-  const startedAtMs = Date.now();
+  const startedAtMs = performance.now();
   const notes: string[] = [];
   try {
     const result = await createVersion(run, { ...settings, verb: "build", name: request.name }, (controls) =>
       buildRequested(request, { ...settings, ...controls, onNote: (note) => notes.push(note) }),
     );
-    return { ...result, durationMs: Date.now() - startedAtMs };
+    return { ...result, durationMs: Math.round(performance.now() - startedAtMs) };
   } finally {
     for (const note of notes) run.terminal.err(`provision: note: ${note}`);
   }

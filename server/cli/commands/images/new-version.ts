@@ -1,4 +1,4 @@
-import { systemClock } from "../../../lib/clock.ts";
+import { monotonicClock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { ImageVersion } from "../../../model/image.ts";
@@ -18,7 +18,7 @@ export async function createVersion<Result extends { version: ImageVersion | und
   run: Run,
   { verb, name, tag, store }: { verb: string; name: string; tag: string; store: string },
   work: (controls: Controls) => Promise<Result>,
-  report: Report = createProgressReport(run.terminal, systemClock),
+  report: Report = createProgressReport(run.terminal, monotonicClock),
 ): Promise<Result> {
   let hasStarted = false;
   const onProgress: Controls["onProgress"] = (progress) => {

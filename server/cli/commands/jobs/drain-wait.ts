@@ -69,14 +69,15 @@ export async function followJobStatus(
   const { timeout = Infinity } = run.options;
   const { terminal } = run;
   const signal = run.context.interrupt();
-  const endMs = Date.now() + timeout * 1000;
+  const endMs = performance.now() + timeout * 1000;
   let shown = "";
   try {
     const running = await isHeadRunning(head);
     for (;;) {
       const nodes = await head.list("GET /api/v1/job-rules", { range });
       const left = nodes.filter(isLeft);
-      const isOver = timeout === Infinity ? left.every(isHopeless) : left.length === 0 || Date.now() >= endMs;
+      const isOver =
+        timeout === Infinity ? left.every(isHopeless) : left.length === 0 || performance.now() >= endMs;
       if (!running || isOver) return { running, nodes };
       const line = leftText(left);
       if (line !== shown) {
@@ -84,7 +85,7 @@ export async function followJobStatus(
         else terminal.progress.show(line.slice(0, terminal.progress.width));
       }
       shown = line;
-      await pause(Math.max(0, Math.min(pollMs, endMs - Date.now())), signal);
+      await pause(Math.max(0, Math.min(pollMs, endMs - performance.now())), signal);
     }
   } finally {
     terminal.progress?.show("");

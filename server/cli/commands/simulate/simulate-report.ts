@@ -1,6 +1,6 @@
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
-import { type Clock, systemClock } from "../../../lib/clock.ts";
+import { type Clock, monotonicClock } from "../../../lib/clock.ts";
 import { type WalkPhase, walkPhases } from "../../../simulate/effects.ts";
 import type { SimulationReport } from "../../../simulate/report.ts";
 import type { Simulation } from "../../../simulate/simulate.ts";
@@ -25,7 +25,7 @@ const plainIntervalMs = 10_000;
 export function createSimulationDisplay(
   terminal: Terminal,
   json: boolean,
-  clock: Clock = systemClock,
+  clock: Clock = monotonicClock,
 ): SimulationDisplay {
   let outcomes = 0;
   let failed = 0;

@@ -3,7 +3,7 @@ import { dirname, resolve } from "node:path";
 import { buildImage } from "../../../image/build.ts";
 import type { BuildProgress } from "../../../image/progress.ts";
 import { createImageCatalog } from "../../../image/versions.ts";
-import { systemClock } from "../../../lib/clock.ts";
+import { monotonicClock } from "../../../lib/clock.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { ImageVersion } from "../../../model/image.ts";
 import { addBox, boxVersion, buildBox } from "../../../vagrant/box.ts";
@@ -56,7 +56,7 @@ export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
   if (options.dryRun === true) return result;
   checkMachine(run);
 
-  const report = createProgressReport(run.terminal, systemClock);
+  const report = createProgressReport(run.terminal, monotonicClock);
   const timer = setInterval(report.tick, 1000);
   // /tmp is often in memory.
   const directory = mkdtempSync("/var/tmp/provision-box-");

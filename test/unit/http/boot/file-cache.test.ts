@@ -19,8 +19,12 @@ import { temporaryDirectory } from "../../../support/temporary.ts";
 /** A cache with a clock of its own, a day ahead of the files unless told otherwise: none of them is young. */
 function scene(t: TestContext, { cacheBytes = 1_000_000, aheadMs = 86_400_000, byKernel = true } = {}) {
   const directory = temporaryDirectory(t);
-  const clock = { ms: Date.now() + aheadMs };
-  const cache = new FileCache({ cacheBytes, recheckMs: 100, byKernel }, () => clock.ms);
+  const clock = { ms: Date.now() + aheadMs, setByMs: 0 };
+  const clocks = {
+    monotonic: { nowMs: () => clock.ms },
+    system: { nowMs: () => clock.ms + clock.setByMs },
+  };
+  const cache = new FileCache({ cacheBytes, recheckMs: 100, byKernel }, clocks);
   const file = (name: string, content: string | Buffer): string => {
     writeFileSync(join(directory, name), content);
     return join(directory, name);
@@ -179,4 +183,15 @@ test("what is no regular file is refused at once, and an empty one is empty", as
   for (const path of [directory, join(directory, "fifo")])
     await assert.rejects(cache.open(path), { code: "forbidden" });
   assert.equal(await textOf(await cache.open(file("empty", ""))), "");
+});
+
+test("after the clock is set back, a file is still cached, and its replacement is still noticed", async (t) => {
+  const { cache, clock, file } = scene(t);
+  const path = file("kernel", "first");
+  await textOf(await cache.open(path));
+  clock.setByMs = -7 * 86_400_000;
+  file("kernel", "second");
+  clock.ms += 100;
+  assert.equal(await textOf(await cache.open(path)), "second");
+  assert.equal(cache.counters().streamed, 0);
 });

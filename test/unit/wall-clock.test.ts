@@ -1,0 +1,92 @@
+// These tests keep durations and deadlines off the wall clock. docs/design/clocks.md explains what to use instead.
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+const root = join(import.meta.dirname, "../..");
+
+/** Returns the files in which a line that is not a comment matches. */
+function filesWith(pattern: RegExp, glob: string): string[] {
+  const matches = (file: string): boolean =>
+    readFileSync(join(root, file), "utf8")
+      .split("\n")
+      .some((line) => !/^\s*(?:\/\/|\/?\*|#(?:\s|$))/.test(line) && pattern.test(line));
+  return globSync(glob, { cwd: root }).filter(matches).toSorted();
+}
+
+const reading = String.raw`(?:Date\.now\(\)|systemClock\.nowMs\(\)|new Date\(\)(?:\.getTime\(\))?)`;
+
+/** Matches a reading of the wall clock that is added, subtracted, compared or kept in a variable, and `Date.now` passed as a clock. */
+const calculation = new RegExp(
+  String.raw`${reading} [-+<>]|(?: [-+<>]=?| =| \?\?=) ${reading}(?!\.)|Date\.now(?!\()|nowMs(?::| =) \(\) => Date\.now`,
+);
+
+/** The files that may calculate with the wall clock, by reason. */
+const allowed = {
+  "They implement the clocks.": ["server/lib/clock.ts"],
+  "They show an age, or store the time for people.": [
+    "agent/membership/cluster-member.ts",
+    "server/cli/commands/nodes/show-node.ts",
+    "server/lab/machine.ts",
+    "server/web/pages/node.ts",
+  ],
+  "They follow the calendar.": [
+    "agent/health/agent-checks.ts",
+    "server/schedules/cron.ts",
+    "server/use-cases/heads.ts",
+    "server/use-cases/logins.ts",
+  ],
+  "They compare with the clock of another machine.": [
+    "agent/migration/supervisor.ts",
+    "server/heads/admission.ts",
+    "server/heads/machine.ts",
+  ],
+  "They compare with a time that the kernel has put on a file or a packet.": [
+    "agent/gossip/socket.ts",
+    "server/boot/confined-file.ts",
+    "server/image/edit/edit-tree.ts",
+    "server/image/edit/shell.ts",
+    "server/image/versions.ts",
+    "server/store/backups/leftovers.ts",
+  ],
+  "They compare with times that onClockStep moves.": [
+    "server/trust/registry.ts",
+    "server/use-cases/diagnose.ts",
+    "server/use-cases/image-uses.ts",
+    "server/use-cases/metrics/head-metrics.ts",
+  ],
+};
+
+test("the check finds durations and deadlines, and lets timestamps pass", () => {
+  const found = [
+    "const startMs = Date.now();",
+    "if (endMs < Date.now())",
+    "systemClock.nowMs() - sinceMs",
+    "nowMs: Date.now,",
+  ];
+  for (const line of found) assert.match(line, calculation);
+  for (const line of ["{ atMs: Date.now() }", "formatAge(atMs, Date.now())"])
+    assert.doesNotMatch(line, calculation);
+});
+
+test("only the listed files calculate with the wall clock; a duration needs monotonicClock or performance.now", () => {
+  assert.deepEqual(
+    filesWith(calculation, "{agent,common,server}/**/*.ts"),
+    Object.values(allowed).flat().toSorted(),
+  );
+});
+
+test("C programs read the wall clock only to compare it with the time of a file", () => {
+  const pattern = /CLOCK_REALTIME|\bgettimeofday\(|\btime\((?:NULL|0|&)|_timed(?:wait|lock)\(/;
+  assert.deepEqual(filesWith(pattern, "{agent,images,templates}/**/*.{c,h}"), [
+    "agent/native/mpsh/coherence.c",
+  ]);
+});
+
+test("scripts on nodes read the wall clock only to set it; a duration needs /proc/uptime", () => {
+  const pattern = /\b(?:SECONDS|EPOCHSECONDS|EPOCHREALTIME)\b|\bdate\b.*\+['"]?%s/;
+  assert.deepEqual(filesWith(pattern, "{images,templates}/**/*.{sh,hbs}"), [
+    "images/common/dracut/96provision/provision-head.sh",
+  ]);
+});
