@@ -358,7 +358,7 @@ longTest(
     // Nobody told n001 but the head, which has been another process meanwhile.
     await waitForState("n001", ["n003"], 60, "alive");
     assert.equal(await asUser("n001", "mexec -n n003 hostname"), "n003");
-    await lab("power", "x1", "off");
+    await provision("power", "off", "n003");
   },
 );
 
@@ -417,7 +417,7 @@ longTest(
     assert.notEqual(answer.phase, "up");
     images?.putRootBack();
     await waitForPhase("n004", 300, "up");
-    await lab("power", "m4", "off");
+    await provision("power", "off", "n004");
   },
 );
 

@@ -113,7 +113,7 @@ let bootPort = "";
 
 /** Power is cut, if it is on, and comes back with another port first in the firmware's order. */
 async function restart(port: string, settings: readonly string[] = []): Promise<void> {
-  await lab("power", "n001", "off");
+  await provision("power", "off", "n001");
   // What a test that failed has left cut is not the next one's.
   await reconnect();
   bootBefore = (await events()).at(-1)?.boot ?? 0;
@@ -248,7 +248,7 @@ longTest("a node without disks comes up as the cluster file describes it", { tim
   );
   await assertNetwork(plain);
   assert.equal(plain.storage, undefined);
-  expectSuccess(await lab("power", "n009", "off"), ["power off"]);
+  expectSuccess(await provision("power", "off", "n009"), ["power off"]);
 });
 
 test("a node with disks comes up as the cluster file describes it", { timeout: 400_000 }, async (t) => {
