@@ -30,6 +30,7 @@ import { pendingOwners } from "./problems/owners.ts";
 import { recordedProblems } from "./problems/recorded.ts";
 import { rootDamage } from "./problems/root-damage.ts";
 import { FailedUnits, missingUnits } from "./problems/units.ts";
+import { startPulse, watchdogProblems } from "./problems/watchdog.ts";
 import { type Run, runProgram } from "./storage/command.ts";
 import { RebootOrder } from "./membership/reboot-order.ts";
 import { machineKexec } from "./reboot/kexec.ts";
@@ -58,6 +59,8 @@ const nativeProgram = "/usr/lib/provision/mexec";
 
 const runBriefly: Run = (argv) => runProgram(argv, { limitMs: 60_000 });
 
+const checkWatchdog = watchdogProblems(root, nativeProgram, runBriefly);
+
 /** One plain line per event; the journal adds the time. */
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -71,6 +74,9 @@ async function run(): Promise<void> {
   process.once("SIGINT", () => stop.abort());
   const config = loadConfig(configFile);
   say(`agent started on ${config.node}, reporting to ${config.url}`);
+  // This can load the watchdog's driver, which knows whether the watchdog caused this boot.
+  await checkWatchdog();
+  startPulse(stateDirectory);
 
   const head = connectHead(config.url, authorityOf(config, configFile));
   const incidents = new IncidentQueue({
@@ -300,6 +306,7 @@ function problemMonitor(
     pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
     () => recordedProblems(join(stateDirectory, "problems")),
     missingUnits(),
+    checkWatchdog,
     ...(readText("/proc/cmdline")?.includes(" provision.verity=") === true ? [rootDamage()] : []),
     () => updater.problems(),
   ];

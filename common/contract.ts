@@ -142,6 +142,8 @@ export type Hardware = {
   disks: readonly DiskReport[];
   /** Ordered by PCI address. Absent if the node has none, or if its agent is from a release that does not report them. */
   gpus?: readonly GpuReport[];
+  /** The armed watchdogs with their timeouts, such as `iTCO_wdt, 60 s`. Absent if the node runs no watchdog daemon. */
+  watchdogs?: readonly string[];
   kernel: string;
   /** SMBIOS UUID, lower case. */
   uuid?: string;

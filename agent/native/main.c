@@ -6,6 +6,7 @@
 #include "mexec-init/job-init.h"
 #include "owner-access/owner-access.h"
 #include "mpsh/recipe.h"
+#include "watchdog/watchdog.h"
 
 int main(int argc, char **argv) {
   static const struct { const char *name; int (*main)(int, char **); } commands[] = {
@@ -13,6 +14,7 @@ int main(int argc, char **argv) {
       {"mexec-init", init_main}};
   if (argc > 1 && strcmp(argv[1], "--owner-access") == 0) return owner_access_main(argc, argv);
   if (argc > 1 && strcmp(argv[1], "--kexec") == 0) return kexec_main(argc, argv);
+  if (argc > 1 && strcmp(argv[1], "--watchdog") == 0) return watchdog_main(argc, argv);
   const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
   const char *name = argc < 1 ? "mexec" : slash == NULL ? argv[0] : slash + 1;
   for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)

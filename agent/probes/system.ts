@@ -10,9 +10,10 @@ import { type DiskFiles, diskReport, type NicFiles, nicReport, type PciIds } fro
 import { GpuProbe } from "./gpus.ts";
 import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "./load.ts";
 import { shortText } from "./short-text.ts";
+import { readWatchdogs } from "./watchdogs.ts";
 
 /** The parts of the hardware that cannot change while the kernel runs, and so are read once. */
-type FixedHardware = Omit<Hardware, "nics" | "infinibandLinks" | "disks" | "gpus">;
+type FixedHardware = Omit<Hardware, "nics" | "infinibandLinks" | "disks" | "gpus" | "watchdogs">;
 
 /** The state of an InfiniBand port is a request to the card's firmware, so only one in this many outlines reads it. */
 const outlinesPerInfinibandRead = 3;
@@ -49,12 +50,14 @@ export class System {
     const nics = this.#list("sys/class/net").flatMap((name) => nicReport(this.#nicFiles(name)) ?? []);
     const gpus = this.#gpus.read();
     const infinibandLinks = this.#infinibandLinks();
+    const watchdogs = readWatchdogs(this.#root)?.armed;
     return {
       ...this.#fixed,
       nics,
       ...(infinibandLinks.length > 0 && { infinibandLinks }),
       disks: this.disks(),
       ...(gpus.length > 0 && { gpus }),
+      ...(watchdogs && { watchdogs }),
     };
   }
 
@@ -98,6 +101,7 @@ export class System {
       ...this.#list("sys/block"),
       ...this.#list("dev/disk/by-path"),
       this.#gpus.outline(),
+      ...(readWatchdogs(this.#root)?.armed ?? []),
     ].join(" ");
   }
 

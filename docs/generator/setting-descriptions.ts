@@ -128,6 +128,10 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   recovery: "How the node [returns to service](recovery.md) after a crash or a hang.",
   "recovery.reboot":
     "Reboots the node after a kernel panic or a hang. Default: `recovery.reboot` of the configuration.",
+  "recovery.panicSeconds": "The time from a kernel panic to the reboot. Default: 10.",
+  "recovery.watchdog":
+    "Which watchdog resets a hung node. `auto` uses the hardware's, or the kernel's softdog if there is none. Default: `auto`.",
+  "recovery.watchdogSeconds": "The time from a hang to the watchdog's reset. Default: 60.",
 
   "recovery.powerCycle":
     "Lets the head power-cycle the node if it stays silent. Default: `recovery.powerCycle` of the configuration.",

@@ -5,6 +5,7 @@ import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { recoveryArguments } from "./recovery-arguments.ts";
 
 /** The image that a node boots. `image` is absent if the image store has no usable version of `reference` (see `lacking`). */
 export type BootPlan = {
@@ -58,6 +59,8 @@ export type KernelArgumentInput = {
   directory: Directory;
   /** Kernel arguments for all nodes, from the head's configuration. */
   siteArguments: readonly string[];
+  /** `recovery.reboot` of the head's configuration. */
+  rebootsByDefault: boolean;
   /** The arguments that locate and verify the root (root-arguments.ts). */
   rootArguments: readonly string[];
 };
@@ -71,6 +74,7 @@ export function kernelArguments(input: KernelArgumentInput): string[] {
   const { node, image, directory } = input;
   return [
     ...input.rootArguments,
+    ...recoveryArguments(node, directory, input.rebootsByDefault),
     ...image.kernelArguments,
     `nfs.nfs4_unique_id=${node.machineId}`,
     `systemd.hostname=${node.name}`,

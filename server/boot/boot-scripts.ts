@@ -58,6 +58,8 @@ export type BootScriptsDeps = {
   /** The image for nodes that have no image set, directly or through a group. */
   image: string;
   kernelArguments: readonly string[];
+  /** `recovery.reboot` of the head's configuration. */
+  rebootsByDefault: boolean;
   /** Returns the value of `root=`, such as `nfs4:10.0.1.1:/var/lib/…/rootfs:ro,vers=4.1`. */
   rootArgument: (image: ImageVersion, form: RootForm) => string;
   admission: Admission;
@@ -162,7 +164,7 @@ export class BootScripts {
 
   /** Returns the node's kernel arguments. `machine` is used in the URL of the root image if the root is in RAM. */
   argumentsOf(machine: BootIdentity, node: ClusterNode, { image, root }: RootedImage): string[] {
-    const { directory, kernelArguments: siteArguments, urls } = this.#deps;
+    const { directory, kernelArguments: siteArguments, rebootsByDefault, urls } = this.#deps;
     const list = rootArguments(image, root, {
       onNfs: (form) => this.#deps.rootArgument(image, form),
       // The initrd always has an IPv4 address, even if the firmware booted over IPv6.
@@ -170,7 +172,7 @@ export class BootScripts {
     });
     const cache = root === "ram" ? this.#rootCache(node, image) : undefined;
     return [
-      ...kernelArguments({ node, image, directory, siteArguments, rootArguments: list }),
+      ...kernelArguments({ node, image, directory, siteArguments, rebootsByDefault, rootArguments: list }),
       // This argument is last, so that it is the first to be omitted from a command line that is too long.
       ...(cache === undefined ? [] : [`provision.cache=${cacheUrl(cache, image, "root")}`]),
     ];

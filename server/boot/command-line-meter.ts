@@ -13,7 +13,12 @@ import { commandLineLength } from "./command-line.ts";
 import { rootArguments, type RootForm } from "./root-arguments.ts";
 
 export type MeterDeps = {
-  site: { image: string; loader: LoaderKind; kernelArguments: readonly string[] };
+  site: {
+    image: string;
+    loader: LoaderKind;
+    kernelArguments: readonly string[];
+    recovery: { reboot: boolean };
+  };
   catalog: Pick<ImageCatalog, "find">;
   urls: BootUrls;
   /** Returns the value of `root=` for a root on NFS. */
@@ -54,6 +59,7 @@ export function commandLineMeter({
       image,
       directory,
       siteArguments: site.kernelArguments,
+      rebootsByDefault: site.recovery.reboot,
       rootArguments: root,
     });
     const loader = inherited("loader", node, directory, site).value;

@@ -308,6 +308,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     elapsedMs: () => performance.now(),
     image: config.image,
     kernelArguments: config.kernelArguments,
+    rebootsByDefault: config.recovery.reboot,
     rootArgument,
   });
   nodeFiles.addSource(

@@ -69,6 +69,8 @@ export function qemuArguments(machine: QemuMachine): string[] {
     tpmArguments(hardware, files),
     // EDK2's PXE client has no random numbers without it, and a kernel waits less for its own.
     ["-device", "virtio-rng-pci"],
+    // The driver of this watchdog reports in `bootstatus` whether it caused the last reset.
+    ["-device", "i6300esb"],
     ["-chardev", `${console},logfile=${files.consoleLog},logappend=on`, "-serial", "chardev:console"],
     ["-qmp", `unix:${files.control},server=on,wait=off`],
   ].flat();

@@ -94,6 +94,7 @@ export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   infinibandLinks: z.array(word).max(256).exactOptional().describe("The active InfiniBand ports."),
   disks: z.array(disk).max(1024),
   gpus: z.array(gpu).max(256).exactOptional(),
+  watchdogs: z.array(word).max(16).exactOptional().describe("The armed watchdogs with their timeouts."),
   kernel: word,
   uuid: word.exactOptional(),
   vendor: word.exactOptional(),

@@ -12,6 +12,7 @@ import { nodeNetworkFiles, tlsFiles } from "./public-part.ts";
 import { rootDiskFiles } from "./root-disk.ts";
 import { shutdownFiles } from "./shutdown.ts";
 import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
+import { watchdogFiles } from "./watchdog.ts";
 
 type Row = {
   path: string;
@@ -126,6 +127,7 @@ export function overlayFiles(
     textFile("/usr/lib/tmpfiles.d/provision-locale.conf", "f /etc/locale.conf - - - - LANG=C.UTF-8\\n\n"),
     ...localeFiles(input.settings),
     ...shutdownFiles,
+    ...watchdogFiles,
     ...healthCheckFiles(input.settings),
     ...rootDiskFiles(templates, input),
     ...headServerFiles(templates, input.headServers ?? {}, input.image?.system),

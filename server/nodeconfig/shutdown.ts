@@ -25,7 +25,10 @@ JobTimeoutSec=${forceSeconds}
 
 const watchdogUnit = "provision-reboot-watchdog.service";
 
-/** A watchdog keeps running if it is closed without the character V. A softdog that is already loaded has another owner and limit. */
+/**
+ * A watchdog keeps running if it is closed without the character V. If the watchdog daemon feeds softdog, it is told to close it that way.
+ * Any other softdog that is already loaded has another owner and limit.
+ */
 const watchdog = `[Unit]
 Description=Provision reset of a reboot that hangs
 DefaultDependencies=no
@@ -35,8 +38,9 @@ Before=final.target
 Type=oneshot
 TimeoutStartSec=30
 Environment=RESET_SECONDS=${resetSeconds}
-ExecStart=/sbin/modprobe --first-time softdog soft_margin=\${RESET_SECONDS}
-ExecStart=/bin/sh -c 'cd /sys/class/watchdog && name=$$(grep -lx "Software Watchdog" */identity) && echo >"/dev/$$(dirname "$$name")"'
+ExecStart=/bin/sh -c '/usr/lib/provision/mexec --watchdog release $$RESET_SECONDS || { \\
+  /sbin/modprobe --first-time softdog soft_margin=$$RESET_SECONDS && cd /sys/class/watchdog && \\
+  name=$$(grep -lx "Software Watchdog" */identity) && echo >"/dev/$$(dirname "$$name")"; }'
 `;
 
 export const shutdownFiles: readonly OverlayFile[] = [

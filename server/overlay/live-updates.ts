@@ -9,6 +9,7 @@ import {
   type UpdatesReport,
 } from "../../common/updates.ts";
 import type { BootPlan } from "../boot/boot-plan.ts";
+import { recoveryArguments } from "../boot/recovery-arguments.ts";
 import type { Config } from "../config/config.ts";
 import { messageOf } from "../lib/errors.ts";
 import { reconcile } from "../lib/reconcile.ts";
@@ -195,12 +196,13 @@ export class LiveUpdates {
   #bootValues(node: ClusterNode, { reference, image, root }: BootPlan): BootDigests {
     const { config, directory } = this.#deps;
     const { disks, arrays, filesystems } = effectiveSettings(node, directory);
+    const recovery = recoveryArguments(node, directory, config.recovery.reboot);
     const ofGroups = directory.lineage(node.groups).flatMap(({ group }) => group.kernelArguments);
     return {
       image: digestOf(image === undefined ? reference : [image.name, image.version]),
       root: digestOf(root),
       address: digestOf(node.ip),
-      "kernel arguments": digestOf([config.kernelArguments, ofGroups, node.kernelArguments]),
+      "kernel arguments": digestOf([config.kernelArguments, ofGroups, node.kernelArguments, ...recovery]),
       disks: digestOf([disks, arrays, filesystems]),
     };
   }

@@ -1,3 +1,4 @@
+import { recoveryArguments } from "../boot/recovery-arguments.ts";
 import { settingsOf } from "../dhcp/option-settings.ts";
 import { optionNameAndText } from "../dhcp/option-text.ts";
 import type { NodeOriginsResponse, OriginResponse } from "../model/responses/nodes.ts";
@@ -40,6 +41,7 @@ function kernelArguments(
   image: readonly string[],
 ): OriginResponse[] {
   const layers = [
+    { list: recoveryArguments(node, directory, config.recovery.reboot), from: "recovery.reboot" },
     { list: image, from: "image" },
     { list: config.kernelArguments, from: "site" },
     ...directory

@@ -198,6 +198,7 @@ export async function openBootRack(
     elapsedMs: options.elapsedMs ?? (() => performance.now()),
     image: "debian-13",
     kernelArguments: ["site=1"],
+    rebootsByDefault: false,
     rootArgument: ({ root }) => `nfs4:10.0.1.1:${root}:ro,vers=4.1`,
   });
   const storageStore = new StorageStore(database);

@@ -129,7 +129,11 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
       drain: fc.boolean(),
     }),
   ),
-  recovery: fields({ powerCycle: fc.boolean(), silentSeconds: fc.integer({ min: 5, max: 900 }) }),
+  recovery: fields({
+    watchdog: fc.constantFrom("auto", "off"),
+    powerCycle: fc.boolean(),
+    silentSeconds: fc.integer({ min: 5, max: 900 }),
+  }),
   slurm: fields({ enabled: fc.boolean(), allowLogins: fc.boolean(), parameters: fc.constant(["Weight=10"]) }),
   services: named(["ssh.service", "cron.timer"], fc.constantFrom("on", "off")),
 });

@@ -26,6 +26,7 @@ module ProvisionCluster
         xml.search("/domain/devices/controller[@type='scsi' or @model='pci-bridge']").remove
         # If the network boot fails, the BIOS starts again.
         add(xml, "os") { |x| x.bios(useserial: "yes", rebootTimeout: 5000) }
+        add(xml, "devices") { |x| x.watchdog(model: "i6300esb", action: "reset") } unless xml.at("/domain/devices/watchdog")
         node["nics"].each_with_index { |nic, index| add_nic(xml, nic, network, boots: index.zero?, bios: node["firmware"] == "bios") }
         node["nics"].filter_map { |nic| nic["bus"] }.uniq.each do |bus|
           add(xml, "devices") { |x| x.controller(type: "pci", index: bus, model: "pci-bridge") }

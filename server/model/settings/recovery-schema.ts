@@ -1,8 +1,14 @@
-import { flag, thing, whole } from "./field-types.ts";
+import { choice, flag, thing, whole } from "./field-types.ts";
 
 export const recoverySettings = thing({
   /** Reboots the node after a kernel panic or a hang. Default: `recovery.reboot` of the head's configuration. */
   reboot: flag.exactOptional(),
+  /** The time from a panic to the reboot. */
+  panicSeconds: whole(1, 3600, "a number of seconds").exactOptional(),
+  /** `auto` uses the hardware's watchdogs, or the kernel's softdog if there is none. */
+  watchdog: choice(["auto", "software", "off"]).exactOptional(),
+  /** The time from a hang to the reset. */
+  watchdogSeconds: whole(30, 3600, "a number of seconds").exactOptional(),
 
   /** Lets the head power-cycle the node if it stays silent. Default: `recovery.powerCycle` of the head's configuration. */
   powerCycle: flag.exactOptional(),

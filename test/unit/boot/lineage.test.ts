@@ -20,6 +20,7 @@ test("kernel arguments are ordered from general to specific, with a group after 
     image,
     directory,
     siteArguments: ["site"],
+    rebootsByDefault: false,
     rootArguments: ["root=x"],
   });
   assert.deepEqual(

@@ -194,7 +194,7 @@ function loadFields(load: NonNullable<NodeResponse["load"]>): (readonly [string,
 }
 
 function hardwareFields(hardware: Hardware): (readonly [string, string])[] {
-  const { cpu, gpus, infinibandLinks } = hardware;
+  const { cpu, gpus, infinibandLinks, watchdogs } = hardware;
   const maker = [hardware.vendor, hardware.product].filter((word) => word !== undefined).join(" ");
   return [
     [
@@ -211,6 +211,7 @@ function hardwareFields(hardware: Hardware): (readonly [string, string])[] {
     ["network interfaces", hardware.nics.map(nicLine).join("\n") || "none"],
     ...(infinibandLinks === undefined ? [] : [["infiniband links", infinibandLinks.join(", ")] as const]),
     ["disks", hardware.disks.map(diskLine).join("\n") || "none"],
+    ...(watchdogs === undefined ? [] : [["watchdog", watchdogs.join("\n") || "none"] as const]),
   ];
 }
 
