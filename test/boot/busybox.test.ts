@@ -79,6 +79,7 @@ test(
         ),
         "1",
       );
+      assert.equal(await on(node, "cat /sys/class/watchdog/watchdog0/state"), "active");
       assert.match(await on(node, "ip -4 addr show scope global | tail -1"), /valid_lft forever/);
       assert.equal(
         await on(node, "ps | grep -c '[u]dhcpc -f'; stat -c %a /run/provision/agent.pid"),

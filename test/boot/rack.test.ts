@@ -28,6 +28,7 @@ import { testLocks } from "./rack/locks.ts";
 import { testMounts } from "./rack/mounts.ts";
 import { networkServiceTests } from "./rack/network-services.ts";
 import { testRoots } from "./rack/root.ts";
+import { testWatchdog } from "./rack/watchdog.ts";
 import { testRotation } from "./rack/rotation.ts";
 import { wireWatch } from "./rack/wire.ts";
 
@@ -280,6 +281,7 @@ testAccounts(rack);
 testMounts(rack);
 testLocks(rack);
 testRoots(rack);
+testWatchdog(rack);
 
 test("list-nodes shows processor, memory, ports and the last heartbeat", async () => {
   const askedAtMs = Date.now();

@@ -143,6 +143,9 @@ describe("files of a node", () => {
       "root 644 /usr/lib/systemd/system/provision-reboot-watchdog.service",
       "root 644 /usr/lib/systemd/system/reboot.target.wants/provision-reboot-watchdog.service",
       "root 644 /usr/lib/systemd/system/kexec.target.wants/provision-reboot-watchdog.service",
+      "root 644 /usr/lib/systemd/system/provision-watchdog.service",
+      "root 644 /usr/lib/systemd/system/sysinit.target.wants/provision-watchdog.service",
+      "root 644 /usr/lib/systemd/system/systemd-.service.d/provision-watchdog.conf",
     ]);
   });
 
