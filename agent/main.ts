@@ -6,6 +6,7 @@ import { messageOf } from "../common/errors.ts";
 import { type AgentChecks, agentChecks } from "./health/agent-checks.ts";
 import { nvidiaDeviceCreator } from "./health/nvidia-devices.ts";
 import { IncidentQueue } from "./incidents/queue.ts";
+import { watchIncidents } from "./incidents/watch.ts";
 import { readText } from "./lib/files.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { authorityOf, loadConfig } from "./config.ts";
@@ -165,6 +166,7 @@ async function run(): Promise<void> {
     await Promise.all([
       session.run(),
       watchProblems(problems, stop.signal),
+      watchIncidents(incidents, { url: config.url, root, stateDirectory, run: runBriefly, say }, stop.signal),
       watchDisks(stop.signal),
       watchRootCopies(rootKeeper, stop.signal),
     ]);

@@ -52,3 +52,8 @@ export function incidentText({
 }: Pick<IncidentReport, "kind" | "message" | "count">): string {
   return `${isIncidentKind(kind) ? titles[kind] : kind}: ${message}${count > 1 ? ` (the last of ${count})` : ""}`;
 }
+
+export const incidentKinds: readonly string[] = Object.keys(titles);
+
+/** The head creates this file on the nodes that are to send the output of a kernel crash to it. */
+export const netconsoleFlagFile = "/etc/provision/netconsole";

@@ -1,9 +1,7 @@
-import { constants, globSync, openSync, readdirSync, readSync } from "node:fs";
+import { globSync, readdirSync } from "node:fs";
 import type { NodeProblem } from "../../common/contract.ts";
 import { readText } from "../lib/files.ts";
-
-/** The kernel's longest log record, with its metadata (CONSOLE_EXT_LOG_MAX). */
-const recordBytes = 8192;
+import { kernelLog } from "../probes/kernel-log.ts";
 
 /** Matches a record of the kernel itself (a priority below 8) from drivers/md/dm-verity-target.c. */
 const corruption = /^[0-7],[^;]*;device-mapper: verity: \S+ (\w+ block \d+) is corrupted/;
@@ -69,23 +67,4 @@ export function rootDamage(
 function rootLoopDevice(): string | undefined {
   const mapped = globSync("/sys/block/dm-*").find((each) => readText(`${each}/dm/name`) === "provision-root");
   return mapped && readdirSync(`${mapped}/slaves`)[0];
-}
-
-/** Reads /dev/kmsg directly, because a program such as dmesg may itself be in a damaged block. */
-function kernelLog(): () => Generator<string> {
-  const buffer = Buffer.alloc(recordBytes);
-  let descriptor: number | undefined;
-  return function* () {
-    descriptor ??= openSync("/dev/kmsg", constants.O_RDONLY | constants.O_NONBLOCK);
-    for (;;) {
-      try {
-        yield buffer.toString("latin1", 0, readSync(descriptor, buffer));
-      } catch (error) {
-        const { code } = error as NodeJS.ErrnoException;
-        if (code === "EAGAIN") return;
-        // EPIPE means that unread records were overwritten. The next read continues with the oldest one.
-        if (code !== "EPIPE") throw error;
-      }
-    }
-  };
 }

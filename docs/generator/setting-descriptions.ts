@@ -133,6 +133,9 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
     "Which watchdog resets a hung node. `auto` uses the hardware's, or the kernel's softdog if there is none. Default: `auto`.",
   "recovery.watchdogSeconds": "The time from a hang to the watchdog's reset. Default: 60.",
 
+  "recovery.netconsole":
+    "Sends the output of a kernel crash to the head, in plain text. Default: `recovery.netconsole` of the configuration.",
+
   "recovery.powerCycle":
     "Lets the head power-cycle the node if it stays silent. Default: `recovery.powerCycle` of the configuration.",
   "recovery.silentSeconds": "How long the node must be silent before the head power-cycles it. Default: 600.",

@@ -137,8 +137,8 @@ export type Config = {
   };
   /** `drain`: whether a node that fails a built-in health check takes no new work. */
   health: { drain: boolean };
-  /** The defaults of the settings `limits.enabled`, `recovery.reboot`, `recovery.powerCycle` and `recovery.drain`. */
-  recovery: { limits: boolean; reboot: boolean; powerCycle: boolean; drain: boolean };
+  /** The defaults of the settings `limits.enabled` and `recovery`. */
+  recovery: { limits: boolean; reboot: boolean; netconsole: boolean; powerCycle: boolean; drain: boolean };
   /** Whether running nodes receive changes to their files and accounts. */
   liveUpdates: boolean;
   /** The time zone of nodes without the setting: `head` or a name. Absent: that of their image. */

@@ -306,6 +306,7 @@ export const configSchema = z.strictObject({
     .strictObject({
       limits: z.boolean({ error: "expected true or false" }).default(false),
       reboot: z.boolean({ error: "expected true or false" }).default(false),
+      netconsole: z.boolean({ error: "expected true or false" }).default(false),
       powerCycle: z.boolean({ error: "expected true or false" }).default(false),
       drain: z.boolean({ error: "expected true or false" }).default(false),
     })

@@ -421,11 +421,12 @@ function entriesOf(values: ConfigValues): Entry[] {
     },
     {
       key: "recovery",
-      value: { limits: true, reboot: true, powerCycle: true, drain: true },
+      value: { limits: true, reboot: true, netconsole: true, powerCycle: true, drain: true },
       comment:
         "How nodes recover without a command. `provision init` writes `true` for each key. A node's settings take precedence.\n" +
         "limits: whether nodes limit their users' memory, processes and files in RAM, so that the system keeps running.\n" +
         "reboot: whether a node reboots after a kernel panic or a hang.\n" +
+        "netconsole: whether a crashing kernel sends its last messages to the head, in plain text.\n" +
         "powerCycle: whether the head power-cycles a node that has a BMC and stays silent.\n" +
         "drain: whether a node that keeps crashing takes no new work.",
     },

@@ -4,6 +4,7 @@ import { type Check, warn } from "./check.ts";
 const risks: readonly (readonly [key: keyof Config["recovery"], risk: string])[] = [
   ["limits", "a user can exhaust a node's memory or processes"],
   ["reboot", "a node stays down after a kernel panic or a hang"],
+  ["netconsole", "the message of a kernel panic may be lost"],
   ["powerCycle", "a silent node is not power-cycled"],
   ["drain", "a node that keeps crashing still takes work"],
 ];

@@ -44,6 +44,7 @@ import { PortableRoots } from "../nfs/portable-roots.ts";
 import { generateSshHostKey } from "../nodeconfig/ssh-host-key.ts";
 import { accountSource } from "../overlay/account-source.ts";
 import { LiveUpdates } from "../overlay/live-updates.ts";
+import { netconsoleSource } from "../overlay/netconsole-source.ts";
 import { NodeFiles } from "../overlay/node-files.ts";
 import { rootDiskSource } from "../overlay/root-disk-source.ts";
 import { templateDirectory } from "../paths.ts";
@@ -70,6 +71,7 @@ import { WipeOrders } from "../store/wipe-orders.ts";
 import { ownAddressCheck } from "../system/own-addresses.ts";
 import { createTemplates, type Templates } from "../template/engine.ts";
 import { Identities } from "../tpm/identities.ts";
+import { CrashWatch } from "../tracker/crashes.ts";
 import { IncidentLog } from "../tracker/incidents.ts";
 import { RefusalLog } from "../tracker/refusal-log.ts";
 import { StorageWatch } from "../tracker/storage-watch.ts";
@@ -169,11 +171,16 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const phaseOf = (node: ClusterNode): Phase => tracker.stateOf(node).phase;
   const storage = new StorageWatch({ store: storageStore, record, subjectOf, clock, log });
   const refusals = new RefusalLog({ record, subjectOf, clock, log });
-  const incidents = new IncidentLog({
-    store: new IncidentStore(database),
+  const clocks = { clock, elapsedMs: () => performance.now() };
+  const incidents = new IncidentLog({ store: new IncidentStore(database), tracker, ...clocks });
+  const storedMilestone = bootStore.lastMilestone.bind(bootStore);
+  const crashes = new CrashWatch({
+    directory,
     tracker,
-    clock,
-    elapsedMs: () => performance.now(),
+    incidents,
+    storedMilestone,
+    ...clocks,
+    log: retryLog,
   });
 
   // These take a node that fails a health check out of service.
@@ -279,6 +286,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const nodeFiles = new NodeFiles(config, urls.base, authority, () => rotationStore.hostKeyChanges());
   if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
   nodeFiles.addSource(slurm.fileSource);
+  nodeFiles.addSource(netconsoleSource(config.recovery.netconsole));
   const caches: RackCaches = new RackCaches({
     networks: config.networks,
     headAddress: config.address,
@@ -424,6 +432,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     tracker,
     storage,
     incidents,
+    crashes,
     nodeChecks,
     healthDrains,
     recoveryHistory,

@@ -1,3 +1,5 @@
+import type { BootEvent, BootEventKind } from "./boot-event.ts";
+
 /** An incident (common/incidents.ts) as the head stores it. */
 export type StoredIncident = {
   kind: string;
@@ -12,3 +14,26 @@ export type StoredIncident = {
 
 /** A change to the incidents of one node. `remove` lists IDs. */
 export type IncidentChange = { add: readonly StoredIncident[]; remove?: readonly number[] };
+
+/** Returns true for a crash that netconsole has reported, and that neither a new boot has confirmed nor a heartbeat has refuted. */
+export function isUnconfirmedCrash({ kind, batch, nextBoot }: StoredIncident): boolean {
+  return (kind === "panic" || kind === "watchdog") && batch === undefined && nextBoot === undefined;
+}
+
+/** An event that shows whether a node's system was starting, running or being stopped on purpose. */
+export type Milestone = { kind: BootEventKind; bootId: number };
+
+/** A `script` event is a milestone too if it begins a fast reboot. */
+export const milestoneKinds: readonly BootEventKind[] = [
+  "starting",
+  "root",
+  "up",
+  "returned",
+  "stopping",
+  "powered-off",
+  "reset",
+];
+
+export function isMilestone(event: BootEvent): boolean {
+  return milestoneKinds.includes(event.kind) || (event.kind === "script" && event.kexec === true);
+}

@@ -5,6 +5,7 @@ import type { Mac } from "../lib/mac.ts";
 import { inBatches } from "../lib/steps.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Boot, BootFacts, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
+import { isMilestone, type Milestone, milestoneKinds } from "../model/incident.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
@@ -165,6 +166,22 @@ export class BootStore {
       .orderBy("sequence")
       .execute();
     return rows.map((row) => eventFromRow(row, this.#database));
+  }
+
+  /** Returns a node's last milestone with a sequence number below `before`. */
+  async lastMilestone(nodeId: number, before: number): Promise<Milestone | undefined> {
+    const rows = await this.#database.db
+      .selectFrom("boots")
+      .innerJoin("boot_events", "boot_events.boot_id", "boots.id")
+      .selectAll("boot_events")
+      .where("boots.node_id", "=", nodeId)
+      .where("sequence", "<", before)
+      .where("kind", "in", [...milestoneKinds, "script"])
+      .orderBy("sequence", "desc")
+      .limit(50)
+      .execute();
+    const last = rows.map((row) => eventFromRow(row, this.#database)).find(({ event }) => isMilestone(event));
+    return last && { kind: last.event.kind, bootId: last.bootId };
   }
 
   /** Returns the next stored events after a sequence number, oldest first. The result is empty at the end. */

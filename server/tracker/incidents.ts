@@ -1,4 +1,4 @@
-import { type IncidentBatch, isIncidentKind } from "../../common/incidents.ts";
+import type { IncidentBatch } from "../../common/incidents.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { IncidentChange, StoredIncident } from "../model/incident.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -27,7 +27,6 @@ export class IncidentLog {
   readonly #allowances = new Map<number, Allowance>();
   /** The last change of each node that has one in progress. */
   readonly #changes = new Map<number, Promise<unknown>>();
-  readonly #counts = new Map<string, number>();
 
   constructor(deps: IncidentLogDeps) {
     this.#deps = deps;
@@ -40,31 +39,34 @@ export class IncidentLog {
     this.#allowances.set(node.id, allowance);
     if (!allowance.take(elapsedMs())) return false;
     const bootId = tracker.lastBootOf(node)?.id;
-    const add = incidents.map(({ ageSeconds, endedBoot, ...incident }) => ({
-      ...incident,
-      atMs: Math.round(clock.nowMs() - ageSeconds * 1000),
-      batch: id,
-      nextBoot: endedBoot && bootId,
-    }));
     await this.change(node, (stored) => {
       if (stored.some(({ batch }) => batch === id)) return undefined;
-      // The node's own account of a crash replaces what the head had concluded or received without authentication.
-      const replaced = stored.filter(
+      // After an orderly shutdown, a crash record or a watchdog's status may be from any earlier time.
+      const noticed = stored.filter(({ nextBoot }) => nextBoot !== undefined && nextBoot === bootId);
+      const add = incidents.map(({ ageSeconds, endedBoot = false, ...incident }) => ({
+        ...incident,
+        ...(endedBoot &&
+          noticed.length === 0 && { message: `${incident.message} (at an unknown time before this boot)` }),
+        atMs: (endedBoot ? noticed[0]?.atMs : undefined) ?? Math.round(clock.nowMs() - ageSeconds * 1000),
+        batch: id,
+        nextBoot: endedBoot ? noticed[0]?.nextBoot : undefined,
+      }));
+      // The node's own account of a crash replaces what the head had concluded, or had received without authentication.
+      const accounts = add.filter(({ nextBoot }) => nextBoot !== undefined);
+      const replaced = noticed.filter(
         (row) =>
-          row.batch === undefined &&
-          add.some(
-            ({ kind, nextBoot }) =>
-              nextBoot !== undefined && nextBoot === row.nextBoot && [kind, "reset"].includes(row.kind),
-          ),
+          row.batch === undefined && accounts.some(({ kind }) => row.kind === kind || row.kind === "reset"),
       );
-      const announce = add.filter((each) => !replaced.some(({ kind }) => kind === each.kind));
+      const announce = add.filter(
+        (each) => !accounts.includes(each) || !replaced.some(({ kind }) => kind === each.kind),
+      );
       return { add, remove: replaced.map((row) => row.id), announce };
     });
     return true;
   }
 
   /**
-   * Changes a node's incidents after all earlier changes. `decide` returns the change, and the incidents to record as events and to count.
+   * Changes a node's incidents after all earlier changes. `decide` returns the change, and the incidents to record as events.
    * Resolves when both are on disk.
    */
   change(node: ClusterNode, decide: (stored: readonly Row[]) => Decision | Promise<Decision>): Promise<void> {
@@ -89,11 +91,6 @@ export class IncidentLog {
     return this.#deps.store.of(node.id);
   }
 
-  /** Returns the number of incidents by kind since the head started. Unknown kinds are counted as `other`. */
-  counts(): ReadonlyMap<string, number> {
-    return this.#counts;
-  }
-
   /** Resolves when the changes in progress have ended. */
   async flush(): Promise<void> {
     await Promise.all(this.#changes.values());
@@ -105,8 +102,6 @@ export class IncidentLog {
 
   #announce(node: ClusterNode, { kind, message, count, atMs }: StoredIncident): void {
     const { tracker, clock } = this.#deps;
-    const label = isIncidentKind(kind) ? kind : "other";
-    this.#counts.set(label, (this.#counts.get(label) ?? 0) + count);
     const subject = tracker.subjectOf(node);
     if (subject !== undefined)
       tracker.record({

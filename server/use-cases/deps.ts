@@ -35,6 +35,7 @@ import type { RotationStore } from "../store/rotation-store.ts";
 import type { TokenStore } from "../store/token-store.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
 import type { Identities } from "../tpm/identities.ts";
+import type { CrashWatch } from "../tracker/crashes.ts";
 import type { IncidentLog } from "../tracker/incidents.ts";
 import type { StorageWatch } from "../tracker/storage-watch.ts";
 import type { Tracker } from "../tracker/tracker.ts";
@@ -77,6 +78,7 @@ export type UseCaseDeps = {
   bootStore: BootStore;
   storage: StorageWatch;
   incidents: IncidentLog;
+  crashes: CrashWatch;
   nodeChecks: NodeChecks;
   healthDrains: HealthDrains;
   recoveryHistory: RecoveryHistory;

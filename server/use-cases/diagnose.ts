@@ -137,11 +137,10 @@ export class DiagnoseUseCases {
       nowMs: systemClock.nowMs(),
     });
     const { unhealthy } = deps.jobRules.of(node.id);
-    const withIncidents = withIncidentFindings(
-      withProblems,
-      await deps.incidents.of(node),
-      systemClock.nowMs(),
-    );
+    const withIncidents = withIncidentFindings(withProblems, await deps.incidents.of(node), {
+      bootId: boot?.id,
+      nowMs: systemClock.nowMs(),
+    });
     const withRecovery = withRecoveryFindings(
       withIncidents,
       deps.recoveryHistory.of(node),

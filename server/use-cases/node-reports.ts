@@ -1,10 +1,12 @@
 import type { NodeReport, PhaseReport, RebootWhen } from "../../common/contract.ts";
 import type { Heartbeat, HeartbeatOutcome } from "../../common/heartbeat.ts";
 import type { IncidentBatch } from "../../common/incidents.ts";
+import type { KernelMessage } from "../../common/kernel-messages.ts";
 import type { NextBoot, NextBootRequest } from "../../common/next-boot.ts";
 import { bootOfToken } from "../boot/boot-number.ts";
 import type { Proof } from "../boot/credentials.ts";
 import { type Clock, systemClock } from "../lib/clock.ts";
+import type { Ipv4 } from "../lib/ipv4.ts";
 import type { BootEvent, Subject } from "../model/boot-event.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
@@ -17,6 +19,8 @@ type Deps = Pick<
   "tracker" | "storage" | "jobRules" | "wipeOrders" | "credentials" | "access" | "addresses" | "registry"
 > & {
   fastReboots: FastRebootUseCases;
+  directory: Pick<UseCaseDeps["directory"], "byId" | "byIp">;
+  crashes: Pick<UseCaseDeps["crashes"], "received">;
   incidents: Pick<UseCaseDeps["incidents"], "reported">;
   nodeChecks: Pick<UseCaseDeps["nodeChecks"], "reported" | "heard">;
   healthDrains: Pick<UseCaseDeps["healthDrains"], "failed">;
@@ -42,6 +46,8 @@ export class NodeReportUseCases {
   readonly #deps: Deps;
   readonly #clock: Clock;
   readonly #lastReports = new Map<number, LastReport>();
+  /** The ID of the node that last sent a report from each address. */
+  readonly #reporters = new Map<string, number>();
   readonly #firstReports = new Allowance(firstReportRate);
 
   constructor(deps: Deps, clock: Clock = systemClock) {
@@ -90,6 +96,9 @@ export class NodeReportUseCases {
     if (report.storage !== undefined) storage.heard(node, report.storage);
     const { uptimeSeconds, updates } = report;
     const last: LastReport = { uptimeSeconds, ...(updates && { updates }), address, hadOrders: true };
+    const former = this.#lastReports.get(node.id)?.address ?? "";
+    if (this.#reporters.get(former) === node.id) this.#reporters.delete(former);
+    this.#reporters.set(address, node.id);
     this.#lastReports.set(node.id, last);
     // A node joins the cluster after this response, so its first member list already shows a drain for missing hardware.
     await this.#deps.healthDrains.failed(this.#deps.nodeChecks.reported(node, report));
@@ -118,6 +127,13 @@ export class NodeReportUseCases {
   /** Stores a batch of incidents. Returns false if the node must repeat it later. */
   incidents(node: ClusterNode, batch: IncidentBatch): Promise<boolean> {
     return this.#deps.incidents.reported(node, batch);
+  }
+
+  /** Processes a netconsole message. Nothing but its source address identifies the node. */
+  kernelMessage(address: string, message: KernelMessage): void {
+    const { directory, crashes } = this.#deps;
+    const node = directory.byId(this.#reporters.get(address) ?? -1) ?? directory.byIp(address as Ipv4);
+    if (node !== undefined) crashes.received(node, message);
   }
 
   /** Returns how a node that is ready to reboot starts its next kernel. */

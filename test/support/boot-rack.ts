@@ -35,6 +35,7 @@ import { silentLog } from "../../server/lib/log.ts";
 import { Rope } from "../../server/lib/rope.ts";
 import type { ImageCatalog, ImageVersion } from "../../server/model/image.ts";
 import { createTemplates } from "../../server/template/engine.ts";
+import { CrashWatch } from "../../server/tracker/crashes.ts";
 import { IncidentLog } from "../../server/tracker/incidents.ts";
 import { RefusalLog } from "../../server/tracker/refusal-log.ts";
 import { StorageWatch } from "../../server/tracker/storage-watch.ts";
@@ -231,10 +232,22 @@ export async function openBootRack(
   fastReboots.resume();
   const elapsedMs = options.elapsedMs ?? (() => performance.now());
   const incidents = new IncidentLog({ store: new IncidentStore(database), tracker, clock, elapsedMs });
+  const storedMilestone = store.lastMilestone.bind(store);
+  const crashes = new CrashWatch({
+    directory,
+    tracker,
+    incidents,
+    storedMilestone,
+    clock,
+    elapsedMs,
+    log: silentLog,
+  });
   const nodeReports = new NodeReportUseCases(
     {
       fastReboots,
       incidents,
+      crashes,
+      directory,
       tracker,
       storage,
       jobRules,

@@ -208,7 +208,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/reboot": agent("probes", "session", "storage/command.ts"),
   "agent/root-disk": agent("probes", "problems/root-damage.ts"),
   "agent/problems": agent("probes", "storage/command.ts"),
-  "agent/incidents": agent("probes"),
+  "agent/incidents": agent("probes", "storage/command.ts"),
   "agent/health": agent("probes", "problems/monitor.ts", "storage/command.ts"),
   "agent/updates": agent("probes", "peers/verify.ts", "session/authorities.ts", "storage/command.ts"),
   "agent/membership": agent(...agentModules, "session"),

@@ -5,6 +5,7 @@ import {
   encodeDatagram,
   type HeartbeatOutcome,
 } from "../../../common/heartbeat.ts";
+import { parseKernelRecord } from "../../../common/kernel-messages.ts";
 import { KeyedDigest } from "../../../common/keyed-digest.ts";
 import type { Credentials } from "../../boot/credentials.ts";
 import { messageOf } from "../../lib/errors.ts";
@@ -20,7 +21,7 @@ import { firstReportRate, type NodeReportUseCases } from "../../use-cases/node-r
 export type HeartbeatServerDeps = {
   directory: Pick<Directory, "byId" | "nodes">;
   credentials: Pick<Credentials, "digestOf">;
-  nodeReports: Pick<NodeReportUseCases, "heartbeat">;
+  nodeReports: Pick<NodeReportUseCases, "heartbeat" | "kernelMessage">;
   refusals: Pick<RefusalLog, "warn">;
 };
 
@@ -36,7 +37,7 @@ const restMs = 50;
  */
 const batchesPerTurn = 80;
 
-/** Receives the agents' heartbeats on UDP (common/heartbeat.ts). */
+/** Receives the agents' heartbeats on UDP (common/heartbeat.ts), and on the same port the netconsole output of crashing kernels. */
 export class HeartbeatServer {
   readonly #deps: HeartbeatServerDeps;
   readonly #run = randomBytes(8).toString("hex");
@@ -86,6 +87,9 @@ export class HeartbeatServer {
   /** Processes one datagram and returns the reply, if it gets one. `bytes` may be overwritten as soon as the call returns. */
   async receive(bytes: Buffer, address: string): Promise<Buffer | undefined> {
     const { directory, nodeReports } = this.#deps;
+    // A netconsole record begins with a digit, and a heartbeat with a control character.
+    const message = (bytes[0] ?? 0) >= 0x30 ? parseKernelRecord(bytes.toString("latin1")) : undefined;
+    if (message !== undefined) return void nodeReports.kernelMessage(address, message);
     const node = directory.byId(claimedNodeId(bytes) ?? -1);
     const sender = node && this.#senderOf(node);
     if (node === undefined || sender === undefined) return this.#reject();

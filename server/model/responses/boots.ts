@@ -21,6 +21,14 @@ export const whySchema = named("Diagnosis", "Where the boot of a machine stands,
   }).describe("The last boot, step by step."),
   findings: texts.describe("Further observations, one sentence each."),
   tryNext: texts.describe("Suggested next steps, as command lines where possible."),
+  incidents: rows({
+    kind: text.describe("The kind of incident, such as `panic`, `oom` or `disk`."),
+    message: text,
+    count: number.describe("The number of incidents that were merged. The message is that of the last one."),
+    atMs: number,
+  })
+    .exactOptional()
+    .describe("The node's latest incidents, newest first. Absent if it has had none."),
   power: z
     .enum(["on", "off", "unknown"])
     .exactOptional()

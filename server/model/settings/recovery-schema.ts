@@ -10,6 +10,9 @@ export const recoverySettings = thing({
   /** The time from a hang to the reset. */
   watchdogSeconds: whole(30, 3600, "a number of seconds").exactOptional(),
 
+  /** Sends the output of a kernel crash to the head, in plain text. Default: `recovery.netconsole` of the head's configuration. */
+  netconsole: flag.exactOptional(),
+
   /** Lets the head power-cycle the node if it stays silent. Default: `recovery.powerCycle` of the head's configuration. */
   powerCycle: flag.exactOptional(),
   /** How long the node must be silent before a power cycle. */

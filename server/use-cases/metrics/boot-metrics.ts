@@ -1,4 +1,5 @@
 import { Counter, Histogram, Registry } from "@prometheus-io/client";
+import { incidentKinds, isIncidentKind } from "../../../common/incidents.ts";
 import { onClockStep } from "../../lib/clock.ts";
 import type { RecordedEvent } from "../../model/boot-record.ts";
 import { bootSteps, type Phase, stepIndex } from "../../model/phase.ts";
@@ -33,6 +34,11 @@ export class BootMetrics {
   readonly #events = this.#counter("provision_events_total", "Events of nodes and unknown machines.", [
     "kind",
   ]);
+  readonly #incidents = this.#counter(
+    "provision_incidents_total",
+    "Mishaps on nodes, such as panics and out-of-memory kills.",
+    ["kind"],
+  );
   readonly #bytes = this.#counter(
     "provision_served_bytes_total",
     "Bytes of completed downloads of boot files.",
@@ -48,12 +54,16 @@ export class BootMetrics {
     // Prometheus does not see the first increase of a series that appears with a value above zero.
     for (const phase of bootSteps) if (phase !== "up") this.#phaseSeconds.zero({ phase });
     for (const kind of ["up", "lost", "failed", "refused"]) this.#events.inc({ kind }, 0);
+    for (const kind of incidentKinds) this.#incidents.inc({ kind }, 0);
     for (const protocol of ["http", "tftp"]) for (const file of files) this.#bytes.inc({ protocol, file }, 0);
   }
 
   observe(recorded: RecordedEvent): void {
     const { event, nodeId } = recorded;
     this.#events.inc({ kind: event.kind });
+    if (event.kind === "returned") this.#incidents.inc({ kind: "silence" });
+    if (event.kind === "incident")
+      this.#incidents.inc({ kind: isIncidentKind(event.incident) ? event.incident : "other" }, event.count);
     if ("via" in event && event.cache === undefined)
       this.#bytes.inc({ protocol: event.via, file: event.kind }, event.bytes);
     if (nodeId !== undefined) this.#advance(nodeId, recorded);
