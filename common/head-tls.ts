@@ -22,9 +22,17 @@ export type HeadTlsTarget = { url: string; authority: string; localAddress?: str
 
 const connectLimitMs = 10_000;
 
-/** Makes an HTTP agent send all its requests over TLS. It calls `target` for each new connection. */
-export function useHeadTls(agent: Agent, target: () => HeadTlsTarget): Agent {
-  const createConnection = callbackify(async (_options: unknown) => await connectHeadTls(target()));
+/** Makes an HTTP agent send all its requests over TLS. It calls `target` and `started` for each new connection. */
+export function useHeadTls(
+  agent: Agent,
+  target: () => HeadTlsTarget,
+  started?: (handshake: Promise<unknown>) => void,
+): Agent {
+  const createConnection = callbackify(async (_options: unknown) => {
+    const handshake = connectHeadTls(target());
+    started?.(handshake);
+    return await handshake;
+  });
   return Object.assign(agent, { createConnection });
 }
 

@@ -1,11 +1,14 @@
 import { connect, createServer, type Server, type TLSSocket } from "node:tls";
-import type { Socket } from "node:net";
+import { createServer as createListener, type Server as Listener, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../common/errors.ts";
 import { type Member, peerPort } from "../../common/membership.ts";
 import { RepeatFilter } from "../../common/repeat-filter.ts";
 import { certificatesIn, isSignedByAny } from "../lib/certificates.ts";
+import { type Backoff, retryDelayMs } from "../session/retry.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "./channel.ts";
 import { frameHeader, frameType } from "./frames.ts";
+import { HandshakeQueue } from "./handshakes.ts";
 import { checkIntervalMs } from "./keep-alive.ts";
 import { Link } from "./link.ts";
 import { admission, type KnownMembers, readIdentity } from "./verify.ts";
@@ -16,6 +19,13 @@ const protocol = "provision-peer-1";
 /** An emulated machine that is busy takes seconds for its first handshake. Of those who are dead gossip tells sooner. */
 const dialLimitMs = 10_000;
 const handshakeLimitMs = 10_000;
+
+/** After a longer wait for a slot, the dialling side would probably give up before the handshake has ended. */
+const acceptWaitMs = dialLimitMs / 2;
+
+/** The pause before a member is dialled again that was too slow for a handshake, or dropped it. */
+const overloadBackoff: Backoff = { firstMs: 2000, mostMs: 15_000 };
+
 const listenAgainMs = 5000;
 
 /** Connections whose other side has not proved who it is. */
@@ -46,8 +56,14 @@ export class Mesh implements Peers {
   readonly #handlers = new Map<string, ChannelHandler>();
   readonly #links = new Map<number, Set<Link>>();
   readonly #dials = new Map<number, Promise<Link>>();
-  /** Connections in their handshake, and the authorities that it started with. */
-  readonly #unauthenticated = new Map<Socket, string | undefined>();
+  /** Accepted connections before the end of their handshake. Once it has started, they have its authorities and its slot. */
+  readonly #unauthenticated = new Map<Socket, { authorities?: string | undefined; leave?: () => void }>();
+  // With one queue for both directions, busy agents would fill their slots with dials and wait for each other.
+  readonly #outgoing = new HandshakeQueue();
+  readonly #incoming = new HandshakeQueue();
+  readonly #overloaded = new Map<number, { failures: number; untilMs: number }>();
+  readonly #stopping = new AbortController();
+  #listener: Listener | undefined;
   #server: Server | undefined;
   #address: string | undefined;
   #own: MeshMembers["own"];
@@ -71,8 +87,11 @@ export class Mesh implements Peers {
     this.#unsubscribe?.();
     clearInterval(this.#timer);
     clearTimeout(this.#listenTimer);
-    this.#server?.close();
+    this.#listener?.close();
     this.#server = undefined;
+    this.#stopping.abort();
+    this.#outgoing.clear();
+    this.#incoming.clear();
     for (const socket of this.#unauthenticated.keys()) socket.destroy();
     for (const link of this.#all()) link.end(`the local agent is stopping`);
   }
@@ -96,10 +115,31 @@ export class Mesh implements Peers {
   async #dialled(memberId: number): Promise<Link> {
     let dial = this.#dials.get(memberId);
     if (dial === undefined) {
-      dial = this.#dial(memberId).finally(() => this.#dials.delete(memberId));
+      dial = this.#dialInTurn(memberId).finally(() => this.#dials.delete(memberId));
       this.#dials.set(memberId, dial);
     }
     return await dial;
+  }
+
+  async #dialInTurn(memberId: number): Promise<Link> {
+    const { members, nowMs } = this.#deps;
+    const pauseMs = (this.#overloaded.get(memberId)?.untilMs ?? 0) - nowMs();
+    if (pauseMs > 0) await sleep(pauseMs, undefined, { signal: this.#stopping.signal });
+    const leave = await this.#outgoing.enter(dialLimitMs);
+    if (leave === undefined)
+      throw new Error(`${members.byId(memberId)?.name} cannot be reached: this node is too busy to connect`);
+    try {
+      // The member may have connected from its side meanwhile.
+      return this.#usable(memberId) ?? (await this.#dial(memberId));
+    } finally {
+      leave();
+    }
+  }
+
+  #backOff(memberId: number): void {
+    const failures = (this.#overloaded.get(memberId)?.failures ?? 0) + 1;
+    const untilMs = this.#deps.nowMs() + retryDelayMs(overloadBackoff, failures, Math.random());
+    this.#overloaded.set(memberId, { failures, untilMs });
   }
 
   async #dial(memberId: number): Promise<Link> {
@@ -117,7 +157,10 @@ export class Mesh implements Peers {
       checkServerIdentity: () => undefined, // by the list of members, below
       ALPNProtocols: [protocol],
     });
-    const limit = setTimeout(() => socket.destroy(new Error("connection timed out")), dialLimitMs);
+    const limit = setTimeout(() => {
+      this.#backOff(memberId);
+      socket.destroy(new Error("connection timed out"));
+    }, dialLimitMs);
     try {
       await secured(socket);
       const link = this.#admit(socket, own.authority, member);
@@ -130,6 +173,7 @@ export class Mesh implements Peers {
     } catch (error) {
       socket.destroy();
       const text = messageOf(error);
+      if (codeOf(error) === "ECONNRESET") this.#backOff(memberId);
       if (codeOf(error) in untrusted) this.#logRefusal(`${member.name} at ${member.address}`, text);
       throw new Error(`${member.name} cannot be reached: ${text}`, { cause: error });
     } finally {
@@ -155,6 +199,7 @@ export class Mesh implements Peers {
     if (claim === undefined || member.id === members.own?.id)
       return "its certificate has the same member ID as this node";
     members.sawBoot(claim.id, claim.boot);
+    this.#overloaded.delete(member.id);
     const link = new Link({
       socket,
       member,
@@ -177,9 +222,10 @@ export class Mesh implements Peers {
 
   #accept(socket: TLSSocket): void {
     let verifiedBy: string | undefined;
-    for (const [raw, authorities] of this.#unauthenticated) {
+    for (const [raw, { authorities, leave }] of this.#unauthenticated) {
       if (raw.remotePort !== socket.remotePort || raw.remoteAddress !== socket.remoteAddress) continue;
       verifiedBy = authorities;
+      leave?.();
       this.#unauthenticated.delete(raw);
     }
     const address = socket.remoteAddress ?? "an unknown address";
@@ -207,7 +253,7 @@ export class Mesh implements Peers {
     const address = this.#deps.members.byId(own.id)?.address;
     if (address === undefined || address === this.#address) return;
     this.#address = address;
-    this.#server?.close();
+    this.#listener?.close();
     this.#listen(address, own);
   }
 
@@ -231,24 +277,38 @@ export class Mesh implements Peers {
       ALPNProtocols: [protocol],
       handshakeTimeout: handshakeLimitMs,
     });
-    server.on("connection", (socket) => {
-      if (this.#unauthenticated.size >= unknownMachineLimit) socket.destroy();
-      this.#unauthenticated.set(socket, this.#own?.authority);
-      socket.once("close", () => this.#unauthenticated.delete(socket));
-    });
     server.on("secureConnection", (socket) => this.#accept(socket));
-    server.on("tlsClientError", (error, socket) =>
+    server.on("tlsClientError", (error, socket) => {
       this.#logRefusal(
         socket.remoteAddress ?? "an unknown address",
         `TLS handshake failed: ${codeOf(error)}`,
-      ),
-    );
-    server.on("error", (error) => {
+      );
+      // Node.js leaves the connection open after a timeout.
+      socket.destroy();
+    });
+    const listener = createListener({ pauseOnConnect: true }, (socket) => void this.#shakeHands(socket));
+    listener.on("error", (error) => {
       say(`cannot listen on ${address} port ${this.#port}: ${error.message}; retrying`);
       this.#listenTimer = setTimeout(() => this.#listen(address, this.#own ?? own), listenAgainMs);
     });
-    server.listen({ host: address, port: this.#port });
+    listener.listen({ host: address, port: this.#port });
+    this.#listener = listener;
     this.#server = server;
+  }
+
+  /** Passes an accepted connection to the TLS server when a slot is free. */
+  async #shakeHands(socket: Socket): Promise<void> {
+    if (this.#unauthenticated.size >= unknownMachineLimit) return void socket.destroy();
+    this.#unauthenticated.set(socket, {});
+    socket.on("error", () => {}).once("close", () => this.#unauthenticated.delete(socket));
+    const leave = await this.#incoming.enter(acceptWaitMs);
+    if (leave === undefined || socket.destroyed) {
+      leave?.();
+      return void socket.destroy();
+    }
+    this.#unauthenticated.set(socket, { authorities: this.#own?.authority, leave });
+    socket.once("close", leave);
+    this.#server?.emit("connection", socket);
   }
 
   /** Of members that are no more, and of boots that are over. */

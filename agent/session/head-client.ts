@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { setImmediate } from "node:timers/promises";
 import type { Agent as HttpAgent, ClientRequest, IncomingMessage } from "node:http";
 import { rebootHeader, type RebootWhen } from "../../common/contract.ts";
 import { useHeadTls } from "../../common/head-tls.ts";
@@ -49,7 +51,16 @@ const bodyLimit = 64 << 20;
 /** With `authority`, which returns the certificate to trust, all requests use TLS. */
 export function connectHead(url: string, authority?: () => string): HeadClient {
   const agent = new Agent({ keepAlive: true, maxFreeSockets: 1 });
-  if (authority !== undefined) useHeadTls(agent, () => ({ url, authority: authority() }));
+  // A handshake continues when its request has timed out, and leaves its connection to the next request.
+  let handshake: Promise<void> | undefined;
+  const started = (pending: Promise<unknown>): void => {
+    // The connection enters the agent's pool within one iteration of the event loop.
+    handshake = Promise.allSettled([pending]).then(async () => {
+      await setImmediate();
+      handshake = undefined;
+    });
+  };
+  if (authority !== undefined) useHeadTls(agent, () => ({ url, authority: authority() }), started);
   const base = url.replace(/\/+$/, "");
   const ask = async (
     path: string,
@@ -57,7 +68,25 @@ export function connectHead(url: string, authority?: () => string): HeadClient {
     sent: Sent,
     options: PostOptions,
   ): Promise<HeadResponse> => {
-    const send = (): Promise<HeadResponse> => askOnce(agent, `${base}${path}`, secret, sent, options);
+    const { limitMs = defaultLimitMs, signal } = options;
+    const send = async (): Promise<HeadResponse> => {
+      signal?.throwIfAborted();
+      const limit = new AbortController();
+      const timer = setTimeout(() => limit.abort(new Error(`no response within ${limitMs} ms`)), limitMs);
+      const onAbort = (): void => limit.abort(signal?.reason);
+      signal?.addEventListener("abort", onAbort);
+      try {
+        // On a starved node, a second handshake would only slow down the first.
+        for (let pending = handshake; pending !== undefined; pending = handshake) {
+          await Promise.race([pending, once(limit.signal, "abort")]);
+          limit.signal.throwIfAborted();
+        }
+        return await askOnce(agent, `${base}${path}`, secret, sent, limit.signal);
+      } finally {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", onAbort);
+      }
+    };
     try {
       return await send();
     } catch (error) {
@@ -76,6 +105,8 @@ export function connectHead(url: string, authority?: () => string): HeadClient {
 /** The head closed a kept connection, by its idle limit or because it was restarted, before it saw the request. */
 class StaleConnection extends Error {}
 
+const usedConnections = new WeakSet<object>();
+
 type Sent = { method: "GET" } | { method: "POST"; body: string };
 
 function askOnce(
@@ -83,7 +114,7 @@ function askOnce(
   url: string,
   secret: string,
   sent: Sent,
-  { limitMs = defaultLimitMs, signal }: PostOptions,
+  signal: AbortSignal,
 ): Promise<HeadResponse> {
   const { promise, resolve, reject } = Promise.withResolvers<HeadResponse>();
   const outgoing = request(url, {
@@ -95,21 +126,20 @@ function askOnce(
         ? {}
         : { "Content-Type": "application/json", "Content-Length": Buffer.byteLength(sent.body) }),
     },
-    ...(signal === undefined ? {} : { signal }),
   });
   // A request that is destroyed during the TLS handshake reports that only when the handshake has ended.
-  const giveUp = (error: Error): void => {
-    reject(error);
-    outgoing.destroy(error);
-  };
-  const onAbort = (): void => giveUp(signal?.reason as Error);
-  signal?.addEventListener("abort", onAbort);
-  const limit = setTimeout(() => giveUp(new Error(`no response within ${limitMs} ms`)), limitMs);
+  signal.addEventListener("abort", () => {
+    reject(signal.reason as Error);
+    outgoing.destroy(signal.reason as Error);
+  });
   outgoing.on("error", (error) =>
     reject(wasStale(outgoing, error) ? new StaleConnection(error.message) : error),
   );
   outgoing.on("close", () => reject(new Error("the head closed the connection without a response")));
   outgoing.on("response", (answer: IncomingMessage) => {
+    // `reusedSocket` is also true for the unused connection of a request that has timed out.
+    const newConnection = !usedConnections.has(answer.socket);
+    usedConnections.add(answer.socket);
     const chunks: Buffer[] = [];
     let bytes = 0;
     answer.on("error", reject);
@@ -125,7 +155,7 @@ function askOnce(
       const reboot = answer.headers[rebootHeader.toLowerCase()];
       resolve({
         status: answer.statusCode ?? 0,
-        newConnection: !outgoing.reusedSocket,
+        newConnection,
         body: Buffer.concat(chunks).toString(),
         ...(typeof members === "string" ? { members } : {}),
         ...(typeof updates === "string" ? { updates } : {}),
@@ -135,10 +165,7 @@ function askOnce(
     });
   });
   outgoing.end(sent.method === "GET" ? undefined : sent.body);
-  return promise.finally(() => {
-    clearTimeout(limit);
-    signal?.removeEventListener("abort", onAbort);
-  });
+  return promise;
 }
 
 function wasStale(outgoing: ClientRequest, error: NodeJS.ErrnoException): boolean {
