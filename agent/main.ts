@@ -40,6 +40,7 @@ import { adoptAuthorities } from "./session/authorities.ts";
 import { openCredential } from "./session/credential.ts";
 import type { RootKeeper } from "./root-disk/keeper.ts";
 import { machineRootKeeper } from "./root-disk/machine.ts";
+import { renewNfsLease } from "./session/nfs-lease.ts";
 import { Session } from "./session/session.ts";
 import { machineStops, reboot, startStorage } from "./session/systemd.ts";
 import { currentReport, diskOutline, readStatus } from "./storage/status.ts";
@@ -79,6 +80,7 @@ async function run(): Promise<void> {
   await checkWatchdog();
   startPulse(stateDirectory);
 
+  stop.signal.addEventListener("abort", renewNfsLease(new URL(config.url).hostname));
   const head = connectHead(config.url, authorityOf(config, configFile));
   const incidents = new IncidentQueue({
     file: join(stateDirectory, "incidents"),

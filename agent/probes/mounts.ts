@@ -26,6 +26,12 @@ export function supervisedMounts(fstab: string, mounts: string): readonly MountE
   return entries(mounts).filter(({ target }) => targets.has(target));
 }
 
+/** Returns the first mount point in /proc/self/mounts of the NFSv4 server at `address`. */
+export function nfsMountFrom(address: string, mounts: string): string | undefined {
+  return entries(mounts).find(({ type, options }) => type === "nfs4" && options.includes(`addr=${address}`))
+    ?.target;
+}
+
 /** Returns those of the mount points that are not in /proc/self/mounts. */
 export function notMounted(targets: readonly string[], mounts: string): readonly string[] {
   const mounted = new Set(entries(mounts).map(({ target }) => target));

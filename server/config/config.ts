@@ -103,6 +103,8 @@ export type Config = {
     clients: "nodes" | "subnet";
     /** True if root files are exported so that another head can take over the nodes' reads. */
     portableRoots?: boolean;
+    /** How long the server keeps the locks of a silent client. Without it, each server has its own short lease. */
+    leaseSeconds?: number;
   };
   /** The head's optional services. `networks`, `options` and `ipv6` already direct clients to those that are on. */
   networkServices: {

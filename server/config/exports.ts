@@ -97,3 +97,6 @@ function nestingError(
     ? undefined
     : `cannot be read-only, because it is inside the writable export ${outer}`;
 }
+
+/** This is the longest lease that NFS-Ganesha 4 accepts. */
+export const maxNfsLeaseSeconds = 120;

@@ -21,7 +21,7 @@ import { apiSchema } from "./api-schema.ts";
 import type { Config } from "./config.ts";
 import { cronPatterns } from "./cron.ts";
 import { dnsRecordErrors, dnsRecordsSchema } from "./dns-records.ts";
-import { exportClashes, exportsSchema, nfsSourceSchema } from "./exports.ts";
+import { exportClashes, exportsSchema, maxNfsLeaseSeconds, nfsSourceSchema } from "./exports.ts";
 import { serverClashes, withServerDefaults } from "./network-services.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";
 
@@ -266,6 +266,11 @@ export const configSchema = z.strictObject({
       backend: z.enum(["auto", "ganesha", "kernel", "none"]).default("auto"),
       clients: z.enum(["nodes", "subnet"]).default("subnet"),
       portableRoots: z.boolean().exactOptional(),
+      leaseSeconds: z
+        .int("expected a number of seconds")
+        .min(20, "must be at least 20")
+        .max(maxNfsLeaseSeconds, `must be at most ${maxNfsLeaseSeconds}`)
+        .exactOptional(),
     })
     .prefault({}),
   tftp: z

@@ -1,6 +1,7 @@
 import { stringify } from "yaml";
 import { maxGossipSlowdown } from "../../common/membership.ts";
 import type { Config } from "./config.ts";
+import { maxNfsLeaseSeconds } from "./exports.ts";
 
 /** The values that `provision init` writes to a new configuration file. All other keys keep their defaults. */
 export type ConfigValues = {
@@ -347,12 +348,14 @@ function entriesOf(values: ConfigValues): Entry[] {
     },
     {
       key: "nfs",
-      value: { backend: values.nfsBackend, clients: "nodes" },
+      value: { backend: values.nfsBackend, clients: "nodes", leaseSeconds: maxNfsLeaseSeconds },
       comment:
         "backend: the NFS server to run: `kernel`, `ganesha`, `auto` (the default: the kernel server if available, otherwise Ganesha),\n" +
         "  or `none` (you export the directories yourself).\n" +
         "clients: who can mount the exports: `nodes` (only the nodes in the inventory) or `subnet` (every host in the\n" +
         "  configured subnets). `provision init` writes `nodes`.\n" +
+        "leaseSeconds: how long the server keeps the file locks of a node that it cannot reach. Without it, that is 20 s with\n" +
+        "  Ganesha and 10 s with the kernel server. `provision init` writes 120. Reboot the nodes after setting it.\n" +
         "portableRoots: if `true`, running nodes keep their root file when another machine takes over the head's address and\n" +
         "  images. It needs loop devices and EROFS on the head, and applies to nodes that boot afterwards. It is always on for a pair of heads.",
     },

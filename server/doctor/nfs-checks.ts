@@ -1,5 +1,6 @@
 import type { Config } from "../config/config.ts";
 import { exportObstacle } from "../config/export-directory.ts";
+import { maxNfsLeaseSeconds } from "../config/exports.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 
@@ -25,6 +26,19 @@ export function nfsAccessChecks({ nfs, file }: Config, component: ComponentStatu
     );
   }
   return checks;
+}
+
+/** Recommends the long lease, which a configuration from an earlier release does not have. */
+export function nfsLeaseWarnings({ nfs, file }: Pick<Config, "nfs" | "file">): Check[] {
+  if (nfs.backend === "none" || nfs.leaseSeconds !== undefined) return [];
+  const fix = `set nfs.leaseSeconds to ${maxNfsLeaseSeconds} in ${file}, then restart the head and reboot the nodes`;
+  return [
+    warn(
+      "nfs lease",
+      "a node can lose its file locks in a short network outage, such as a switch reboot",
+      fix,
+    ),
+  ];
 }
 
 /** Checks that each directory under `exports` can be exported. */

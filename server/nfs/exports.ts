@@ -20,6 +20,8 @@ export type NfsExports = {
   shared: ExportedDirectory;
   /** Set if another head can take over the address. */
   isMovable?: true;
+  /** Set if the configuration replaces the server's short lease. The grace period stays the same. */
+  leaseSeconds?: number;
 };
 
 export type ExportedDirectory = {
@@ -48,7 +50,7 @@ export type ExportConfig = Pick<
   Config,
   "address" | "imageStore" | "sharedDirectory" | "stateDirectory" | "ports"
 > &
-  Partial<Pick<Config, "exports" | "sharedSource" | "isMember">>;
+  Partial<Pick<Config, "exports" | "sharedSource" | "isMember" | "nfs">>;
 
 /** Returns the exports for a configuration. Throws if a directory is unsafe to export or its path is invalid. */
 export function exportsOf(config: ExportConfig): NfsExports {
@@ -75,6 +77,7 @@ export function exportsOf(config: ExportConfig): NfsExports {
     images,
     shared,
     ...(config.isMember && { isMovable: true }),
+    ...(config.nfs?.leaseSeconds !== undefined && { leaseSeconds: config.nfs.leaseSeconds }),
   };
 }
 
@@ -146,12 +149,20 @@ export function sharedMount(exports: NfsExports): Mount {
  */
 const takeoverOptions = ",timeo=20,retrans=5";
 
+/**
+ * Linux doubles its pause between attempts to reconnect, up to half of the lease or `timeo` × (`retrans` + 1), whichever is less. With a
+ * long lease, a node would miss the grace period. These options limit the pause to 4.8 s, and keep the probe of `takeoverOptions`.
+ * They also make Linux replace a dead connection after that time, instead of waiting for TCP's retransmission, which can be 100 s away.
+ */
+const longLeaseOptions = ",timeo=16,retrans=2";
+
 // 4.1 and not 4.2: with Ganesha 4.3 and an overlay on top, 4.2 ends in "/sbin/init: Input/output error".
 function mountOf(exports: NfsExports, path: string, options: string): Mount {
   const port = exports.port === standardPort ? "" : `,port=${exports.port}`;
+  const shortLeaseOptions = exports.isMovable ? takeoverOptions : "";
   return {
     source: `${exports.address}:${path}`,
-    options: `${options},vers=4.1${port}${exports.isMovable ? takeoverOptions : ""}`,
+    options: `${options},vers=4.1${port}${exports.leaseSeconds === undefined ? shortLeaseOptions : longLeaseOptions}`,
   };
 }
 

@@ -16,9 +16,9 @@ function quoted(text: string): string {
 const maxConnections = 10_000;
 
 /**
- * After a restart, nodes have this long to reclaim their locks, and no file can be opened meanwhile. It equals the lease,
- * because an idle node notices the restart only when it renews its lease. Ganesha skips the grace period if it has no
- * record of a client, and ends it early when all recorded clients are back.
+ * After a restart, nodes have this long to reclaim their locks, and no file can be opened meanwhile. An idle client notices
+ * the restart only when it renews its lease, so a longer lease relies on the agent (agent/session/nfs-lease.ts). Ganesha skips
+ * the grace period if it has no record of a client, and ends it early when all recorded clients are back.
  */
 const graceSeconds = 20;
 
@@ -58,7 +58,7 @@ NFS_KRB5 {
 }
 NFSv4 {
   Grace_Period = ${graceSeconds};
-  Lease_Lifetime = ${graceSeconds};
+  Lease_Lifetime = ${exports.leaseSeconds ?? graceSeconds};
   Minor_Versions = 0, 1, 2;
   Only_Numeric_Owners = true;
   RecoveryBackend = fs;

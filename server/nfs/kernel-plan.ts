@@ -26,7 +26,6 @@ const connectionsPerThread = 20;
 
 /** A node that comes back after a restart of the server has this long to claim its locks; others wait meanwhile. */
 const graceSeconds = 10;
-const leaseSeconds = 10;
 
 /** With `managesGroups`, mountd looks up each user's groups. Without it, /etc/nfs.conf decides whether it does. */
 export function kernelPlan(exports: NfsExports, managesGroups = false): KernelPlan {
@@ -37,7 +36,7 @@ export function kernelPlan(exports: NfsExports, managesGroups = false): KernelPl
       file: "rpc.nfsd",
       // -N, -V: no NFSv3. -G, -L: seconds of grace and of a lease; the long forms are spelt differently in manual page
       // and program.
-      args: `-N 3 -V 4 -H ${exports.address} -p ${exports.port} -G ${graceSeconds} -L ${leaseSeconds} ${minThreads}`.split(
+      args: `-N 3 -V 4 -H ${exports.address} -p ${exports.port} -G ${graceSeconds} -L ${exports.leaseSeconds ?? graceSeconds} ${minThreads}`.split(
         " ",
       ),
     },

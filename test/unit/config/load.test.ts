@@ -375,6 +375,7 @@ test("a section that a script appends to the file of init is joined with the fir
   assert.deepEqual(parseConfig(appended("nfs: { backend: none }"), "head.yaml").nfs, {
     backend: "none",
     clients: "nodes",
+    leaseSeconds: 120,
   });
   const lastLine = `head.yaml:${renderConfigFile(sound).split("\n").length}`;
   for (const conflict of ["nfs: { clients: subnet }", "nfs: none", "interface: eth2"])

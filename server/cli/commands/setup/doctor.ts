@@ -9,6 +9,7 @@ import { type Check, fail } from "../../../doctor/check.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
 import { heartbeatChecks } from "../../../doctor/heartbeat-check.ts";
+import { nfsLeaseWarnings } from "../../../doctor/nfs-checks.ts";
 import { recoveryWarnings } from "../../../doctor/recovery-checks.ts";
 import { healthWarnings } from "../../../doctor/health-checks.ts";
 import { identityChecks } from "../../../doctor/identity-checks.ts";
@@ -107,6 +108,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     ...identityChecks("status" in store ? await identitiesOf(run) : undefined),
     ...cacheChecks("status" in store ? store.status.parts : []),
     ...recoveryWarnings(config),
+    ...nfsLeaseWarnings(config),
     ...healthWarnings(config, "status" in store ? store.status : undefined),
     ...(store.plainNodes === undefined ? [] : tlsChecks(config, store.plainNodes)),
     ...timeZoneChecks(config, new Date().getTimezoneOffset()),

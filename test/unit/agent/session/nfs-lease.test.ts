@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { renewNfsLease } from "../../../../agent/session/nfs-lease.ts";
+
+const mounts = `10.0.1.10:/data /data nfs4 rw,vers=4.2,clientaddr=10.0.1.1,addr=10.0.1.10 0 0
+10.0.1.1:/srv/shared /shared nfs4 rw,vers=4.1,addr=10.0.1.1 0 0
+10.0.1.1:/home /home nfs4 rw,vers=4.1,addr=10.0.1.1 0 0
+`;
+
+test("the lease at the head is renewed every 5 s, with one request at a time", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  const targets: string[] = [];
+  let response = Promise.withResolvers<void>();
+  const stop = renewNfsLease(
+    "10.0.1.1",
+    () => mounts,
+    (target) => {
+      targets.push(target);
+      response = Promise.withResolvers();
+      return response.promise;
+    },
+  );
+  t.mock.timers.tick(5000);
+  assert.deepEqual(targets, ["/shared"]);
+  t.mock.timers.tick(90_000);
+  assert.equal(targets.length, 1);
+  response.reject(new Error("EACCES"));
+  await turn();
+  t.mock.timers.tick(5000);
+  assert.equal(targets.length, 2);
+  response.resolve();
+  await turn();
+  stop();
+  t.mock.timers.tick(5000);
+  assert.equal(targets.length, 2);
+});
