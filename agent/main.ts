@@ -8,6 +8,7 @@ import { nvidiaDeviceCreator } from "./health/nvidia-devices.ts";
 import { IncidentQueue } from "./incidents/queue.ts";
 import { watchIncidents } from "./incidents/watch.ts";
 import { readText } from "./lib/files.ts";
+import { applyLimitsWithoutSystemd, watchRamFiles } from "./limits/node-limits.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { authorityOf, loadConfig } from "./config.ts";
 import type { Hardware, JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
@@ -81,6 +82,8 @@ async function run(): Promise<void> {
   startPulse(stateDirectory);
 
   stop.signal.addEventListener("abort", renewNfsLease(new URL(config.url).hostname));
+  await applyLimitsWithoutSystemd(root);
+
   const head = connectHead(config.url, authorityOf(config, configFile));
   const incidents = new IncidentQueue({
     file: join(stateDirectory, "incidents"),
@@ -170,6 +173,11 @@ async function run(): Promise<void> {
       watchProblems(problems, stop.signal),
       watchIncidents(incidents, { url: config.url, root, stateDirectory, run: runBriefly, say }, stop.signal),
       watchDisks(stop.signal),
+      watchRamFiles(
+        root,
+        { removed: (message) => incidents.record({ kind: "files", message }), say },
+        stop.signal,
+      ),
       watchRootCopies(rootKeeper, stop.signal),
     ]);
   } catch (error) {

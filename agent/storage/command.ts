@@ -4,18 +4,26 @@ export type CommandResult = { status: number | undefined; stdout: string; stderr
 
 export type Run = (argv: readonly string[]) => Promise<CommandResult>;
 
+type RunOptions = {
+  input?: string | Uint8Array;
+  limitMs?: number;
+  env?: Readonly<Record<string, string>>;
+  user?: { uid: number; gid: number };
+};
+
 /** The default timeout. It is long enough for mkfs on any disk, and stops a program that hangs on a broken disk. */
 const longestMs = 240_000;
 
 /** Runs a program without a shell, and resolves even if it fails. `status` is undefined if the program is missing or was killed. */
 export function runProgram(
   argv: readonly string[],
-  { input = "", limitMs = longestMs, env = {} } = {},
+  { input = "", limitMs = longestMs, env = {}, user }: RunOptions = {},
 ): Promise<CommandResult> {
   const { promise, resolve } = Promise.withResolvers<CommandResult>();
   const [program = "", ...args] = argv;
   const child = spawn(program, args, {
     stdio: "pipe",
+    ...user,
     env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C", ...env },
   });
   const limit = setTimeout(() => child.kill("SIGKILL"), limitMs);

@@ -125,6 +125,20 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "healthChecks.NAME.drain":
     "Set to `false` to only report a failure. Default: `true` for a command, otherwise the value of `health.drain`.",
 
+  limits: "[What users may take](recovery.md#limits-for-users) of the node. A change needs a reboot.",
+  "limits.enabled": "Applies these limits. Default: `recovery.limits` of the configuration.",
+  "limits.reservedMemory":
+    "The memory that users cannot take: a size such as `2GiB`, or a percentage of the node's memory. Default: 192 MiB plus 2%.",
+  "limits.processes":
+    "The processes and threads of one user's logins, or of one `mexec` job. Default: an eighth of what the kernel allows.",
+  "limits.tmp": "The size of `/tmp`: a size, or a percentage of the users' memory. Default: `25%`.",
+  "limits.varTmp": "The size of `/var/tmp`. Default: `10%`.",
+  "limits.shm": "The size of `/dev/shm`. Default: `55%`.",
+  "limits.removeFiles":
+    "Removes the large files of a user who has no process on the node from these three file systems. Default: `true`.",
+  "limits.keepFilesSeconds":
+    "How long the user must have been absent before that. In a full file system, it is at most 30 s. Default: 600.",
+
   recovery: "How the node [returns to service](recovery.md) after a crash or a hang.",
   "recovery.reboot":
     "Reboots the node after a kernel panic or a hang. Default: `recovery.reboot` of the configuration.",

@@ -5,6 +5,7 @@ import type { Templates } from "../template/engine.ts";
 import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "../lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
+import { limitFiles } from "./limits.ts";
 import { withBothHostKeys } from "./known-hosts.ts";
 import { enablingLink, type OverlayFile, publicFile, symbolicLink, textFile } from "./overlay-file.ts";
 import { ownersList, ownFiles } from "./custom-files.ts";
@@ -128,6 +129,7 @@ export function overlayFiles(
     ...localeFiles(input.settings),
     ...shutdownFiles,
     ...watchdogFiles,
+    ...limitFiles(templates, input),
     ...healthCheckFiles(input.settings),
     ...rootDiskFiles(templates, input),
     ...headServerFiles(templates, input.headServers ?? {}, input.image?.system),

@@ -62,6 +62,8 @@ export type OverlayInput = {
   ownTemplates?: Templates;
   /** Whether nodes get the head's accounts. Their users can then log in from node to node. */
   accounts?: boolean;
+  /** The defaults of the settings `limits.enabled` and `recovery.reboot`. Absent: both are off. */
+  recovery?: { limits: boolean; reboot: boolean };
   /** The files of the head's other features (file-sources.ts). */
   contributed?: readonly OverlayFile[];
 };

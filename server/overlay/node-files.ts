@@ -335,6 +335,7 @@ export class NodeFiles {
       head: this.#head(),
       authorizedKeys: this.#inputs.authorizedKeys(),
       accounts: accounts.enabled,
+      recovery: this.#config.recovery,
       sharedMount: this.#sharedMount,
       sharedSource: this.#config.sharedSource,
       exports: this.#config.exports,

@@ -8,6 +8,7 @@ import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { bmcOf } from "../model/settings/bmc.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
+import { reservedMemory } from "../model/settings/limits.ts";
 import type { SlurmSetup } from "../model/slurm.ts";
 import type { Contribution, FileSource } from "../nodeconfig/file-sources.ts";
 import { cgroupConf } from "./conf-options.ts";
@@ -135,12 +136,16 @@ export class SlurmCluster {
     const detectsGpus = describesGpus(site, this.#setup ?? {});
     const gpuNodes: GpuNode[] = [];
     const nodes = await mapInSlices(members, (node): SlurmNode => {
-      const { slurm: { parameters = [] } = {}, files } = effectiveSettings(node, directory);
+      const { slurm: { parameters = [] } = {}, files, limits = {} } = effectiveSettings(node, directory);
       const described = {
         name: node.name,
         address: node.ip,
         groups: directory.lineage(node.groups).map(({ group }) => group.name),
         hardware: hardware.get(node.id),
+        reservedMemory:
+          (limits.enabled ?? this.#deps.config.recovery.limits)
+            ? reservedMemory(limits.reservedMemory)
+            : undefined,
         parameters,
       };
       if (!detectsGpus || files?.["/etc/slurm/gres.conf"] !== undefined) return described;

@@ -1,4 +1,5 @@
 import type { Hardware } from "../../common/contract.ts";
+import { type Amount, usersMemoryBytes } from "../model/settings/limits.ts";
 import { type ConfOptions, optionDefaults, requiredItems } from "./conf-options.ts";
 import { isDefaultsName, type Pairs, pairsOf, parseConf, type ParsedConf } from "./conf-syntax.ts";
 
@@ -8,6 +9,8 @@ export type SlurmNode = {
   groups: readonly string[];
   /** Undefined until the node has reported once. */
   hardware: Pick<Hardware, "cpu" | "memoryBytes"> | undefined;
+  /** Present if the node keeps this much memory from its users. */
+  reservedMemory?: Amount | undefined;
   /** The setting `slurm.parameters`. */
   parameters: readonly string[];
 };
@@ -193,13 +196,13 @@ function assignment([key, value]: readonly [string, string | number]): string {
   return `${key}=${value}`;
 }
 
-function nodeLine({ name, address, groups, hardware, parameters }: SlurmNode): string {
+function nodeLine({ name, address, groups, hardware, reservedMemory, parameters }: SlurmNode): string {
   const own = pairsOf(parameters.join(" "));
   const hasOwnTopology = topologyKeys.some((key) => own.has(key));
   const generated = {
     NodeAddr: address,
     ...(hasOwnTopology ? {} : topologyOf(hardware?.cpu)),
-    ...(hardware === undefined ? {} : { RealMemory: memoryOf(hardware.memoryBytes) }),
+    ...(hardware === undefined ? {} : { RealMemory: memoryOf(hardware.memoryBytes, reservedMemory) }),
     // Slurm accepts this key with and without its s.
     ...(groups.length === 0 || own.has("feature") ? {} : { Features: groups.join(",") }),
   };
@@ -219,6 +222,7 @@ function topologyOf(cpu: Hardware["cpu"] | undefined): Record<string, number> {
 }
 
 /** Returns MiB, rounded down so that small differences between boots do not change the configuration. */
-function memoryOf(bytes: number): number {
-  return Math.max(1, Math.floor((bytes * memoryShare) / 2 ** 20 / 16) * 16);
+function memoryOf(bytes: number, reserved: Amount | undefined): number {
+  const limit = reserved === undefined ? bytes : usersMemoryBytes(bytes, reserved);
+  return Math.max(1, Math.floor(Math.min(bytes * memoryShare, limit) / 2 ** 20 / 16) * 16);
 }

@@ -71,13 +71,14 @@ export class IncidentLog {
    */
   change(node: ClusterNode, decide: (stored: readonly Row[]) => Decision | Promise<Decision>): Promise<void> {
     const { store, tracker } = this.#deps;
-    const done = this.#settled(node).then(async () => {
+    const apply = async (): Promise<void> => {
       const change = await decide(await store.of(node.id));
       if (change === undefined) return;
       await store.change(node.id, change);
       for (const incident of change.announce) this.#announce(node, incident);
       if (change.announce.length > 0) await tracker.flush();
-    });
+    };
+    const done = this.#settled(node).then(apply);
     const settled: Promise<unknown> = done
       .catch(() => undefined)
       .then(() => this.#changes.get(node.id) === settled && this.#changes.delete(node.id));

@@ -24,6 +24,7 @@ import { testAccounts } from "./rack/accounts.ts";
 import { testAdministration } from "./rack/administration.ts";
 import { testHealth } from "./rack/health.ts";
 import { heartbeatTests } from "./rack/heartbeats.ts";
+import { testLimits } from "./rack/limits.ts";
 import { testLocks } from "./rack/locks.ts";
 import { testMounts } from "./rack/mounts.ts";
 import { networkServiceTests } from "./rack/network-services.ts";
@@ -278,6 +279,7 @@ longTest(
 // The later tests of logins, live updates and restarts of the head then run with the new secrets.
 testRotation(rack);
 testAccounts(rack);
+testLimits(rack);
 testMounts(rack);
 testLocks(rack);
 testRoots(rack);

@@ -134,6 +134,7 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
     powerCycle: fc.boolean(),
     silentSeconds: fc.integer({ min: 5, max: 900 }),
   }),
+  limits: fields({ enabled: fc.boolean(), tmp: fc.constantFrom("10%", "2GiB"), processes: fc.constant(64) }),
   slurm: fields({ enabled: fc.boolean(), allowLogins: fc.boolean(), parameters: fc.constant(["Weight=10"]) }),
   services: named(["ssh.service", "cron.timer"], fc.constantFrom("on", "off")),
 });

@@ -210,6 +210,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/problems": agent("probes", "storage/command.ts"),
   "agent/incidents": agent("probes", "storage/command.ts"),
   "agent/health": agent("probes", "problems/monitor.ts", "storage/command.ts"),
+  "agent/limits": agent("jobs/machine.ts", "storage/command.ts"),
   "agent/updates": agent("probes", "peers/verify.ts", "session/authorities.ts", "storage/command.ts"),
   "agent/membership": agent(...agentModules, "session"),
   "agent/main.ts": ["agent"],

@@ -11,6 +11,7 @@
 extern char **environ;
 
 static int become_command(const struct run_options *options) {
+  if (!options->recipe) run_watch_memory();
   if (options->environment != NULL) environ = options->environment;
   /* A make recipe is run by this same program. Use /proc/self/exe, because arguments[0] is the program's path on the nodes and may not
    * exist on this machine. */

@@ -62,4 +62,7 @@ void run_take_output(struct run *run, int stream, const uint8_t *bytes, size_t l
 /* Execs the command locally. Returns an exit status only if that fails, or 0 after starting a detached command. */
 int run_at_home(const struct run *run);
 
+/* Starts a process that reports an out-of-memory kill when this process has ended. It does nothing on a machine without limits. */
+void run_watch_memory(void);
+
 #endif

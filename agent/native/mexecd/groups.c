@@ -15,10 +15,14 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "../common/node-limits.h"
+
 static char parent[PATH_MAX - 128], base[PATH_MAX - 64];
 static struct group *idle, *lingering;
 static unsigned made, idle_count;
 static bool divided;
+/* These are 0 on a machine without limits for users. */
+static unsigned long long memory_limit, process_limit;
 
 #define IDLE_MOST 64
 #define KILL_PASSES_MOST 100
@@ -32,6 +36,12 @@ static bool write_to(const char *directory, const char *name, const char *text) 
   const bool written = write(file, text, strlen(text)) >= 0;
   close(file);
   return written;
+}
+
+static void write_number(const char *directory, const char *name, unsigned long long number) {
+  char text[24];
+  snprintf(text, sizeof text, "%llu", number);
+  write_to(directory, name, text);
 }
 
 /* Sets `parent` to the directory of mexecd's own cgroup: the cgroup v2 mount point plus the path from /proc/self/cgroup. */
@@ -147,6 +157,21 @@ static void remove_leftovers(void) {
   closedir(directory);
 }
 
+/* Limits all jobs together, and protects the agent's memory from them. */
+static void apply_limits(void) {
+  char agent[PATH_MAX];
+  unsigned long long kept = 0;
+  FILE *file = fopen(NODE_LIMITS_FILE, "re");
+  if (file == NULL) return;
+  const bool complete = fscanf(file, "%llu %llu %llu", &memory_limit, &kept, &process_limit) == 3;
+  fclose(file);
+  if (!complete) return;
+  write_number(base, "memory.max", memory_limit);
+  write_number(base, "pids.max", 2 * process_limit);
+  snprintf(agent, sizeof agent, "%s/agent", parent);
+  write_number(agent, "memory.min", kept);
+}
+
 const char *groups_begin(char *fault, size_t length) {
   if (!find_parent() && !(mount_beside_v1() && find_parent())) {
     snprintf(fault, length, "cgroup v2 is not mounted");
@@ -167,23 +192,25 @@ const char *groups_begin(char *fault, size_t length) {
   write_to(base, "cgroup.subtree_control", "+cpu");
   write_to(base, "cgroup.subtree_control", "+memory");
   write_to(base, "cgroup.subtree_control", "+pids");
+  apply_limits();
   return base;
 }
 
 static uint64_t number_in(const struct group *group, const char *file, const char *key) {
-  char path[PATH_MAX], line[128];
+  char path[PATH_MAX];
   snprintf(path, sizeof path, "%s/%s/%s", base, group->name, file);
-  FILE *lines = fopen(path, "re");
-  if (lines == NULL) return 0;
-  unsigned long long value = 0;
-  const size_t length = strlen(key);
-  while (fgets(line, sizeof line, lines) != NULL) {
-    if (strncmp(line, key, length) != 0) continue;
-    sscanf(line + length, "%llu", &value);
-    break;
-  }
-  fclose(lines);
-  return value;
+  return cgroup_number(path, key);
+}
+
+struct limits_reached group_limits_reached(struct group *group) {
+  const struct limits_reached reached = {
+      .memory = number_in(group, "memory.events", "oom_kill ") > 0,
+      .processes = process_limit > 0 && number_in(group, "pids.events", "max ") > 0,
+      .memory_limit = memory_limit,
+      .process_limit = process_limit};
+  /* The counters cannot be reset, so the next job must not get this group. */
+  if (reached.memory || reached.processes) group->killed = true;
+  return reached;
 }
 
 void group_usage(const struct group *group, uint64_t *processor, uint64_t *memory) {
@@ -214,6 +241,7 @@ static struct group *make(void) {
   snprintf(group->name, sizeof group->name, "%u", ++made);
   snprintf(path, sizeof path, "%s/%s", base, group->name);
   if (mkdir(path, 0755) == 0) {
+    if (process_limit > 0) write_number(path, "pids.max", process_limit);
     group->directory = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     group->kill = openat(group->directory, "cgroup.kill", O_WRONLY | O_CLOEXEC);
     const bool can_kill = group->kill >= 0 || errno == ENOENT;

@@ -29,6 +29,15 @@ void group_kill(struct group *group);
 void group_return(struct group *group, uint64_t processor);
 /* Returns the CPU time in µs and the memory in bytes, without page cache. The memory is 0 if the kernel does not account for it. */
 void group_usage(const struct group *group, uint64_t *processor, uint64_t *memory);
+
+/* A limit is 0 if the node has none. */
+struct limits_reached {
+  bool memory, processes;
+  unsigned long long memory_limit, process_limit;
+};
+/* Returns whether the kernel has killed a process of the group for its memory, or has refused it a process. */
+struct limits_reached group_limits_reached(struct group *group);
+
 /* Appends the path of the group's directory. */
 void group_add_path(const struct group *group, struct buffer *buffer);
 

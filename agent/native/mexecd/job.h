@@ -26,6 +26,8 @@ struct job {
   int64_t deadline;
   struct job *next, *next_ending;
   bool ending;
+  char *output_file;  /* of a detached job; NULL for others */
+  struct owner owner; /* set only together with `output_file` */
   struct migratable *migratable; /* state for moving the job to another node; NULL unless it was started with --migratable */
 };
 
@@ -54,5 +56,11 @@ bool job_read_output(struct job *job, int stream);
 void job_grant_output(struct job *job, const uint8_t *payload, size_t length);
 /* Handles a WINDOW frame: resizes the job's terminal. */
 void job_resize(const struct job *job, const uint8_t *payload, size_t length);
+
+/* Keeps the output file of a detached job, so that job_report_limits can append to it. */
+void job_remember_output(struct job *job, const struct process *process, const struct owner *owner);
+void job_forget_output(struct job *job);
+/* Tells the user if the ended job has run out of memory or processes. */
+void job_report_limits(const struct job *job);
 
 #endif

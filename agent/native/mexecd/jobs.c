@@ -59,6 +59,7 @@ static void free_job(struct job *job) {
   close_endpoint(&job->out[1]);
   if (job->rest >= 0) close(job->rest);
   if (job->migratable != NULL) migratable_free(job);
+  job_forget_output(job);
   free(job->input.data);
   free(job);
 }
@@ -128,7 +129,8 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable) {
   }
   struct job *job = new_job(id);
   const bool started = migratable ? migratable_start(job, &process, &owner) : job_start(job, &process, &owner);
-  if (!started) refuse(id, "cannot start the job");
+  if (started) job_remember_output(job, &process, &owner);
+  else refuse(id, "cannot start the job");
   process_free(&process);
   if (!started) {
     free_job(job);
@@ -151,6 +153,7 @@ static void end_job(struct job *job) {
   buffer_add64(&words, job->consumed);
   buffer_add64(&words, processor);
   buffer_add64(&words, (uint64_t)usage->ru_maxrss);
+  job_report_limits(job);
   tell(FRAME_EXIT, job->id, buffer_bytes(&words), words.length);
   free(words.data);
   remove_job(job, processor);

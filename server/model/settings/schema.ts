@@ -6,6 +6,7 @@ import { fingerprintForm, fingerprintPattern } from "./tpm-fingerprint.ts";
 import { timeZoneForm, timeZonePattern } from "../time-zone.ts";
 import { contentError } from "./file-content.ts";
 import { choice, flag, read, thing, whole, words } from "./field-types.ts";
+import { limitSettings } from "./limits.ts";
 import { recoverySettings } from "./recovery-schema.ts";
 import { mountOptionSyntax } from "./mount-options.ts";
 import {
@@ -437,6 +438,8 @@ export const settingsSchema = z.strictObject(
     files: named(cleanPath, file, "files"),
     /** Health checks, keyed by name: the site's own, and changes to the built-in ones. */
     healthChecks: named(name, healthCheck, "health checks"),
+    /** What users may take of the node's memory and processes. */
+    limits: limitSettings.exactOptional(),
     /** How the node returns to service after a crash or a hang. */
     recovery: recoverySettings.exactOptional(),
     /** The node's part in Slurm. It takes effect after `provision slurm enable`. */

@@ -21,6 +21,13 @@ it("describes a node by its reported hardware and its groups", () => {
   );
 });
 
+it("offers jobs no more memory than the node's limits allow", () => {
+  const line = (memoryBytes: number): string =>
+    nodeLine({ hardware: { cpu, memoryBytes }, reservedMemory: { kibibytes: 196_608, percent: 2 } }) ?? "";
+  assert.match(line(2 ** 30), / RealMemory=800$/);
+  assert.match(line(2 ** 36), / RealMemory=62256$/);
+});
+
 it("counts only CPUs for a node that has not reported or has unequal cores", () => {
   assert.equal(nodeLine({}), "NodeName=n1 NodeAddr=10.0.0.2 CPUs=1");
   const hybrid = { ...cpu, sockets: 1, cores: 14, threads: 20 };

@@ -24,7 +24,13 @@ async function scene(t: TestContext) {
   const token = rack.credentials.tokenOf(node, rack.credentials.beginBoot(node, Date.now()));
   await rack.credentials.exchange(node, token, hash("sha256", secret));
   const event = (kind: BootEvent["kind"], fields = {}): void =>
-    rack.tracker.record({ kind, mac: node.macs[0], nodeId: node.id, atMs: Date.now(), ...fields } as BootEvent);
+    rack.tracker.record({
+      kind,
+      mac: node.macs[0],
+      nodeId: node.id,
+      atMs: Date.now(),
+      ...fields,
+    } as BootEvent);
   const boot = (): void => {
     event("script", { bytes: 1, known: true });
     for (const kind of ["starting", "root", "up"] as const) event(kind);
@@ -44,10 +50,17 @@ async function scene(t: TestContext) {
     post,
     lose: () => event("lost", { silentMs: 9000 }),
     report: async (...incidents: Partial<IncidentReport>[]) => {
-      const complete = incidents.map((each) => ({ kind: "oom", message: "m", count: 1, ageSeconds: 0, ...each }));
+      const complete = incidents.map((each) => ({
+        kind: "oom",
+        message: "m",
+        count: 1,
+        ageSeconds: 0,
+        ...each,
+      }));
       return (await post(secret, { id: randomUUID(), incidents: complete })).status;
     },
-    datagram: (text: string, address: string = node.ip) => rack.heartbeats.receive(Buffer.from(text), address),
+    datagram: (text: string, address: string = node.ip) =>
+      rack.heartbeats.receive(Buffer.from(text), address),
     restart: async () => {
       await rack.close();
       rack = await open();
@@ -56,11 +69,20 @@ async function scene(t: TestContext) {
     events: async () => {
       await rack.incidents.flush();
       await rack.tracker.flush();
-      return (await rack.store.newestEvents(2000)).flatMap(({ event: each }) => (each.kind === "incident" ? each.incident : []));
+      return (await rack.store.newestEvents(2000)).flatMap(({ event: each }) =>
+        each.kind === "incident" ? each.incident : [],
+      );
     },
     why: async (summary: string) =>
       withIncidentFindings(
-        { subject: "n1", phase: rack.tracker.stateOf(node).phase, summary, steps: [], findings: [], tryNext: [] },
+        {
+          subject: "n1",
+          phase: rack.tracker.stateOf(node).phase,
+          summary,
+          steps: [],
+          findings: [],
+          tryNext: [],
+        },
         await rack.incidents.of(node),
         { bootId: rack.tracker.lastBootOf(node)?.id, nowMs: Date.now() },
       ),
@@ -72,7 +94,9 @@ test("an incident is stored once although a response is lost and both the agent 
   const file = `${temporaryDirectory(t)}/incidents`;
   const agent = (post: (secret: string, body: object) => Promise<Response>): IncidentQueue =>
     new IncidentQueue({ file, post, uptimeSeconds: () => 100, say: () => undefined });
-  const first = agent((secret, body) => head.post(secret, body).then(() => Promise.reject(new Error("reset"))));
+  const first = agent((secret, body) =>
+    head.post(secret, body).then(() => Promise.reject(new Error("reset"))),
+  );
   first.record({ kind: "files", message: "removed 3 files" });
   await first.send(head.secret);
   first.record({ kind: "job", message: "killed" });
@@ -109,7 +133,10 @@ test("a panic from netconsole explains the silence and the next boot, also after
   const head = await scene(t);
   assert.equal(await head.datagram(panicRecord), undefined);
   head.lose();
-  assert.equal((await head.why(`lost: ${silenceCauses.unknown}`)).summary, `lost: kernel panic: ${panicText}`);
+  assert.equal(
+    (await head.why(`lost: ${silenceCauses.unknown}`)).summary,
+    `lost: kernel panic: ${panicText}`,
+  );
   await head.restart();
   head.boot();
   assert.equal((await head.why("up")).summary, `up; the previous boot ended in a kernel panic: ${panicText}`);
@@ -136,7 +163,9 @@ test("a forged panic is ignored while the node is up, and withdrawn when the nod
   assert.deepEqual(await head.events(), ["panic"]);
   head.time.elapsedMs += 36_000;
   head.event("returned");
-  assert.deepEqual(await head.stored(), ["silence: the head received no heartbeat for 45 s; the node then continued without a reboot"]);
+  assert.deepEqual(await head.stored(), [
+    "silence: the head received no heartbeat for 45 s; the node then continued without a reboot",
+  ]);
 });
 
 test("only a boot that follows no shutdown is an unexpected restart, and a watchdog's status explains it", async (t) => {

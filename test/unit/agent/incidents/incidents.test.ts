@@ -35,7 +35,8 @@ function scene(t: TestContext) {
   return { root, time, start, write, sent };
 }
 
-const records = (...texts: string[]): string[] => texts.map((text, index) => `3,${index},5000000,-;${text}\n SUBSYSTEM=x\n`);
+const records = (...texts: string[]): string[] =>
+  texts.map((text, index) => `3,${index},5000000,-;${text}\n SUBSYSTEM=x\n`);
 const userName = (uid: string): string | undefined => (uid === "2001" ? "alice" : undefined);
 const oomKill = (name: string): string =>
   `Memory cgroup out of memory: Killed process 812 (${name}) total-vm:409600kB, anon-rss:204800kB, file-rss:0kB, shmem-rss:0kB, UID:2001 pgtables:452kB oom_score_adj:0`;
@@ -44,7 +45,11 @@ test("a flood is merged and paced, loses no count, and works without a writable 
   const { root, time, start, sent } = scene(t);
   const queue = start(join(root, "missing/incidents"));
   for (let count = 1; count <= 1000; count++) queue.record({ kind: "disk", message: `${count}` });
-  assert.deepEqual(await sent(queue), ["disk error: 1", "disk error: 2", "disk error: 1000 (the last of 998)"]);
+  assert.deepEqual(await sent(queue), [
+    "disk error: 1",
+    "disk error: 2",
+    "disk error: 1000 (the last of 998)",
+  ]);
   let batches = 1;
   for (let round = 0; round < 50; round++) {
     queue.record({ kind: "job", message: "x".repeat(9000) });
@@ -99,8 +104,14 @@ test("pstore and the watchdog's status are reported once in a boot, and the reco
   const { root, start, write, sent } = scene(t);
   const oops = "<4>[   61.1] Oops: Oops: 0002 [#1] SMP\n<4>[   61.1] RIP: 0010:bad_init+0x9/0x20 [bad]\n";
   write("sys/fs/pstore/dmesg-efi_pstore-170000000001001", `Oops#1 Part1\n${oops}`);
-  write("sys/fs/pstore/dmesg-efi_pstore-170000000001002", "Panic#2 Part1\n<0>[   61.2] Kernel panic - not syncing: Fatal exception\n");
-  write("sys/fs/pstore/dmesg-efi_pstore-170000000002002", `Panic#2 Part2\n<8>[ 1.0] Kernel panic - not syncing: false\n${oops}`);
+  write(
+    "sys/fs/pstore/dmesg-efi_pstore-170000000001002",
+    "Panic#2 Part1\n<0>[   61.2] Kernel panic - not syncing: Fatal exception\n",
+  );
+  write(
+    "sys/fs/pstore/dmesg-efi_pstore-170000000002002",
+    `Panic#2 Part2\n<8>[ 1.0] Kernel panic - not syncing: false\n${oops}`,
+  );
   write("sys/fs/pstore/mce-erst-1", "not a log");
   write("sys/class/watchdog/watchdog0/bootstatus", "0\n");
   write("sys/class/watchdog/watchdog1/bootstatus", "32\n");
@@ -121,7 +132,11 @@ test("an agent reports that its predecessor was killed, but not that it was stop
   const { root, start, sent } = scene(t);
   const run = async (isStopped: boolean): Promise<string[]> => {
     const [queue, stop] = [start(), new AbortController()];
-    await watchIncidents(queue, { url: "", root, stateDirectory: root, run: () => assert.fail(), say }, stop.signal);
+    await watchIncidents(
+      queue,
+      { url: "", root, stateDirectory: root, run: () => assert.fail(), say },
+      stop.signal,
+    );
     if (isStopped) stop.abort();
     return sent(queue);
   };
@@ -146,10 +161,18 @@ test("netconsole follows the route to the head and the setting, and leaves the s
       },
       say,
     });
-  const check = async (netconsole: Netconsole): Promise<string[]> => (await netconsole.check(), calls.splice(0));
-  const gatewayAt = (mac: string): void => write("proc/net/arp", `IP address\n192.168.7.1      0x1         0x2         ${mac}     *        bond0\n`);
-  const load = (mac: string): string => `modprobe netconsole oops_only=1 netconsole=+@/bond0,8080@10.0.1.1/${mac}`;
-  write("proc/net/route", "Iface\neth9\t00000000\t0109A8C0\t0003\t0\t0\t0\t00000000\nbond0\t0001000A\t0107A8C0\t0003\t0\t0\t9\t00FFFFFF\n");
+  const check = async (netconsole: Netconsole): Promise<string[]> => (
+    await netconsole.check(),
+    calls.splice(0)
+  );
+  const gatewayAt = (mac: string): void =>
+    write("proc/net/arp", `IP address\n192.168.7.1      0x1         0x2         ${mac}     *        bond0\n`);
+  const load = (mac: string): string =>
+    `modprobe netconsole oops_only=1 netconsole=+@/bond0,8080@10.0.1.1/${mac}`;
+  write(
+    "proc/net/route",
+    "Iface\neth9\t00000000\t0109A8C0\t0003\t0\t0\t0\t00000000\nbond0\t0001000A\t0107A8C0\t0003\t0\t0\t9\t00FFFFFF\n",
+  );
   gatewayAt("52:54:00:00:00:aa");
   const agent = start();
   assert.deepEqual(await check(agent), []);

@@ -1,0 +1,87 @@
+import { formatBytes } from "../../common/sizes.ts";
+import type { Holding, RamStore } from "./ram-stores.ts";
+
+export type FileCleanerDeps = {
+  store: RamStore;
+  keepSeconds: number;
+  /** Returns the users who have a process now. */
+  presentUsers: () => ReadonlySet<number>;
+  userName: (uid: number) => string;
+  /** Reads a monotonic clock. */
+  nowMs: () => number;
+  removed: (message: string) => void;
+};
+
+/** Lower IDs belong to services, whose files are not a job's leftovers. */
+const firstUser = 1000;
+
+/** A store is full from this share on. The files of absent users then go sooner, and smaller amounts count. */
+const fullShare = 0.9;
+const fullKeepSeconds = 30;
+const leastShare = { full: 0.01, otherwise: 0.1 };
+
+/** Looking through many files takes CPU time from jobs, so it may take at most this part of the time. */
+const searchShare = 0.01;
+
+/** Removes what absent users have left in one store, so that it does not take the space or the memory of the next user. */
+export class FileCleaner {
+  readonly #deps: FileCleanerDeps;
+  /** When each user was last seen with a process, or first seen with files. */
+  readonly #seenAtMs = new Map<number, number>();
+  #holdings: readonly Holding[] = [];
+  #search = { usedShare: 0, nextAtMs: -Infinity };
+
+  constructor(deps: FileCleanerDeps) {
+    this.#deps = deps;
+  }
+
+  /** It is called every few seconds, and reads only one counter while the store is nearly empty. */
+  async check(): Promise<void> {
+    const { store, nowMs, presentUsers } = this.#deps;
+    const usedShare = store.usedShare();
+    if (usedShare < leastShare.otherwise) {
+      this.#seenAtMs.clear();
+      this.#search.usedShare = 0;
+      return;
+    }
+    const isFull = usedShare >= fullShare;
+    if (usedShare !== this.#search.usedShare && nowMs() >= this.#search.nextAtMs) await this.#findHoldings();
+    for (const uid of presentUsers()) this.#seenAtMs.set(uid, nowMs());
+    if (!this.#holdings.some((holding) => this.#isDue(holding, isFull))) return;
+
+    // The list may be old, and a user may have returned during the search.
+    await this.#findHoldings();
+    for (const holding of this.#holdings.filter((each) => this.#isDue(each, isFull))) {
+      if (!presentUsers().has(holding.uid)) await this.#remove(holding, isFull);
+      // Files that cannot be removed are tried again only after another wait.
+      this.#seenAtMs.set(holding.uid, nowMs());
+    }
+  }
+
+  async #findHoldings(): Promise<void> {
+    const { store, nowMs } = this.#deps;
+    const [startMs, usedShare] = [nowMs(), store.usedShare()];
+    this.#holdings = (await store.holdings()).filter(({ uid }) => uid >= firstUser);
+    this.#search = { usedShare, nextAtMs: startMs + (nowMs() - startMs) / searchShare };
+    const holders = new Set(this.#holdings.map(({ uid }) => uid));
+    for (const uid of this.#seenAtMs.keys()) if (!holders.has(uid)) this.#seenAtMs.delete(uid);
+    for (const uid of holders) if (!this.#seenAtMs.has(uid)) this.#seenAtMs.set(uid, nowMs());
+  }
+
+  #isDue({ uid, share }: Holding, isFull: boolean): boolean {
+    const { keepSeconds, nowMs } = this.#deps;
+    const waitMs = 1000 * (isFull ? Math.min(keepSeconds, fullKeepSeconds) : keepSeconds);
+    const absentMs = nowMs() - (this.#seenAtMs.get(uid) ?? Infinity);
+    return share >= (isFull ? leastShare.full : leastShare.otherwise) && absentMs >= waitMs;
+  }
+
+  async #remove({ uid, bytes, remove }: Holding, wasFull: boolean): Promise<void> {
+    const { store, userName, removed } = this.#deps;
+    await remove();
+    const left = (await store.holdings()).find((each) => each.uid === uid);
+    if (left !== undefined && left.bytes >= bytes) return;
+    const size = formatBytes(Math.round(bytes - (left?.bytes ?? 0)));
+    const what = `${size} that user ${userName(uid)} had left`;
+    removed(wasFull ? `${store.name} was full; removed ${what} there` : `removed ${what} in ${store.name}`);
+  }
+}

@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
+import { greedy } from "../../support/greedy-scripts.ts";
+import { labJobs } from "../../support/lab-jobs.ts";
+import { longTest } from "../../support/long-test.ts";
+
+/** Declares the tests of the limits for users. The lab must have n001 up, and it is in service again afterwards. */
+export function testLimits(rack: BootLab): void {
+  const { lab, provision, on, nodeOf, why, paths } = rack;
+  const jobs = labJobs(rack);
+  const asBob = (script: string) => lab("ssh", "n001", "--user", "bob", "--", script);
+  const mexec = (...words: string[]) => jobs.run("mexec", ["-n", "n001", ...words]);
+  const story = async (): Promise<string> => (await provision("why", "n001")).stdout;
+  const waitFor = (what: string, holds: () => Promise<boolean>): Promise<true> =>
+    eventually(what, 240, async () => (await holds()) || undefined, story);
+  const waitForFinding = (pattern: RegExp): Promise<true> =>
+    waitFor(`why matches ${pattern}`, async () => pattern.test((await why("n001")).findings.join("\n")));
+  const services = (): Promise<string> =>
+    on("n001", "systemctl show -p MainPID ssh systemd-networkd systemd-logind provision-agent");
+
+  test("a user fills /tmp and /var/tmp: the node gets updates, removes the files and runs the next job", async () => {
+    expectSuccess(await lab("add-user", "bob"), ["lab add-user"]);
+    const before = await services();
+    // The process in the background keeps the files from being removed until the update has been checked.
+    const filled = await asBob(
+      `${greedy.files("/tmp", "/var/tmp")}; sleep 3600 >/dev/null 2>&1 & cat /proc/self/cgroup`,
+    );
+    assert.equal(filled.stderr.match(/No space left on device/g)?.length, 2, filled.stderr);
+    assert.equal(filled.stdout, "0::/user.slice/provision-logins.service/user-bob");
+
+    expectSuccess(await provision("set-node", "n001", "--setting", "files./etc/full.content=new"), [
+      "set-node",
+    ]);
+    await waitFor("the update arrives", async () => (await on("n001", "cat /etc/full || true")) === "new");
+    expectSuccess(await provision("set-node", "n001", "--unset", "files./etc/full"), ["set-node"]);
+    await waitForFinding(/\/var\/tmp.*full/);
+
+    await on("n001", "echo 1 >/sys/fs/cgroup/user.slice/provision-logins.service/user-bob/cgroup.kill");
+    await waitForFinding(/ \/tmp was full; removed [\d.]+ MiB that user bob had left/);
+    await waitForFinding(/\/var\/tmp was full; removed/);
+    const next = ["sh", "-c", "head -c 8M /dev/zero >/var/tmp/next && rm /var/tmp/next"];
+    await waitFor("a job runs", async () => (await mexec(...next)).exitCode === 0);
+    assert.equal((await nodeOf("n001")).phase, "up");
+    assert.equal(await services(), before);
+  });
+
+  test("a job that allocates without end is killed alone, and says where and why", async () => {
+    const before = await services();
+    const killed = await mexec("sh", "-c", greedy.memory);
+    assert.equal(killed.signal, "SIGKILL");
+    assert.match(killed.stderr, /^mexec: n001: out of memory: .* may use \d+ MiB$/);
+    assert.equal((await mexec("true")).stderr, "");
+    await waitForFinding(/out of memory: .*tail/);
+    assert.equal(await services(), before);
+  });
+
+  longTest("a local job, a detached job and a flood of processes are explained too", {}, async () => {
+    const local = await asBob(`cd /tmp && mexec sh -c '${greedy.memory}'`);
+    assert.match(local.stderr, /^mexec: n001: out of memory/m);
+    expectSuccess(await asBob(`mexec -n n002 --detach sh -c '${greedy.memory}'`), ["mexec --detach"]);
+    await waitFor("the output file has the notice", async () =>
+      /^mexec: n002: out of memory/.test(await on("n001", `cat /home/bob/mexec.out || true`)),
+    );
+    assert.match(readFileSync(`${paths.home}/bob/mexec.out`, "utf8"), /MiB\n$/);
+    assert.match((await mexec("sh", "-c", greedy.processes)).stderr, /^mexec: n001: too many processes/m);
+  });
+
+  longTest(
+    "the services survive a job that takes the memory which full file systems have left",
+    {},
+    async () => {
+      const before = await services();
+      await asBob(
+        `${greedy.files("/dev/shm")}; for each in /tmp /var/tmp; do head -c 20M /dev/zero >$each/large; done`,
+      );
+      assert.match((await mexec("sh", "-c", greedy.memory)).stderr, /^mexec: n001: out of memory/);
+      assert.equal(await services(), before);
+      await on("n001", "rm -f /dev/shm/large* /tmp/large /var/tmp/large");
+    },
+  );
+}
