@@ -53,12 +53,14 @@ export function connectHead(url: string, authority?: () => string): HeadClient {
   const agent = new Agent({ keepAlive: true, maxFreeSockets: 1 });
   // A handshake continues when its request has timed out, and leaves its connection to the next request.
   let handshake: Promise<void> | undefined;
-  const started = (pending: Promise<unknown>): void => {
+  const finish = async (pending: Promise<unknown>): Promise<void> => {
+    await Promise.allSettled([pending]);
     // The connection enters the agent's pool within one iteration of the event loop.
-    handshake = Promise.allSettled([pending]).then(async () => {
-      await setImmediate();
-      handshake = undefined;
-    });
+    await setImmediate();
+    handshake = undefined;
+  };
+  const started = (pending: Promise<unknown>): void => {
+    handshake = finish(pending);
   };
   if (authority !== undefined) useHeadTls(agent, () => ({ url, authority: authority() }), started);
   const base = url.replace(/\/+$/, "");

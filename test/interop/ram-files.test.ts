@@ -34,7 +34,11 @@ test("a user's files are removed whatever their names and modes are, and no link
   const holding = (await store.holdings()).find(({ uid }) => uid === 2001);
   assert.deepEqual([holding?.bytes, holding?.share], [2 ** 21, 0.5]);
   await holding?.remove();
-  assert.deepEqual(readdirSync(directory, { recursive: true }).sort(), [".X11-unix", "of-other", "of-root"]);
+  assert.deepEqual(readdirSync(directory, { recursive: true, encoding: "utf8" }).toSorted(), [
+    ".X11-unix",
+    "of-other",
+    "of-root",
+  ]);
   assert.equal(statSync(join(parent, "kept/file")).mode & 0o777, 0o400);
 });
 

@@ -89,7 +89,10 @@ export class HeartbeatServer {
     const { directory, nodeReports } = this.#deps;
     // A netconsole record begins with a digit, and a heartbeat with a control character.
     const message = (bytes[0] ?? 0) >= 0x30 ? parseKernelRecord(bytes.toString("latin1")) : undefined;
-    if (message !== undefined) return void nodeReports.kernelMessage(address, message);
+    if (message !== undefined) {
+      nodeReports.kernelMessage(address, message);
+      return undefined;
+    }
     const node = directory.byId(claimedNodeId(bytes) ?? -1);
     const sender = node && this.#senderOf(node);
     if (node === undefined || sender === undefined) return this.#reject();

@@ -61,7 +61,7 @@ export function testLimits(rack: BootLab): void {
     assert.match(local.stderr, /^mexec: n001: out of memory/m);
     expectSuccess(await asBob(`mexec -n n002 --detach sh -c '${greedy.memory}'`), ["mexec --detach"]);
     await waitFor("the output file has the notice", async () =>
-      /^mexec: n002: out of memory/.test(await on("n001", `cat /home/bob/mexec.out || true`)),
+      (await on("n001", `cat /home/bob/mexec.out || true`)).startsWith("mexec: n002: out of memory"),
     );
     assert.match(readFileSync(`${paths.home}/bob/mexec.out`, "utf8"), /MiB\n$/);
     assert.match((await mexec("sh", "-c", greedy.processes)).stderr, /^mexec: n001: too many processes/m);
