@@ -279,7 +279,6 @@ longTest(
 // The later tests of logins, live updates and restarts of the head then run with the new secrets.
 testRotation(rack);
 testAccounts(rack);
-testLimits(rack);
 testMounts(rack);
 testLocks(rack);
 testRoots(rack);
@@ -317,10 +316,15 @@ test("why says of a healthy node that it is up, with every step of its boot", as
     for (const step of steps) assert.equal(step.state, "done", `${name}: ${step.step}`);
     // On a slow host, an emulated node can miss its heartbeats for a while.
     const wasLost = (await eventsOf(name)).some(({ kind }) => kind === "lost");
-    const findings = answer.findings.filter((finding) => !(wasLost && finding.includes("has lost contact")));
+    const findings = answer.findings.filter(
+      (each) => !(wasLost && /has lost contact|ago, silence/.test(each)),
+    );
     assert.deepEqual(findings, []);
   }
 });
+
+// These tests leave incidents among the findings of `why`.
+testLimits(rack);
 
 longTest(
   "a machine that is nobody's waits, why says so, and it boots once it is added, over a head that is killed",
