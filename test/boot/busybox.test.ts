@@ -80,6 +80,13 @@ test(
         "1",
       );
       assert.equal(await on(node, "cat /sys/class/watchdog/watchdog0/state"), "active");
+      assert.match(
+        await on(
+          node,
+          "cd /sys/fs/cgroup; cat /proc/$(pidof -s dropbear)/cgroup logins/memory.max; stat -f -c %T /var/tmp",
+        ),
+        /^0::\/(?:logins)?\n\d+\ntmpfs$/,
+      );
       assert.match(await on(node, "ip -4 addr show scope global | tail -1"), /valid_lft forever/);
       assert.equal(
         await on(node, "ps | grep -c '[u]dhcpc -f'; stat -c %a /run/provision/agent.pid"),

@@ -224,6 +224,16 @@ test("drain --now cancels the node's Slurm jobs", long, async () => {
   await run("undrain", "n001");
 });
 
+test("Slurm's jobs together have the node's limits for users", long, async () => {
+  const [memory, , processes] = (await on("n001", "cat /run/provision/limits")).split(" ").map(Number);
+  const scope = 'cd /sys/fs/cgroup$(sed "s/^0:://; s/[.]scope.*/.scope/" /proc/self/cgroup)';
+  const limits = await onHead("srun", "-w", "n001", "sh", "-c", `${scope}; cat memory.max pids.max`);
+  const [memoryMax = 0, pidsMax] = limits.split("\n").map(Number);
+  // The kernel rounds the limit down to whole pages.
+  assert.ok(Math.abs(memoryMax - (memory ?? 0)) < 4096, limits);
+  assert.equal(pidsMax, 2 * (processes ?? 0));
+});
+
 test("a job is kept to its memory, and can lock any amount of it", long, async () => {
   const fill = "head -c 150M /dev/zero | tail -n 1 >/dev/null";
   await assert.rejects(onHead("srun", "--mem=64M", "sh", "-c", fill), /Out Of Memory|oom_kill/);
@@ -283,7 +293,7 @@ test("with restricted logins, a user's session needs a job and becomes part of i
   await onHead("scancel", "--me");
   await enable("--no-restrict-logins");
   await statesAre(bothIdle);
-  await loginGives(/ssh/);
+  await loginGives(/provision-logins\.service\/user-ada/);
 });
 
 test("an idle node powers off, and srun brings it back", long, async () => {
