@@ -1,4 +1,4 @@
-import type { BootEvent, BootEventKind } from "./boot-event.ts";
+import type { BootEventKind } from "./boot-event.ts";
 
 /** An incident (common/incidents.ts) as the head stores it. */
 export type StoredIncident = {
@@ -23,7 +23,6 @@ export function isUnconfirmedCrash({ kind, batch, nextBoot }: StoredIncident): b
 /** An event that shows whether a node's system was starting, running or being stopped on purpose. */
 export type Milestone = { kind: BootEventKind; bootId: number };
 
-/** A `script` event is a milestone too if it begins a fast reboot. */
 export const milestoneKinds: readonly BootEventKind[] = [
   "starting",
   "root",
@@ -33,7 +32,3 @@ export const milestoneKinds: readonly BootEventKind[] = [
   "powered-off",
   "reset",
 ];
-
-export function isMilestone(event: BootEvent): boolean {
-  return milestoneKinds.includes(event.kind) || (event.kind === "script" && event.kexec === true);
-}

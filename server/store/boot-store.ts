@@ -5,7 +5,7 @@ import type { Mac } from "../lib/mac.ts";
 import { inBatches } from "../lib/steps.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Boot, BootFacts, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
-import { isMilestone, type Milestone, milestoneKinds } from "../model/incident.ts";
+import { type Milestone, milestoneKinds } from "../model/incident.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
@@ -170,17 +170,17 @@ export class BootStore {
 
   /** Returns a node's last milestone with a sequence number below `before`. */
   async lastMilestone(nodeId: number, before: number): Promise<Milestone | undefined> {
-    const rows = await this.#database.db
+    const row = await this.#database.db
       .selectFrom("boots")
       .innerJoin("boot_events", "boot_events.boot_id", "boots.id")
       .selectAll("boot_events")
       .where("boots.node_id", "=", nodeId)
       .where("sequence", "<", before)
-      .where("kind", "in", [...milestoneKinds, "script"])
+      .where("kind", "in", milestoneKinds)
       .orderBy("sequence", "desc")
-      .limit(50)
-      .execute();
-    const last = rows.map((row) => eventFromRow(row, this.#database)).find(({ event }) => isMilestone(event));
+      .limit(1)
+      .executeTakeFirst();
+    const last = row && eventFromRow(row, this.#database);
     return last && { kind: last.event.kind, bootId: last.bootId };
   }
 

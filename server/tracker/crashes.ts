@@ -6,7 +6,12 @@ import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { RecordedEvent } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
-import { isMilestone, isUnconfirmedCrash, type Milestone, type StoredIncident } from "../model/incident.ts";
+import {
+  isUnconfirmedCrash,
+  type Milestone,
+  milestoneKinds,
+  type StoredIncident,
+} from "../model/incident.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { IncidentLog } from "./incidents.ts";
 import type { Tracker } from "./tracker.ts";
@@ -65,7 +70,7 @@ export class CrashWatch {
     if (node === undefined) return;
     if (event.kind === "lost") this.#silentSince.set(node.id, elapsedMs() - event.silentMs);
     if (this.#output.has(node.id) && tracker.stateOf(node).phase !== "up") this.#storePanic(node);
-    if (!isMilestone(event)) return;
+    if (!milestoneKinds.includes(event.kind)) return;
     const before = this.#milestones.get(node.id);
     this.#milestones.set(node.id, { kind: event.kind, bootId });
     if (event.kind === "returned") this.#returned(node);

@@ -175,8 +175,8 @@ test("only a boot that follows no shutdown is an unexpected restart, and a watch
   head.lose();
   head.event("powered-off", { by: "root" });
   head.boot();
+  head.event("stopping");
   head.event("script", { bytes: 1, known: true, kexec: true });
-  head.lose();
   await head.restart();
   head.boot();
   // Anyone can cause a boot request, so it proves no restart.

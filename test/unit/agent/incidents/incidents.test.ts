@@ -76,7 +76,7 @@ test("kernel messages become incidents once, also when a restarted agent reads t
   const first = start();
   queueKernelIncidents(first, log.slice(0, 1), userName);
   assert.deepEqual(await sent(first), [
-    "out of memory: the kernel killed process 812 (tail) of user alice, which used 200.0 MiB, because a memory limit was reached",
+    "out of memory: the kernel killed process 812 (tail) of user alice, which used 200 MiB, because a memory limit was reached",
   ]);
   const second = start();
   queueKernelIncidents(second, log, userName);
