@@ -89,6 +89,21 @@ test("text from nodes and from the URL stays text on every page", async (t) => {
   }
 });
 
+test("an incident appears as text in a node's diagnosis, in its events and in the overview", async (t) => {
+  const { core, logIn } = await serveDashboard(t);
+  offer(core, "52:54:00:00:00:01");
+  const incidents = [{ kind: "oom", message: "killed <x-evil>\u001B", count: 2, ageSeconds: 0 }];
+  await core.incidents.reported(nodeOf(core, "n1"), { id: "batch", incidents });
+  const viewer = await logIn("viewer");
+  // The node's page has a finding and an event. The overview has the event and its tooltip.
+  for (const path of ["/nodes/n1", "/"]) {
+    const { text } = await viewer.get(path);
+    const shown = text.match(/out of memory: killed &lt;x-evil&gt;\S* \(the last of 2\)/g);
+    assert.equal(shown?.length, 2, `${path}: ${text}`);
+    assert.ok(!text.includes("<x-evil") && !text.includes("\u001B"), path);
+  }
+});
+
 test("no template turns off escaping or has inline code", () => {
   const directory = templateDirectory("web");
   const files = globSync("**/*.hbs", { cwd: directory });
