@@ -1,3 +1,4 @@
+import { problemText } from "../../common/contract.ts";
 import { type FailedCheck, failuresText, unhealthyText } from "../model/health.ts";
 import type { WhyResponse } from "../model/responses/boots.ts";
 
@@ -12,9 +13,13 @@ export function withHealthFindings(
     ...alarms.map((check) => `the health check ${check} fails on most nodes, so it drains none`),
   ];
   if (unhealthy === undefined) return { ...answer, findings };
+  // The line about the drain replaces the problems that have the same text.
+  const repeated = new Set(
+    unhealthy.map(({ check, message }) => problemText({ kind: "check", subject: check, message })),
+  );
   return {
     ...answer,
     summary: `${answer.summary}; it ${unhealthyText(unhealthy)}`,
-    findings: [...findings, `drained for ${failuresText(unhealthy)}`],
+    findings: [...findings.filter((line) => !repeated.has(line)), `drained for ${failuresText(unhealthy)}`],
   };
 }

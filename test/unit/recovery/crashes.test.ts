@@ -23,7 +23,9 @@ test("the third crash drains a node before its report is answered, until it has 
   head = await head.restart();
   await repeat(head, 1, 300, () => head.crash("n1"));
   assert.deepEqual(await head.closed(), ["n1"]);
-  assert.match(await head.why("n1"), /restarted unexpectedly 3 times within 60 min[^]*provision undrain n1/);
+  const why = await head.why("n1");
+  assert.match(why, /restarted unexpectedly 3 times within 60 min[^]*provision undrain n1/);
+  assert.equal(why.match(/restarted unexpectedly/g)?.length, 1, why);
   await head.pass(3000);
   await head.crash("n1");
   await head.pass(3000);
