@@ -26,7 +26,7 @@ JobTimeoutSec=${forceSeconds}
 const watchdogUnit = "provision-reboot-watchdog.service";
 
 /**
- * A watchdog keeps running if it is closed without the character V. If the watchdog daemon feeds softdog, it is told to close it that way.
+ * A watchdog keeps running if it is closed without the character V. If the watchdog daemon feeds softdog, this unit makes it do that.
  * Any other softdog that is already loaded has another owner and limit.
  */
 const watchdog = `[Unit]
