@@ -121,7 +121,7 @@ export function slurmRunner({ client }: SlurmLayout, signal: AbortSignal): RunSl
   };
 }
 
-/** Parses a configuration with the image's own Slurm. Returns its first error message, or undefined if it is valid. */
+/** Parses a configuration with the image's own Slurm. Returns its error messages, or undefined if it is valid. */
 export async function syntaxError(
   layout: SlurmLayout,
   image: SlurmImageRoot,
@@ -144,5 +144,17 @@ export async function syntaxError(
     },
   );
   if (!result.failed) return undefined;
-  return result.stderr.split("\n")[0]?.replace(/^scontrol: (?:error|fatal): /, "") || result.shortMessage;
+  return parseErrorsIn(result.stderr) || result.shortMessage;
+}
+
+/** Returns the messages of scontrol that explain a failure. Slurm also prints the keys that it merely ignores as errors. */
+export function parseErrorsIn(stderr: string): string {
+  const all = stderr
+    .split("\n")
+    .flatMap((line) => line.replace(/^scontrol: (?:(?:error|fatal): )?/, "") || []);
+  const causes = all.filter(
+    (line) =>
+      !/^(?:Ignoring |warning: |Parse error in file |Unable to process configuration file)/i.test(line),
+  );
+  return [...new Set(causes.length > 0 ? causes : all)].slice(0, 10).join("; ");
 }
