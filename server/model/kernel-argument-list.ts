@@ -45,14 +45,19 @@ const comma: ListSyntax["comma"] = (item, next, usesSpaces) => {
   if (value.length === 0 || next.startsWith(`${name}=`)) return "separates";
   if (subOptions.some(([parameter, option]) => parameter.test(item) && option.test(next))) return "joins";
   if (standsAlone.test(next) || takesList.test(next)) return "separates";
-  if (!/^[a-z]/i.test(next)) return "joins";
+  if (!/^[a-z]/i.test(next)) {
+    const isList = takesList.test(item) && !/^console=tty\d+$/.test(item);
+    // Modules take lists of numbers, but a single digit may also be a run level.
+    return isList || /^(?![1-5]$)\d[^=]*$/.test(next) ? "joins" : "unclear";
+  }
   if (next.includes("=")) {
     const takesPairs = /^(?:nfsroot=|rootflags=|root=nfs|pci=|video=|fbcon=|bond=)/.test(item);
     return takesPairs || usesSpaces || value.length > 1 ? "unclear" : "separates";
   }
   // Serial options such as `115200n8` start with a digit. `next` starts with a letter, so it must be a new argument.
   if (item.startsWith("console=tty")) return "separates";
-  return takesNames.test(item) || usesSpaces ? "joins" : "unclear";
+  // Many of the kernel's switches start with "no", but hardly any module does.
+  return takesNames.test(item) && !/^no(?!uveau$)/.test(next) ? "joins" : "unclear";
 };
 
 /** How to split a list of kernel arguments. A single string is split at spaces, like a kernel command line. */

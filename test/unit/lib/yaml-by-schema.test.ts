@@ -58,7 +58,7 @@ describe("kernel arguments in every YAML file", () => {
     ["[isolcpus=nohz,domain,02,4-7]", "isolcpus=nohz,domain,02,4-7"],
     ["[modprobe.blacklist=nouveau,nvidiafb,rd.shell]", "modprobe.blacklist=nouveau,nvidiafb", "rd.shell"],
     ["[pci=realloc,hpiosize=0,selinux=0]", "pci=realloc,hpiosize=0", "selinux=0"],
-    ["[quiet, site.roles=a,b]", "quiet", "site.roles=a,b"],
+    ["[modprobe.blacklist=nvidiafb,nouveau]", "modprobe.blacklist=nvidiafb,nouveau"],
     ["[intel_iommu=on,iommu=pt,tsc=reliable,nosmt]", "intel_iommu=on", "iommu=pt", "tsc=reliable", "nosmt"],
     ["[pci=realloc,nmi_watchdog=0]", "pci=realloc", "nmi_watchdog=0"],
     ["[hugepages=16,nosmt]", "hugepages=16", "nosmt"],
@@ -110,6 +110,10 @@ describe("kernel arguments in every YAML file", () => {
   it("does not guess that an unknown word belongs to a parameter that takes a list", () => {
     for (const written of [
       "tsc=reliable,nosmap",
+      "quiet, net.ifnames=0,nosmap",
+      "modprobe.blacklist=nouveau,nosmap",
+      "selinux=0,3",
+      "console=tty0,3",
       "pci=realloc,site=a",
       "isolcpus=1,2,nosmap",
       "root=LABEL=a,nosmap",
