@@ -6,7 +6,7 @@ import type { ProcessorArchitecture } from "./architecture.ts";
 export type UserRule = { uidMin: number; uidMax: number };
 
 export type Member = {
-  /** 1 to 65,535: the node's number in the inventory, for as long as it is there. 0: the head. */
+  /** 1 to 65,535, or 0 for the head. A node keeps its number until it is removed; another node may then get it. */
   id: number;
   name: string;
   address: string;
@@ -27,7 +27,7 @@ export type Member = {
   rootJobs: boolean;
 };
 
-/** `boot`: of its newest certificate, as far as the head knows; 0: it never had one. */
+/** `boot` is that of the member's newest certificate. Before its first one, it is 0, or above that of the number's earlier holder. */
 export type CertifiedMember = Member & { boot: number };
 
 /** What members know each other by (gossip). `key`: 64 hexadecimal digits. */

@@ -20,6 +20,7 @@ export type FrontendDeps = HaproxyDeps & {
   directory: Directory;
   jobRules: { of: (nodeId: number) => JobRules };
   addressOf: (node: ClusterNode) => string;
+  memberNumberOf: (nodeId: number) => number | undefined;
 };
 
 /** Interval between rounds: the period of gossip, or longer when there are many servers to read. */
@@ -27,7 +28,7 @@ const round = { leastMs: 250, perServerMs: 2 };
 
 /** The HTTP front end. Each round reads HAProxy's state and corrects it, so a new head continues wherever the last one stopped. */
 export class Frontend {
-  readonly loadLink = new LoadLink();
+  readonly loadLink = new LoadLink((nodeId) => this.#deps.memberNumberOf(nodeId));
   readonly #deps: FrontendDeps;
   readonly #haproxy: Haproxy;
   readonly #exclusive = pLimit(1);

@@ -15,6 +15,13 @@ export class LoadLink {
   /** Set until the agent replies, so that nothing more is sent to one that hangs. */
   #onReply: (() => void) | undefined;
 
+  readonly #numberOf: (nodeId: number) => number | undefined;
+
+  /** The agent knows a node by its member number, which `numberOf` returns. */
+  constructor(numberOf = (nodeId: number): number | undefined => nodeId) {
+    this.#numberOf = numberOf;
+  }
+
   /** `send` is undefined while the agent does not run. */
   connect(send: ((message: RequestRates) => void) | undefined): void {
     this.#send = send;
@@ -27,7 +34,12 @@ export class LoadLink {
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, replyWaitMs);
     this.#onReply = resolve;
-    this.#send({ requestRates: [...requestRates] });
+    this.#send({
+      requestRates: [...requestRates].flatMap(([nodeId, rate]): [number, number][] => {
+        const number = this.#numberOf(nodeId);
+        return number === undefined ? [] : [[number, rate]];
+      }),
+    });
     await promise;
     clearTimeout(timer);
   }
@@ -49,7 +61,7 @@ export class LoadLink {
 
   /** Returns the recent load of a node that is alive. */
   loadOf(nodeId: number): KnownLoad | undefined {
-    const load = this.#loads.get(nodeId);
+    const load = this.#loads.get(this.#numberOf(nodeId) ?? -1);
     const isRecent = load !== undefined && load.ageMs + performance.now() - this.#receivedAtMs < maxAgeMs;
     return isRecent && load.state === "alive" ? load : undefined;
   }

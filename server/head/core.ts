@@ -278,7 +278,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     gossipSlowdown: config.cluster.gossipSlowdown,
   });
   const addressOf: Registry["addressOf"] = (node) => registry.addressOf(node);
-  const frontend = new Frontend({ config, directory, jobRules, addressOf, searchPath, log });
+  const memberNumberOf: Registry["numberOf"] = (nodeId) => registry.numberOf(nodeId);
+  const frontend = new Frontend({ config, directory, jobRules, addressOf, memberNumberOf, searchPath, log });
 
   // These render what a node boots.
   const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;

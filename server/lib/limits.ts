@@ -10,6 +10,8 @@ export const limits = {
   inputFileBytes: 16 * mebibyte,
   /** Nodes in the inventory, and names that all ranges of one file expand to. */
   nodes: 200_000,
+  /** Nodes that are members of the cluster at the same time. A member's number has 16 bits in gossip. */
+  members: 65_535,
   groups: 10_000,
   /** HTTP services of the front end. */
   services: 100,
@@ -108,6 +110,13 @@ export function exceedsLimit(limit: number, unit: string): string {
         ? `${limit / 1024} KiB`
         : `${limit.toLocaleString("en-US")} ${unit}`;
   return `exceeds the limit of ${amount}`;
+}
+
+/** Returns the error for text that is too long, or undefined for any other value. It does not quote the text, which may be secret. */
+export function lengthError(value: unknown, longest: number): string | undefined {
+  return typeof value === "string" && value.length > longest
+    ? exceedsLimit(longest, "characters")
+    : undefined;
 }
 
 /** Shortens text for an error message. */

@@ -33,7 +33,7 @@ export type MemberBinding = {
 export type KeptKey = ClusterKey & { retiredAtMs?: number };
 
 /**
- * The gossip keys, newest first. `members` lists the IDs of the nodes that may know the newest key, separated by spaces. During a
+ * The gossip keys, newest first. `members` lists the nodes that may know the newest key (trust/member-numbers.ts). During a
  * rotation, members accept `next` before any of them sends with it.
  */
 export type KeptKeys = { keys: readonly KeptKey[]; members: string; next?: ClusterKey };

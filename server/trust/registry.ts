@@ -11,12 +11,14 @@ import type {
 import { authoritiesVersion, gossipKeysVersion } from "../../common/secrets.ts";
 import { onClockStep, systemClock } from "../lib/clock.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
+import { exceedsLimit, limits } from "../lib/limits.ts";
 import { reconcile } from "../lib/reconcile.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Authority, KeptKeys, MemberBinding } from "../model/trust.ts";
 import { certify, certifyServer, isMemberKey, makeAuthority, successorOf } from "./authority.ts";
 import { acceptedKeys, forMembers, withRetirements } from "./gossip-keys.ts";
+import { assignNumbers, type MemberNumber, numbersText, parseNumbers } from "./member-numbers.ts";
 
 export type TrustStore = {
   authority: (make: () => Authority) => Promise<Authority>;
@@ -44,9 +46,6 @@ export type RegistryDeps = {
   gossipSlowdown?: number;
 };
 
-/** A member's number is 16 bits wide in gossip. */
-const lastMember = 65_535;
-
 /** Who is certified. */
 type Holder = Pick<ClusterNode, "id" | "name" | "ip">;
 
@@ -57,7 +56,8 @@ type Known = {
   version: string;
   keys: Membership["keys"];
   authorities: string;
-  members: readonly Member[];
+  /** By node ID. */
+  members: ReadonlyMap<number, Member>;
   staleAtMs: number;
 };
 
@@ -70,6 +70,8 @@ export class Registry {
   readonly #certifying = new Map<number, Promise<unknown>>();
   #authority: Authority | undefined;
   #kept: KeptKeys = { keys: [], members: "" };
+  /** The parsed form of `#kept.members`, by node ID. */
+  #numbers: ReadonlyMap<number, MemberNumber> = new Map();
   readonly #serially = pLimit(1);
   readonly #known = reconcile({
     inputs: (_nowMs: number) => [...this.#deps.inputs(), this.#given, this.#authority],
@@ -92,6 +94,7 @@ export class Registry {
     // A retirement in the future means that the clock was set back. That key must not stay valid until then.
     const nowMs = systemClock.nowMs();
     this.#kept = withRetirements((await store.keys()) ?? this.#kept, (atMs) => (atMs > nowMs ? 0 : atMs));
+    this.#numbers = parseNumbers(this.#kept.members);
     for (const binding of await store.bindings()) this.#bindings.set(binding.nodeId, binding);
   }
 
@@ -112,9 +115,22 @@ export class Registry {
     if (binding === undefined) return undefined;
     const authority = this.#authority as Authority;
     const { name } = binding.given ?? node;
-    const holder = { id: node.id, name, boot: binding.boot };
+    const id = this.numberOf(node.id);
+    if (id === undefined) return undefined;
+    const holder = { id, name, boot: binding.boot };
     const certificate = certify(holder, request.publicKey, authority);
     return { certificate, authority: this.authorityCertificate() };
+  }
+
+  /** Returns a node's number in certificates and gossip, or undefined if it has none. */
+  numberOf(nodeId: number): number | undefined {
+    return nodeId <= limits.members ? nodeId : this.#numbers.get(nodeId)?.number;
+  }
+
+  /** Returns why a node cannot be a member, or undefined if it can. */
+  limitError(nodeId: number): string | undefined {
+    if (this.numberOf(nodeId) !== undefined || this.#assignNumbers(0).has(nodeId)) return undefined;
+    return `the cluster ${exceedsLimit(limits.members, "members")}, so this node gets no certificate, jobs or live updates until another node is removed`;
   }
 
   /** Returns the certificate of the cluster's authority in PEM. During a rotation, that of the previous authority follows it. */
@@ -196,7 +212,7 @@ export class Registry {
       keys,
       authorities,
       ...this.#settings(),
-      members: members.map((member) => ({ ...member, boot: this.#bindings.get(member.id)?.boot ?? 0 })),
+      members: [...members].map(([nodeId, member]) => ({ ...member, boot: this.#lastBoot(nodeId) })),
     };
   }
 
@@ -221,14 +237,29 @@ export class Registry {
     const known = this.#bindings.get(nodeId);
     if (known?.credentialDigest === credentialDigest)
       return known.publicKey === publicKey ? known : undefined;
-    if (!isMemberKey(publicKey) || nodeId > lastMember) return undefined;
+    // A borrowed number is assigned and stored together with the member list.
+    if (this.numberOf(nodeId) === undefined) await this.#now(nowMs);
+    if (!isMemberKey(publicKey) || this.numberOf(nodeId) === undefined) return undefined;
+    const last = this.#lastBoot(nodeId);
     // Newer than all before, even where the clock was set back.
-    const newest = Math.max(Math.floor(nowMs / 1000), (known?.boot ?? 0) + 1);
-    const boot = kept > (known?.boot ?? 0) ? Math.min(kept, newest) : newest;
+    const newest = Math.max(Math.floor(nowMs / 1000), last + 1);
+    const boot = kept > last ? Math.min(kept, newest) : newest;
     const binding = { nodeId, boot, ...certified, given: { name, ip } };
     await this.#deps.store.saveBinding(binding);
     this.#give(node, binding);
     return binding;
+  }
+
+  /** Returns the lowest boot that members accept in a certificate with this node's number. */
+  #lastBoot(nodeId: number): number {
+    return Math.max(this.#bindings.get(nodeId)?.boot ?? 0, this.#numbers.get(nodeId)?.firstBoot ?? 0);
+  }
+
+  #assignNumbers(nowMs: number): Map<number, MemberNumber> {
+    // The clock may have been set back since the earlier holder of a number booted.
+    const newest = this.#bindings.values().reduce((most, { boot }) => Math.max(most, boot), 0);
+    const nodeIds = [0, ...this.#deps.nodes().map(({ id }) => id)];
+    return assignNumbers(nodeIds, this.#numbers, Math.max(newest, Math.floor(nowMs / 1000)) + 1);
   }
 
   #give(node: Holder, binding: MemberBinding): void {
@@ -245,57 +276,54 @@ export class Registry {
     return gossipSlowdown === 1 ? { users } : { users, gossipSlowdown };
   }
 
-  #members(): Member[] {
+  #members(numbers: ReadonlyMap<number, MemberNumber>): Map<number, Member> {
     const { head, nodes, groupsOf, jobRules, rootJobs } = this.#deps;
     const backends = this.#deps.backends?.();
     const owners = new Map(nodes().map(({ id, name }) => [name, id]));
-    return [
-      {
-        id: 0,
-        ...head,
-        groups: [],
-        role: "head",
-        architecture: ownArchitecture,
-        guests: false,
-        drained: false,
+    const members = new Map<number, Member>();
+    members.set(0, {
+      id: 0,
+      ...head,
+      groups: [],
+      role: "head",
+      architecture: ownArchitecture,
+      guests: false,
+      drained: false,
+      rootJobs,
+    });
+    for (const node of nodes()) {
+      const { id } = node;
+      const number = numbers.get(id)?.number;
+      if (number === undefined) continue;
+      const given = this.#bindings.get(id)?.given ?? node;
+      members.set(id, {
+        id: number,
+        // If another node has been given the running node's old name, the name refers to that node.
+        name: (owners.get(given.name) ?? id) === id ? given.name : node.name,
+        address: given.ip,
+        groups: groupsOf(node),
+        role: "node",
+        // An agent that does not report its architecture can run jobs only with the head's own mexec.
+        architecture: architectureOfMember(this.#bindings.get(id)),
+        ...jobsOfMember(jobRules(id)),
+        ...(backends?.has(id) === true ? { serves: true } : {}),
         rootJobs,
-      },
-      ...nodes()
-        .filter(({ id }) => id <= lastMember)
-        .map((node): Member => {
-          const { id } = node;
-          const given = this.#bindings.get(id)?.given ?? node;
-          // A name that has become another's means that one.
-          const name = (owners.get(given.name) ?? id) === id ? given.name : node.name;
-          const address = given.ip;
-          const jobs = jobsOfMember(jobRules(id));
-          const serves = backends?.has(id) === true ? { serves: true } : {};
-          // An agent that does not report its architecture can run jobs only with the head's own mexec.
-          const architecture = architectureOfMember(this.#bindings.get(id));
-          return {
-            id,
-            name,
-            address,
-            groups: groupsOf(node),
-            role: "node",
-            architecture,
-            ...jobs,
-            ...serves,
-            rootJobs,
-          };
-        }),
-    ];
+      });
+    }
+    return members;
   }
 
   /** Builds the member list. If a member has been removed, it first stores a new gossip key. */
   async #list(nowMs: number): Promise<Known> {
-    const members = this.#members();
-    const ids = members.map(({ id }) => id).join(" ");
-    if (ids !== this.#kept.members) await this.#setKeys(forMembers(this.#kept, ids, nowMs));
+    const numbers = this.#assignNumbers(nowMs);
+    const members = this.#members(numbers);
+    const text = numbersText(numbers);
+    if (text !== this.#kept.members) await this.#setKeys(forMembers(this.#kept, text, nowMs));
+    this.#numbers = numbers;
     const { keys, staleAtMs } = acceptedKeys(this.#kept, nowMs);
     const authorities = authoritiesVersion(this.authorityCertificate());
     const version = digest(
-      JSON.stringify([keys, authorities, members, ...Object.values(this.#settings())]),
+      JSON.stringify([keys, authorities, [...members.values()], ...Object.values(this.#settings())]),
     ).slice(0, 16);
     return { version, keys, authorities, members, staleAtMs };
   }

@@ -47,6 +47,7 @@ type Deps = Pick<
   | "loaderFor"
   | "running"
   | "liveUpdates"
+  | "registry"
   | "crossPrograms"
 >;
 
@@ -125,6 +126,8 @@ export class DiagnoseUseCases {
     if (fallback !== undefined) findings.push(fallbackText(fallback));
     const plan = deps.bootScripts.planOf(node);
     findings.push(...(await this.#mexecFindings(plan.image?.architecture)));
+    const limitError = deps.registry.limitError(node.id);
+    if (limitError !== undefined) findings.push(limitError);
     const updates = await deps.liveUpdates.stateOf(node, plan);
     const cacheProblems = running === undefined ? [] : deps.caches.problemsOf(node);
     const withCaches = withCacheFindings({ ...answer, findings }, timeline, cacheProblems);

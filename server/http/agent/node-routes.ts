@@ -128,6 +128,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const credentialDigest = createHash("sha256").update(bearer).digest("hex");
     const asked = { ...sent, credentialDigest, nowMs: deps.clock.nowMs() };
     const certified = await deps.registry.certify(node, asked);
+    const limitError = certified === undefined ? deps.registry.limitError(node.id) : undefined;
+    if (limitError !== undefined) throw new AppError("conflict", limitError);
     if (certified === undefined)
       throw refusal(
         deps,

@@ -8,6 +8,7 @@ import { limits } from "../../../server/lib/limits.ts";
 const rows: Record<keyof typeof limits, string> = {
   inputFileBytes: "Size of a cluster file",
   nodes: "Nodes in the inventory",
+  members: "Nodes that are members",
   groups: "Groups in the inventory",
   services: "HTTP services in the inventory",
   macAddresses: "MAC addresses in one file",

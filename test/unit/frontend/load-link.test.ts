@@ -24,3 +24,14 @@ test("an agent that hangs is asked once, and again after it has replied", async 
   await link.exchange(rates);
   assert.equal(asked, 2);
 });
+
+test("the agent is asked by a node's member number", async () => {
+  const link = new LoadLink((nodeId) => (nodeId === 70_000 ? 7 : undefined));
+  const sent: unknown[] = [];
+  link.connect((message) => {
+    sent.push(message);
+    link.receive(reply);
+  });
+  await link.exchange(new Map([70_000, 70_001].map((nodeId) => [nodeId, 120])));
+  assert.deepEqual([sent, link.loadOf(70_000)?.cpuBusy], [[{ requestRates: [[7, 120]] }], 90]);
+});

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { test } from "node:test";
+import { admission, readIdentity } from "../../../agent/peers/verify.ts";
 import { ownArchitecture } from "../../../common/architecture.ts";
 import type { CertificateRequest } from "../../../common/membership.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
@@ -244,4 +245,57 @@ test("setting the clock back does not keep a removed member's key valid, with or
   t.mock.timers.tick(formerKeyMs);
   assert.deepEqual(await keyIds(registry), [2]);
   assert.deepEqual(await keyIds(await headOf(store, nodes)), [2]);
+});
+
+test("a node whose ID is above 65,535 borrows a free number, and keeps it after a restart", async () => {
+  const store = disk();
+  const nodes = [nodeOf(1), nodeOf(65_536), nodeOf(65_537)];
+  const request = { credentialDigest: "a", publicKey: freshKey(), nowMs: 5_000_000 };
+  const issued = await (await headOf(store, nodes)).certify(nodeOf(65_537), request);
+  assert.equal(readIdentity(new X509Certificate(issued?.certificate ?? "").subjectAltName)?.id, 3);
+  const restarted = await headOf(store, [nodeOf(65_537)]);
+  const { members } = await restarted.membership(6_000_000);
+  assert.deepEqual(
+    members.map(({ id, name }) => `${id} ${name}`),
+    ["0 pc1", "3 n65537"],
+  );
+  assert.equal(restarted.limitError(65_537), undefined);
+});
+
+test("a removed node cannot act as the node that has taken over its number and its name", async () => {
+  const store = disk();
+  const nodes = [nodeOf(1)];
+  const registry = await headOf(store, nodes);
+  const claimOf = async (node: ClusterNode, nowMs: number) => {
+    const issued = await registry.certify(node, { credentialDigest: "a", publicKey: freshKey(), nowMs });
+    return readIdentity(new X509Certificate(issued?.certificate ?? "").subjectAltName);
+  };
+  const isAdmitted = async (claim: ReturnType<typeof readIdentity>): Promise<boolean> => {
+    const { members } = await registry.membership(1);
+    const byId = (id: number) => members.find((member) => member.id === id);
+    return !("refused" in admission(claim, { byId, newestBoot: (id) => byId(id)?.boot ?? 0 }));
+  };
+  const removed = await claimOf(nodeOf(1), 5_000_000);
+  assert.ok(await isAdmitted(removed));
+  const [key] = (await registry.membership(1)).keys;
+  const successor = { ...nodeOf(65_536), name: "n1" };
+  nodes.splice(0, 1, successor, nodeOf(65_537));
+  assert.equal(await isAdmitted(removed), false);
+  assert.notDeepEqual((await registry.membership(1)).keys[0], key);
+  // The clock has been set back.
+  const claim = await claimOf(successor, 1000);
+  assert.deepEqual([claim?.id, await isAdmitted(claim), await isAdmitted(removed)], [1, true, false]);
+});
+
+test("the limit on members is named, and removing a node makes room", async () => {
+  const nodes = Array.from({ length: 65_536 }, (_, index) => nodeOf(index + 1));
+  const registry = await headOf(disk(), nodes);
+  const ask = () =>
+    registry.certify(nodeOf(65_536), { credentialDigest: "a", publicKey: freshKey(), nowMs: 1 });
+  assert.equal(await ask(), undefined);
+  assert.match(registry.limitError(65_536) ?? "", /exceeds the limit of 65,535 members/);
+  nodes.splice(6, 1);
+  assert.equal(registry.limitError(65_536), undefined);
+  assert.notEqual(await ask(), undefined);
+  assert.equal(registry.numberOf(65_536), 7);
 });
