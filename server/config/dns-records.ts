@@ -17,7 +17,7 @@ const target = z
   .refine(
     (text) =>
       text.length <= maxNameLength && namePattern.test(text.replace(/\.$/, "")) && !/^[\d.]+$/.test(text),
-    "expected a host name such as n001 or ldap.example.org",
+    "expected a host name such as n001 or ldap.example.org, of at most 253 characters and 62 in each label",
   );
 const rankText = "expected a number from 0 to 65535";
 const rank = z.int(rankText).min(0, rankText).max(65_535, rankText).default(0);

@@ -3,7 +3,7 @@ import { isWithin, pathsOverlap } from "../../common/paths.ts";
 import type { ValidationError } from "../lib/errors.ts";
 import { systemPlace } from "../model/mount-points.ts";
 import { headAlias, type HeadExport, parseNfsSource } from "../model/mounts.ts";
-import { isCleanPath } from "../model/settings/words.ts";
+import { isCleanPath, pathLengthError } from "../model/settings/words.ts";
 
 const flag = z.boolean({ error: "expected true or false" });
 
@@ -17,7 +17,9 @@ const entry = z.strictObject({
   access: z.enum(["rw", "ro"], { error: "expected rw or ro" }).default("rw"),
   mountPoint: z
     .string()
-    .refine((text) => text === "none" || isCleanPath(text), "expected a normalized absolute path, or none")
+    .refine((text) => text === "none" || isCleanPath(text), {
+      error: ({ input }) => pathLengthError(String(input)) ?? "expected a normalized absolute path, or none",
+    })
     .exactOptional(),
   required: flag.default(true),
   rootSquash: flag.default(true),
@@ -69,7 +71,7 @@ export function* exportClashes(config: Directories): Generator<ValidationError> 
 
 function directoryError({ path, access }: HeadExport, config: Directories): string | undefined {
   if (path === "/") return "the head's root directory must not be exported";
-  if (!isCleanPath(path)) return "expected a normalized absolute path such as /home";
+  if (!isCleanPath(path)) return pathLengthError(path) ?? "expected a normalized absolute path such as /home";
   if (!/^[A-Za-z0-9/._+@-]+$/.test(path)) return "the path may contain only letters, digits and /._+@-";
   const system = privateDirectories.find((directory) => isWithin(directory, path));
   if (system !== undefined) return `${system} is private to the head and must not be exported`;

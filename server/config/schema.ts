@@ -14,7 +14,13 @@ import { kernelArgumentError } from "../model/kernel-arguments.ts";
 import type { DhcpOption } from "../model/node.ts";
 import { parseRackCache } from "../model/rack-cache.ts";
 import { loaderKinds } from "../model/arch.ts";
-import { currentTag, isImageName, isTagName, parseReference } from "../model/image-reference.ts";
+import {
+  currentTag,
+  isImageName,
+  isTagName,
+  parseReference,
+  referenceLengthError,
+} from "../model/image-reference.ts";
 import { timeZoneForm, timeZonePattern } from "../model/time-zone.ts";
 import type { UserRule } from "../../common/membership.ts";
 import { apiSchema } from "./api-schema.ts";
@@ -64,7 +70,7 @@ const domainName = z
   .string()
   .regex(
     /^(?=.{1,253}$)[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)*$/,
-    "expected a lower-case domain name such as cluster.lan",
+    "expected a lower-case domain name such as cluster.lan, of at most 253 characters and 63 in each label",
   );
 /** Also accepts any printable word, as an earlier release did. Boots omit an invalid one, and commands warn about it. */
 const kernelArgument = z.string().superRefine((text, context) => {
@@ -155,7 +161,12 @@ const furtherNetwork = z.strictObject({
 
 const accountNames = z
   .array(
-    z.string().regex(/^[^\s:,#+\p{Cc}-][^:,\p{Cc}]{0,255}$/u, "expected the name of a user or group"),
+    z
+      .string()
+      .regex(
+        /^[^\s:,#+\p{Cc}-][^:,\p{Cc}]{0,255}$/u,
+        "expected the name of a user or group, of at most 256 characters",
+      ),
     "expected a list of names",
   )
   .default([]);
@@ -166,7 +177,9 @@ export const configVersion = 1;
 /** Validates each key on its own. `checkConfig` adds the checks between keys. */
 export const configSchema = z.strictObject({
   version: z.literal(configVersion, `expected ${configVersion}`).default(configVersion),
-  interface: z.string().regex(/^[^\s/:]{1,15}$/, "expected a network interface such as eth0"),
+  interface: z
+    .string()
+    .regex(/^[^\s/:]{1,15}$/, "expected a network interface such as eth0, of at most 15 characters"),
   address: ipv4,
   subnet,
   dhcp: z
@@ -215,11 +228,15 @@ export const configSchema = z.strictObject({
   unknownMachines: z.enum(["wait", "address", "ignore"]).default("wait"),
   image: z
     .string()
-    .refine((text) => parseReference(text) !== undefined, "expected an image such as debian-13")
+    .refine((text) => parseReference(text) !== undefined, {
+      error: ({ input }) => referenceLengthError(String(input)) ?? "expected an image such as debian-13",
+    })
     .default("debian-13"),
   images: z
     .record(
-      z.string().refine(isImageName, "expected the name of an image, such as debian-13"),
+      z
+        .string()
+        .refine(isImageName, "expected the name of an image, such as debian-13, of at most 63 characters"),
       z.strictObject({
         schedule: z
           .string()
@@ -227,7 +244,10 @@ export const configSchema = z.strictObject({
             (text) => cronPatterns(text).length > 0,
             'expected a cron expression such as "0 3 * * 0" (Sundays at 03:00)',
           ),
-        tag: z.string().refine(isTagName, "expected a tag such as canary").default(currentTag),
+        tag: z
+          .string()
+          .refine(isTagName, "expected a tag such as canary, of at most 32 characters")
+          .default(currentTag),
         keep: z.int("expected a number of versions").min(0, "must be at least 0").default(3),
       }),
     )

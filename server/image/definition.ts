@@ -58,7 +58,7 @@ const architecture = z.enum(imageArchitectures);
 
 export const imageName = word(
   /^[a-z0-9](?:[a-z0-9.-]{0,61}[a-z0-9])?$/,
-  "an image name of lower-case letters, digits, dots and hyphens",
+  "an image name of up to 63 lower-case letters, digits, dots and hyphens",
 );
 
 const fields = z.strictObject({

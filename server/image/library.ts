@@ -56,7 +56,7 @@ export class ImageLibrary {
   ): ImageChange {
     if (!isTagName(tag)) {
       throw new AppError("invalid", `${JSON.stringify(tag)} is not a valid tag`, {
-        hint: "a tag of lower-case letters, digits and hyphens that starts with a letter and does not end with a hyphen, such as canary",
+        hint: "a tag of up to 32 lower-case letters, digits and hyphens that starts with a letter and does not end with a hyphen, such as canary",
       });
     }
     const { store, clock } = this.#deps;
@@ -279,7 +279,7 @@ export class ImageLibrary {
     const wanted = parseReference(reference);
     if (wanted === undefined) {
       return new AppError("invalid", `${JSON.stringify(reference)} is not a valid image reference`, {
-        hint: "NAME, NAME@VERSION or NAME:TAG, such as debian-13:canary",
+        hint: "NAME, NAME@VERSION or NAME:TAG, such as debian-13:canary; a name has up to 63 characters, and a tag up to 32",
       });
     }
     const unreadable = findUnreadable(this.#deps.catalog, reference);

@@ -66,7 +66,7 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
     request.definition ?? findDefinition(context.siteDirectory, name) ?? (isOwn ? undefined : builtIn);
   if (!isImageName(name) && (directory !== undefined || packages.length > 0 || request.from !== undefined)) {
     throw new AppError("invalid", `${JSON.stringify(name)} is not a valid image name`, {
-      hint: "a name of lower-case letters, digits, dots and hyphens, such as compute",
+      hint: "a name of up to 63 lower-case letters, digits, dots and hyphens, such as compute",
     });
   }
 

@@ -38,10 +38,16 @@ const macKind: Kind<Mac> = { read: readMac, next: nextMac };
 const ipKind: Kind<Ipv4> = { read: readIpv4, next: nextIp };
 const uuidKind: Kind<Uuid> = { read: reader(parseUuid, "a UUID in the format that dmidecode prints") };
 const clientIdKind: Kind<ClientId> = {
-  read: reader(parseClientId, "a client identifier such as 01:52:54:00:aa:00:01 or text:rack1-node1"),
+  read: reader(
+    parseClientId,
+    "a client identifier of 2 to 255 bytes, such as 01:52:54:00:aa:00:01 or text:rack1-node1",
+  ),
 };
 const relayPortKind: Kind<RelayPort> = {
-  read: reader(parseRelayPort, "a relay port of the form REMOTE/CIRCUIT, each part as text or hex:…"),
+  read: reader(
+    parseRelayPort,
+    "a relay port of the form REMOTE/CIRCUIT, each part as text or hex:… and of at most 255 bytes",
+  ),
   next: nextRelayPort,
   format: relayPortText,
 };

@@ -79,7 +79,7 @@ export async function labAdd(
   const machine = newMachine(index, { name: called, hardware, ...place });
   if (!isNodeName(machine.name)) {
     throw new AppError("invalid", `${machine.name} is not a valid node name`, {
-      hint: "a name of lower-case letters, digits and hyphens that does not start or end with a hyphen",
+      hint: "a name of up to 63 lower-case letters, digits and hyphens that does not start or end with a hyphen",
     });
   }
   if (state.machines.some((other) => other.name === machine.name)) {

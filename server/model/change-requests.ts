@@ -32,8 +32,11 @@ function perNode<T>(value: z.ZodType<T>): z.ZodType<PerNode<T>> {
 const mac = branded((input) => readMac(input).value, "a MAC address");
 const ip = branded((input) => readIpv4(input).value, "an IPv4 address");
 const uuid = branded(parseUuid, "a UUID");
-const clientId = branded(parseClientId, "a client identifier in hexadecimal");
-const relayPort = branded(parseStoredRelayPort, "REMOTE/CIRCUIT, both in hexadecimal");
+const clientId = branded(parseClientId, "a client identifier of 2 to 255 bytes in hexadecimal");
+const relayPort = branded(
+  parseStoredRelayPort,
+  "REMOTE/CIRCUIT, both in hexadecimal and of at most 255 bytes",
+);
 
 const option = z.strictObject({
   code: z.int().min(0).max(255),

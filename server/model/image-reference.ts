@@ -1,3 +1,5 @@
+import { lengthError } from "../lib/limits.ts";
+
 /** A reference to an image: its current version, a specific version, or a tagged version. */
 export type ImageReference = { name: string; version?: string; tag?: string };
 
@@ -26,6 +28,12 @@ export function parseReference(reference: string): ImageReference | undefined {
   if (version !== undefined) return isVersionName(version) ? { name, version } : undefined;
   if (tag !== undefined) return isTagName(tag) ? { name, tag } : undefined;
   return { name };
+}
+
+/** Returns the error for a reference whose name or tag is too long. */
+export function referenceLengthError(reference: string): string | undefined {
+  const [ofName, ofTag] = [lengthError(imageNameOf(reference), 63), lengthError(reference.split(":")[1], 32)];
+  return (ofName && `the image name ${ofName}`) ?? (ofTag && `the tag ${ofTag}`);
 }
 
 /** Returns the name in a reference: `debian-13` for `debian-13@20261122-3f9a1c04` or `debian-13:canary`. */

@@ -2,6 +2,7 @@ import type { FieldPath, ValidationError } from "../../lib/errors.ts";
 import { formatIpv4Range, type Ipv4 } from "../../lib/ipv4.ts";
 import type { Mac } from "../../lib/mac.ts";
 import { filterInSteps, mapInSteps, type Steps } from "../../lib/steps.ts";
+import { referenceLengthError } from "../../model/image-reference.ts";
 import type { Directory } from "../../model/directory.ts";
 import { type Lineage, lineagesOf } from "../../model/lineage.ts";
 import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
@@ -101,7 +102,7 @@ export function validateValues(
   report: Report,
 ): void {
   if (typeof image === "string" && !view.hasImage(image))
-    report(["image"], `there is no image ${image} (provision list-images)`);
+    report(["image"], referenceLengthError(image) ?? `there is no image ${image} (provision list-images)`);
   validateKernelArguments(kernelArguments, [], report);
 }
 

@@ -70,12 +70,12 @@ function checkError(check: string): string | undefined {
 
 function checkHostError(host: string | undefined): string | undefined {
   if (host === undefined || isCheckHost(host)) return undefined;
-  return `expected a host name with an optional port, such as shop.example.org, got ${quoted(host)}`;
+  return `expected a host name of up to 254 characters with an optional port, such as shop.example.org, got ${quoted(host)}`;
 }
 
 function pathError(path: string | undefined): string | undefined {
   if (path === undefined || /^\/\P{Cc}{1,4000}$/u.test(path)) return undefined;
-  return `expected the absolute path of a PEM file on the head, got ${quoted(path)}`;
+  return `expected the absolute path of a PEM file on the head, with up to 4000 characters after the first slash, got ${quoted(path)}`;
 }
 
 function timeoutError(seconds: number | undefined): string | undefined {

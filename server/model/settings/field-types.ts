@@ -1,12 +1,20 @@
 import { z } from "zod";
+import { lengthError } from "../../lib/limits.ts";
 
-export function words(pattern: RegExp, expected: string) {
-  return z.string({ error: `expected ${expected}` }).regex(pattern, `expected ${expected}`);
+/** `longest` is the length that the pattern allows, if `expected` does not state it. */
+export function words(pattern: RegExp, expected: string, longest = Infinity) {
+  return z
+    .string({ error: `expected ${expected}` })
+    .regex(pattern, { error: ({ input }) => lengthError(input, longest) ?? `expected ${expected}` });
 }
 
-export function read(parse: (text: string) => unknown, expected: string) {
+export function read(
+  parse: (text: string) => unknown,
+  expected: string,
+  limitError?: (text: string) => string | undefined,
+) {
   return z.string({ error: `expected ${expected}` }).refine((text) => parse(text) !== undefined, {
-    error: ({ input }) => `${JSON.stringify(input)} is not ${expected}`,
+    error: ({ input }) => limitError?.(String(input)) ?? `${JSON.stringify(input)} is not ${expected}`,
   });
 }
 

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { lengthError } from "../../lib/limits.ts";
 import { readMac } from "../../lib/read-address.ts";
 import { parseBmcAddress } from "./bmc-address.ts";
 import { listSyntax } from "../../lib/yaml-by-schema.ts";
@@ -18,6 +19,7 @@ import {
   parseLinkAddress,
   parseRouteTarget,
   parseGateway,
+  pathLengthError,
 } from "./words.ts";
 
 /** The bonding modes, in the order of the driver's numbers for them. */
@@ -47,7 +49,8 @@ const linkName = z.string("expected a name").superRefine((text, context) => {
   const fault = linkNameFault(text);
   if (fault !== undefined) context.addIssue({ code: "custom", message: fault });
 });
-const list = <T>(item: z.ZodType<T>, what: string) => z.array(item, `expected a list of ${what}`).max(256);
+const list = <T>(item: z.ZodType<T>, what: string) =>
+  z.array(item, `expected a list of ${what}`).max(256, "must have at most 256 items");
 const octalText = "expected permissions in octal such as 0644";
 const octal = z
   .string(octalText)
@@ -56,10 +59,10 @@ const octal = z
   )
   .regex(/^[0-7]{3,4}$/, octalText);
 const mountOptions = list(
-  words(/^(?=[^\s\p{Cc}]{1,256}$)(?:[^,"]|"[^"]*"|"(?=[^"]*$))+$/u, "a mount option"),
+  words(/^(?=[^\s\p{Cc}]{1,256}$)(?:[^,"]|"[^"]*"|"(?=[^"]*$))+$/u, "a mount option", 256),
   "mount options",
 ).register(listSyntax, mountOptionSyntax);
-const oneLine = words(/^[^\p{Cc}]{1,256}$/u, "one line of text");
+const oneLine = words(/^[^\p{Cc}]{1,256}$/u, "one line of text", 256);
 const pciAddress = words(
   /^[0-9a-f]{4}:[0-9a-f]{2}:[01][0-9a-f]\.[0-7]$/,
   "a PCI address such as 0000:02:04.0",
@@ -139,7 +142,7 @@ const bond = thing({
    */
   options: z
     .record(
-      words(/^[a-z][a-z0-9_]{0,31}$/, "an option of the bonding driver"),
+      words(/^[a-z][a-z0-9_]{0,31}$/, "an option of the bonding driver", 32),
       bondOption.nullable(),
       "expected options of the bonding driver",
     )
@@ -247,17 +250,18 @@ const filesystem = thing({
 
 const unit = words(
   /^[A-Za-z0-9:_.\\@-]{1,240}\.(?:service|socket|timer|mount|automount|path|target|swap|slice)$/,
-  "a systemd unit name with its suffix, such as ssh.service",
+  "a systemd unit name of at most 240 characters and its suffix, such as ssh.service",
 );
 
 /** A file system that a node mounts at boot. */
 const mount = thing({
   /** What to mount, as in fstab(5). `head:/PATH` is a directory that the head exports. Required, except for tmpfs. */
-  source: words(/^[^\p{Cc}]{1,1024}$/u, "a source such as files.example.org:/data").exactOptional(),
+  source: words(/^[^\p{Cc}]{1,1024}$/u, "a source such as files.example.org:/data", 1024).exactOptional(),
   /** The file system type. Default: `nfs` if the source has the form `HOST:/PATH`. */
   type: words(
     /^[a-z0-9][a-z0-9_.-]{0,31}$/,
     "a file system type such as nfs, lustre or tmpfs",
+    32,
   ).exactOptional(),
   /** Mount options, one per list item. */
   options: mountOptions.exactOptional(),
@@ -287,7 +291,10 @@ const file = thing({
   /** The permissions in octal. Default: `0644`, or `0600` for a secret file. */
   mode: octal.exactOptional(),
   /** The owner, as `USER` or `USER:GROUP`. Default: root. */
-  owner: words(/^[a-z_][a-z0-9_-]{0,31}(?::[a-z_][a-z0-9_-]{0,31})?$/, "USER or USER:GROUP").exactOptional(),
+  owner: words(
+    /^[a-z_][a-z0-9_-]{0,31}(?::[a-z_][a-z0-9_-]{0,31})?$/,
+    "USER or USER:GROUP, each with at most 32 characters",
+  ).exactOptional(),
   /**
    * Hides the content in listings, plans and the history, and omits it from exports unless secrets are requested. Default:
    * false.
@@ -314,7 +321,7 @@ const bmc = thing({
       error: ({ input }) =>
         String(input).includes("@")
           ? "must not contain a user or a password; set bmc.user and bmc.password"
-          : `${JSON.stringify(input)} is not ${bmcAddressForms}`,
+          : (lengthError(input, 253) ?? `${JSON.stringify(input)} is not ${bmcAddressForms}`),
     })
     .exactOptional(),
   /** The port. Default: 623 for IPMI, 443 for Redfish, 9 for Wake-on-LAN. */
@@ -326,7 +333,7 @@ const bmc = thing({
   /** The user name. */
   user: oneLine.exactOptional(),
   /** The password. It is never shown, and is exported only on request. On the command line, give it as `@FILE`. */
-  password: words(/^(?!\(secret\)$)[^\p{Cc}]{1,256}$/u, "a password on one line").exactOptional(),
+  password: words(/^(?!\(secret\)$)[^\p{Cc}]{1,256}$/u, "a password on one line", 256).exactOptional(),
   /** For Redfish: the ID of the system, if the BMC manages several. For a command: any text, such as the outlet of a PDU. */
   system: oneLine.exactOptional(),
   /** For IPMI: the cipher suite. By default, 17 is tried and then 3. */
@@ -339,7 +346,7 @@ const bmc = thing({
     "up to 20 ASCII characters, or 0x and up to 20 bytes in hexadecimal",
   ).exactOptional(),
   /** For the driver `command`: the name of a program in the directory `power` beside the configuration file. */
-  command: words(/^\w[\w.-]{0,63}$/, "the name of a program, without a directory").exactOptional(),
+  command: words(/^\w[\w.-]{0,63}$/, "the name of a program, without a directory", 64).exactOptional(),
   /** The firmware type to request for a one-time network boot. Default: that of the node's last boot, otherwise `uefi`. */
   firmware: choice(["bios", "uefi"]).exactOptional(),
   /** Keeps the serial console connected, so that its log is complete. Default: false. */
@@ -371,11 +378,13 @@ const healthCheck = thing({
 const cleanPath = read(
   (text) => isCleanPath(text) || undefined,
   "a normalized absolute path (no `.`, `..`, `//`, control characters or trailing slash)",
+  pathLengthError,
 );
 const swapName = /^[a-z0-9](?:[a-z0-9_-]{0,30}[a-z0-9])?$/i;
 const place = read(
   (text) => isCleanPath(text) || swapName.test(text) || undefined,
   "a mount point (a normalized absolute path) or a name for a swap area",
+  (text) => (text.startsWith("/") ? pathLengthError(text) : lengthError(text, 32)),
 );
 
 const named = <T>(key: z.ZodType<string, string>, value: z.ZodType<T>, what: string) =>
@@ -455,11 +464,11 @@ export const settingsSchema = z.strictObject(
         .array(
           words(
             /^(?!nodename=)[a-z]+=[\w.,:+@/()=-]{1,500}$/i,
-            "a node parameter of slurm.conf, such as Weight=10",
+            "a node parameter of slurm.conf, such as Weight=10, with a value of at most 500 characters",
           ),
           "expected a list of node parameters",
         )
-        .max(32)
+        .max(32, "must have at most 32 items")
         .register(listSyntax, {
           split: (text) => text.match(/\S+/g) ?? [],
           comma: (_, next) => (/^[a-z]+=/i.test(next) ? "separates" : "joins"),

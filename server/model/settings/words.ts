@@ -1,6 +1,7 @@
 import { parseSize, parseSizeRange } from "../../../common/sizes.ts";
 import { type Ipv4, ipv4ToNumber, parseIpv4 } from "../../lib/ipv4.ts";
 import { type Ip, parseIpv6 } from "../../lib/ipv6.ts";
+import { lengthError } from "../../lib/limits.ts";
 
 /** The address of an interface with its prefix length, such as `10.2.0.1/24`. */
 export type LinkAddress = { ip: Ip; bits: number };
@@ -60,9 +61,13 @@ export function isSizeRange(text: string): boolean {
 
 /** Returns true for a normalized absolute path: one without `.`, `..`, empty components or control characters. */
 export function isCleanPath(path: string): boolean {
-  if (path.length > 1024 || /\p{Cc}/u.test(path)) return false;
+  if (pathLengthError(path) !== undefined || /\p{Cc}/u.test(path)) return false;
   const [root, ...names] = path.split("/");
-  return (
-    root === "" && names.every((part) => part !== "" && part !== "." && part !== ".." && part.length <= 255)
-  );
+  return root === "" && names.every((part) => part !== "" && part !== "." && part !== "..");
+}
+
+/** Returns the error for a path that is too long, or that has a component which is too long for Linux. */
+export function pathLengthError(path: string): string | undefined {
+  const ofComponent = path.split("/").flatMap((part) => lengthError(part, 255) ?? []);
+  return lengthError(path, 1024) ?? (ofComponent[0] && `a component of the path ${ofComponent[0]}`);
 }

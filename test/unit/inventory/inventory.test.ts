@@ -422,7 +422,7 @@ test("identifiers and options that are wrong or another's are all told at once, 
     }),
   );
   assert.deepEqual(faults.toSorted(), [
-    '--client-id: "zz" is not a client identifier such as 01:52:54:00:aa:00:01 or text:rack1-node1',
+    '--client-id: "zz" is not a client identifier of 2 to 255 bytes, such as 01:52:54:00:aa:00:01 or text:rack1-node1',
     "--client-id: client identifier 6f:6e:65 of n2 is already used by n1",
     "--option: 224=hex:02: this option is set twice",
     "--option: lease-time cannot be set: it comes from the network's leaseSeconds setting",

@@ -51,7 +51,7 @@ export function addImportImage(program: Command, context: CliContext): void {
   act<Options>(command, text, "changes", context, async (run, name = "", source = "") => {
     if (!isImageName(name)) {
       throw new AppError("invalid", `${JSON.stringify(name)} is not a valid image name`, {
-        hint: "a name of lower-case letters, digits, dots and hyphens, such as fedora-43",
+        hint: "a name of up to 63 lower-case letters, digits, dots and hyphens, such as fedora-43",
       });
     }
     const settings = nodeImageSettings(run, run.options.definition);

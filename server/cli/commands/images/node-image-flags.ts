@@ -33,7 +33,7 @@ export function addNodeImageFlags(command: Command): Command {
 function tagOf(value: string): string {
   if (isTagName(value)) return value;
   throw new InvalidArgumentError(
-    "Expected lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen, such as canary.",
+    "Expected up to 32 lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen, such as canary.",
   );
 }
 
