@@ -1,21 +1,35 @@
-import { type Draft, type DraftGroup, newMachine, splitWords } from "./draft.ts";
+import { readChosenVariables } from "./chosen-variables.ts";
+import { type Draft, type DraftGroup, itemOf, newMachine, splitWords } from "./draft.ts";
 import { Entry, findEntries, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
 import { parseJson } from "./json.ts";
 import { type Link, newLink, parseBondOptions, withPrefix } from "./link-settings.ts";
 import { applyLinks, linkKind } from "./links.ts";
-import { changed, irrelevant, reasons } from "./report.ts";
+import { splitName } from "./node-names.ts";
+import { changed, irrelevant, lost, reasons } from "./report.ts";
 
 const systemKeys: KeyRules = [
   [/^(?:name|hostname|profile|parent|interfaces|kernel_options|power|power_(?:address|user|type))$/],
   [/^power_/, reasons.bmc],
   [/^comment$/, reasons.comment],
-  [/^gateway$/, reasons.network],
-  [/^(?:name_servers|dns$)/, reasons.sharedOption],
+  [/^(?:name_servers|dns$|gateway$)/, reasons.sharedOption],
+  [/^(?:distro|image)$/, reasons.image],
+  [/^serial_(?:device|baud_rate)$/, lost("add a console to kernelArguments"), /^(?:-1|disabled)$/i],
+  [
+    /^kernel_options_post(?:_install)?$/,
+    lost("applies to the installed system; add it to kernelArguments if the node needs it"),
+  ],
   [
     /^(?:mgmt_classes|template_files|boot_files|fetchable_files|ks_meta|autoinstall_meta)$/,
     reasons.unsupported,
   ],
+];
+
+const deviceKeys: KeyRules = [
+  [/^cnames$/, reasons.otherName],
+  [/^ipv6_(?:secondaries|static_routes|default_gateway)$/, reasons.ipv6],
+  [/^(?:bridge_opts|connected_mode|infiniband_connected_mode|dhcp_tag)$/, reasons.unsupported, /^default$/],
+  [/^/],
 ];
 
 const installerOnly = irrelevant("is Cobbler's own state, or configures its installer");
@@ -28,6 +42,8 @@ export function importCobbler(sources: readonly Source[], draft: Draft): void {
     const values = /^Name +: /m.test(source.text) ? parseReport(source) : parseJson(source, draft.includes);
     for (const entry of findEntries(values, (each) => isSystem(each) || each.get("distro") !== undefined))
       objects.push(entry);
+    for (const distro of findEntries(values, (each) => each.text("initrd") !== ""))
+      draft.note(distro.place, distro.text("name"), reasons.image);
   });
   // Releases from 3.4 on refer to a profile by its UID.
   const profiles = new Map<string, DraftGroup>();
@@ -39,8 +55,9 @@ export function importCobbler(sources: readonly Source[], draft: Draft): void {
     reportKeys(entry, systemKeys, draft, installerOnly);
   }
   for (const entry of definitions) {
-    const parent = profiles.get(entry.text("parent"));
-    if (parent !== undefined) profiles.get(entry.text("name"))?.groups.push(parent.name);
+    const [own, parent] = [profiles.get(entry.text("name")), entry.text("parent")];
+    if (own !== undefined && parent !== "")
+      draft.join(own, profiles.get(parent)?.name ?? parent, entry.place);
   }
   for (const entry of objects.filter(isSystem)) {
     if (entry.text("name") === "default")
@@ -74,6 +91,14 @@ function readSystem(entry: Entry, profiles: ReadonlyMap<string, DraftGroup>, dra
     return [];
   });
   applyLinks(machine, links, draft);
+  for (const [, device] of entry.children("interfaces")) {
+    const dnsName = device.text("dns_name");
+    if (dnsName !== "" && splitName(dnsName).label !== splitName(machine.name).label)
+      draft.note(device.placeOf("dns_name"), itemOf(machine, dnsName), reasons.otherName);
+  }
+  if (entry.get("netboot_enabled") !== undefined && !/^(?:true|1)$/i.test(entry.text("netboot_enabled")))
+    draft.note(entry.placeOf("netboot_enabled"), machine.name, reasons.localBoot);
+  readChosenVariables(machine, entry, draft);
   reportKeys(entry, systemKeys, draft, installerOnly);
   draft.add(machine);
 }
@@ -84,6 +109,7 @@ function linkOf(name: string, device: Entry, draft: Draft): Link {
     .text("interface_type", "bonding")
     .replace(/^(?:bonded_bridge_slave|master)$/, "bond")
     .replace(/^na$/i, "");
+  reportKeys(device, deviceKeys, draft);
   const ipv6 = values.text("ipv6_address") || (device.entry("ipv6")?.text("address") ?? "");
   if (ipv6 !== "") draft.note(device.place, ipv6, reasons.ipv6);
   return newLink({

@@ -1,10 +1,11 @@
 import { parseUuid } from "../model/machine-identity.ts";
+import { readChosenVariables } from "./chosen-variables.ts";
 import { type Draft, itemOf, type Machine, newMachine, splitWords } from "./draft.ts";
 import { Entry, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
 import { parseJson } from "./json.ts";
 import { type Link, newLink, withPrefix } from "./link-settings.ts";
-import { applyLinks, linkKind } from "./links.ts";
+import { applyLinks, isBootName, linkKind } from "./links.ts";
 import { confluentValue } from "./name-patterns.ts";
 import { isBmcName } from "./node-names.ts";
 import { irrelevant, lost, reasons } from "./report.ts";
@@ -18,8 +19,13 @@ const nodeKeys: KeyRules = [
   [/^(?:dns|ntp)\./, reasons.sharedOption],
   [/^info\.note$/, reasons.comment],
   [/^(?:id|pubkeys|crypted)\./, irrelevant("is state that Confluent has recorded")],
+  [/^deployment\.(?:stagedprofile|encryptboot)$/, reasons.unsupported, /^none$/],
   [/^(?:deployment|discovery|collective)\./, reasons.server],
 ];
+
+const undefinedNetwork = lost(
+  "this network has no fixed address in the file; define its interface under settings",
+);
 
 /** Imports the output of `nodeattrib`, or `main.json` of `confluentdbutil dump`. @throws AppError("invalid") */
 export function importConfluent(sources: readonly Source[], draft: Draft): void {
@@ -92,35 +98,48 @@ function readNode(name: string, entry: Entry, draft: Draft): void {
       lost("is not a UUID that identifies a machine"),
     );
   machine.bmc.address = entry.text("hardwaremanagement.manager") || undefined;
-  applyLinks(machine, linksOf(machine, entry), draft);
+  applyLinks(machine, linksOf(machine, entry, draft), draft);
+  readChosenVariables(machine, entry, draft);
   reportKeys(entry, nodeKeys, draft);
   draft.add(machine);
 }
 
 /** The attributes of a network are `net.FIELD` or `net.NAME.FIELD`. */
-function linksOf(machine: Machine, entry: Entry): Link[] {
-  const prefixes = entry
-    .keys()
-    .flatMap((key) => /^(net\.(?:.+\.)?)(?:hwaddr|ipv4_address)$/.exec(key)?.[1] ?? []);
-  return [...new Set(prefixes)].flatMap((prefix) => {
+function linksOf(machine: Machine, entry: Entry, draft: Draft): Link[] {
+  const prefixes = new Set(entry.keys().flatMap((key) => /^(net\.(?:.+\.)?)[^.]+$/.exec(key)?.[1] ?? []));
+  const isBootable = (prefix: string): boolean =>
+    /^(?:true|1|y|yes|enabled?)$/i.test(entry.text(`${prefix}bootable`));
+  const isDefined = (prefix: string): boolean =>
+    entry.text(`${prefix}hwaddr`, `${prefix}ipv4_address`) !== "";
+  const defined = [...prefixes].filter(isDefined);
+  const primary =
+    [...defined, ...prefixes].find(isBootable) ??
+    defined.find((prefix) => prefix === "net.") ??
+    defined.find(isBootName);
+  return [...prefixes].flatMap((prefix) => {
     const field = (key: string): string => entry.text(prefix + key);
+    const lose = (key: string): void =>
+      draft.note(entry.placeOf(prefix + key), prefix + key, undefinedNetwork);
     const [network, mac, address] = [prefix.slice("net.".length, -1), field("hwaddr"), field("ipv4_address")];
-    if (mac === "" && address === "") return [];
     if (isBmcName(network)) {
-      machine.bmc = { address: machine.bmc.address ?? (address || undefined), mac: mac || undefined };
+      if (isDefined(prefix))
+        machine.bmc = { address: machine.bmc.address ?? (address || undefined), mac: mac || undefined };
+      return [];
+    }
+    const isOther = network !== "" && prefix !== (primary ?? defined[0]);
+    if (isOther && address === "" && /^(?:dhcp|static)$/.test(field("ipv4_method"))) lose("ipv4_method");
+    if (!isDefined(prefix) && prefix !== primary) {
+      for (const key of ["mtu", "ipv4_gateway"]) if (field(key) !== "") lose(key);
       return [];
     }
     const name = field("interface_names").split(",", 1)[0] || field("connection_name") || network;
-    const isBootable = /^(?:true|1|y|yes|enabled?)$/i.test(field("bootable"));
-    const isUnnamed =
-      network === "" &&
-      !entry.keys().some((key) => key.endsWith(".bootable") && /^true$/i.test(entry.text(key)));
+    // Confluent records one MAC address for a network, so a bond or VLAN cannot be rebuilt from it.
+    const isFabric = [name, network].some((each) => linkKind("", each) === "infiniband");
     return newLink({
       place: entry.placeOf(prefix + (address === "" ? "hwaddr" : "ipv4_address")),
       name,
-      // Confluent records one MAC address for a network, so a bond or VLAN cannot be rebuilt from it.
-      kind: linkKind("", name) === "infiniband" ? "infiniband" : "ethernet",
-      isPrimary: isBootable || isUnnamed,
+      kind: isFabric ? "infiniband" : "ethernet",
+      isPrimary: prefix === primary,
       mac,
       addresses: withPrefix(address, ""),
       gateway: field("ipv4_gateway"),

@@ -29,7 +29,7 @@ const lineSigns: readonly (readonly [Format | "cluster", RegExp])[] = [
   ],
   [
     "slurm",
-    /^[ \t]*(?:(?:NodeName|PartitionName|NodeSet|SlurmctldHost|ControlMachine)[ \t]*=(?![ \t]*["$])|NodeName="[^"$\n]*\[)/im,
+    /^[ \t]*(?:(?:NodeName|PartitionName|NodeSet|DownNodes|Slurm(?:ctld|d)[a-z]+|SlurmUser|SelectType|ControlMachine)[ \t]*=(?![ \t]*["$])|NodeName="[^"$\n]*\[|Include[ \t]+[\w./*%-]+\.conf[ \t]*$)/im,
   ],
   [
     "confluent",

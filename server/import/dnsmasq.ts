@@ -67,8 +67,10 @@ function readHostRecord({ place, items }: Directive, draft: Draft): void {
     (text) => /[a-z]/i.test(text) && !text.includes(":") && !/^\d+[smhdw]$/.test(text),
   );
   const ip = texts.map((text) => readIpv4(text).value).find((value) => value !== undefined);
+  const ipv6 = texts.find((text) => text.includes(":"));
+  if (ipv6 !== undefined) draft.note(place, ipv6, reasons.ipv6);
   if (ip !== undefined && names.length > 0) draft.hosts.add({ place, ip, names });
-  else draft.note(place, "host-record", reasons.server);
+  else if (ipv6 === undefined) draft.note(place, "host-record", lost("has no name or no valid address"));
 }
 
 /** A line of dnsmasq.leases has the expiry time, MAC address, IP address, host name and client identifier. */
@@ -88,6 +90,8 @@ function reasonOf(name: string): Reason {
     /^(?:dhcp-(?:boot|match|userclass|vendorclass|option-pxe|no-override)|pxe-|enable-tftp|tftp-)/.test(name)
   )
     return reasons.boot;
+  if (/^(?:address|cname|srv-host|mx-host|(?:ptr|txt)-record)$/.test(name))
+    return lost("DNS records are not imported; add them under dnsRecords in the head's configuration");
   if (name === "conf-script") return lost("scripts are not run; import their output");
   return /^dhcp-(?:circuitid|remoteid|subscrid)$/.test(name) ? reasons.unsupported : reasons.server;
 }

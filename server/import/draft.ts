@@ -9,6 +9,7 @@ import { isImageName } from "../model/image-reference.ts";
 import { type ClientId, parseClientId, type RelayPort, type Uuid } from "../model/machine-identity.ts";
 import { type DhcpOption, isNodeName, nameError, type SshHostKey } from "../model/node.ts";
 import type { Settings } from "../model/settings/settings.ts";
+import type { ColumnChoice } from "./formats.ts";
 import { HostTable } from "./host-table.ts";
 import { type FileSystem, Includes } from "./includes.ts";
 import { changed, ImportReport, irrelevant, lost, type Place, type Reason, reasons } from "./report.ts";
@@ -40,6 +41,10 @@ export type Machine = SharedValues & {
   addressName?: string | undefined;
   /** What the file has in place of a usable address. */
   unreadAddress?: string | undefined;
+  /** Set if `addressName` may belong to another network than the one from which the machine boots. */
+  prefersOwnName?: boolean | undefined;
+  /** The name of a variable that was not read, but seems to hold the address. */
+  addressVariable?: string | undefined;
   uuid?: Uuid | undefined;
   clientIds: ClientId[];
   relayPort?: RelayPort | undefined;
@@ -88,7 +93,12 @@ export class Draft {
   readonly groups = new Map<string, DraftGroup>();
   readonly #groupSuffixes = new Map<string, number>();
 
-  constructor(files: FileSystem) {
+  /** The columns and variables that the user has assigned to fields. */
+  readonly choices: readonly ColumnChoice[];
+  readonly usedChoices = new Set<ColumnChoice>();
+
+  constructor(files: FileSystem, choices: readonly ColumnChoice[]) {
+    this.choices = choices;
     this.includes = new Includes(files, this.report);
   }
 
@@ -134,6 +144,7 @@ export class Draft {
     const [label, own] = [text, machine.name].map((name) => name.toLowerCase().split(".", 1)[0]);
     if (label === own || /^(?:dhcp|auto)$/i.test(text)) return;
     if ((machine.ip ?? machine.unreadAddress) === undefined) machine.addressName ??= text;
+    if (machine.addressName !== text) this.note(place, itemOf(machine, text), reasons.otherName);
   }
 
   /** `text` is hexadecimal, or has the prefix `text:`. */

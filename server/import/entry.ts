@@ -80,8 +80,8 @@ function isUnset(value: Value | undefined): boolean {
   return typeof value === "string" ? /^(?:|false|<<inherit>>|~)$/.test(value) : (value ?? []).every(isUnset);
 }
 
-/** Gives the reason for keys that match; no reason means that the importer has read them. */
-export type KeyRules = readonly (readonly [RegExp, Reason?])[];
+/** Gives the reason for keys that match; no reason means that the importer has read them. Values that are `harmless` are not reported. */
+export type KeyRules = readonly (readonly [key: RegExp, reason?: Reason, harmless?: RegExp])[];
 
 /** Reports the keys that an importer has not read. Their values are never shown, because they may be secret. */
 export function reportKeys(
@@ -93,8 +93,17 @@ export function reportKeys(
   for (const key of entry.keys()) {
     const rule = rules.find(([pattern]) => pattern.test(key));
     const reason = rule === undefined ? fallback : rule[1];
-    if (reason !== undefined && !isUnset(entry.get(key))) draft.note(entry.placeOf(key), key, reason);
+    if (reason === undefined || rule?.[2]?.test(entry.text(key)) === true) continue;
+    for (const name of unchosen(key, entry.get(key), draft)) draft.note(entry.placeOf(key), name, reason);
   }
+}
+
+/** Returns the name of a value that is set, or the names of those of its parts that the user has not assigned to a field. */
+function unchosen(name: string, value: Value | undefined, draft: Draft): string[] {
+  if (isUnset(value) || draft.choices.some(({ header }) => header === name)) return [];
+  return value instanceof Entry && draft.choices.some(({ header }) => header.startsWith(`${name}.`))
+    ? value.keys().flatMap((key) => unchosen(`${name}.${key}`, value.get(key), draft))
+    : [name];
 }
 
 /** Finds the outermost entries that satisfy `test`, however the file wraps them. */

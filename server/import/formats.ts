@@ -43,5 +43,5 @@ export const columnFields = [
 
 export type ColumnField = (typeof columnFields)[number];
 
-/** Assigns a field to the column with this header, or with this number counted from 1. */
+/** Assigns a field to the column with this header or this number counted from 1, or to the variable with this name. */
 export type ColumnChoice = { field: ColumnField; header: string };

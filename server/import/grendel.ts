@@ -4,6 +4,7 @@ import type { Source } from "./includes.ts";
 import { parseJson } from "./json.ts";
 import { type Link, newLink, withPrefix } from "./link-settings.ts";
 import { applyLinks, linkKind } from "./links.ts";
+import { splitName } from "./node-names.ts";
 import { irrelevant, reasons } from "./report.ts";
 
 const hostKeys: KeyRules = [
@@ -15,11 +16,11 @@ const hostKeys: KeyRules = [
 /** Imports the JSON of `grendel node show` or of a database dump. Tags become groups. @throws AppError("invalid") */
 export function importGrendel(sources: readonly Source[], draft: Draft): void {
   draft.includes.readAll(sources, (source) => {
-    for (const host of findEntries(
-      parseJson(source, draft.includes),
-      (entry) => entry.get("interfaces") !== undefined,
-    ))
+    const values = parseJson(source, draft.includes);
+    for (const host of findEntries(values, (entry) => entry.get("interfaces") !== undefined))
       readHost(host, draft);
+    for (const image of findEntries(values, (entry) => entry.text("kernel", "cmdline") !== ""))
+      draft.note(image.place, image.text("name"), reasons.image);
   });
 }
 
@@ -31,7 +32,10 @@ function readHost(host: Entry, draft: Draft): void {
   const { bmcs = [], nics = [] } = Object.groupBy(host.entries("interfaces"), (nic) =>
     nic.text("bmc") === "true" ? "bmcs" : "nics",
   );
-  const [bmc] = bmcs;
+  const [bmc, ...otherBmcs] = bmcs;
+  for (const { place } of otherBmcs) draft.note(place, itemOf(machine, "BMC"), reasons.conflict);
+  if (host.text("provision") === "false")
+    draft.note(host.placeOf("provision"), machine.name, reasons.localBoot);
   if (bmc !== undefined)
     machine.bmc = {
       address: bmc.text("ip").split("/", 1)[0] || undefined,
@@ -42,6 +46,9 @@ function readHost(host: Entry, draft: Draft): void {
     const isPeer = (peer: string): boolean => peer === name || peer.toLowerCase() === mac.toLowerCase();
     if (device.text("vlan") !== "")
       draft.note(device.placeOf("vlan"), itemOf(machine, `vlan ${device.text("vlan")}`), reasons.unsupported);
+    for (const fqdn of device.text("fqdn").split(","))
+      if (fqdn !== "" && splitName(fqdn).label !== splitName(machine.name).label)
+        draft.note(device.placeOf("fqdn"), itemOf(machine, fqdn), reasons.otherName);
     return newLink({
       place: device.place,
       name,

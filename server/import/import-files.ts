@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { AppError } from "../lib/errors.ts";
 import type { Description } from "../model/description.ts";
@@ -18,7 +19,7 @@ import { importKea } from "./kea.ts";
 import { irrelevant, lost, type Note } from "./report.ts";
 import { importSlurm } from "./slurm.ts";
 import type { Table } from "./table-cells.ts";
-import { importTables } from "./table.ts";
+import { checkChoices, importTables } from "./table.ts";
 import { importWarewulf } from "./warewulf.ts";
 import { resolveXcatTables } from "./xcat-tables.ts";
 import { importXcat } from "./xcat.ts";
@@ -29,6 +30,8 @@ export type ImportOptions = {
   /** Default: detected for each file. */
   format?: Format | undefined;
   columns?: readonly ColumnChoice[] | undefined;
+  /** The subdirectories of the directories that the user has named. Their files are read only if another file includes them. */
+  subdirectories?: readonly Omit<Source, "text">[] | undefined;
   files: FileSystem;
 };
 
@@ -56,41 +59,92 @@ const importers: Readonly<
   hosts: importHostFiles,
 };
 
-/** Converts files to nodes and groups. The result may have no nodes. @throws AppError("invalid") */
+/** Where files disagree, the format that comes first here wins. A DHCP server's reservation is what the node really gets. */
+const precedence: readonly Format[] = [
+  "isc",
+  "kea",
+  "dnsmasq",
+  "warewulf",
+  "xcat",
+  "confluent",
+  "cobbler",
+  "grendel",
+  "csv",
+  "ethers",
+  "ansible",
+  "slurm",
+  "hosts",
+];
+
+type Classified = { input: Source | Workbook; format: Format | undefined; prompts: readonly number[] };
+
+/** Converts files to nodes and groups. Their order does not matter. The result may have no nodes. @throws AppError("invalid") */
 export function importFiles(inputs: readonly (Source | Workbook)[], options: ImportOptions): Imported {
-  const draft = new Draft(options.files);
-  const classified = inputs.flatMap((given) => {
-    const input = "text" in given ? withoutPasteMarks(given, draft) : given;
-    // Columns can be assigned only in a table.
+  const classified = inputs.flatMap((given): Classified[] => {
+    const { input, prompts } = "text" in given ? withoutPasteMarks(given) : { input: given, prompts: [] };
+    // Assigned columns show that a file which is not recognized is a table.
     const assumed = inputs.length === 1 && (options.columns ?? []).length > 0 ? "csv" : undefined;
     const format = formatOf(input, options.format, inputs.length) ?? assumed;
-    if (format !== undefined) return [{ input, format }];
-    if ("text" in input && !hasContent(input.text)) return [];
-    if (inputs.length === 1)
+    if (format === undefined && "text" in input && !hasContent(input.text)) return [];
+    if (format === undefined && inputs.length === 1)
       throw new AppError("invalid", `cannot recognize the format of ${input.name}`, {
         hint: "provision help import",
       });
-    draft.note({ file: input.name, line: 1 }, "the whole file", lost("its format was not recognized"));
-    return [];
+    return [{ input, format, prompts }];
   });
-  const byFormat = Map.groupBy(classified, ({ format }) => format);
-  if (!byFormat.has("csv") && (options.columns ?? []).length > 0)
-    throw new AppError("invalid", "columns can be assigned only in a table, and no file is one");
-  for (const [format, files] of byFormat) {
-    if (format === "csv") {
-      const tables = files.flatMap(({ input }) => ("text" in input ? [parseCsv(input)] : input.sheets));
-      importTables(resolveXcatTables(tables, draft), options.columns ?? [], draft);
-    } else
-      importers[format](
-        files.flatMap(({ input }) => ("text" in input ? [input] : [])),
-        draft,
+  const sorted = classified.toSorted((one, other) => (sortKey(one) < sortKey(other) ? -1 : 1));
+  const trial = readFiles(sorted, options);
+  // A file that another one includes is read only there, where the groups and defaults around it apply.
+  const outermost = sorted.filter(({ input }) => !("path" in input && trial.includes.has(input.path)));
+  const draft = outermost.length === sorted.length ? trial : readFiles(outermost, options);
+  const named = new Set(inputs.flatMap((input) => ("path" in input ? input.path : resolve(input.name))));
+  const isAnsible = outermost.some(({ format }) => format === "ansible");
+  for (const { name, path } of options.subdirectories ?? [])
+    // Ansible ignores the variables of hosts and groups that the inventory lacks.
+    if (!(isAnsible && /\/(?:group|host)_vars$/.test(path)) && draft.includes.hasUnread(path, named))
+      draft.note(
+        { file: name, line: 1 },
+        name,
+        lost("subdirectories are not read; name it as a further argument"),
       );
-  }
   return {
     description: finish(draft),
     notes: draft.report.notes(),
-    inputs: classified.map(({ input, format }) => ({ file: input.name, format })),
+    inputs: classified.flatMap(({ input, format }) =>
+      format === undefined ? [] : { file: input.name, format },
+    ),
   };
+}
+
+/** Files are read by name. A lease file is a log, so its older parts, such as `dhcpd.leases~`, come before it. */
+function sortKey({ input }: Classified): string {
+  const path = "path" in input ? input.path : input.name;
+  return /lease[^/]*$/.test(path) ? `${path}\uFFFF` : path;
+}
+
+function readFiles(files: readonly Classified[], options: ImportOptions): Draft {
+  const draft = new Draft(options.files, options.columns ?? []);
+  for (const { input, format, prompts } of files) {
+    const file = input.name;
+    for (const line of prompts) draft.note({ file, line }, "this line", irrelevant("is a shell prompt"));
+    if (format === undefined)
+      draft.note({ file, line: 1 }, "the whole file", lost("its format was not recognized"));
+  }
+  let titles: readonly string[] = [];
+  for (const format of precedence) {
+    const own = files.flatMap((file) => (file.format === format ? file.input : []));
+    if (own.length === 0) continue;
+    if (format === "csv") {
+      const tables = own.flatMap((input) => ("text" in input ? [parseCsv(input)] : input.sheets));
+      titles = importTables(resolveXcatTables(tables, draft), draft, own.length === files.length);
+    } else
+      importers[format](
+        own.filter((input) => "text" in input),
+        draft,
+      );
+  }
+  checkChoices(draft, titles);
+  return draft;
 }
 
 /** Matches a shell prompt and its command: `[root@head ~]# lsdef`, `ada@head:~$ cat hosts`, `head:~ # tabdump` or `$ nodeattrib`. */
@@ -98,16 +152,17 @@ const promptLine =
   /^(?:\[[\w.-]+@[\w.-]+[ :][^\]\n]*\] ?[#$%]|(?:[\w.-]+@)?[\w.-]+:[~/]\S* ?[#$%]|\$)(?: .*)?$/;
 
 /** Removes what is copied together with a command's output: the shell's prompt, colours and Markdown's code fences. */
-function withoutPasteMarks(source: Source, draft: Draft): Source {
+function withoutPasteMarks(source: Source): { input: Source; prompts: number[] } {
+  const prompts: number[] = [];
   const lines = stripVTControlCharacters(source.text)
     .split("\n")
     .map((line, index) => {
       if (/^```\w*$/.test(line)) return "";
       if (!promptLine.test(line)) return line;
-      draft.note({ file: source.name, line: index + 1 }, "this line", irrelevant("is a shell prompt"));
+      prompts.push(index + 1);
       return "";
     });
-  return { ...source, text: lines.join("\n") };
+  return { input: { ...source, text: lines.join("\n") }, prompts };
 }
 
 function hasContent(text: string): boolean {

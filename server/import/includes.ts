@@ -39,6 +39,19 @@ export class Includes {
     for (const source of sources) if (!this.#included.has(source.path)) this.#within(source, read);
   }
 
+  /** Returns true for a file that another one has included. */
+  has(path: string): boolean {
+    return this.#included.has(path);
+  }
+
+  /** Returns true if a directory has a file that is not in `named` and has not been included, or is too deep to tell. */
+  hasUnread(path: string, named: ReadonlySet<string>, depth = 0): boolean {
+    const found = this.#files.inspect(path);
+    if (typeof found !== "object") return !named.has(path) && !this.has(path);
+    const isUnread = (name: string): boolean => this.hasUnread(join(path, name), named, depth + 1);
+    return depth > limits.includeDepth || found.some((name) => !isBackupName(name) && isUnread(name));
+  }
+
   /** Reads a file, or the files of a directory. Call it from within `read`. A missing file is reported as lost. */
   follow(
     reference: string,

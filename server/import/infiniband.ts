@@ -4,9 +4,15 @@ import { checkAddresses } from "../inventory/validate/addresses.ts";
 import { checkInfiniband } from "../inventory/validate/infiniband.ts";
 import type { Link } from "./link-settings.ts";
 
+/** Returns true for a name that Linux gives to an InfiniBand interface, such as `ib0` or `ibp5s0`. */
+export function isInfinibandName(name: string): boolean {
+  return /^ib(?:[opsP]?\d)/.test(name);
+}
+
 /** Converts an InfiniBand device to settings. Returns undefined if it has anything that they cannot express. */
 export function infinibandSettings(link: Link): Settings["infiniband"] {
   if (link.kind !== "infiniband" || link.master !== "" || link.addresses.length === 0) return undefined;
+  if (!isInfinibandName(link.name)) return undefined;
   const addresses = link.addresses.map(
     (text) => `${readIpv4(text).value}/${readPrefixLength(text.split("/")[1] ?? "")}`,
   );

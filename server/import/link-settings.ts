@@ -135,7 +135,11 @@ function usableLinks(
       ]);
     else if (link.kind !== "ethernet")
       dropped.push([link, "has no member or parent with a MAC address; define it under settings"]);
-    else if (link.addresses.length > 0 || link.master !== "")
+    else if (
+      link.addresses.length + link.routes.length > 0 ||
+      link.master !== "" ||
+      !/^(?:1500|0|)$/.test(link.mtu)
+    )
       dropped.push([
         link,
         "the NIC has no MAC address; define it under settings.interfaces with mac, pci, or card and port",

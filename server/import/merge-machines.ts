@@ -1,3 +1,4 @@
+import { readIpv4, readMac } from "../lib/read-address.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import { itemOf, type Machine, newMachine } from "./draft.ts";
@@ -8,7 +9,6 @@ import { changed, type ImportReport, lost, reasons } from "./report.ts";
 const nicSuffix = /[-_.](?:(?:eth|em|nic|lan|wlan|port|net|bond|pxe)\d*|en[ops]\d\w*|wifi|wired|wireless)$/;
 
 const merged = changed("several entries describe this machine, and became one node");
-const conflicting = lost("conflicts with an earlier value; a node can have only one");
 const duplicate = lost("already belongs to another node");
 
 /** Combines the entries that describe one machine. No two of the resulting machines share an identifier or an address. */
@@ -91,7 +91,7 @@ class Merger {
         );
       return owner === undefined;
     };
-    const fits = <T>(own: T | undefined, value: T, text: string, reason = conflicting): boolean => {
+    const fits = <T>(own: T | undefined, value: T, text: string, reason = reasons.conflict): boolean => {
       if (own !== undefined && own !== value) this.#report.add(entry.place, itemOf(machine, text), reason);
       return own === undefined;
     };
@@ -117,7 +117,7 @@ class Merger {
   #takeValues(machine: Machine, entry: Machine): void {
     const first = <T>(what: string, own: T | undefined, value: T | undefined): T | undefined => {
       if (own !== undefined && value !== undefined && JSON.stringify(own) !== JSON.stringify(value))
-        this.#report.add(entry.place, itemOf(machine, what), conflicting);
+        this.#report.add(entry.place, itemOf(machine, what), reasons.conflict);
       return own ?? value;
     };
     machine.image = first("image", machine.image, entry.image);
@@ -140,9 +140,18 @@ class Merger {
       ...machine.kernelArguments,
       ...entry.kernelArguments.filter((each) => !present.has(each)),
     ];
-    const { address = entry.bmc.address, mac = entry.bmc.mac, user = entry.bmc.user } = machine.bmc;
-    machine.bmc = { address, mac, user };
+    machine.addressVariable ??= entry.addressVariable;
+    for (const field of ["address", "mac", "user"] as const) {
+      const [own, value] = [machine.bmc[field], entry.bmc[field]];
+      first(`BMC ${field}`, own && comparable(own), value && comparable(value));
+      machine.bmc[field] = own ?? value;
+    }
   }
+}
+
+/** Returns the same text for all spellings of an address or a MAC address. */
+function comparable(text: string): string {
+  return readIpv4(text).value ?? readMac(text).value ?? text;
 }
 
 /** Two entries without names that share only an address, and have different MACs, may be a typing error. */

@@ -25,6 +25,14 @@ export const reasons = {
   ),
   ipv6: lost("a node's IPv6 address is derived from the network prefix and its MAC address"),
   secondAddress: lost("a node has one inventory address; add others under settings.interfaces"),
+  otherName: lost("a node has one name; add others under dnsRecords in the head's configuration"),
+  image: lost(
+    "the old server's images are not imported; build or import one, and set image and kernelArguments",
+  ),
+  localBoot: lost(
+    "the old server does not boot this machine from the network, but the head will; set boot=local to keep it on its disk",
+  ),
+  conflict: lost("conflicts with an earlier value; a node can have only one"),
   ignoredHost: irrelevant("the old server refuses this machine, so it is not imported"),
   bmc: lost(
     "of a BMC, only the address, MAC address and user are imported; set bmc.password and bmc.driver yourself",
@@ -35,7 +43,7 @@ export const reasons = {
   ),
   notNode: lost("is a switch, PDU or management controller, not a node"),
   pattern: lost(
-    "is a pattern that cannot be evaluated; import the output of lsdef -z or nodeattrib, which has the values",
+    "is a pattern that cannot be evaluated, or that exceeds the limit of 200 characters; import the output of lsdef -z or nodeattrib, which has the values",
   ),
   unsupported: lost("Provision has no equivalent"),
 } as const;

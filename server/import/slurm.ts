@@ -1,30 +1,36 @@
 import { evaluateRange, RangeSyntaxError } from "../../common/node-range.ts";
+import { toLabel } from "../model/host-name.ts";
+import { nameError } from "../model/node.ts";
 import { readSettings } from "../model/settings/settings.ts";
 import { type Draft, type Machine, newMachine, splitWords } from "./draft.ts";
 import { Entry, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
-import { changed, irrelevant, lost, type Place, syntaxError } from "./report.ts";
+import { changed, irrelevant, lost, type Place, type Reason, syntaxError } from "./report.ts";
 
 /** Parameters of a node that the head cannot derive from its hardware, in Slurm's spelling. */
 const keptParameters = ["Weight", "Gres", "CoreSpecCount", "CpuSpecList", "MemSpecLimit", "CpuBind"];
 
+const nodeState = lost("the node will accept jobs; use provision drain, or set slurm.enabled=false");
+
 const nodeKeys: KeyRules = [
   [new RegExp(`^(?:nodename|nodehostname|nodeaddr|features?|${keptParameters.join("|")})$`, "i")],
   [
-    /^(?:cpus|procs|boards|sockets(?:perboard)?|corespersocket|threadspercore|realmemory|tmpdisk|state|reason|port)$/,
-    irrelevant("the head derives Slurm's description of a node from its hardware and its state"),
+    /^(?:cpus|procs|boards|sockets(?:perboard)?|corespersocket|threadspercore|realmemory)$/,
+    changed("the head uses the hardware that it detects; to override that, set slurm.parameters"),
   ],
+  [/^(?:state|reason)$/, nodeState, /^(?:unknown|idle)$/i],
 ];
 
 const notImported = irrelevant("configures Slurm, not the nodes; see provision help slurm");
 
+const scheduling = lost("decides how jobs are scheduled; copy it to /etc/provision/slurm.conf");
+const schedulingKeys =
+  /^(?:scheduler|selecttypeparameters|priority|preempt|topology|switchname|(?:def|max)mem|jobsubmit|licenses|suspend|resume|healthcheck|(?:task)?(?:prolog|epilog)|accountingstorageenforce|enforcepartlimits|nodefeatures)/;
+
 /** Imports the nodes of slurm.conf(5). Partitions and features become groups. @throws AppError("invalid") */
 export function importSlurm(sources: readonly Source[], draft: Draft): void {
   const reader = new SlurmReader(draft);
-  // The main file comes first, so that the files which it includes are read once, with its defaults.
-  const includes = ({ text }: Source): number => Number(/^[ \t]*include\s/im.test(text));
-  const sorted = sources.toSorted((one, other) => includes(other) - includes(one));
-  draft.includes.readAll(sorted, (source) => reader.read(source));
+  draft.includes.readAll(sources, (source) => reader.read(source));
   reader.joinGroups();
 }
 
@@ -69,6 +75,15 @@ class SlurmReader {
         if (set === undefined) return name;
         return [...listed(set), ...(byFeature.get(set.text("feature")) ?? []).map((each) => each.name)];
       });
+      // The head gives each node its groups as features.
+      const label = toLabel(partition.text("partitionname")) ?? "";
+      const featured = new Set(byFeature.get(label)?.map(({ name }) => name));
+      if (featured.size > 0 && names.some((name) => !featured.has(name)))
+        this.#draft.note(
+          partition.place,
+          label,
+          lost("is both a partition and a feature, so more nodes get that feature"),
+        );
       for (const name of names) {
         const machine = this.#nodes.get(name)?.machine;
         if (machine === undefined) this.#draft.note(partition.place, name, lost("has no NodeName line"));
@@ -92,15 +107,20 @@ class SlurmReader {
     // gres.conf also has NodeName lines.
     const isDevice = ["name", "file", "autodetect"].some((key) => own.get(key) !== undefined);
     if (kind === "clustername") this.#clusterName = own.text(kind).toLowerCase();
+    if (kind === "nodeset" || kind === "partitionname")
+      this.#draft.note(
+        place,
+        `${kind === "nodeset" ? "NodeSet" : "PartitionName"}=${own.text(kind)}`,
+        scheduling,
+      );
     if (kind === "nodeset") this.#nodeSets.set(own.text(kind), own);
     else if ((kind !== "nodename" && kind !== "partitionname") || isDevice)
-      this.#draft.note(place, /^\w+(?=\s*=)/.exec(line)?.[0] ?? "this line", notImported);
+      this.#draft.note(place, /^\w+(?=\s*=)/.exec(line)?.[0] ?? "this line", reasonOf(own));
     else if (/^default$/i.test(own.text(kind))) this.#defaults.set(kind, entry);
     else if (kind === "nodename") this.#addNodes(entry);
     else {
       if (own.get("nodes") === "") entry.set("nodes", "", place);
       this.#partitions.push(entry);
-      reportKeys(own, [[/^(?:partitionname|nodes)$/]], this.#draft, notImported);
     }
   }
 
@@ -131,6 +151,9 @@ class SlurmReader {
     const parameters = keptParameters.flatMap((key) =>
       entry.texts(key.toLowerCase()).map((value) => `${key}=${value}`),
     );
+    // Jobs ask for a feature by its exact spelling, which a group's name cannot always have.
+    if (features.some((feature) => nameError("group", feature) !== undefined))
+      parameters.push(`Feature=${features.join(",")}`);
     const read = readSettings({ slurm: { parameters } });
     if ("faults" in read) draft.note(place, parameters.join(" "), lost("is not valid in slurm.parameters"));
     reportKeys(entry, nodeKeys, draft, lost("add it to the setting slurm.parameters if the node needs it"));
@@ -144,11 +167,20 @@ class SlurmReader {
       if (machine.name !== name)
         draft.note(place, `${name} -> ${host}`, changed("a node is named after its NodeHostname"));
       draft.addAddressOrName(machine, addresses[index] ?? (host === "localhost" ? name : host), place);
+      machine.prefersOwnName = true;
       if ("settings" in read && parameters.length > 0) machine.settings = read.settings;
       this.#nodes.set(name, { machine, features });
       draft.add(machine);
     }
   }
+}
+
+/** Explains why a line that defines neither nodes nor a partition is not imported. */
+function reasonOf(line: Entry): Reason {
+  if (line.get("downnodes") !== undefined) return nodeState;
+  // The head writes gres.conf for GPUs only.
+  if (!/^(?:gpu|)$/i.test(line.text("name"))) return lost("only GPUs are detected as generic resources");
+  return line.keys().some((key) => schedulingKeys.test(key)) ? scheduling : notImported;
 }
 
 /** Expands a host list, such as `cn[01-04],gpu1` or `10.0.1.[11-14]`. @throws AppError("invalid") */

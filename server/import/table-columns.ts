@@ -16,7 +16,7 @@ export type Column = {
   values: readonly string[];
 };
 
-const widestTable = 1000;
+export const widestTable = 1000;
 
 export function matchesChoice({ index, title }: Column, { header }: ColumnChoice): boolean {
   return (

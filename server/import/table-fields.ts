@@ -68,7 +68,12 @@ function splitGroups(text: string, title: string, place: Place, draft: Draft): s
 /** Reads the columns that differ from node to node. */
 export function readIdentity(machine: Machine, values: RowValues, draft: Draft): void {
   const { place } = machine;
-  const first = (field: Parameters<RowValues>[0]): string | undefined => values(field)[0]?.text;
+  const first = (field: Parameters<RowValues>[0]): string | undefined => {
+    const [own, ...others] = values(field);
+    for (const { text, title } of others)
+      if (text !== own?.text) draft.note(place, itemOf(machine, title), conflicting);
+    return own?.text;
+  };
   const reject = (item: string, why: string): void => draft.note(place, itemOf(machine, item), lost(why));
   for (const { text } of values("mac")) for (const mac of splitMacs(text)) draft.addMac(machine, mac, place);
   for (const { text } of values("ip")) readAddresses(machine, text, draft);

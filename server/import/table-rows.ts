@@ -2,6 +2,7 @@ import { AppError } from "../lib/errors.ts";
 import { plainValue } from "../lib/read-address.ts";
 import { readHostName } from "../model/host-name.ts";
 import { type Draft, itemOf, type Machine, newMachine } from "./draft.ts";
+import { linkKind } from "./links.ts";
 import { isBmcName } from "./node-names.ts";
 import { changed, irrelevant, lost, reasons } from "./report.ts";
 import {
@@ -11,6 +12,7 @@ import {
   holdsData,
   holdsMac,
   isErrorValue,
+  isPlaceholder,
   type Row,
 } from "./table-cells.ts";
 import type { Column } from "./table-columns.ts";
@@ -70,8 +72,19 @@ export class RowReader {
     }
     if (!describesMachine(row, name, values)) {
       this.#previous = undefined;
+      const nameCell = row.cells[columns.get("name")?.[0]?.index ?? -1] ?? "";
+      const hasPlaceholderName = isPlaceholder(nameCell) && row.cells.some((cell) => cellValue(cell) !== "");
+      // A heading or a remark fills one cell. A row with several values describes something.
+      const isText =
+        new Set(
+          filledCells(row)
+            .map((cell) => cellValue(cell))
+            .filter(Boolean),
+        ).size < 2 && !hasPlaceholderName;
       const isHarmless =
-        !holdsData(row) && !/^[\w.-]*\d$/.test(name.replaceAll(" ", filledCells(row).length > 1 ? "" : " "));
+        !holdsData(row) &&
+        (isText || isTotal(row)) &&
+        !/^[\w.-]*\d$/.test(name.replaceAll(" ", filledCells(row).length > 1 ? "" : " "));
       return draft.note(
         place,
         `row ${row.line}`,
@@ -98,8 +111,8 @@ export class RowReader {
       machine.name = previous.name;
       draft.note(machine.place, itemOf(machine, mac ?? address ?? nic), continued);
     } else this.#previous = machine;
-    if (isBmcName(nic)) machine.bmc = { address, mac };
-    else if (/^(?:ib\d*|infiniband|ipoib)$/i.test(nic))
+    if (isBmcName(nic)) machine.bmc = { address, mac, user: values("bmc-user")[0]?.text };
+    else if (linkKind("", nic) === "infiniband")
       draft.note(
         machine.place,
         itemOf(machine, `${nic} ${address ?? ""}`),
@@ -131,19 +144,17 @@ export class RowReader {
   }
 }
 
+function isTotal({ cells }: Row): boolean {
+  return cells.some((cell) => /^\s*(?:(?:sub|grand )?totals?|sum(?:me)?|count|gesamt)\b(?![-.])/i.test(cell));
+}
+
 function describesMachine(row: Row, name: string, values: RowValues): boolean {
   const identifiers = (["mac", "ip", "uuid", "client-id"] as const).flatMap(values).map(({ text }) => text);
   const hasIdentity = identifiers.some(
     (text) => holdsMac(text) || holdsAddress(text) || /^(?:[\da-f:-]{12,}|text:.*)$/i.test(text),
   );
   if (hasIdentity) return true;
-  if (
-    filledCells(row).some((cell) =>
-      /^\s*(?:(?:sub|grand )?totals?|sum(?:me)?|count|gesamt)\b(?![-.])/i.test(cell),
-    )
-  )
-    return false;
-  if (name === "") return false;
+  if (isTotal(row) || name === "") return false;
   return (
     name.includes("[") ||
     readHostName(name.replaceAll("_", "-")).value !== undefined ||

@@ -17,19 +17,49 @@ export function splitSections(
     const data = Math.max(0, rows.findIndex(holdsData));
     return { preamble: rows.slice(0, data), sections: [{ header: undefined, rows: rows.slice(data) }] };
   }
-  const header = withCaptions(first, rows[start - 1]);
+  const needed = Math.max(2, countKeyColumns(first.cells));
+  const below = rows[start + 1];
+  const second = below !== undefined && isSubheader(below, needed) ? below : undefined;
+  const header = second === undefined ? withCaptions(first, rows[start - 1]) : joinHeaders(first, second);
   const sections: Section[] = [{ header, rows: [] }];
   const keyOf = ({ cells }: Row): string => cells.map(headerKey).filter(Boolean).join();
   const firstKey = keyOf(first);
-  const needed = Math.max(2, countKeyColumns(first.cells));
   for (const row of rows.slice(start + 1)) {
+    if (row.cells.join() === second?.cells.join()) continue;
     if (holdsData(row)) sections.at(-1)?.rows.push(row);
     else if (row.cells.join() === first.cells.join()) sections.push({ header, rows: [] });
     else if (keyOf(row) === firstKey || countKeyColumns(row.cells) >= needed)
-      sections.push({ header: row, rows: [] });
+      sections.push({ header: row === below ? withCaptions(row, first) : row, rows: [] });
     else sections.at(-1)?.rows.push(row);
   }
   return { preamble: rows.slice(0, start), sections };
+}
+
+/** Returns true for a row that refines the header above it, but is no header of its own. One node may well be named `server`. */
+function isSubheader(row: Row, needed: number): boolean {
+  if (holdsData(row) || countKeyColumns(row.cells) >= needed) return false;
+  const fields = row.cells.flatMap((cell) =>
+    /^(?:node|host)\d+$/i.test(cell) ? [] : (classifyHeader(cell)?.field ?? []),
+  );
+  const isSpecific = row.cells.some((cell) =>
+    /^(?:fqdn|short|mac|ip|bmc|ipmi|i?drac|ilo)$/i.test(cell.trim()),
+  );
+  return (
+    fields.length > 0 && isSpecific && row.cells.every((cell) => !/^[a-z][\w-]*\d\d$/i.test(cell.trim()))
+  );
+}
+
+/** Combines two header rows. A cell of the upper one extends over the empty cells to its right. */
+function joinHeaders(upper: Row, lower: Row): Row {
+  let caption = "";
+  const cells = Array.from({ length: Math.max(upper.cells.length, lower.cells.length) }, (_, index) => {
+    const [above = "", own = ""] = [upper, lower].map((row) => row.cells[index]?.trim());
+    caption = above || caption;
+    if (own === "") return above;
+    const joined = `${caption} ${own}`.trim();
+    return [joined, `${own} ${caption}`, own].find((text) => classifyHeader(text) !== undefined) ?? joined;
+  });
+  return { line: upper.line, cells };
 }
 
 /** The header is among the first rows of a table. */

@@ -1,4 +1,5 @@
 import { bondOptionRows } from "../model/settings/bond-option-table.ts";
+import { readChosenVariables } from "./chosen-variables.ts";
 import { type Draft, type DraftGroup, newMachine, splitWords } from "./draft.ts";
 import { Entry, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
@@ -7,7 +8,7 @@ import { applyLinks, linkKind } from "./links.ts";
 import { changed, irrelevant, lost, reasons, syntaxError } from "./report.ts";
 import { parseYaml } from "./yaml.ts";
 
-const fromImage = irrelevant("nodes boot the kernel and the init program of their image");
+const fromImage = lost("nodes boot the kernel and the init program of their image");
 
 const profileKeys: KeyRules = [
   [
@@ -15,8 +16,13 @@ const profileKeys: KeyRules = [
   ],
   [/^ipmi /, reasons.bmc],
   [/^comment$/, reasons.comment],
-  [/^(?:ipxe template|grub|root)$/, reasons.boot],
-  [/^(?:kernel (?:version|override)|init)$/, fromImage],
+  [
+    /^ipxe template$/,
+    lost("custom boot scripts are not imported; to boot from a disk, set boot=local"),
+    /^(?:default|dracut)$/,
+  ],
+  [/^(?:grub|root)$/, reasons.boot],
+  [/^(?:kernel (?:version|override)|init)$/, fromImage, /^(?:\/usr)?\/sbin\/init$/],
   [/^discoverable$/, irrelevant("unknown machines are always discovered (provision list-discovered)")],
   [/ overlay$/, lost("Warewulf overlays are not imported; define files under settings.files")],
   [
@@ -58,15 +64,17 @@ export function importWarewulf(sources: readonly Source[], draft: Draft): void {
       if (ipmi("ipaddr") !== undefined) machine.bmc = { address: ipmi("ipaddr"), user: ipmi("username") };
       applyLinks(machine, linksOf(merged, draft), draft);
       draft.add(machine);
-      return { machine, entry, layers };
+      return { machine, entry, layers, merged };
     });
   });
   // Groups can only add kernel arguments. If any node replaces or removes one, each node gets its whole list.
   const isAdditive = nodes.every(
     ({ layers }) => effectiveArguments(layers).join(" ") === layers.flatMap(ownArguments).join(" "),
   );
-  for (const { machine, entry, layers } of nodes)
+  for (const { machine, entry, layers, merged } of nodes) {
     machine.kernelArguments = isAdditive ? ownArguments(entry) : effectiveArguments(layers);
+    readChosenVariables(machine, merged, draft);
+  }
   for (const { entry, group } of profiles.values()) {
     if (isAdditive) group.kernelArguments = ownArguments(entry).filter((word) => !word.startsWith("~"));
     else if (ownArguments(entry).length > 0)
@@ -138,7 +146,9 @@ function linksOf(node: Entry, draft: Draft): Link[] {
     const tags = device.entry("tags") ?? new Entry(device.place);
     // In 4.2 the key is the device's name.
     const name = device.text("device") || (/^(?:eth|en|ib|bond|br)\w*\d/.test(network) ? network : "");
-    const kind = linkKind(device.text("type").replace(/^ethernet$/i, /^ib\d/.test(name) ? "" : "$&"), name);
+    const type = device.text("type").replace(/^ethernet$/i, /^ib\d/.test(name) ? "" : "$&");
+    const kind =
+      name === "" && linkKind(type, network) === "infiniband" ? "infiniband" : linkKind(type, name);
     const options = tags
       .keys()
       .filter((key) => kind === "bond" && (key === "mode" || bondOptionRows.some((row) => row.name === key)));

@@ -1,9 +1,15 @@
 import { type Draft, splitWords } from "./draft.ts";
 import { isXcatPattern, xcatValue } from "./name-patterns.ts";
-import { irrelevant, lost, reasons } from "./report.ts";
+import { irrelevant, lost, type Reason, reasons } from "./report.ts";
 import { filledCells, holdsData, type Row, type Table } from "./table-cells.ts";
 
 type Dump = { name: string; header: Row; rows: Row[] };
+
+/** Tables that affect the nodes without naming them, by their first header. */
+const otherTables: Readonly<Record<string, Reason>> = {
+  "#imagename": reasons.image,
+  "#routename": reasons.unsupported,
+};
 
 const withoutMembers = lost("is a group whose nodes are not known; import the table nodelist too");
 
@@ -18,7 +24,8 @@ export function resolveXcatTables(tables: readonly Table[], draft: Draft): Table
     const [header, ...rows] = table.rows.filter((row) => filledCells(row).length > 0);
     const place = { file: table.name, line: header?.line ?? 1 };
     if (header === undefined || !/^#\w+,.*,disable$/.test(header.cells.join())) others.push(table);
-    else if (header.cells[0] !== "#node") draft.note(place, "the whole table", reasons.server);
+    else if (header.cells[0] !== "#node")
+      draft.note(place, "the whole table", otherTables[header.cells[0] ?? ""] ?? reasons.server);
     else {
       const isEnabled = ({ line, cells }: Row): boolean => {
         if (!/^(?:1|yes)$/i.test(cells[header.cells.length - 1] ?? "")) return true;

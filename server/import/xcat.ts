@@ -1,12 +1,13 @@
 import { readIpv4, readPrefixLength } from "../lib/read-address.ts";
 import { contains } from "../inventory/validate/addresses.ts";
+import { readChosenVariables } from "./chosen-variables.ts";
 import { type Draft, newMachine, splitWords } from "./draft.ts";
 import { Entry, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
 import { type Link, newLink, withPrefix } from "./link-settings.ts";
 import { applyLinks, linkKind } from "./links.ts";
 import { isXcatPattern, xcatValue } from "./name-patterns.ts";
-import { irrelevant, reasons, syntaxError } from "./report.ts";
+import { irrelevant, lost, reasons, syntaxError } from "./report.ts";
 
 const nodeKeys: KeyRules = [
   [
@@ -24,6 +25,12 @@ const nodeKeys: KeyRules = [
   [/^usercomment$/, reasons.comment],
 ];
 
+const otherObjects = new Map([
+  ["network", reasons.network],
+  ["osimage", reasons.image],
+  ["route", reasons.unsupported],
+]);
+
 type Stanza = { name: string; entry: Entry };
 
 /** Imports xCAT stanza files, as `lsdef -z` or `lsdef -l` prints them. @throws AppError("invalid") */
@@ -37,8 +44,11 @@ export function importXcat(sources: readonly Source[], draft: Draft): void {
   for (const [type, objects] of stanzas) {
     if (type === "node" || type === "group") continue;
     for (const { entry } of objects)
-      draft.note(entry.place, `objtype=${type}`, type === "network" ? reasons.network : reasons.server);
+      draft.note(entry.place, `objtype=${type}`, otherObjects.get(type) ?? reasons.server);
   }
+  for (const [name, entry] of groups)
+    if (entry.text("wherevals") !== "" && entry.text("members") === "")
+      draft.note(entry.place, name, lost("the conditions of a dynamic group are not evaluated"));
   for (const { name, entry: own } of stanzas.get("node") ?? []) {
     const names = [...listOf(own.text("groups")), ...(memberships.get(name) ?? []).map(({ group }) => group)];
     // The first group that has an attribute provides it.
@@ -60,20 +70,27 @@ export function importXcat(sources: readonly Source[], draft: Draft): void {
     const method = entry.text("provmethod");
     if (!/^(?:install|netboot|statelite)$/.test(method))
       machine.image = draft.imageName(method, entry.placeOf("provmethod"));
+    // Without the name of an image, xCAT selects one by these attributes.
+    if (machine.image === undefined && entry.text("os", "profile") !== "")
+      draft.note(entry.placeOf("os"), "os, profile", reasons.image);
     const [port, speed] = [entry.text("serialport"), entry.text("serialspeed")];
-    const serialConsole = port === "" || speed === "" ? [] : ["console=tty0", `console=ttyS${port},${speed}`];
+    const serialConsole = port === "" ? [] : ["console=tty0", `console=ttyS${port}${speed && `,${speed}`}`];
     machine.kernelArguments = [
       ...serialConsole,
       ...splitWords(entry.text("addkcmdline")).map((word) => word.replace(/^R::/, "")),
     ];
     if (entry.text("bmc") !== "")
       machine.bmc = { address: entry.text("bmc"), user: entry.text("bmcusername") || undefined };
-    const [mac = "", ...otherMacs] = entry
-      .text("mac")
+    // `installnic` may hold a MAC address in place of a name.
+    const installMac = /^.*:.*$/.exec(entry.text("installnic", "primarynic"))?.[0];
+    const [mac = "", ...otherMacs] = [installMac ?? [], entry.text("mac")]
+      .flat()
+      .join("|")
       .split("|")
       .map((each) => each.replace(/!.*/, ""));
     applyLinks(machine, linksOf(entry, mac, entry.text("ip"), stanzas.get("network") ?? []), draft);
     for (const other of otherMacs) if (other !== "") draft.addMac(machine, other, entry.placeOf("mac"));
+    readChosenVariables(machine, entry, draft);
     reportKeys(entry, nodeKeys, draft);
     draft.add(machine);
   }

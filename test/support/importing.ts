@@ -5,9 +5,9 @@ import { writeCluster } from "../../server/inventory/file/write-cluster.ts";
 
 type Options = { format?: Format; columns?: ColumnChoice[]; others?: Readonly<Record<string, string>> };
 
-/** Imports texts as the files /in/1, /in/2 and so on. `others` has the files that they can include, by path. */
+/** Imports texts as the files /in/1, /in/2 and so on, or under their keys. `others` has the files that they can include, by path. */
 export function importTexts(
-  texts: string | readonly string[],
+  texts: string | readonly string[] | ReadonlyMap<string, string>,
   { others = {}, ...options }: Options = {},
 ): Imported {
   const paths = Object.keys(others);
@@ -15,12 +15,14 @@ export function importTexts(
     if (paths.includes(path)) return others[path]?.length;
     const names = paths
       .filter((each) => each.startsWith(`${path}/`))
-      .map((each) => each.slice(path.length + 1));
-    return names.length === 0 ? undefined : names;
+      .map((each) => each.slice(path.length + 1).replace(/\/.*/, ""));
+    return names.length === 0 ? undefined : [...new Set(names)];
   };
-  const sources = [texts]
-    .flat()
-    .map((text, index) => ({ name: String(index + 1), path: `/in/${index + 1}`, text }));
+  const named =
+    typeof texts === "object" && "get" in texts
+      ? [...texts]
+      : [texts].flat().map((text, index) => [String(index + 1), text] as const);
+  const sources = named.map(([name, text]) => ({ name, path: `/in/${name}`, text }));
   return importFiles(sources, {
     ...options,
     files: { inspect, read: (path) => Buffer.from(others[path] ?? "") },

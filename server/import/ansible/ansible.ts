@@ -1,13 +1,18 @@
+import { exceedsLimit, limits } from "../../lib/limits.ts";
 import { type Draft, newMachine } from "../draft.ts";
 import { Entry, reportKeys } from "../entry.ts";
-import type { Source } from "../includes.ts";
-import { irrelevant, lost } from "../report.ts";
+import { isBackupName, type Source } from "../includes.ts";
+import { irrelevant, lost, syntaxError } from "../report.ts";
 import { parseYaml } from "../yaml.ts";
 import { Inventory, type Member } from "./inventory.ts";
 import { readIni, readTree } from "./syntax.ts";
-import { readVariables, variableKeys } from "./variables.ts";
+import { addressVariableOf, describesMachine, readVariables, variableKeys } from "./variables.ts";
 
 const encrypted = lost("is encrypted; decrypt it, or import the JSON that ansible-inventory prints");
+
+const unknownVariable = lost(
+  "this variable was not recognized; see provision help import for how to assign or ignore it",
+);
 
 /** Imports Ansible inventories, with the directories group_vars and host_vars beside them. @throws AppError("invalid") */
 export function importAnsible(sources: readonly Source[], draft: Draft): void {
@@ -37,7 +42,16 @@ export function importAnsible(sources: readonly Source[], draft: Draft): void {
     for (const layer of own) layers.add(layer);
     readHost(host, own, draft);
   }
-  for (const layer of layers) reportKeys(layer, variableKeys, draft);
+  for (const layer of layers) reportKeys(layer, variableKeys, draft, unknownVariable);
+}
+
+const loopback = /^(?:localhost(?:\.localdomain)?|127\.[\d.]+|::1)$/;
+
+/** Takes a host's own variables, because a group may use a local connection for real machines. A port leads to another machine. */
+function isLocal(own: Entry): boolean {
+  const address = own.text("ansible_host", "ansible_ssh_host");
+  if (address === "") return /^(?:ansible\.builtin\.)?local$/.test(own.text("ansible_connection"));
+  return loopback.test(address) && /^(?:22|)$/.test(own.text("ansible_port", "ansible_ssh_port"));
 }
 
 function isBuiltIn({ name }: Member): boolean {
@@ -60,10 +74,19 @@ function readVariableFiles(directory: string, members: ReadonlyMap<string, Membe
       if (value instanceof Entry) member.files.push(value);
       else draft.note(place, "the whole file", lost("is not a map of variables"));
     };
-    draft.includes.follow(`${directory}/${name}`, member.place, read, (file) =>
-      /^[^.]+$|\.(?:ya?ml|json)$/.test(file),
-    );
+    followAll(`${directory}/${name}`, member, read, draft);
   }
+}
+
+/** Reads a file, or the files of a directory and of its subdirectories, in the order of their names. */
+function followAll(path: string, member: Member, read: (source: Source) => void, draft: Draft): void {
+  const names = draft.includes.namesIn(path);
+  if (names.length === 0) return draft.includes.follow(path, member.place, read);
+  if (path.split("/").length > limits.includeDepth)
+    throw syntaxError(member.place, `the nesting of ${path} ${exceedsLimit(limits.includeDepth, "levels")}`);
+  for (const name of names)
+    if (!isBackupName(name) && /^[^.]+$|\.(?:ya?ml|json)$/.test(name))
+      followAll(`${path}/${name}`, member, read, draft);
 }
 
 function readHost(host: Member, layers: readonly Entry[], draft: Draft): void {
@@ -74,12 +97,14 @@ function readHost(host: Member, layers: readonly Entry[], draft: Draft): void {
     for (const key of layer.keys()) variables.set(key, layer.get(key) ?? "", layer.placeOf(key));
   variables.set("inventory_hostname", name, place);
   variables.set("inventory_hostname_short", name.split(".", 1)[0] ?? "", place);
-  if (/^(?:localhost|127\.[\d.]+|::1)$/.test(name))
+  const own = Entry.merged(place, [...host.variables, ...host.files]);
+  if (loopback.test(name) || (isLocal(own) && !describesMachine(variables, draft)))
     return draft.note(place, name, irrelevant("is the machine on which Ansible runs"));
   const isAddress = /^\d+(?:\.\d+){3}$|:/.test(name);
   const machine = newMachine(place, isAddress ? "" : name);
   for (const group of parentsOf(host)) draft.join(machine, group.name, group.place);
   readVariables(machine, variables, draft);
+  machine.addressVariable = addressVariableOf(own, draft);
   if (isAddress) draft.addAddressOrName(machine, name, place);
   if (machine.name !== "" || machine.ip !== undefined || machine.macs.length > 0) draft.add(machine);
 }

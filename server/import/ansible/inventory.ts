@@ -1,5 +1,5 @@
 import { exceedsLimit, limits } from "../../lib/limits.ts";
-import type { Entry } from "../entry.ts";
+import { Entry } from "../entry.ts";
 import { type Place, syntaxError } from "../report.ts";
 
 /** A host or a group. `variables` are in rising order of precedence; those of `host_vars` and `group_vars` are in `files`. */
@@ -18,12 +18,15 @@ export class Inventory {
 
   /** Adds the hosts of a pattern such as `cn[01:04]:2222` to a group. @throws AppError("invalid") */
   addHosts(pattern: string, place: Place, group: Member, variables: Entry | undefined): void {
-    const withoutPort = /^((?:[^:[\]]|\[[^\]]*\])+):\d+$/.exec(pattern)?.[1] ?? pattern;
+    const [, withoutPort = pattern, port] = /^((?:[^:[\]]|\[[^\]]*\])+):(\d+)$/.exec(pattern) ?? [];
+    const implied = new Entry(place);
+    implied.set("ansible_port", port ?? "", place);
     for (const name of expandPattern(withoutPort, place)) {
       if ((this.#mentions += 1) > limits.rangeSelections)
         throw syntaxError(place, `the inventory ${exceedsLimit(limits.rangeSelections, "names")}`);
       const host = memberOf(this.hosts, name, place);
       host.parents.add(group);
+      if (port !== undefined) host.variables.push(implied);
       if (variables !== undefined) host.variables.push(variables);
     }
   }

@@ -44,7 +44,7 @@ function setVariable(variables: Entry, assignment: string, place: Place): void {
   const value = assignment
     .slice(at + 1)
     .trim()
-    .replace(/^(["'])(.*?)\1\s*(?:#.*)?$|\s#.*/, "$2");
+    .replace(/^(["'])(.*?)\1\s*(?:#.*)?$|(?<!\s)\s+#.*/, "$2");
   variables.set(assignment.slice(0, at).trim(), value, place);
 }
 

@@ -1,5 +1,7 @@
+import { readIpv4 } from "../../lib/read-address.ts";
+import { readChosenVariables } from "../chosen-variables.ts";
 import { type Draft, itemOf, type Machine } from "../draft.ts";
-import { Entry, type KeyRules, type Value } from "../entry.ts";
+import { Entry, type KeyRules, reportKeys, type Value } from "../entry.ts";
 import { newLink, withPrefix } from "../link-settings.ts";
 import { applyLinks, linkKind } from "../links.ts";
 import { isBmcName } from "../node-names.ts";
@@ -29,6 +31,7 @@ const fields = {
 /** Classifies the variables for the report. */
 export const variableKeys: KeyRules = [
   ...Object.values(fields).flatMap((patterns) => patterns.map((pattern) => [pattern] as const)),
+  [/^ansible_(?:ssh_)?port$/, lost("SSH on the nodes listens on port 22"), /^22$/],
   [/^ansible_/, irrelevant("configures Ansible's connection to the host")],
   [new RegExp(`^${bmc}`, "i"), reasons.bmc],
 ];
@@ -41,15 +44,73 @@ const nicKeys = {
   other: named("type|mtu|user(?:name)?"),
 };
 
+const controllerKeys: KeyRules = Object.values(nicKeys).flatMap((patterns) =>
+  patterns.map((pattern) => [pattern] as const),
+);
+
+const wrongShape = lost(
+  "does not have the expected form; see provision help import for how to assign a part of it",
+);
+
 /** Returns the keys of an entry that match, in the order of the patterns. */
 function keysOf(entry: Entry, patterns: readonly RegExp[]): string[] {
   return patterns.flatMap((pattern) => entry.keys().filter((key) => pattern.test(key)));
 }
 
+/** Returns true if a host has an address, a NIC or a BMC apart from Ansible's own `ansible_host`. */
+export function describesMachine(variables: Entry, draft: Draft): boolean {
+  const { address, mac: macs, nics, bmcAddress } = fields;
+  return (
+    keysOf(variables, [...address, ...macs, ...nics, ...bmcAddress]).some(
+      (key) => !key.startsWith("ansible_"),
+    ) ||
+    draft.choices.some(({ field, header }) => /^(?:ip|mac)$/.test(field) && variables.text(header) !== "") ||
+    addressVariableOf(variables, draft) !== undefined
+  );
+}
+
+/** Returns the first unknown variable whose value is an address, unless its name shows that it is another machine's. */
+export function addressVariableOf(variables: Entry, draft: Draft): string | undefined {
+  return variables
+    .keys()
+    .find(
+      (key) =>
+        readIpv4(variables.text(key)).value !== undefined &&
+        !/gateway|gw|router|dns|ntp|mask|subnet|server|switch|pdu|vip/i.test(key) &&
+        !variableKeys.some(([pattern]) => pattern.test(key)) &&
+        !draft.choices.some(({ header }) => header === key),
+    );
+}
+
 /** Gives a machine the addresses, MAC addresses and BMC that its variables define. */
 export function readVariables(machine: Machine, variables: Entry, draft: Draft): void {
+  // A variable that the user has assigned or dismissed no longer has its usual meaning.
+  const usual = new Entry(variables.place);
+  for (const key of variables.keys())
+    if (!draft.choices.some(({ header }) => header === key))
+      usual.set(key, variables.get(key) ?? "", variables.placeOf(key));
+  const expand = (text: string): string => expanded(text, variables);
+  readUsualVariables(machine, usual, expand, draft);
+  readChosenVariables(machine, variables, draft, expand);
+}
+
+function readUsualVariables(
+  machine: Machine,
+  variables: Entry,
+  expand: (text: string) => string,
+  draft: Draft,
+): void {
+  const { address, mac: macs, bmcAddress, bmcMac, bmcUser } = fields;
+  for (const key of keysOf(variables, [...address, ...macs, ...bmcAddress, ...bmcMac, ...bmcUser]))
+    if (variables.entries(key).length > 0) draft.note(variables.placeOf(key), key, wrongShape);
+  for (const key of keysOf(variables, fields.nics))
+    if (
+      variables.texts(key).length > 0 ||
+      nicsOf(variables.get(key)).length < (variables.entry(key)?.keys().length ?? 0)
+    )
+      draft.note(variables.placeOf(key), key, wrongShape);
   const texts = (entry: Entry, patterns: readonly RegExp[]): string[] =>
-    keysOf(entry, patterns).flatMap((key) => entry.texts(key).map((text) => expanded(text, variables)));
+    keysOf(entry, patterns).flatMap((key) => entry.texts(key).map((text) => expand(text)));
   const first = (entry: Entry, patterns: readonly RegExp[]): string => texts(entry, patterns)[0] ?? "";
   const nics = keysOf(variables, fields.nics).flatMap((key) => nicsOf(variables.get(key)));
   const controllers = keysOf(variables, fields.bmc).flatMap((key) => variables.entries(key));
@@ -73,12 +134,20 @@ export function readVariables(machine: Machine, variables: Entry, draft: Draft):
   });
   applyLinks(machine, links, draft);
   for (const key of keysOf(variables, fields.mac))
-    for (const text of variables.texts(key))
-      draft.addMac(machine, expanded(text, variables), variables.placeOf(key));
+    for (const text of variables.texts(key)) draft.addMac(machine, expand(text), variables.placeOf(key));
   for (const key of keysOf(variables, fields.address))
     for (const text of variables.texts(key))
-      draft.addAddressOrName(machine, expanded(text, variables), variables.placeOf(key));
-  const [controller = new Entry(machine.place)] = controllers;
+      draft.addAddressOrName(machine, expand(text), variables.placeOf(key));
+  const [controller = new Entry(machine.place), ...otherControllers] = controllers;
+  for (const { place } of otherControllers) draft.note(place, itemOf(machine, "BMC"), reasons.conflict);
+  reportKeys(controller, controllerKeys, draft, reasons.bmc);
+  for (const patterns of [bmcAddress, bmcMac, bmcUser])
+    if (new Set(texts(variables, patterns)).size > 1)
+      draft.note(
+        machine.place,
+        itemOf(machine, keysOf(variables, patterns).slice(1).join(" ")),
+        reasons.conflict,
+      );
   machine.bmc = {
     address:
       first(variables, [...fields.bmcAddress, ...fields.bmc]) ||

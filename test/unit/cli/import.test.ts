@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, it } from "node:test";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -50,6 +50,21 @@ describe("provision import", () => {
       output,
     ]);
     assert.deepEqual([all.status, existsSync(output)], [0, true]);
+  });
+
+  it("counts a subdirectory as lost, unless it is named too or its files are included", async (t) => {
+    const directory = temporaryDirectory(t);
+    mkdirSync(join(directory, "dhcp"));
+    writeFileSync(join(directory, "hosts"), "10.0.1.11 n1\n");
+    writeFileSync(join(directory, "dhcp/rack.conf"), "host n1 { hardware ethernet 02:00:00:00:00:01; }\n");
+    const skipped = await provision(["import", directory, "--strict"]);
+    assert.equal(skipped.status, 1);
+    assert.match(skipped.stderr, /lost: \S+\/dhcp: subdirectories are not read/);
+    assert.equal((await provision(["import", directory, join(directory, "dhcp"), "--strict"])).status, 0);
+    writeFileSync(join(directory, "dhcpd.conf"), 'include "dhcp/rack.conf";\n');
+    const included = await provision(["import", directory, "--strict"]);
+    assert.equal(included.status, 0, included.stderr);
+    assert.match(included.stdout, /02:00:00:00:00:01/);
   });
 
   it("prints both as JSON", async () => {

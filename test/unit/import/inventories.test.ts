@@ -109,7 +109,8 @@ NodeSet=fast Feature=gpu
       "gpu1 @batch @big @gpu @a100",
     ]);
     check(imported, "slurm: {parameters: [Weight=10, Gres=gpu:2]}");
-    assert.deepEqual(lostItems(imported), []);
+    const partitions = ["DEFAULT", "batch", "big", "empty"].map((name) => `PartitionName=${name}`);
+    assert.deepEqual(lostItems(imported), [...partitions, "NodeSet=fast"]);
   });
 
   it("takes MAC addresses and addresses from other files", () => {

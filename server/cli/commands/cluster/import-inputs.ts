@@ -47,9 +47,24 @@ export async function readInputs(
   return inputs;
 }
 
+/** Returns the subdirectories of the directories that are named on the command line. */
+export function subdirectoriesOf(names: readonly string[]): Omit<Source, "text">[] {
+  return names
+    .flatMap((name) => entriesOf(name) ?? [])
+    .filter(isDirectory)
+    .map((name) => ({ name, path: resolve(name) }));
+}
+
 function filesIn(name: string): string[] {
+  return entriesOf(name)?.filter((path) => !isDirectory(path)) ?? [name];
+}
+
+function entriesOf(name: string): string[] | undefined {
   const found = name === "-" ? undefined : localFiles.inspect(name);
-  if (typeof found !== "object") return [name];
-  const paths = found.filter((each) => !isBackupName(each)).map((each) => join(name, each));
-  return paths.filter((path) => typeof localFiles.inspect(path) !== "object");
+  if (typeof found !== "object") return undefined;
+  return found.filter((each) => !isBackupName(each)).map((each) => join(name, each));
+}
+
+function isDirectory(path: string): boolean {
+  return typeof localFiles.inspect(path) === "object";
 }

@@ -24,9 +24,9 @@ const text: CommandText = {
     ethers     /etc/ethers
     hosts      /etc/hosts, which also resolves the names in the other files
 
-A file in any other format is refused. If it is a table, add --from csv. A host with a name such as cn01-ipmi or bmc-cn01 becomes the BMC of cn01, if that node exists.
+A file in any other format is refused. If it is a table, add --from csv. A host with a name such as cn01-ipmi or bmc-cn01 becomes the BMC of cn01, if that node exists. The order of the files does not matter. Subdirectories are not read, and are reported as lost.
 
-Columns are recognized by their header or content. Assign others with --column FIELD=HEADER, where HEADER may also be the column's number. The fields are: ${columnFields.join(", ")}.
+Columns are recognized by their header or content. Assign others with --column FIELD=HEADER, where HEADER may also be the column's number, or the name of a variable of Ansible or of an attribute of Warewulf, xCAT, Confluent or Cobbler. The fields are: ${columnFields.join(", ")}.
 
 The report on standard error lists what was lost, changed or irrelevant, and ends with counts. A node whose address could not be read gets "ip: unknown", which plan and apply refuse.`,
   examples: [
@@ -38,6 +38,10 @@ The report on standard error lists what was lost, changed or irrelevant, and end
     [
       "provision import rack1.csv --column name=Label --column ignore=Serial --strict",
       "assign columns, and fail if anything is lost",
+    ],
+    [
+      "provision import inventory.ini --column ip=int_ip_addr",
+      "read the addresses from a site's own Ansible variable",
     ],
     ["provision import rack2.csv | provision apply - --merge", "add a rack to the inventory"],
   ],
@@ -66,7 +70,7 @@ export function addImport(program: Command, context: CliContext): void {
     )
     .option(
       "--column <field=header>",
-      "read a field from the column with this header or number; repeatable",
+      "read a field from the column with this header or number, or from the variable with this name; repeatable",
       collectColumn,
     )
     .option("--sheet <name>", "read only this sheet of a workbook (default: all sheets)")
@@ -79,13 +83,14 @@ export function addImport(program: Command, context: CliContext): void {
 async function runImport(run: Run<Options>, files: readonly string[]): Promise<number> {
   const { from, column, sheet, output, strict = false, verbose = false, json = false } = run.options;
   // Loaded here, so that other commands start without the importers.
-  const { localFiles, readInputs } = await import("./import-inputs.ts");
+  const { localFiles, readInputs, subdirectoriesOf } = await import("./import-inputs.ts");
   const { importFiles } = await import("../../../import/import-files.ts");
   const { writeCluster } = await import("../../../inventory/file/write-cluster.ts");
   const { secretPathsOf } = await import("../../../model/settings/secret-files.ts");
   const imported = importFiles(await readInputs(files, sheet), {
     format: from,
     columns: column,
+    subdirectories: subdirectoriesOf(files),
     files: localFiles,
   });
   const { description, notes, inputs } = imported;
