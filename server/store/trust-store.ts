@@ -51,6 +51,15 @@ export class TrustStore {
     else await this.#bindings.save(binding.nodeId, binding);
   }
 
+  /** Returns the highest boot that has been certified, also for a node that has been removed since. */
+  async newestBoot(): Promise<number> {
+    return (await this.#setting<{ boot: number }>("cluster-newest-boot"))?.boot ?? 0;
+  }
+
+  async saveNewestBoot(boot: number): Promise<void> {
+    await this.#save("cluster-newest-boot", { boot });
+  }
+
   async #save(key: string, value: object): Promise<void> {
     await this.#database.write([{ sql: saveSetting, rows: [[key, JSON.stringify(value)]] }]);
   }

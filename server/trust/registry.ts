@@ -28,6 +28,8 @@ export type TrustStore = {
   saveKeys: (kept: KeptKeys) => Promise<void>;
   bindings: () => Promise<MemberBinding[]>;
   saveBinding: (binding: MemberBinding) => Promise<void>;
+  newestBoot: () => Promise<number>;
+  saveNewestBoot: (boot: number) => Promise<void>;
 };
 
 export type RegistryDeps = {
@@ -72,6 +74,8 @@ export class Registry {
   #kept: KeptKeys = { keys: [], members: "" };
   /** The parsed form of `#kept.members`, by node ID. */
   #numbers: ReadonlyMap<number, MemberNumber> = new Map();
+  /** The highest boot in any certificate. It is stored on its own, because a node's binding is deleted with the node. */
+  #newestBoot = 0;
   readonly #serially = pLimit(1);
   readonly #known = reconcile({
     inputs: (_nowMs: number) => [...this.#deps.inputs(), this.#given, this.#authority],
@@ -96,6 +100,8 @@ export class Registry {
     this.#kept = withRetirements((await store.keys()) ?? this.#kept, (atMs) => (atMs > nowMs ? 0 : atMs));
     this.#numbers = parseNumbers(this.#kept.members);
     for (const binding of await store.bindings()) this.#bindings.set(binding.nodeId, binding);
+    const stored = await store.newestBoot();
+    this.#newestBoot = this.#bindings.values().reduce((most, { boot }) => Math.max(most, boot), stored);
   }
 
   /**
@@ -129,7 +135,7 @@ export class Registry {
 
   /** Returns why a node cannot be a member, or undefined if it can. */
   limitError(nodeId: number): string | undefined {
-    if (this.numberOf(nodeId) !== undefined || this.#assignNumbers(0).has(nodeId)) return undefined;
+    if (this.numberOf(nodeId) !== undefined || this.#deps.nodes().length <= limits.members) return undefined;
     return `the cluster ${exceedsLimit(limits.members, "members")}, so this node gets no certificate, jobs or live updates until another node is removed`;
   }
 
@@ -245,6 +251,7 @@ export class Registry {
     const newest = Math.max(Math.floor(nowMs / 1000), last + 1);
     const boot = kept > last ? Math.min(kept, newest) : newest;
     const binding = { nodeId, boot, ...certified, given: { name, ip } };
+    if (boot > this.#newestBoot) await this.#serially(() => this.#raiseNewestBoot(boot));
     await this.#deps.store.saveBinding(binding);
     this.#give(node, binding);
     return binding;
@@ -255,11 +262,16 @@ export class Registry {
     return Math.max(this.#bindings.get(nodeId)?.boot ?? 0, this.#numbers.get(nodeId)?.firstBoot ?? 0);
   }
 
+  async #raiseNewestBoot(boot: number): Promise<void> {
+    if (boot <= this.#newestBoot) return;
+    await this.#deps.store.saveNewestBoot(boot);
+    this.#newestBoot = boot;
+  }
+
   #assignNumbers(nowMs: number): Map<number, MemberNumber> {
-    // The clock may have been set back since the earlier holder of a number booted.
-    const newest = this.#bindings.values().reduce((most, { boot }) => Math.max(most, boot), 0);
     const nodeIds = [0, ...this.#deps.nodes().map(({ id }) => id)];
-    return assignNumbers(nodeIds, this.#numbers, Math.max(newest, Math.floor(nowMs / 1000)) + 1);
+    // Only the time covers the nodes that an earlier release removed, because it did not store the newest boot.
+    return assignNumbers(nodeIds, this.#numbers, Math.max(this.#newestBoot, Math.floor(nowMs / 1000)) + 1);
   }
 
   #give(node: Holder, binding: MemberBinding): void {

@@ -141,6 +141,8 @@ const declarations: Record<DriverSettings["name"], () => Promise<void>> = {
         saveKeys: async () => undefined,
         bindings: async () => [],
         saveBinding: async () => undefined,
+        newestBoot: async () => 0,
+        saveNewestBoot: async () => undefined,
       },
       nodes: () => [],
       jobRules: () => assert.fail("there are no nodes"),

@@ -19,9 +19,12 @@ test("the bindings of the head and the nodes survive a restart, and a binding fo
   const store = new TrustStore(first.database);
   for (const binding of [bindingOf(0, 5), bindingOf(0, 6), bindingOf(id, 7), bindingOf(id + 1, 8)])
     await store.saveBinding(binding);
+  assert.equal(await store.newestBoot(), 0);
+  await store.saveNewestBoot(8);
   await first.database.close();
   const again = await openInventory(state);
   const kept = await new TrustStore(again.database).bindings();
   assert.deepEqual(kept, [bindingOf(0, 6), bindingOf(id, 7)]);
+  assert.equal(await new TrustStore(again.database).newestBoot(), 8);
   await again.database.close();
 });

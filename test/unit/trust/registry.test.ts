@@ -16,6 +16,7 @@ import { settableClock } from "../../support/settable-clock.ts";
 function disk(): TrustStore & { full: boolean } {
   let authority: Authority | undefined;
   let keys: KeptKeys | undefined;
+  let newestBoot = 0;
   const bindings = new Map<number, MemberBinding>();
   const store = {
     full: false,
@@ -31,6 +32,8 @@ function disk(): TrustStore & { full: boolean } {
       if (store.full) throw new Error("no space left");
       bindings.set(binding.nodeId, binding);
     },
+    newestBoot: async () => newestBoot,
+    saveNewestBoot: async (boot: number) => void (newestBoot = boot),
   };
   return store;
 }
@@ -285,6 +288,15 @@ test("a removed node cannot act as the node that has taken over its number and i
   // The clock has been set back.
   const claim = await claimOf(successor, 1000);
   assert.deepEqual([claim?.id, await isAdmitted(claim), await isAdmitted(removed)], [1, true, false]);
+});
+
+test("a reused number outranks the certificates of a node that was removed while no head ran, also with the clock set back", async () => {
+  const store = disk();
+  const request = { credentialDigest: "a", publicKey: freshKey(), nowMs: 5_000_000 };
+  await (await headOf(store, [nodeOf(1)])).certify(nodeOf(1), request);
+  // The database deletes a node's binding together with the node.
+  const restarted = await headOf({ ...store, bindings: async () => [] }, [{ ...nodeOf(65_536), name: "n1" }]);
+  assert.partialDeepStrictEqual((await restarted.membership(1000)).members[1], { id: 1, boot: 5001 });
 });
 
 test("the limit on members is named, and removing a node makes room", async () => {
