@@ -1,4 +1,4 @@
-import { foldOutputs } from "../../common/fold-outputs.ts";
+import { foldOutputs, OutputCollector } from "../../common/fold-outputs.ts";
 import { decodeExit, frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { orRefused } from "./client.ts";
@@ -14,8 +14,8 @@ const totalLimit = 64 << 20;
 
 type Said = {
   name: string;
-  out: Buffer[];
-  errors: Buffer[];
+  out: OutputCollector;
+  errors: OutputCollector;
   bytes: number;
   isCut: boolean;
   status: number;
@@ -42,7 +42,15 @@ export async function runEverywhere(
     if (type === frame.signal) for (const port of ports) port.send(type, payload);
   };
   const one = async (name: string): Promise<Said> => {
-    const said: Said = { name, out: [], errors: [], bytes: 0, isCut: false, status: 255, room };
+    const said: Said = {
+      name,
+      out: new OutputCollector(),
+      errors: new OutputCollector(),
+      bytes: 0,
+      isCut: false,
+      status: 255,
+      room,
+    };
     const wanted = {
       cores: request.cores,
       nodes: [name],
@@ -53,7 +61,7 @@ export async function runEverywhere(
     } as const;
     const where = await place(wanted, { signal: controller.signal, directory });
     if (where.kind === "nowhere") {
-      said.errors.push(Buffer.from(`mexec: ${where.message}\n`));
+      said.errors.add(Buffer.from(`mexec: ${where.message}\n`));
       return said;
     }
     const { promise, resolve } = Promise.withResolvers<Said>();
@@ -64,7 +72,7 @@ export async function runEverywhere(
         if (keep(said, type, payload, running.port)) resolve(said);
       },
       lost: (message) => {
-        said.errors.push(Buffer.from(`mexec: ${message}\n`));
+        said.errors.add(Buffer.from(`mexec: ${message}\n`));
         resolve(said);
       },
     });
@@ -77,12 +85,8 @@ export async function runEverywhere(
   const { signal } = controller;
   const all = await orRefused(Promise.all(names.map(one)), { connection, signal });
   if (all === undefined) return;
-  const text = (said: Said, parts: readonly Buffer[]): { name: string; text: string } => ({
-    name: said.name,
-    text: Buffer.concat(parts).toString(),
-  });
-  connection.send(frame.text, foldOutputs(all.map((said) => text(said, said.out))));
-  connection.send(frame.note, foldOutputs(all.map((said) => text(said, said.errors))));
+  connection.send(frame.text, foldOutputs(all.map(({ name, out }) => out.outputOf(name))));
+  connection.send(frame.note, foldOutputs(all.map(({ name, errors }) => errors.outputOf(name))));
   connection.send(frame.done, Uint8Array.of(Math.max(0, ...all.map(({ status }) => status))));
   connection.hangUp();
 }
@@ -90,24 +94,24 @@ export async function runEverywhere(
 /** True when it was the last. */
 function keep(said: Said, type: number, payload: Uint8Array, port: JobPort | undefined): boolean {
   if (type === frame.stdout || type === frame.stderr) {
-    const kept = Buffer.from(payload.subarray(0, Math.min(outputLimit - said.bytes, said.room.left)));
-    if (kept.length > 0) (type === frame.stdout ? said.out : said.errors).push(kept);
-    said.bytes += kept.length;
-    said.room.left -= kept.length;
-    said.isCut ||= kept.length < payload.length;
+    const output = type === frame.stdout ? said.out : said.errors;
+    const kept = output.add(payload, Math.min(outputLimit - said.bytes, said.room.left));
+    said.bytes += kept;
+    said.room.left -= kept;
+    said.isCut ||= kept < payload.length;
     const granted = Buffer.alloc(5);
     granted[0] = type === frame.stdout ? 1 : 2;
     granted.writeUInt32LE(payload.length, 1);
     port?.send(frame.grant, granted);
   } else if (type === frame.error) {
-    said.errors.push(Buffer.from(`mexec: ${Buffer.from(payload).toString()}\n`));
+    said.errors.add(Buffer.from(`mexec: ${Buffer.from(payload).toString()}\n`));
     return true;
   } else if (type === frame.exit) {
     const { ended } = decodeExit(Buffer.from(payload));
     said.status = ended.by === "status" ? ended.status : 128 + ended.signal;
     if (said.isCut) {
       const mebibytes = Number((said.bytes / 2 ** 20).toFixed(1));
-      said.errors.push(Buffer.from(`mexec: output truncated after ${mebibytes} MiB\n`));
+      said.errors.add(Buffer.from(`mexec: output truncated after ${mebibytes} MiB\n`));
       said.status = 255;
     }
     return true;

@@ -90,6 +90,8 @@ export const limits = {
   /** Bytes that `provision exec` keeps of each output stream of a node, and of all together. */
   execNodeOutputBytes: mebibyte,
   execOutputBytes: 128 * mebibyte,
+  /** Bytes that `provision exec` reads from a pipe. A redirected file has no limit. */
+  execInputBytes: 256 * mebibyte,
   /** Files and directories in a backup, besides the database. */
   backupFiles: 50_000,
   backupFileBytes: 16 * mebibyte,

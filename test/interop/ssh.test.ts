@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -112,6 +113,94 @@ test("exec limits the time and the output of each node", async () => {
     { name: "n2", stdout: "waiting\n", stderr: "", error: "timed out after 10 s" },
   ]);
   assert.equal(exitCode, 1);
+});
+
+/** Runs a shell script on the head, in which "$@" is `provision exec` with the key. */
+const shell = (script: string) =>
+  rack.exec(rack.head, ["sh", "-c", script, "sh", ...execLine("-i", key)], { reject: false, cwd: directory });
+
+test("exec sends all of a slow pipe or a file to every node, also to one that starts late", async () => {
+  const data = randomBytes(3_000_000);
+  writeFileSync(join(directory, "data"), data);
+  const { exitCode, stderr } = await shell(`set -e
+    { until [ -e n1/piped ]; do sleep 0.1; done; cat data; } | "$@" --parallel 2 'n[1-3]' 'cat >piped'
+    "$@" --parallel 2 'n[1-3]' 'cat >redirected' <data`);
+  assert.equal(exitCode, 0, stderr);
+  assert.match(
+    stderr,
+    /^provision: note: read [^\n]* of piped input for the nodes; --no-stdin leaves it unread$/,
+  );
+  for (const name of ["n1", "n2", "n3"])
+    for (const file of ["piped", "redirected"])
+      assert.ok(readFileSync(join(directory, name, file)).equals(data), `${name}/${file}`);
+});
+
+test("exec leaves a loop its lines, from a file or with --no-stdin", async () => {
+  const { stdout } = await shell(`printf 'n1\\nn2\\n' >list
+    while read node; do "$@" $node 'wc -l'; done <list
+    cat list | while read node; do "$@" --no-stdin $node 'wc -l'; done`);
+  assert.equal(stdout.replaceAll(`${bar}\n`, ""), "n1\n1\nn2\n0\nn1\n0\nn2\n0");
+});
+
+test("exec does not wait for an endless pipe, and fails if a command reads beyond the limit", async () => {
+  const { stdout, stderr, exitCode } = await shell(
+    `yes | "$@" n1 head -n 1 && yes | "$@" n1 'cat >/dev/null'`,
+  );
+  assert.deepEqual([stdout, exitCode], [`${bar}\nn1\n${bar}\ny`, 1]);
+  assert.match(stderr, /provision: n1: the input is incomplete: it exceeds the limit of 256 MiB for a pipe/);
+});
+
+test("exec fails if it cannot read its input", async () => {
+  const { stderr, exitCode } = await shell(`"$@" n1 cat <.`);
+  assert.match(stderr, /provision: n1: the input is incomplete: EISDIR/);
+  assert.equal(exitCode, 1);
+});
+
+test("exec folds only outputs whose bytes are equal", async () => {
+  const differing = (usual: string, odd: string): string =>
+    `if grep -q usual kind; then ${usual}; else ${odd}; fi`;
+  const folded = async (script: string): Promise<string> =>
+    (await exec("n[1-3]", script)).stdout.replaceAll(`${bar}\n`, "");
+  assert.equal(await folded(differing("echo a", "printf 'a\\r\\n'")), "n[1,3] (2)\na\nn2\na\\r");
+  const latin1 = differing("printf '\\351'", "printf '\\350'");
+  assert.equal(await folded(latin1), "n[1,3] (2)\n\\xe9\nn2\n\\xe8");
+  const long = await folded("head -c 1M /dev/zero | tr '\\0' x; cat kind");
+  assert.equal(long.replaceAll("x", ""), "n[1,3] (2)\n\nn2\n");
+  assert.partialDeepStrictEqual(JSON.parse((await exec("--json", "n[1-2]", latin1)).stdout), {
+    nodes: [{ stdoutBase64: "6Q==" }, { stdoutBase64: "6A==" }],
+  });
+  const own = await exec("n[1-2]", "set -- $SSH_CONNECTION; echo $3 >&2; exit 255");
+  assert.match(own.stderr, /\nn1\n-+\n10\.77\.0\.11\n-+\nn2\n-+\n10\.77\.0\.12\n/);
+});
+
+test("the user's SSH configuration changes neither the time limit, the host key check, the input nor the output", async () => {
+  const bin = join(directory, "bin");
+  mkdirSync(bin);
+  writeFileSync(join(bin, "ssh"), `#!/bin/sh\nexec /usr/bin/ssh -F ${bin}/config "$@"\n`, { mode: 0o755 });
+  const run = (config: string[], script: string) => {
+    writeFileSync(join(bin, "config"), config.join("\n"));
+    return shell(`PATH=${bin}:$PATH; ${script}`);
+  };
+  const sharing = [
+    "ControlMaster auto",
+    `ControlPath ${bin}/%h`,
+    "ControlPersist 300",
+    "UserKnownHostsFile /dev/null",
+  ];
+  const shared = await run(
+    sharing,
+    `for host in 11 14; do ssh -i key -o StrictHostKeyChecking=no root@10.77.0.$host true 2>/dev/null; done
+    "$@" --timeout 5 n1,n4 sleep 1000`,
+  );
+  assert.match(shared.stderr, /provision: n1: timed out after 5 s\nprovision: n4: exit status 255$/);
+  const proxied = await run(["ProxyCommand setsid sleep 1000"], `"$@" --timeout 1 n1 true`);
+  assert.equal(proxied.stderr, "provision: n1: timed out after 1 s");
+  const odd = ["StdinNull yes", "ForkAfterAuthentication yes", "SessionType none", "RemoteCommand true"];
+  const local = ["PermitLocalCommand yes", "LocalCommand echo local"];
+  assert.partialDeepStrictEqual(await run([...odd, ...local], `echo sent | "$@" n1 'cat; exit 3'`), {
+    stdout: `${bar}\nn1\n${bar}\nsent`,
+    exitCode: 1,
+  });
 });
 
 test("Ctrl-C prints the output so far, and starts no further node", async () => {

@@ -55,6 +55,7 @@ const rows: Record<keyof typeof limits, string> = {
   consoleLogBytes: "Size of a node's console log",
   execNodeOutputBytes: "Standard output or standard error of one node",
   execOutputBytes: "Output of all nodes",
+  execInputBytes: "Input that `provision exec` reads",
   includeDepth: "Nesting of included files",
   workbookBytes: "Unpacked size of a workbook",
   workbookCells: "Cells of a workbook",

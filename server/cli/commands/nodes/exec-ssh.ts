@@ -1,19 +1,20 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import type { Readable } from "node:stream";
+import type { Readable, Writable } from "node:stream";
+import { type NodeOutput, OutputCollector } from "../../../../common/fold-outputs.ts";
+import { messageOf } from "../../../lib/errors.ts";
 import { limits } from "../../../lib/limits.ts";
 import type { NodeResponse } from "../../../model/responses/nodes.ts";
 import { hostKeyOption } from "../../../model/ssh-options.ts";
 import { signalGroup } from "../../../os/processes.ts";
+import type { ExecInput } from "./exec-input.ts";
 
 export type ExecResult = {
   name: string;
   /** The exit status of ssh: that of the command, or 255 if the connection has failed. Absent if ssh was stopped. */
   status?: number;
-  stdout: string;
-  stderr: string;
-  /** Set if a part of the output was dropped. */
-  truncated?: true;
+  stdout: NodeOutput;
+  stderr: NodeOutput;
   /** Why the command has not succeeded. */
   error?: string;
 };
@@ -26,9 +27,18 @@ const sshOptions = [
   "StrictHostKeyChecking=yes",
   "UserKnownHostsFile=/dev/null",
   "GlobalKnownHostsFile=/dev/null",
+  // A shared connection would skip that check, and would keep the session open after ssh is killed.
+  "ControlPath=none",
+  // Other values of these would skip the command, drop its input, add to its output or return before it ends.
+  "SessionType=default",
+  "RemoteCommand=none",
+  "StdinNull=no",
+  "PermitLocalCommand=no",
+  "ForkAfterAuthentication=no",
   "ConnectTimeout=20",
-  // Ends the session of a node that loses power, after 30 s.
+  // These end the session of a node that loses power, after 30 s.
   "ServerAliveInterval=10",
+  "ServerAliveCountMax=3",
   "LogLevel=ERROR",
 ];
 
@@ -36,10 +46,12 @@ const sshOptions = [
 export class SshCommand {
   readonly #ssh: readonly string[];
   readonly #command: string;
+  readonly #input: ExecInput | undefined;
   #freeBytes: number = limits.execOutputBytes;
 
   /** `ssh` is the program with its first arguments. */
-  constructor(ssh: readonly string[], command: string) {
+  constructor(ssh: readonly string[], command: string, input: ExecInput | undefined) {
+    this.#input = input;
     this.#ssh = ssh;
     this.#command = command;
   }
@@ -54,35 +66,52 @@ export class SshCommand {
     // Its own process group includes a ProxyCommand, which would otherwise keep the pipes open.
     const child = spawn(file, [...first, "-T", ...options, "-l", "root", "--", node.ip, this.#command], {
       detached: true,
-      stdio: ["ignore", "pipe", "pipe"],
+      stdio: ["pipe", "pipe", "pipe"],
     });
     const [stdout, stderr] = [this.#collect(child.stdout), this.#collect(child.stderr)];
-    const kill = (): void => signalGroup(child.pid, "SIGKILL");
-    signal.addEventListener("abort", kill);
+    let stoppedBy: string | undefined;
+    const stop = (reason: string): void => {
+      stoppedBy ??= reason;
+      signalGroup(child.pid, "SIGKILL");
+      // A helper that has left the process group, such as a jump host's shared connection, may still hold the pipes.
+      setTimeout(() => child.stdio.forEach((pipe) => pipe?.destroy()), 1000).unref();
+    };
+    const abort = (): void => stop(String(signal.reason));
+    signal.addEventListener("abort", abort);
+    this.#send(child.stdin).catch((error: unknown) => {
+      if (!child.stdin.destroyed) stop(`the input is incomplete: ${messageOf(error)}`);
+    });
     const [status, killedBy] = (await once(child, "close").finally(() =>
-      signal.removeEventListener("abort", kill),
+      signal.removeEventListener("abort", abort),
     )) as [number | null, string | null];
-    const stop = signal.aborted ? String(signal.reason) : `ssh was killed by ${killedBy}`;
+    const error = status === null ? (stoppedBy ?? `ssh was killed by ${killedBy}`) : `exit status ${status}`;
     return {
       name: node.name,
       ...(status !== null && { status }),
-      stdout: Buffer.concat(stdout.chunks).toString(),
-      stderr: Buffer.concat(stderr.chunks).toString(),
-      ...((stdout.isCut || stderr.isCut) && { truncated: true }),
-      ...(status !== 0 && { error: status === null ? stop : `exit status ${status}` }),
+      stdout: stdout.outputOf(node.name),
+      stderr: stderr.outputOf(node.name),
+      ...(status !== 0 && { error }),
     };
   }
 
+  /** Copies the input to ssh. A command may exit without reading all of it, so a failed write is not an error. */
+  async #send(pipe: Writable): Promise<void> {
+    pipe.on("error", () => undefined);
+    for await (const chunk of this.#input?.read() ?? []) {
+      const failure = await new Promise((resolve) => void pipe.write(chunk, resolve));
+      if (failure instanceof Error) return;
+    }
+    pipe.end();
+  }
+
   /** Reads beyond the limit too, so that the command can finish. */
-  #collect(stream: Readable): { chunks: Buffer[]; isCut: boolean } {
-    const output = { chunks: [] as Buffer[], isCut: false };
+  #collect(stream: Readable): OutputCollector {
+    const output = new OutputCollector();
     let freeBytes: number = limits.execNodeOutputBytes;
     stream.on("data", (chunk: Buffer) => {
-      const kept = chunk.subarray(0, Math.min(freeBytes, this.#freeBytes));
-      if (kept.length > 0) output.chunks.push(kept);
-      freeBytes -= kept.length;
-      this.#freeBytes -= kept.length;
-      output.isCut ||= kept.length < chunk.length;
+      const kept = output.add(chunk, Math.min(freeBytes, this.#freeBytes));
+      freeBytes -= kept;
+      this.#freeBytes -= kept;
     });
     return output;
   }

@@ -1,8 +1,10 @@
+import { isUtf8 } from "node:buffer";
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import pLimit from "p-limit";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { foldOutputs } from "../../../../common/fold-outputs.ts";
+import { foldOutputs, type NodeOutput } from "../../../../common/fold-outputs.ts";
+import { formatBytes } from "../../../../common/sizes.ts";
 import { labOfConfig, labPaths } from "../../../lab/paths.ts";
 import { exceedsLimit, limits } from "../../../lib/limits.ts";
 import type { NodeResponse } from "../../../model/responses/nodes.ts";
@@ -11,11 +13,14 @@ import { inNamespace } from "../../../system/namespace.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext, Run } from "../../run.ts";
+import { standardInput } from "./exec-input.ts";
 import { type ExecResult, SshCommand, sshFailed } from "./exec-ssh.ts";
 
 const text: CommandText = {
   summary: "run a command as root on nodes, over SSH",
-  description: `Runs a shell command as root on each node of a range. When all have finished, it prints each different output once, below the names of the nodes that printed it. The command gets no input and no terminal.
+  description: `Runs a shell command as root on each node of a range. When all have finished, it prints each different output once, below the names of the nodes that printed it. Outputs are equal only if all their bytes are.
+
+If standard input is a pipe or a file, every node gets a copy of it. The command gets no terminal, and nothing that is typed.
 
 Options must come before the range. Everything after the range is joined with spaces and passed to the node's shell, as with ssh.
 
@@ -25,6 +30,7 @@ Ctrl-C and --timeout close the connections and print the output so far. A comman
   examples: [
     ["provision exec all 'uname -r'", "show which nodes run which kernel"],
     ["provision exec --timeout 10 @compute 'df /scratch | tail -1'", "give up on a node after 10 seconds"],
+    ["provision exec all 'cat >/etc/motd' <motd", "send a file to every node"],
   ],
   exitStatus: [
     "0  the command exited with 0 on every node",
@@ -33,7 +39,7 @@ Ctrl-C and --timeout close the connections and print the output so far. A comman
   ],
 };
 
-type Options = { parallel: number; timeout?: number; identity?: string };
+type Options = { parallel: number; timeout?: number; identity?: string; stdin: boolean };
 
 /** `provision exec` */
 export function addExec(program: Command, context: CliContext): void {
@@ -44,6 +50,7 @@ export function addExec(program: Command, context: CliContext): void {
     .argument("<command...>", "the command to run")
     .option("--parallel <count>", "number of nodes to run on at once (default: 64)", wholeNumber(1, 256), 64)
     .option("--timeout <seconds>", "time limit for each node (default: none)", wholeNumber(1, 1_000_000))
+    .option("--no-stdin", "do not read standard input, for example in a loop that reads a pipe")
     .option("-i, --identity <file>", "private SSH key (default: those that ssh finds)");
   act<Options>(command, text, "changes", context, async (run, range = "", ...words) => {
     const script = scriptOf(words);
@@ -55,9 +62,17 @@ export function addExec(program: Command, context: CliContext): void {
       else run.terminal.out(`would run on ${namesOf(nodes)}: ${script}`);
       return 0;
     }
-    const results = await runOnAll(run, nodes, new SshCommand(sshOf(run), script));
-    if (json) run.json({ dryRun, command: script, nodes: results });
+    const ssh = sshOf(run);
+    const input = run.options.stdin ? standardInput() : undefined;
+    const results = await runOnAll(run, nodes, new SshCommand(ssh, script, input));
+    const consumedBytes = input?.close() ?? 0;
+    if (json) run.json({ dryRun, command: script, nodes: results.map(jsonOf) });
     else print(run, results, nodes);
+    // A shell loop that reads the same pipe has lost its remaining lines, which must not go unnoticed.
+    if (consumedBytes > 0)
+      run.terminal.err(
+        `provision: note: read ${formatBytes(consumedBytes)} of piped input for the nodes; --no-stdin leaves it unread`,
+      );
     context.interrupt().throwIfAborted();
     return results.some(({ error }) => error !== undefined) ? 1 : 0;
   });
@@ -94,7 +109,8 @@ async function runOnAll(
   interrupt.addEventListener("abort", () => running.forEach((each) => each.abort("interrupted")));
   let done = 0;
   const results = await pLimit(parallel).map(nodes, async (node): Promise<ExecResult> => {
-    if (interrupt.aborted) return { name: node.name, stdout: "", stderr: "", error: "not started" };
+    const empty = { name: node.name, bytes: Buffer.alloc(0) };
+    if (interrupt.aborted) return { name: node.name, stdout: empty, stderr: empty, error: "not started" };
     const stop = new AbortController();
     running.add(stop);
     const timer =
@@ -113,28 +129,54 @@ async function runOnAll(
   return results;
 }
 
+function isCut({ stdout, stderr }: ExecResult): boolean {
+  return stdout.rest !== undefined || stderr.rest !== undefined;
+}
+
+/** A JSON string cannot hold bytes that are not UTF-8, so such output is also given in Base64. */
+function jsonOf(result: ExecResult): object {
+  const { stdout, stderr } = result;
+  return {
+    ...result,
+    stdout: stdout.bytes.toString(),
+    stderr: stderr.bytes.toString(),
+    ...(!isUtf8(stdout.bytes) && { stdoutBase64: stdout.bytes.toString("base64") }),
+    ...(!isUtf8(stderr.bytes) && { stderrBase64: stderr.bytes.toString("base64") }),
+    ...(isCut(result) && { truncated: true }),
+  };
+}
+
+/** Replaces the address in ssh's own messages, because it would keep equal errors apart. ssh ends these lines with CR LF. */
+function withoutAddress(output: NodeOutput, ip: string): NodeOutput {
+  const lines = output.bytes.toString("latin1").split(/(?<=\n)/);
+  const text = lines.map((line) =>
+    line.endsWith("\r\n") ? `${line.slice(0, -2).replaceAll(ip, "NODE")}\n` : line,
+  );
+  return { ...output, bytes: Buffer.from(text.join(""), "latin1") };
+}
+
 function print({ terminal }: Run, results: readonly ExecResult[], nodes: readonly NodeResponse[]): void {
-  const fold = (write: (text: string) => void, textOf: (result: ExecResult, at: number) => string): void => {
-    const outputs = results.map((result, at) => ({
-      name: result.name,
-      text: textOf(result, at).replaceAll("\r\n", "\n"),
-    }));
-    const folded = foldOutputs(outputs);
+  const fold = (
+    write: (text: string) => void,
+    outputOf: (result: ExecResult, at: number) => NodeOutput,
+  ): void => {
+    const folded = foldOutputs(results.map(outputOf));
     if (folded !== "") write(folded.slice(0, -1));
   };
   fold(terminal.out, ({ stdout }) => stdout);
-  // ssh names the address in its errors, which would keep equal errors apart.
   fold(terminal.err, ({ status, stderr }, at) =>
-    status === sshFailed ? stderr.replaceAll(nodes[at]?.ip ?? "NODE", "NODE") : stderr,
+    status === sshFailed ? withoutAddress(stderr, nodes[at]?.ip ?? "NODE") : stderr,
   );
-  const cut = results.filter(({ truncated }) => truncated);
+  const cut = results.filter(isCut);
   if (cut.length > 0) {
     const limit = `${exceedsLimit(limits.execNodeOutputBytes, "bytes")}, or that of all nodes ${exceedsLimit(limits.execOutputBytes, "bytes")}`;
     terminal.err(`provision: ${namesOf(cut)}: the output is incomplete, because it ${limit}`);
   }
   for (const [error, same] of Map.groupBy(results, (result) => result.error))
     if (error !== undefined) terminal.err(`provision: ${namesOf(same)}: ${error}`);
-  if (results.some(({ status, stderr }) => status === sshFailed && stderr.includes("Permission denied (")))
+  if (
+    results.some(({ status, stderr }) => status === sshFailed && stderr.bytes.includes("Permission denied ("))
+  )
     terminal.err("try: add your public key to authorizedKeys in the head's configuration, or use --identity");
 }
 

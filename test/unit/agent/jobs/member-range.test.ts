@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { fc } from "../../../support/fast-check.ts";
-import { foldOutputs } from "../../../../common/fold-outputs.ts";
+import { foldOutputs, OutputCollector } from "../../../../common/fold-outputs.ts";
 import { MemberRangeError, namesInRange } from "../../../../agent/jobs/member-range.ts";
 import { testMember } from "../../../support/peer-pair.ts";
 
@@ -89,8 +89,20 @@ describe("outputs of many nodes", () => {
       { name: "n002", text: "" },
       { name: "n003", text: "b" },
       { name: "n004", text: "a\n" },
-    ];
+    ].map(({ name, text }) => ({ name, bytes: Buffer.from(text) }));
     const bar = "---------------";
     assert.equal(foldOutputs(outputs), `${bar}\nn[001,004] (2)\n${bar}\na\n${bar}\nn003\n${bar}\nb\n`);
+  });
+
+  it("differ if any byte does, also one that is not UTF-8 or is beyond the limit", () => {
+    const outputs = ["c3a9e9", "c3a9e8", "61626364", "61626365", "61626364"].map((hex, at) => {
+      const collector = new OutputCollector();
+      collector.add(Buffer.from(hex, "hex"), 3);
+      return collector.outputOf(`n${at}`);
+    });
+    assert.equal(
+      foldOutputs(outputs).replaceAll(/-+\n/g, ""),
+      "n0\né\\xe9\nn1\né\\xe8\nn[2,4] (2)\nabc\nn3\nabc\n",
+    );
   });
 });
