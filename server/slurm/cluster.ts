@@ -14,7 +14,7 @@ import type { Contribution, FileSource } from "../nodeconfig/file-sources.ts";
 import { cgroupConf } from "./conf-options.ts";
 import { isDefaultsName } from "./conf-syntax.ts";
 import { SlurmDrains } from "./drains.ts";
-import { describesGpus, type GpuNode, gresConf, parametersWithGpus } from "./gres.ts";
+import { describesGpus, type GpuNode, gresConf, gresProblems, parametersWithGpus } from "./gres.ts";
 import { furtherFiles, type LastGood } from "./last-good.ts";
 import { type SlurmLayout, slurmLayout } from "./layout.ts";
 import { withRestrictedLogins } from "./logins.ts";
@@ -48,6 +48,8 @@ export class SlurmCluster {
   readonly drains = new SlurmDrains();
   /** Why the configuration is not current. */
   confError: string | undefined;
+  /** Describes the nodes that do not get the GPUs which their settings state. */
+  gpuProblems: readonly string[] = [];
   /** True while `slurm disable` removes the settings of all nodes, when the controller's needs no longer matter. */
   isBeingDisabled = false;
   readonly #deps: SlurmClusterDeps;
@@ -154,9 +156,11 @@ export class SlurmCluster {
         reported: described.hardware?.gpus ?? [],
         accepted: acceptedGpus(node.id),
       };
-      gpuNodes.push(withGpus);
+      // A node that has never reported has no GPUs yet, which is not a problem.
+      if (described.hardware !== undefined) gpuNodes.push(withGpus);
       return { ...described, parameters: parametersWithGpus(withGpus) };
     });
+    this.gpuProblems = gresProblems(gpuNodes);
     const { enforceLimits = false, restrictLogins, powerOffIdleSeconds = 0 } = this.#setup ?? {};
     const options = {
       accountingHost: hasAccounting ? this.head.address : undefined,

@@ -156,6 +156,7 @@ export class SlurmUseCases {
       problems: [
         ...(slurm.confError === undefined || slurm.confError === controller.detail ? [] : [slurm.confError]),
         ...(slurm.drains.problem === undefined ? [] : [slurm.drains.problem]),
+        ...slurm.gpuProblems,
         ...(powerOffIdleSeconds === 0 ? [] : (supervisor?.powerSaving.problems() ?? [])),
         ...directory
           .nodes()

@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GpuReport } from "../../../common/gpus.ts";
-import { describesGpus, type GpuNode, gresConf, parametersWithGpus } from "../../../server/slurm/gres.ts";
+import {
+  describesGpus,
+  type GpuNode,
+  gresConf,
+  gresProblems,
+  parametersWithGpus,
+} from "../../../server/slurm/gres.ts";
 import { textFile } from "../../../server/slurm/site.ts";
 
 const unusable: GpuReport = { vendor: "nvidia", pciAddress: "0000:3b:00.0", pciId: "10de:20b0" };
@@ -63,6 +69,77 @@ test("a node's own Gres names the type and keeps other resources, but cannot cla
   assert.deepEqual(parametersWithGpus(withOne), ["Gres=gpu:a100:1,shard:8,scratch:4"]);
   assert.match(linesOf(withOne).join(), / Type=a100 /);
   assert.deepEqual(parametersWithGpus(node({ parameters })), ["Gres=scratch:4"]);
+});
+
+const integrated: GpuReport = {
+  ...amd,
+  pciId: "1002:164e",
+  model: "Raphael",
+  deviceFile: "/dev/dri/renderD129",
+};
+const display = nvidia(3, "NVIDIA DGX Display");
+const gresOf = (reported: GpuReport[], stated?: string): string =>
+  parametersWithGpus(node({ reported, parameters: stated === undefined ? [] : [`Gres=${stated}`] })).join();
+
+test("a display card and a processor's graphics are not offered", () => {
+  assert.equal(gresOf([integrated]), "");
+  assert.equal(gresOf([integrated, amd, nvidia(0, "NVIDIA T400 4GB")]), "Gres=gpu:amd_1002_740f:1");
+  assert.equal(
+    gresOf([display, nvidia(0, "RTX A4000"), nvidia(1, "Tesla P40")]),
+    "Gres=gpu:rtx_a4000:1,gpu:tesla_p40:1",
+  );
+  const reported = [nvidia(0), nvidia(1), nvidia(2), display, nvidia(4)];
+  assert.deepEqual(linesOf(node({ reported, parameters: ["Gres=gpu:a100:4"] })), [
+    "NodeName=n1 Name=gpu Type=a100 Flags=nvidia_gpu_env File=/dev/nvidia0,/dev/nvidia1,/dev/nvidia2,/dev/nvidia4",
+  ]);
+});
+
+test("a node's own Gres selects GPUs by model and count", () => {
+  const mixed = [nvidia(0, "L40S"), nvidia(1, "L40S"), nvidia(2, "L4"), display, amd];
+  for (const [stated, expected = `Gres=${stated}`] of [
+    ["gpu:l4:1"],
+    ["gpu:l40s:1"],
+    ["gpu:big:2,gpu:l4:1"],
+    ["gpu:display:1"],
+    ["gpu:amd:1"],
+    ["gpu:2", "Gres=gpu:l40s:2"],
+    ["gpu:l4:2", "Gres=gpu:l4:1"],
+    ["gpu:5", "Gres=gpu:l40s:2,gpu:l4:1"],
+    ["gpu:0", ""],
+  ])
+    assert.equal(gresOf(mixed, stated), expected);
+  assert.match(linesOf(node({ reported: mixed, parameters: ["Gres=gpu:l4:1"] })).join(), /=.dev.nvidia2$/);
+  assert.equal(gresOf([integrated], "gpu:1"), "Gres=gpu:raphael:1");
+});
+
+test("no other device stands in for a compute GPU that is missing", () => {
+  assert.equal(gresOf([integrated], "gpu:a100:1"), "");
+  assert.equal(gresOf([integrated, unusable], "gpu:1"), "");
+  const [small, big] = [nvidia(0, "T1000"), [nvidia(1), nvidia(2)]];
+  const damaged = node({
+    parameters: ["Gres=gpu:big:2"],
+    reported: [small, nvidia(2)],
+    accepted: [small, ...big],
+  });
+  assert.deepEqual(parametersWithGpus(damaged), ["Gres=gpu:big:2"]);
+  assert.match(linesOf(damaged).join(), /File=.dev.nvidia2$/);
+});
+
+test("a Gres that cannot be followed is reported with the reason", () => {
+  const stating = (name: string, gres: string) =>
+    node({ name, reported: [nvidia(0, "RTX 3090")], parameters: [`Gres=${gres}`] });
+  assert.deepEqual(
+    gresProblems([
+      stating("n1", "gpu:2"),
+      stating("n2", "gpu:2"),
+      stating("n3", "gpu:3090:1"),
+      stating("n4", "gpu:1,shard:4"),
+    ]),
+    [
+      "n[1-2]: Slurm offers gpu:rtx_3090:1 instead of gpu:2, because too few usable GPUs match; see provision show-node",
+      "n3: Slurm offers gpu:rtx_3090:1 instead of gpu:3090:1, because a type must start with a letter",
+    ],
+  );
 });
 
 test("a site that describes its GPUs keeps its description", () => {
