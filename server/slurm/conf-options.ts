@@ -28,8 +28,6 @@ export function optionDefaults(options: ConfOptions, site: Pairs): Record<string
       SuspendProgram: "/bin/true",
       ResumeProgram: "/bin/true",
       SuspendTimeout: 60,
-      // The firmware of a large server can take ten minutes.
-      ResumeTimeout: 900,
       // Slurm would also power off a node that is being repaired or examined.
       SuspendExcStates: "DOWN,DRAIN,FAIL,MAINTENANCE",
     }),

@@ -35,6 +35,10 @@ const defaults: Readonly<Record<string, string>> = {
   CommunicationParameters: "NoCtldInAddrAny",
   // A node that has rebooted takes jobs again.
   ReturnToService: "2",
+  // Without this program, Slurm refuses `scontrol reboot`.
+  RebootProgram: "/sbin/reboot",
+  // Slurm marks a node down if it takes longer to boot, and the firmware of a large server can take ten minutes.
+  ResumeTimeout: "900",
   SelectType: "select/cons_tres",
   ProctrackType: "proctrack/cgroup",
   TaskPlugin: "task/affinity,task/cgroup",

@@ -28,6 +28,13 @@ it("offers jobs no more memory than the node's limits allow", () => {
   assert.match(line(2 ** 36), / RealMemory=62256$/);
 });
 
+it("lets scontrol reboot a node and waits for its boot, unless the site has other values", () => {
+  const reboot = (site: string): string[] =>
+    linesOf({}, site).filter((line) => /^(?:RebootProgram|ResumeTimeout)=/.test(line));
+  assert.deepEqual(reboot(""), ["RebootProgram=/sbin/reboot", "ResumeTimeout=900"]);
+  assert.deepEqual(reboot("RebootProgram=/opt/restart"), ["ResumeTimeout=900", "RebootProgram=/opt/restart"]);
+});
+
 it("counts only CPUs for a node that has not reported or has unequal cores", () => {
   assert.equal(nodeLine({}), "NodeName=n1 NodeAddr=10.0.0.2 CPUs=1");
   const hybrid = { ...cpu, sockets: 1, cores: 14, threads: 20 };
