@@ -6,7 +6,7 @@ const name = "node identity";
 /** Reports how the nodes are identified. `summary` is undefined if the head could not be asked. */
 export function identityChecks(summary: IdentitySummary | undefined): Check[] {
   if (summary === undefined) return [];
-  const { tpm, address, none, unapproved, failed, refused } = summary;
+  const { tpm, address, none, unapproved, failed, refused, shared } = summary;
   const methods = [
     ...(tpm.count === 0 ? [] : [`by TPM: ${tpm.names}`]),
     ...(address.count === 0 ? [] : [`by address only: ${address.names}`]),
@@ -22,5 +22,13 @@ export function identityChecks(summary: IdentitySummary | undefined): Check[] {
     checks.push(warn(name, `nodes that cannot use their TPM: ${failed.names}`, "provision why NODE"));
   if (refused.count > 0)
     checks.push(warn(name, `machines were refused as these nodes: ${refused.names}`, "provision why NODE"));
+  if (shared !== undefined)
+    checks.push(
+      warn(
+        name,
+        `nodes that share a TPM key, and can get each other's secrets: ${shared.names}`,
+        "provision why NODE",
+      ),
+    );
   return checks;
 }

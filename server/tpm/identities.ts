@@ -2,6 +2,7 @@ import { timingSafeEqual } from "node:crypto";
 import pLimit from "p-limit";
 import { type Clock, onClockStep } from "../lib/clock.ts";
 import { AppError, DecodeError } from "../lib/errors.ts";
+import { mapInSlices } from "../lib/steps.ts";
 import type { AccessRefusal } from "../model/boot-event.ts";
 import type { Directory } from "../model/directory.ts";
 import {
@@ -99,6 +100,16 @@ export class Identities {
       ...(unapproved !== undefined && { unapproved }),
       ...(tpmError !== undefined && { tpmError }),
     };
+  }
+
+  /** Returns the names of the other nodes that accept this node's TPM, as clones of one virtual machine do. */
+  async sharersOf(node: ClusterNode, nodes: readonly ClusterNode[]): Promise<string[]> {
+    const own = expectedTpm(this.rulesOf(node));
+    if (own === undefined) return [];
+    const names = await mapInSlices(nodes, (other) =>
+      other.id !== node.id && expectedTpm(this.rulesOf(other)) === own ? [other.name] : [],
+    );
+    return names.flat();
   }
 
   refusalsOf(node: ClusterNode): readonly RefusedBoot[] {

@@ -1,4 +1,5 @@
 import { formatRoundedDuration } from "../../common/time.ts";
+import { namesText } from "../model/names-text.ts";
 import {
   type IdentityRefusal,
   type IdentityRules,
@@ -13,6 +14,8 @@ export type IdentityFacts = {
   rules: IdentityRules;
   /** Newest first. */
   refused: readonly RefusedBoot[];
+  /** The names of the other nodes with the same TPM key. */
+  sharers: readonly string[];
   bootStartedAtMs: number;
   nowMs: number;
 };
@@ -31,6 +34,10 @@ export function withIdentityFindings(why: WhyResponse, facts: IdentityFacts): Wh
   if (identity.tpmError !== undefined)
     findings.push(
       `it is identified only by its address, because it cannot use its TPM: ${identity.tpmError}`,
+    );
+  if (facts.sharers.length > 0)
+    findings.push(
+      `it has the same TPM key as ${namesText(facts.sharers, 20)}, so these machines can get each other's secrets; give each cloned machine a new TPM and enrol it, or correct the fingerprint`,
     );
   const [latest] = refused;
   const isOpen = latest?.isOpen === true && why.phase !== "up";

@@ -114,6 +114,7 @@ export class DiagnoseUseCases {
       identity: deps.identities.of(node),
       rules: deps.identities.rulesOf(node),
       refused: deps.identities.refusalsOf(node),
+      sharers: await deps.identities.sharersOf(node, directory.nodes()),
       bootStartedAtMs: timeline[0]?.atMs ?? 0,
       nowMs: systemClock.nowMs(),
     });

@@ -60,6 +60,10 @@ export class IdentityUseCases {
       const names = rows.filter(matches).map(({ name }) => name);
       return { count: names.length, names: namesText(names, namesInSummary) };
     };
+    const byKey = Map.groupBy(rows, ({ fingerprint }) => fingerprint);
+    const shared = select(
+      ({ fingerprint }) => fingerprint !== undefined && byKey.get(fingerprint)?.length !== 1,
+    );
     return {
       tpm: select(({ method }) => method === "tpm"),
       address: select(({ method }) => method === "address"),
@@ -67,6 +71,7 @@ export class IdentityUseCases {
       unapproved: select(({ unapproved }) => unapproved !== undefined),
       failed: select(({ tpmError }) => tpmError !== undefined),
       refused: select(({ isRefused }) => isRefused),
+      ...(shared.count > 0 && { shared }),
     };
   }
 

@@ -27,5 +27,8 @@ export const identitySummarySchema = z.strictObject({
   refused: nodes.describe(
     "The nodes whose last attempt to boot was refused for another reason than approval.",
   ),
+  shared: nodes
+    .exactOptional()
+    .describe("The nodes that have the same TPM key as another node. Absent if there are none."),
 });
 export type IdentitySummary = z.output<typeof identitySummarySchema>;

@@ -107,3 +107,21 @@ test("list-nodes, show-node, doctor and the dashboard show how each node is iden
     ],
   );
 });
+
+test("doctor and why name the nodes that have the same TPM key, until one gets another", async (t) => {
+  const { core, run } = await headWithApproval(t);
+  const warnings = async (): Promise<string> =>
+    identityChecks(await core.useCases.identities.summary())
+      .flatMap(({ state, detail }) => (state === "warn" ? detail : []))
+      .join();
+  const findings = async (name: string): Promise<string> =>
+    (await core.useCases.diagnose.why(name)).findings.join();
+  await run("enrol-tpm", "n1", "--fingerprint", fingerprints.ecc);
+  await run("set-node", "n3", "--setting", `tpm.fingerprint=${fingerprints.ecc}`);
+  assert.match(await warnings(), /^nodes that share a TPM key.*: n\[1,3\]$/);
+  assert.match(await findings("n1"), /same TPM key as n3,/);
+  assert.doesNotMatch(await findings("n2"), /same TPM key/);
+  await run("enrol-tpm", "n1", "--fingerprint", fingerprints.rsa);
+  assert.equal(await warnings(), "");
+  assert.doesNotMatch(await findings("n3"), /same TPM key/);
+});
