@@ -70,13 +70,15 @@ function headProblem({ fence, running }: Core): string | undefined {
     .find(({ severity }) => severity !== "hint")?.message;
 }
 
-async function responding({ config, addresses }: Core, nodes: readonly ClusterNode[]): Promise<Set<number>> {
+async function responding(core: Core, nodes: readonly ClusterNode[]): Promise<Set<number>> {
+  const { config, addresses, registry } = core;
   const [found, alive] = await Promise.all([
     respondingAddresses(config.interface, [...new Set(nodes.flatMap(addresses.systemAddressesOf))]),
     config.cluster.agent ? aliveInGossip(agentSocket(config)) : undefined,
   ]);
   const responds = (node: ClusterNode): boolean =>
-    alive?.has(node.id) === true || addresses.systemAddressesOf(node).some((address) => found.has(address));
+    alive?.has(registry.numberOf(node.id) ?? -1) === true ||
+    addresses.systemAddressesOf(node).some((address) => found.has(address));
   return new Set(nodes.filter(responds).map(({ id }) => id));
 }
 

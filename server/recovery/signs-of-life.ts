@@ -25,7 +25,7 @@ export async function respondingAddresses(device: string, addresses: readonly Ip
   }
 }
 
-/** Returns the IDs of the members that are alive in gossip, which also travels through other nodes. It is empty without an agent. */
+/** Returns the numbers of the members that are alive in gossip, which also travels through other nodes. It is empty without an agent. */
 export async function aliveInGossip(agentSocket: string): Promise<Set<number>> {
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
   const socket = ask(agentSocket, { kind: "load" }, { text: resolve, end: () => resolve(undefined) });

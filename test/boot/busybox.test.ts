@@ -83,9 +83,9 @@ test(
       assert.match(
         await on(
           node,
-          "cd /sys/fs/cgroup; cat /proc/$(pidof -s dropbear)/cgroup logins/memory.max; stat -f -c %T /var/tmp",
+          "cd /sys/fs/cgroup; cat logins/memory.max; head -1 logins/cgroup.procs; stat -f -c %T /var/tmp",
         ),
-        /^0::\/(?:logins)?\n\d+\ntmpfs$/,
+        /^\d+\n\d+\ntmpfs$/,
       );
       assert.match(await on(node, "ip -4 addr show scope global | tail -1"), /valid_lft forever/);
       assert.equal(

@@ -68,7 +68,15 @@ export function mishapsOf(rack: BootLab, setClockBack: (byMs: number) => void): 
     },
     {
       name: "kernel panic",
-      cause: (node) => inBackground(node, "echo c >/proc/sysrq-trigger"),
+      cause: async (node) => {
+        await inBackground(node, "echo c >/proc/sysrq-trigger");
+        // These machines have no pstore, so the next mishap must not kill the head before it has the message.
+        await eventually(
+          `the head knows of the panic of ${node}`,
+          120,
+          async () => (await rack.nodeOf(node)).phase !== "up" || undefined,
+        );
+      },
       explanation: /kernel panic: sysrq triggered crash/,
       reboots: true,
     },
