@@ -74,11 +74,12 @@ async function responding(core: Core, nodes: readonly ClusterNode[]): Promise<Se
   const { config, addresses, registry } = core;
   const [found, alive] = await Promise.all([
     respondingAddresses(config.interface, [...new Set(nodes.flatMap(addresses.systemAddressesOf))]),
-    config.cluster.agent ? aliveInGossip(agentSocket(config)) : undefined,
+    config.cluster.agent
+      ? aliveInGossip(agentSocket(config), nodes, (id) => registry.numberOf(id))
+      : undefined,
   ]);
   const responds = (node: ClusterNode): boolean =>
-    alive?.has(registry.numberOf(node.id) ?? -1) === true ||
-    addresses.systemAddressesOf(node).some((address) => found.has(address));
+    alive?.has(node.id) === true || addresses.systemAddressesOf(node).some((address) => found.has(address));
   return new Set(nodes.filter(responds).map(({ id }) => id));
 }
 

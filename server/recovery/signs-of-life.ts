@@ -25,8 +25,12 @@ export async function respondingAddresses(device: string, addresses: readonly Ip
   }
 }
 
-/** Returns the numbers of the members that are alive in gossip, which also travels through other nodes. It is empty without an agent. */
-export async function aliveInGossip(agentSocket: string): Promise<Set<number>> {
+/** Returns the IDs of the nodes that are alive in gossip, which also travels through other nodes. It is empty without an agent. */
+export async function aliveInGossip(
+  agentSocket: string,
+  nodes: readonly { id: number }[],
+  memberNumberOf: (nodeId: number) => number | undefined,
+): Promise<Set<number>> {
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
   const socket = ask(agentSocket, { kind: "load" }, { text: resolve, end: () => resolve(undefined) });
   const limit = setTimeout(() => resolve(undefined), agentLimitMs);
@@ -34,5 +38,6 @@ export async function aliveInGossip(agentSocket: string): Promise<Set<number>> {
   clearTimeout(limit);
   socket.destroy();
   const members = text === undefined ? [] : decodeSample(JSON.parse(text)).nodes;
-  return new Set(members.filter(({ state }) => state === "up").map(({ id }) => id));
+  const alive = new Set(members.filter(({ state }) => state === "up").map(({ id }) => id));
+  return new Set(nodes.map(({ id }) => id).filter((id) => alive.has(memberNumberOf(id) ?? -1)));
 }
