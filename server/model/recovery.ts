@@ -12,6 +12,8 @@ export type Absence = {
   /** Set if other nodes fell silent at the same time, so that the system may still be running behind a failed switch. */
   isShared?: true | undefined;
   hasGivenUp?: true | undefined;
+  /** Set during a power request. If the next head finds it, the request was interrupted and may have left the machine off. */
+  isSwitching?: true | undefined;
 };
 
 /**

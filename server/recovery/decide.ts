@@ -30,6 +30,9 @@ export type Action = Refusal | { kind: "on" | "cycle" } | { kind: "fail"; error:
 /** Nodes that went away further apart are not counted together, so that old failures do not block recovery for good. */
 export const crowdMs = 3_600_000;
 
+/** A BMC may take this long to carry out the last request of a head that was killed. */
+const settleMs = 30_000;
+
 export const respondsOnNetwork: Refusal = { kind: "hold", reason: "the node still responds on the network" };
 
 export function patienceMs({ policy, absence }: Pick<Facts, "policy" | "absence">): number {
@@ -42,12 +45,12 @@ export function decide(facts: Facts): Verdict {
   if (!facts.hasBmc) return { kind: "leave", reason: "it has no BMC" };
   if (rules.drained !== undefined) return { kind: "leave", reason: "it is drained" };
   if (rules.rebooting !== undefined) return { kind: "leave", reason: "a reboot was requested" };
-  const isExhausted = attempts >= policy.attempts;
+  const isExhausted = attempts >= policy.attempts && !absence.isSwitching;
   if (isExhausted && absence.hasGivenUp) return { kind: "give-up" };
   if (headProblem !== undefined) return { kind: "hold", reason: headProblem };
   if (crowd > policy.maxSilent)
     return { kind: "hold", reason: `more nodes are silent than recovery.maxSilent (${policy.maxSilent})` };
-  const leftMs = patienceMs(facts) - facts.quietMs;
+  const leftMs = Math.min(patienceMs(facts), absence.isSwitching ? settleMs : Infinity) - facts.quietMs;
   if (leftMs > 0) return { kind: "wait", leftMs };
   return { kind: isExhausted ? "give-up" : "inspect" };
 }

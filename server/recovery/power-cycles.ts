@@ -10,6 +10,7 @@ import { type Phase, stepIndex } from "../model/phase.ts";
 import type { Absence } from "../model/recovery.ts";
 import type { PowerResult } from "../model/responses/power.ts";
 import {
+  type Action,
   actionFor,
   crowdMs,
   decide,
@@ -233,7 +234,7 @@ export class PowerCycles {
   }
 
   async #recover(watch: Watch, signal: AbortSignal): Promise<void> {
-    const { history, slurmObstacle, readPower, switchPower, headProblem } = this.#deps;
+    const { slurmObstacle, readPower, headProblem } = this.#deps;
     const { node } = watch;
     const reason = await slurmObstacle(node);
     if (reason !== undefined) return this.#refuse(watch, { kind: "leave", reason });
@@ -243,20 +244,50 @@ export class PowerCycles {
     const facts = signal.aborted ? undefined : this.#factsOf(watch, headProblem());
     if (reading === undefined || facts === undefined || decide(facts).kind !== "inspect") return;
     const action = actionFor(facts, reading);
-    if ("reason" in action) return this.#refuse(watch, action);
-    // The attempt is stored first, so that a head that keeps restarting cannot cycle a node without end.
-    const attempts = facts.attempts + 1;
-    history.set(node, { ...history.of(node), attempts, error: undefined });
-    this.#amend(node, { hasGivenUp: undefined, ...(action.kind !== "fail" && { isStarting: true }) });
+    if (facts.absence.isSwitching) {
+      // An interrupted attempt is only completed, so that a head that keeps restarting cannot cycle a node without end.
+      if (action.kind === "on") await this.#request(watch, action, facts, signal);
+      else this.#amend(node, { isSwitching: undefined });
+    } else if ("reason" in action) this.#refuse(watch, action);
+    else {
+      await this.#countAttempt(node, facts, action.kind !== "fail");
+      await this.#request(watch, action, { ...facts, attempts: facts.attempts + 1 }, signal);
+    }
+  }
+
+  /** Stores an attempt before it is made. @throws if it cannot be stored; it then does not count */
+  async #countAttempt(node: ClusterNode, { attempts, absence }: Facts, switches: boolean): Promise<void> {
+    const { history } = this.#deps;
+    const before = history.of(node);
+    history.set(node, { ...before, attempts: attempts + 1, error: undefined });
+    this.#amend(node, { hasGivenUp: undefined, ...(switches && { isStarting: true, isSwitching: true }) });
+    try {
+      await history.save(node);
+    } catch (error) {
+      history.set(node, { ...history.of(node), attempts: before.attempts, error: before.error });
+      this.#amend(node, { isStarting: absence.isStarting, isSwitching: undefined });
+      throw error;
+    }
+  }
+
+  async #request(
+    watch: Watch,
+    action: Exclude<Action, Refusal>,
+    { attempts, policy }: Facts,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { history, switchPower } = this.#deps;
+    const { node } = watch;
     Object.assign(watch, { quietSinceMs: history.nowMs, found: undefined });
-    await history.save(node);
     if (signal.aborted || history.of(node).absence === undefined) return;
     this.counters.attempts += 1;
-    const attempt = `attempt ${attempts} of ${facts.policy.attempts}`;
+    const attempt = `attempt ${attempts} of ${policy.attempts}`;
     if (action.kind !== "fail") this.#announce(node, "attempt", attemptText(action.kind, attempt));
     const { error } =
       action.kind === "fail" ? action : ((await switchPower(node, action.kind, signal)) ?? {});
-    if (error === undefined || signal.aborted) return;
+    if (signal.aborted) return;
+    this.#amend(node, { isSwitching: undefined });
+    if (error === undefined) return;
     this.counters.failures += 1;
     history.set(node, { ...history.of(node), error });
     this.#announce(node, "failed", `${attempt} to recover it has failed: ${error}`);

@@ -175,6 +175,37 @@ test("a BMC that fails uses up the attempts, and its error is shown", async (t) 
   assert.match(await head.why("n1"), /given up after 3 attempts.*failed: the password is wrong/);
 });
 
+test("an attempt that cannot be stored is neither made nor counted", async (t) => {
+  const head = await recoveryScene(t, 2);
+  const full = t.mock.method(head.core.recoveryHistory, "save", () =>
+    Promise.reject(new Error("the disk is full")),
+  );
+  head.lose("n1");
+  assert.deepEqual(await head.pass(long), []);
+  assert.match(await head.why("n1"), /holds back a power cycle: the disk is full/);
+  full.mock.restore();
+  assert.deepEqual(await head.pass(long), [...cycle, ...cycle, ...cycle]);
+});
+
+for (const isOff of [true, false])
+  test(`the next head ${isOff ? "completes" : "does not repeat"} an interrupted cycle of a machine that is ${isOff ? "off" : "on"}`, async (t) => {
+    let head = await recoveryScene(t, 2);
+    await head.set("n1", "recovery.attempts=1");
+    head.lose("n1");
+    // The request never returns, as in a head that is killed.
+    const requested = Promise.withResolvers<"requested">();
+    t.mock.method(head.core.useCases.power, "change", () => {
+      requested.resolve("requested");
+      return new Promise(() => undefined);
+    });
+    assert.equal(await Promise.race([requested.promise, head.pass(610)]), "requested");
+    if (isOff) head.world.off.add("n1");
+    head = await head.restart();
+    assert.deepEqual(await head.pass(40), isOff ? ["n1 on"] : []);
+    assert.deepEqual(await head.pass(long), []);
+    assert.match(await head.why("n1"), /has given up after 1 attempt/);
+  });
+
 test("only states that an administrator or power saving has set in Slurm forbid a power cycle", () => {
   const forbids = (flags: string, reason?: string): boolean =>
     powerObstacle({ state: "", flags: flags.split("+"), ...(reason && { reason }) }) !== undefined;
