@@ -75,12 +75,13 @@ export class FileCleaner {
     return share >= (isFull ? leastShare.full : leastShare.otherwise) && absentMs >= waitMs;
   }
 
-  async #remove({ uid, bytes, remove }: Holding, wasFull: boolean): Promise<void> {
+  async #remove({ uid, bytes, share, remove }: Holding, wasFull: boolean): Promise<void> {
     const { store, userName, removed } = this.#deps;
     await remove();
     const left = (await store.holdings()).find((each) => each.uid === uid);
-    if (left !== undefined && left.bytes >= bytes) return;
-    const size = formatBytes(Math.round(bytes - (left?.bytes ?? 0)));
+    if (left !== undefined && left.share >= share) return;
+    const freed = Math.round(bytes - (left?.bytes ?? 0));
+    const size = freed > 0 ? formatBytes(freed) : "the empty entries";
     const what = `${size} that user ${userName(uid)} had left`;
     removed(wasFull ? `${store.name} was full; removed ${what} there` : `removed ${what} in ${store.name}`);
   }

@@ -8,7 +8,7 @@ import { UserNames } from "../jobs/machine.ts";
 import { listOrEmpty, readJson, readText } from "../lib/files.ts";
 import { runProgram } from "../storage/command.ts";
 import { FileCleaner } from "./file-cleaner.ts";
-import { segmentStore, tmpfsStore } from "./ram-stores.ts";
+import { ipcStores, tmpfsStore } from "./ram-stores.ts";
 
 const checkMs = 5000;
 
@@ -29,7 +29,7 @@ export async function watchRamFiles(
   const names = new UserNames();
   const cleaners = [
     ...cleanup.directories.map((directory) => tmpfsStore(join(root, directory))),
-    segmentStore(() => readText(join(root, "proc/sysvipc/shm")) ?? "", totalmem() / 4),
+    ...ipcStores((path) => readText(join(root, "proc", path)) ?? "", totalmem() / 4),
   ].map(
     (store) =>
       new FileCleaner({

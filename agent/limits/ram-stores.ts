@@ -1,5 +1,5 @@
-import { type StatsFs, statfsSync } from "node:fs";
-import { lstat, readdir } from "node:fs/promises";
+import { constants, type StatsFs, statfsSync } from "node:fs";
+import { lstat, open, readdir } from "node:fs/promises";
 import { orUndefined } from "../../common/errors.ts";
 import { sum } from "../../common/sum.ts";
 import { runProgram } from "../storage/command.ts";
@@ -21,7 +21,13 @@ const tmpfsMagic = 0x0102_1994;
 const noGroup = 65_534;
 
 /** The paths are bytes, because a file name need not be UTF-8. */
-type Owned = { bytes: number; inodes: number; paths: Buffer[]; directories: Buffer[]; hasMount: boolean };
+type Tree = { uid: number; path: Buffer; isDirectory: boolean };
+
+/** `trees` are the largest files and directories that contain nothing of another user. */
+type Owned = { bytes: number; inodes: number; trees: Tree[]; hasMount: boolean };
+
+/** A path may have 4096 bytes. Beyond this length, the walk continues from a file descriptor, and it holds a limited number of those. */
+const deepPath = { bytes: 3800, descriptors: 64 };
 
 /** Returns the store for a tmpfs. It counts as empty if another file system is mounted there, such as a disk. */
 export function tmpfsStore(directory: string): RamStore {
@@ -49,72 +55,110 @@ export function tmpfsStore(directory: string): RamStore {
   };
 }
 
-/** Adds up the files of each user. Everything inside a user's directory counts as that user's, and the walk stays in one file system. */
+/**
+ * Adds up the files of each user, and stays in one file system. What lies in a user's directory counts as that user's, like the files
+ * of a container, unless other users can write to the directory.
+ */
 async function ownersIn(directory: string): Promise<Map<number, Owned>> {
   const owners = new Map<number, Owned>();
+  const ownedBy = (uid: number): Owned => {
+    const owned = owners.get(uid) ?? { bytes: 0, inodes: 0, trees: [], hasMount: false };
+    owners.set(uid, owned);
+    return owned;
+  };
   const { dev } = await lstat(directory);
-  const visit = async (parent: Buffer, enclosing?: Owned): Promise<void> => {
+  /** Returns whether all entries belong to `holder`. Otherwise it has recorded them as separate trees. */
+  const visit = async (parent: Buffer, holder: number, isShared: boolean, held = 0): Promise<boolean> => {
+    if (parent.length > deepPath.bytes && held < deepPath.descriptors) {
+      const flags = constants.O_DIRECTORY | constants.O_NOFOLLOW;
+      await using handle = await open(parent, flags).catch(() => undefined);
+      return !handle || (await visit(Buffer.from(`/proc/self/fd/${handle.fd}`), holder, isShared, held + 1));
+    }
+    const trees: Tree[] = [];
+    let isWhole = holder !== 0;
     for (const name of await readdir(parent, "buffer").catch(() => [])) {
       const path = Buffer.concat([parent, Buffer.from("/"), name]);
       const stats = await lstat(path).catch(() => undefined);
       if (stats?.dev !== dev) {
-        if (stats !== undefined && enclosing !== undefined) enclosing.hasMount = true;
+        if (stats !== undefined) ownedBy(holder).hasMount = true;
         continue;
       }
-      let owned = enclosing;
-      if (owned === undefined && stats.uid !== 0) {
-        owned = owners.get(stats.uid) ?? { bytes: 0, inodes: 0, paths: [], directories: [], hasMount: false };
-        owners.set(stats.uid, owned);
-        owned.paths.push(path);
-        if (stats.isDirectory()) owned.directories.push(path);
-      }
-      if (owned !== undefined) {
-        owned.bytes += (stats.blocks * 512) / (stats.isDirectory() ? 1 : stats.nlink);
-        owned.inodes += 1;
-      }
-      if (stats.isDirectory()) await visit(path, owned);
+      const uid = holder === 0 || (isShared && stats.uid !== 0) ? stats.uid : holder;
+      const [owned, isDirectory] = [ownedBy(uid), stats.isDirectory()];
+      owned.bytes += (stats.blocks * 512) / (isDirectory ? 1 : stats.nlink);
+      owned.inodes += 1;
+      const isTree = !isDirectory || (await visit(path, uid, (stats.mode & 0o022) !== 0, held));
+      // A path that begins with a descriptor means nothing to another process.
+      if (isTree && uid !== 0 && held === 0) trees.push({ uid, path, isDirectory });
+      isWhole &&= isTree && uid === holder;
     }
+    if (!isWhole) for (const tree of trees) ownedBy(tree.uid).trees.push(tree);
+    return isWhole;
   };
-  await visit(Buffer.from(directory));
+  await visit(Buffer.from(directory), 0, true);
+  owners.delete(0);
   return owners;
 }
 
 /** The programs run as the owner, so that a link that is swapped in meanwhile cannot lead them to another user's files. */
-async function removeAs(uid: number, { paths, directories }: Owned): Promise<void> {
-  const each = (list: readonly Buffer[], ...command: string[]): Promise<unknown> =>
+async function removeAs(uid: number, { trees }: Owned): Promise<void> {
+  const each = (list: readonly Tree[], ...command: string[]): Promise<unknown> =>
     runProgram(["xargs", "-0", "-r", ...command], {
-      input: Buffer.concat(list.flatMap((path) => [path, Buffer.alloc(1)])),
+      input: Buffer.concat(list.flatMap(({ path }) => [path, Buffer.alloc(1)])),
       user: { uid, gid: noGroup },
     });
+  const directories = trees.filter(({ isDirectory }) => isDirectory);
   await each(directories, "chmod", "-R", "u+rwX");
-  await each(paths, "rm", "-rf");
+  await each(trees, "rm", "-rf");
 }
 
-/** Returns the store for System V segments, which MPI libraries leave behind when they are killed. `table` reads /proc/sysvipc/shm. */
-export function segmentStore(table: () => string, capacityBytes: number): RamStore {
-  const unattached = (): { id: string; uid: number; bytes: number }[] => {
-    const [header = [], ...rows] = table()
-      .split("\n")
-      .map((line) => line.trim().split(/\s+/));
-    const field = (row: readonly string[], name: string): string => row[header.indexOf(name)] ?? "";
-    return rows
-      .filter((row) => field(row, "nattch") === "0")
-      .map((row) => ({
-        id: field(row, "shmid"),
-        uid: Number(field(row, "cuid")),
-        bytes: Number(field(row, "rss")),
-      }));
-  };
-  const bytesOf = (segments: readonly { bytes: number }[]): number => sum(segments.map(({ bytes }) => bytes));
-  return {
-    name: "System V shared memory",
-    usedShare: () => bytesOf(unattached()) / capacityBytes,
-    holdings: async () =>
-      [...Map.groupBy(unattached(), ({ uid }) => uid)].map(([uid, segments]) => ({
-        uid,
-        bytes: bytesOf(segments),
-        share: bytesOf(segments) / capacityBytes,
-        remove: () => runProgram(["ipcrm", ...segments.flatMap(({ id }) => ["-m", id])]),
-      })),
-  };
+type Row = (column: string) => number;
+
+/** The kinds of System V objects, by their tables in /proc/sysvipc. The kernel needs at least 64 bytes for a semaphore or a message. */
+const ipcKinds = {
+  shm: { name: "shared memory", flag: "-m", limit: "shmmni", bytes: (row: Row) => row("rss") },
+  sem: { name: "semaphore memory", flag: "-s", limit: "sem", bytes: (row: Row) => 64 * row("nsems") },
+  msg: {
+    name: "message memory",
+    flag: "-q",
+    limit: "msgmni",
+    bytes: (row: Row) => row("cbytes") + 64 * row("qnum"),
+  },
+};
+
+/**
+ * Returns the stores for System V objects, which MPI libraries leave behind when they are killed. Their number is limited as well as
+ * their memory. `read` returns a file below /proc.
+ */
+export function ipcStores(read: (path: string) => string, capacityBytes: number): RamStore[] {
+  return Object.entries(ipcKinds).map(([table, { name, flag, limit, bytes }]): RamStore => {
+    const unattached = (): Row[] => {
+      const [header = [], ...lines] = read(`sysvipc/${table}`).trim().split("\n").map(wordsOf);
+      return lines
+        .map((words) => (column: string) => Number(words[header.indexOf(column)] ?? 0))
+        .filter((row) => row("nattch") === 0);
+    };
+    const shareOf = (rows: readonly Row[]): number => {
+      const mostObjects = Number(wordsOf(read(`sys/kernel/${limit}`)).at(-1)) || Infinity;
+      return Math.max(sum(rows.map(bytes)) / capacityBytes, rows.length / mostObjects);
+    };
+    return {
+      name: `System V ${name}`,
+      usedShare: () => shareOf(unattached()),
+      holdings: async () =>
+        [...Map.groupBy(unattached(), (row) => row("cuid"))].map(([uid, rows]) => ({
+          uid,
+          bytes: sum(rows.map(bytes)),
+          share: shareOf(rows),
+          remove: () => {
+            const ids = rows.map((row) => row(table === "msg" ? "msqid" : `${table}id`));
+            return runProgram(["xargs", "ipcrm"], { input: ids.map((id) => `${flag}${id}`).join("\n") });
+          },
+        })),
+    };
+  });
+}
+
+function wordsOf(line: string): string[] {
+  return line.trim().split(/\s+/);
 }

@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { tmpfsStore } from "../../agent/limits/ram-stores.ts";
 
-/** Mounts a tmpfs of 4 MiB and 100 inodes. */
-function scene(t: TestContext) {
+/** Mounts a tmpfs of 4 MiB. */
+function scene(t: TestContext, inodes = 100) {
   const parent = mkdtempSync("/tmp/ram-files-");
   const directory = join(parent, "tmp");
   chmodSync(parent, 0o1777);
   mkdirSync(directory);
-  execFileSync("mount", ["-t", "tmpfs", "-o", "size=4m,nr_inodes=100,mode=1777", "tmpfs", directory]);
+  execFileSync("mount", ["-t", "tmpfs", "-o", `size=4m,nr_inodes=${inodes},mode=1777`, "tmpfs", directory]);
   t.after(() => {
     execFileSync("umount", ["--recursive", directory]);
     rmSync(parent, { recursive: true });
@@ -54,4 +54,53 @@ test("a user's directory with a mount in it is left alone", async (t) => {
   as(2001, "mkdir -p job/home; head -c 3M /dev/zero >job/large");
   as(0, "mount -t tmpfs tmpfs job/home");
   assert.deepEqual(await store.holdings(), []);
+});
+
+test("in a directory that several users share, each user's files are counted and removed separately", async (t) => {
+  const { directory, as, store } = scene(t);
+  as(2001, "mkdir -p cache/own; mkdir -m 777 cache/shared; head -c 1M /dev/zero >cache/own/a");
+  as(2002, "head -c 2M /dev/zero >cache/shared/b");
+  as(0, "touch cache/own/of-container; chown 100999 cache/own/of-container");
+  const holdings = await store.holdings();
+  assert.deepEqual(Object.fromEntries(holdings.map(({ uid, share }) => [uid, share])), {
+    2001: 0.25,
+    2002: 0.5,
+  });
+  const left = (): string[] => readdirSync(directory, { recursive: true, encoding: "utf8" });
+  await holdings.find(({ uid }) => uid === 2001)?.remove();
+  assert.deepEqual(left(), ["cache", "cache/shared", "cache/shared/b"]);
+  await holdings.find(({ uid }) => uid === 2002)?.remove();
+  assert.deepEqual(left(), ["cache", "cache/shared"]);
+});
+
+test("a file whose path is longer than PATH_MAX is counted and removed", async (t) => {
+  const { directory, as, store } = scene(t, 1000);
+  as(2001, `for each in $(seq 40); do mkdir ${"d".repeat(255)}; cd -P d*; done; head -c 3M /dev/zero >large`);
+  const [holding] = await store.holdings();
+  assert.equal(holding?.share, 0.75);
+  await holding.remove();
+  assert.deepEqual(readdirSync(directory), []);
+});
+
+test("System V objects count by their memory or their number, and are removed", () => {
+  const script = `
+    import { execFileSync } from "node:child_process";
+    import { readFileSync, writeFileSync } from "node:fs";
+    import { ipcStores } from "${join(import.meta.dirname, "../../agent/limits/ram-stores.ts")}";
+    writeFileSync("/proc/sys/kernel/msgmni", "4");
+    const perl = "$id = shmget(0, 8192, 0600); shmwrite($id, 'x', 0, 8192); ";
+    execFileSync("sh", ["-ec", "ipcmk -S 1000; ipcmk -Q; ipcmk -Q; perl -e \\"$0\\"", perl], { uid: 2001 });
+    const shares = [];
+    for (const store of ipcStores((path) => readFileSync("/proc/" + path, "utf8"), 2 ** 17)) {
+      const [{ uid, share, remove }] = await store.holdings();
+      await remove();
+      shares.push([uid, share, store.usedShare()]);
+    }
+    console.log(JSON.stringify(shares));`;
+  const output = execFileSync("unshare", ["--ipc", process.execPath, "--input-type=module", "-e", script]);
+  assert.deepEqual(JSON.parse(output.toString()), [
+    [2001, 8192 / 2 ** 17, 0],
+    [2001, 64_000 / 2 ** 17, 0],
+    [2001, 0.5, 0],
+  ]);
 });

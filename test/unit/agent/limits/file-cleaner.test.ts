@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { FileCleaner } from "../../../../agent/limits/file-cleaner.ts";
-import { segmentStore } from "../../../../agent/limits/ram-stores.ts";
+import { ipcStores } from "../../../../agent/limits/ram-stores.ts";
 
 /** A store of 100 MiB, in which each user holds the given MiB. */
 function scene(held: Record<number, number>, { isRemovable = true } = {}) {
@@ -93,7 +93,7 @@ it("counts only the System V segments that no process has attached", async () =>
     "         0          1   600               8192000   700   700      0  1000  1000  1000  1000          1          2          1               4096000                     0",
     "         0          2   600               8192000   701   701      2  1000  1000  1000  1000          1          0          1               8192000                     0",
   ].join("\n");
-  const store = segmentStore(() => table, 8_192_000);
+  const [store = assert.fail()] = ipcStores((path) => (path === "sysvipc/shm" ? table : ""), 8_192_000);
   assert.equal(store.usedShare(), 0.5);
   assert.deepEqual(
     (await store.holdings()).map(({ uid, bytes }) => [uid, bytes]),
