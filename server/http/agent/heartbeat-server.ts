@@ -64,7 +64,10 @@ export class HeartbeatServer {
       }
     } catch (error) {
       this.stop();
-      this.#warn(error, "cannot open the UDP port for heartbeats; agents will send full reports");
+      this.#warn(
+        error,
+        "cannot open the UDP port for heartbeats; agents will send full reports, and netconsole will not work",
+      );
     }
   }
 
