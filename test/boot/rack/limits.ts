@@ -46,6 +46,15 @@ export function testLimits(rack: BootLab): void {
     assert.equal(await services(), before);
   });
 
+  test("a job of cron is limited like a login", async () => {
+    // The image has no cron, so a unit of that name calls the script as its PAM rule would.
+    const job = "/usr/lib/provision/limits login; cat /proc/self/cgroup";
+    assert.equal(
+      await on("n001", `systemd-run --quiet --pipe --unit=cron --setenv=PAM_USER=bob sh -c '${job}'`),
+      "0::/user.slice/provision-logins.service/user-bob",
+    );
+  });
+
   test("a job that allocates without end is killed alone, and says where and why", async () => {
     const before = await services();
     const killed = await mexec("sh", "-c", greedy.memory);
