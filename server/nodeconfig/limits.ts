@@ -13,6 +13,12 @@ const ramDirectories = [
   { path: "/dev/shm", setting: "shm", percent: 55 },
 ] as const;
 
+/** By default, logind empties a user's /dev/shm at the last logout, even under a running job of that user. */
+const keepIpc = textFile(
+  "/usr/lib/systemd/logind.conf.d/50-provision-limits.conf",
+  "[Login]\nRemoveIPC=no\n",
+);
+
 /** Returns the files that keep users from exhausting a node's memory and processes. */
 export function limitFiles(
   templates: Templates,
@@ -35,12 +41,15 @@ export function limitFiles(
     directories,
   });
   const cleanup: FileCleanup = {
-    directories: directories.map(({ path }) => path),
+    // On Debian and Ubuntu, every user can write to /run/lock, and thus fill it.
+    directories: [...directories.map(({ path }) => path), "/run/lock"],
     keepSeconds: limits.keepFilesSeconds ?? 600,
   };
   return [
     { ...textFile(limitsScript, script), mode: 0o755 },
     symbolicLink("/usr/lib/systemd/system-generators/provision-limits", "../../provision/limits"),
-    ...(limits.removeFiles === false ? [] : [textFile(fileCleanupFile, `${JSON.stringify(cleanup)}\n`)]),
+    ...(limits.removeFiles === false
+      ? []
+      : [textFile(fileCleanupFile, `${JSON.stringify(cleanup)}\n`), keepIpc]),
   ];
 }

@@ -29,9 +29,26 @@ it("neither sizes nor cleans a directory that has a configured file system", () 
   const files = filesOf({ filesystems: { "/tmp": {} }, mounts: { "/var/tmp": { type: "tmpfs" } } });
   assert.deepEqual(files.get(limitsScript)?.match(/(?<=^ +size_directory )\S+/gm), ["/dev/shm"]);
   assert.deepEqual(JSON.parse(files.get(fileCleanupFile) ?? ""), {
-    directories: ["/dev/shm"],
+    directories: ["/dev/shm", "/run/lock"],
     keepSeconds: 600,
   });
+});
+
+it("keeps logind from removing a job's shared memory, unless the node's own removal is off", () => {
+  const path = "/usr/lib/systemd/logind.conf.d/50-provision-limits.conf";
+  assert.match(filesOf({}).get(path) ?? "", /^RemoveIPC=no$/m);
+  assert.ok(!filesOf({ limits: { removeFiles: false } }).has(path));
+});
+
+it("leaves a third of a small reserve to the kernel, so that full users' memory does not get a service killed", (t) => {
+  const directory = temporaryDirectory(t);
+  writeFileSync(
+    join(directory, "limits"),
+    filesOf({ limits: { reservedMemory: "192MiB" } }).get(limitsScript) ?? "",
+  );
+  execFileSync("sh", [join(directory, "limits"), directory]);
+  const text = readFileSync(join(directory, "system.slice.d/50-provision-limits.conf"), "utf8");
+  assert.match(text, /^MemoryMin=131072K\nMemoryLow=196608K$/m);
 });
 
 it("reads sizes and percentages, and refuses those that cannot work", () => {
