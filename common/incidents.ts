@@ -17,7 +17,6 @@ const titles = {
   hardware: "hardware error",
   agent: "agent restart",
   files: "files in RAM",
-  job: "job",
 } as const;
 
 export type IncidentKind = keyof typeof titles;

@@ -99,12 +99,12 @@ test("an incident is stored once although a response is lost and both the agent 
   );
   first.record({ kind: "files", message: "removed 3 files" });
   await first.send(head.secret);
-  first.record({ kind: "job", message: "killed" });
+  first.record({ kind: "oom", message: "killed" });
   await head.restart();
   const second = agent(head.post);
   for (let round = 0; round < 3; round++) await second.send(head.secret);
   assert.deepEqual(await head.stored(), ["files: removed 3 files", "job: killed"]);
-  assert.deepEqual(await head.events(), ["files", "job"]);
+  assert.deepEqual(await head.events(), ["files", "oom"]);
   assert.match((await head.why("up")).findings[0] ?? "", / ago, job: killed$/);
 });
 

@@ -52,7 +52,7 @@ test("a flood is merged and paced, loses no count, and works without a writable 
   ]);
   let batches = 1;
   for (let round = 0; round < 50; round++) {
-    queue.record({ kind: "job", message: "x".repeat(9000) });
+    queue.record({ kind: "oom", message: "x".repeat(9000) });
     batches += (await sent(queue)).length;
   }
   assert.equal(batches, 10);
