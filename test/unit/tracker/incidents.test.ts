@@ -103,9 +103,9 @@ test("an incident is stored once although a response is lost and both the agent 
   await head.restart();
   const second = agent(head.post);
   for (let round = 0; round < 3; round++) await second.send(head.secret);
-  assert.deepEqual(await head.stored(), ["files: removed 3 files", "job: killed"]);
+  assert.deepEqual(await head.stored(), ["files: removed 3 files", "oom: killed"]);
   assert.deepEqual(await head.events(), ["files", "oom"]);
-  assert.match((await head.why("up")).findings[0] ?? "", / ago, job: killed$/);
+  assert.match((await head.why("up")).findings[0] ?? "", / ago, out of memory: killed$/);
 });
 
 test("incidents need the node's credential and a valid form", async (t) => {

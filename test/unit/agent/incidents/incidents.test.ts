@@ -57,7 +57,7 @@ test("a flood is merged and paced, loses no count, and works without a writable 
   }
   assert.equal(batches, 10);
   time.seconds += 30;
-  assert.match((await sent(queue)).at(-1) ?? "", /^job: .{500} \(the last of 39\)$/);
+  assert.match((await sent(queue)).at(-1) ?? "", /^out of memory: .{500} \(the last of 39\)$/);
 });
 
 test("kernel messages become incidents once, also when a restarted agent reads the log again", async (t) => {
