@@ -145,8 +145,9 @@ function absentOrThrow(error: unknown): undefined {
 export async function openLoader(
   directories: readonly string[],
   path: string,
+  imageRoot?: string,
 ): ReturnType<typeof openConfined> {
-  for (const { directory, file } of placesOfLoader(path, directories)) {
+  for (const { directory, file } of placesOfLoader(path, directories, imageRoot)) {
     const opened = await openConfined(directory, file);
     if (opened !== undefined) return opened;
   }

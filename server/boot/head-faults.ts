@@ -71,7 +71,9 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
       fix: rebuild,
     });
   for (const { file, debianPackage } of files[plan.architecture ?? image.architecture][loader]) {
-    const paths = placesOfLoader(file, loaderPlaces).map((place) => join(place.directory, place.file));
+    const paths = placesOfLoader(file, loaderPlaces, image.root).map((place) =>
+      join(place.directory, place.file),
+    );
     const problems = paths.map(unreadable);
     if (problems.includes(undefined)) continue;
     const message = `the boot loader ${paths[0]} ${problems[0]}`;

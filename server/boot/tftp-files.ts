@@ -1,5 +1,5 @@
 import type { Rope } from "../lib/rope.ts";
-import { loaderFiles } from "../model/arch.ts";
+import { loaderFiles, shim } from "../model/arch.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Record as RecordEvent, Subject } from "../model/boot-event.ts";
@@ -27,6 +27,8 @@ export type TftpFilesDeps<File> = BootOfDeps & {
   clock: Clock;
   /** Opens a file in one of the directories that hold boot loaders. Paths cannot leave those directories. */
   openLoader: (path: string) => Promise<File | undefined>;
+  /** Like `openLoader` for shim and its GRUB, but also looks in the image with this root. */
+  openSignedLoader: (name: string, imageRoot: string) => Promise<File | undefined>;
   /** Opens an image file by its absolute path. It must call `onProgress` as the client downloads the file. */
   openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
   fromBytes: (bytes: Uint8Array | Rope) => File;
@@ -116,11 +118,14 @@ class Files<File> {
   }
 
   async #openLoader(machine: BootIdentity, name: string): Promise<File | undefined> {
-    const file = await this.#deps.openLoader(name);
+    const { directory, bootScripts, openLoader, openSignedLoader } = this.#deps;
+    const node = nodeOfIdentity(machine, directory);
+    const isSigned = name === shim.x64 || name === shim.x64Grub;
+    const image = isSigned && node !== undefined ? bootScripts.planOf(node, "amd64").image : undefined;
+    const file = await (image === undefined ? openLoader(name) : openSignedLoader(name, image.root));
     // Loaders also request optional files, such as iPXE's autoexec.ipxe. Only a missing loader is recorded as an error.
     if (file === undefined && loaderFiles().includes(name)) {
-      const subject = subjectOf(machine.mac, nodeOfIdentity(machine, this.#deps.directory));
-      this.#refuse(subject, "loader", `the boot loader ${name} is missing`);
+      this.#refuse(subjectOf(machine.mac, node), "loader", `the boot loader ${name} is missing`);
     }
     return file;
   }

@@ -3,6 +3,7 @@ import { debianLoaderDirectories, grub, loaderImage, placesOfLoader, pxelinux, s
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
 import { type AppError, type ErrorDetail, formatError, messageOf } from "../lib/errors.ts";
 import type { ComponentStatus, StatusResponse, StoredProblem } from "../model/responses/head.ts";
+import type { HeadFault } from "../model/head-fault.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { rivalAmong } from "../net/port-rivals.ts";
 import type { UdpListener } from "../net/udp-listeners.ts";
@@ -19,6 +20,7 @@ export type HeadFacts = {
   network: MachineNetwork;
   /** Which NFS server would be used, or why none. `hasPort`: it is the machine's own, and has its port without the head. */
   nfs: { backend: string; hasPort?: boolean } | { problem: AppError };
+  secureBootFault?: (image: ImageVersion) => HeadFault | undefined;
   fileExists: (path: string) => boolean;
   /** Free bytes where a directory is or would be; undefined: unknown. */
   freeBytes: (directory: string) => number | undefined;
@@ -114,7 +116,7 @@ const otherLoaders = {
   },
 } as const;
 
-function loaderChecks(config: Config, { fileExists, store }: HeadFacts): readonly Check[] {
+function loaderChecks(config: Config, { fileExists, store, secureBootFault }: HeadFacts): readonly Check[] {
   const kinds = "status" in store ? store.status.loaders : [config.loader];
   const others = kinds.flatMap((kind) => {
     if (kind === "ipxe") return [];
@@ -132,12 +134,17 @@ function loaderChecks(config: Config, { fileExists, store }: HeadFacts): readonl
       ),
     ];
   });
-  const fromImage = ("images" in store ? store.images : [])
+  const images = "images" in store ? store.images : [];
+  const untrusted = images
+    .filter(({ current }) => current && kinds.includes("shim"))
+    .flatMap((image) => secureBootFault?.(image) ?? [])
+    .map(({ message, fix }) => warn("secure boot", message, fix));
+  const fromImage = images
     .filter(
       ({ name, architecture, current }) => name === loaderImage.name && architecture === "arm64" && current,
     )
     .map(({ root }) => `${root}/${loaderImage.directory}`);
-  return [...others, ...ipxeChecks([config.loaderDirectory, ...fromImage], fileExists)];
+  return [...others, ...untrusted, ...ipxeChecks([config.loaderDirectory, ...fromImage], fileExists)];
 }
 
 function ipxeChecks(directories: readonly string[], fileExists: HeadFacts["fileExists"]): readonly Check[] {

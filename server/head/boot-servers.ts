@@ -1,4 +1,4 @@
-import { basename, dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { openConfined, openLoader } from "../boot/confined-file.ts";
 import { loaderDirectories } from "../boot/loader-directories.ts";
 import { Overlays } from "../boot/overlays.ts";
@@ -97,6 +97,10 @@ export function tftpComponent(core: Core, log: Log): Component {
   const { config, bootScripts, directory, tracker, credentials, catalog } = core;
   const directories = (path: string): string[] =>
     [...loaderDirectories(config, catalog, path), config.raspberryPiDirectory ?? []].flat();
+  const openSignedLoader = shareOpens(
+    (key) => openLoader(directories(basename(key)), basename(key), dirname(key)),
+    monotonicClock,
+  );
   const files = createTftpFiles({
     bootScripts,
     directory,
@@ -112,6 +116,7 @@ export function tftpComponent(core: Core, log: Log): Component {
         : tracker.firmwareOf(node, machine.mac);
     },
     openLoader: shareOpens((path) => openLoader(directories(path), path), monotonicClock),
+    openSignedLoader: (name, imageRoot) => openSignedLoader(join(imageRoot, name)),
     openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), monotonicClock),
     fromBytes: fileInMemory,
     overlays: overlaysOf(core),

@@ -20,6 +20,7 @@ import { imageFormatVersion, type Manifest, versionFiles, versionName } from "./
 import { packagesOf } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
 import { createRootFile } from "./root-file.ts";
+import { offerSignedLoaders } from "./adapt/signed-loaders.ts";
 import { connectOverlay, systemOf } from "./adapt/system.ts";
 import { waitForStandby } from "./standby.ts";
 import { moveTag } from "./tags.ts";
@@ -110,6 +111,7 @@ async function completeTree(
   installKernel(tree, kernel);
   await assembleInitrd(tree, kernel, { architecture, requireFirmware, log, signal });
   connectOverlay(tree);
+  offerSignedLoaders(tree);
   return systemOf(tree);
 }
 

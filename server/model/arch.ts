@@ -63,7 +63,8 @@ export const debianLoaderDirectories = [
   "/usr/lib/syslinux/modules/bios",
 ] as const;
 
-/** The image and the directory in it that supply the arm64 boot loaders, if they are not installed on the head. */
+/** The image and the directory in it that supply the arm64 boot loaders, if they are not installed on the head. Any image
+ * has its own shim and GRUB in the same directory. */
 export const loaderImage = {
   name: "debian-13",
   directory: "usr/lib/provision/loaders",
@@ -170,17 +171,19 @@ export function parseLoaderKind(text: string): LoaderKind | undefined {
 
 /**
  * Returns the locations to search for a boot loader, in order. A signed loader is searched only in the administrator's directory
- * (`directories[0]`) and at Debian's path. Other directories may hold an unsigned file of the same name, which Secure Boot rejects.
+ * (`directories[0]`), in the node's image and at Debian's path. Other directories may hold an unsigned file of the same name, which Secure Boot rejects.
  */
 export function placesOfLoader(
   path: string,
   directories: readonly string[],
+  imageRoot?: string,
 ): { directory: string; file: string }[] {
   const signed = signedFiles[path.replace(/^\/+/, "")];
   if (signed === undefined) return directories.map((directory) => ({ directory, file: path }));
   const slash = signed.lastIndexOf("/");
   return [
     ...directories.slice(0, 1).map((directory) => ({ directory, file: path })),
+    ...(imageRoot === undefined ? [] : [{ directory: imageRoot, file: `${loaderImage.directory}/${path}` }]),
     { directory: signed.slice(0, slash), file: signed.slice(slash + 1) },
   ];
 }

@@ -1,6 +1,7 @@
 import { architectureFault } from "../boot/architecture-fault.ts";
 import { diskFaults, rebuildCommand } from "../boot/head-faults.ts";
 import { loaderDirectories } from "../boot/loader-directories.ts";
+import { secureBootFault } from "../boot/secure-boot.ts";
 import { RootFileChecks } from "../image/root-check.ts";
 import { findUnreadable } from "../image/versions.ts";
 import { monotonicClock, systemClock } from "../lib/clock.ts";
@@ -187,15 +188,20 @@ export class DiagnoseUseCases {
     const mismatch = architectureFault(node, plan, firmware);
     // The damaged version of another architecture does not concern this machine.
     const hasImage = plan.image !== undefined && mismatch === undefined;
+    const places = loaderDirectories(config, this.#deps.catalog);
+    const loader = loaderKindFor(firmware, loaderFor(node));
+    // GRUB fetches the initrd only after it has accepted the kernel.
+    const mayRejectKernel =
+      loader === "shim" &&
+      (firmware ?? "uefi-x64") === "uefi-x64" &&
+      !events.some(({ kind }) => kind === "initrd");
+    const untrusted = mayRejectKernel && plan.image ? secureBootFault(plan.image, places) : undefined;
     return [
       ...(mismatch === undefined ? [] : [mismatch]),
       ...ofServers,
       ...(hasImage ? [] : unreadableImageFaults(this.#deps, node)),
-      ...diskFaults(
-        plan,
-        loaderDirectories(config, this.#deps.catalog),
-        loaderKindFor(firmware, loaderFor(node)),
-      ),
+      ...diskFaults(plan, places, loader),
+      ...(untrusted === undefined ? [] : [untrusted]),
     ];
   }
 

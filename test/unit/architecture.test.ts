@@ -252,7 +252,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "server/health": [],
   "server/recovery": ["signs-of-life.ts"],
   "server/tpm": [],
-  "server/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts"],
+  "server/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts", "secure-boot.ts"],
   "server/simulate": [
     "addresses.ts",
     "process-cost.ts",

@@ -26,6 +26,7 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
     record: (event) => events.push(event),
     clock: { nowMs: () => Date.now() },
     openLoader: async (path) => (path === "grubnetx64.efi" ? "GRUB" : undefined),
+    openSignedLoader: async (name, imageRoot) => `${name} for ${imageRoot}`,
     openImageFile: async (path, onProgress) => {
       progresses.push(onProgress);
       return rack.files === path.slice(0, rack.files.length) ? `file ${path}` : undefined;

@@ -280,3 +280,18 @@ describe("doctor on a head", () => {
     });
   }
 });
+
+describe("doctor on Secure Boot", () => {
+  it("warns about a kernel that shim would reject, if a node uses shim", () => {
+    const secureBootFault = () => ({ stops: "kernel", message: "not signed", fix: "sign it" }) as const;
+    const warnings = (loaders: StatusResponse["loaders"]): Check[] =>
+      head({
+        secureBootFault,
+        store: { status: { ...status, loaders }, images: [image], faults: [] },
+      }).filter(({ name }) => name === "secure boot");
+    assert.deepEqual(warnings(["ipxe"]), []);
+    assert.deepEqual(warnings(["ipxe", "shim"]), [
+      { name: "secure boot", state: "warn", detail: "not signed", fix: "sign it" },
+    ]);
+  });
+});

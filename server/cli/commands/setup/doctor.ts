@@ -6,6 +6,7 @@ import { apiChecks } from "../../../doctor/api-checks.ts";
 import { architectureChecks } from "../../../doctor/architecture-checks.ts";
 import { cacheChecks } from "../../../doctor/cache-checks.ts";
 import { type Check, fail } from "../../../doctor/check.ts";
+import { secureBootFault } from "../../../boot/secure-boot.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
 import { heartbeatChecks } from "../../../doctor/heartbeat-check.ts";
@@ -96,7 +97,15 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
   const others =
     run.options.probe === true && !isRunning ? { otherServers: await dhcpServersOn(config.interface) } : {};
   return [
-    ...headChecks(local, await readHeadFacts(local, { nfs, store, ...others })),
+    ...headChecks(
+      local,
+      await readHeadFacts(local, {
+        nfs,
+        store,
+        secureBootFault: (image) => secureBootFault(image, [local.loaderDirectory]),
+        ...others,
+      }),
+    ),
     ...(heads === undefined ? [] : failoverChecks(heads)),
     ...(own === undefined ? [] : memberChecks(config, own.address, searchPath)),
     ...(await architectureChecks("images" in store ? store.images : [], async (architecture) => [
