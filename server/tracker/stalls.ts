@@ -30,6 +30,13 @@ function initrdError(events: readonly BootEvent[]): string {
   return /^(?:waiting:|root not mounted)/.test(message) ? `; the initrd reported: ${message}` : "";
 }
 
+/** Debian's iPXE for arm64 replaces the firmware's NIC driver with its own, which fails on some NICs. GRUB uses the firmware's. */
+function arm64Advice(subject: string, events: readonly BootEvent[]): string[] {
+  const loader = events.findLast((event) => event.kind === "loader");
+  if (loader?.kind !== "loader" || !loader.file.endsWith("ipxe-arm64.efi")) return [];
+  return [`provision set-node ${subject} --loader grub    (iPXE's own driver may not work with this NIC)`];
+}
+
 /** Returns the usual causes of a stall after the current boot step, and what to try. */
 export function likelyCause({ subject, node, phase, headFaults, events }: Stall): {
   cause: string;
@@ -55,6 +62,7 @@ export function likelyCause({ subject, node, phase, headFaults, events }: Stall)
         cause:
           "the boot loader did not start. Likely causes: Secure Boot rejected the unsigned loader, or the node was powered off",
         tryNext: [
+          ...arm64Advice(subject, events),
           `provision set-node ${subject} --loader shim    (a signed loader for Secure Boot)`,
           "or disable Secure Boot in the node's firmware",
           console,
@@ -67,7 +75,7 @@ export function likelyCause({ subject, node, phase, headFaults, events }: Stall)
       return {
         cause:
           "the boot loader did not finish its downloads. Likely causes: too little memory, a faulty cable, or the node was powered off",
-        tryNext: [console],
+        tryNext: [...arm64Advice(subject, events), console],
       };
     }
     case "overlay": {

@@ -253,3 +253,10 @@ test("a boot that hangs or fails in the initrd is explained with the initrd's ow
   const failed = diagnose(caseOf("failed", timeline(8, { kind: "failed", message: "no init" }), 3000));
   assert.match(failed.summary, /failed to start its image 3\.0 s ago: no init$/);
 });
+
+test("GRUB is suggested if iPXE stalls on arm64", () => {
+  const advice = (file: string): string =>
+    diagnose(caseOf("loader", timeline(1, { ...steps[1], file }), 600_000)).tryNext.join("\n");
+  assert.match(advice("ipxe-arm64.efi"), /^provision set-node n1 --loader grub /);
+  assert.doesNotMatch(advice("snponly.efi"), /--loader grub/);
+});
