@@ -88,7 +88,26 @@ export function readsZstd(tree: Tree, kernel: Kernel, option: "RD_ZSTD" | "SQUAS
 
 /** Returns the kernel as loaders need it. Distributions compress the arm64 kernel as a whole, which iPXE cannot start. */
 export function bootableKernel(tree: Tree, file: string): Buffer {
-  return decompressed(tree.read(file) ?? Buffer.alloc(0), file);
+  const bytes = decompressed(tree.read(file) ?? Buffer.alloc(0), file);
+  return innerKernel(bytes, file) ?? bytes;
+}
+
+/**
+ * Returns the arm64 kernel inside one that decompresses itself (CONFIG_EFI_ZBOOT), because kexec can load only the inner one.
+ * The header is described in drivers/firmware/efi/libstub/zboot-header.S of Linux.
+ */
+function innerKernel(bytes: Buffer, file: string): Buffer | undefined {
+  if (bytes.length < 0x40 || bytes.toString("latin1", 4, 8) !== "zimg") return undefined;
+  const offset = bytes.readUInt32LE(8);
+  let inner: Buffer;
+  try {
+    inner = decompressed(bytes.subarray(offset, offset + bytes.readUInt32LE(12)), file);
+  } catch {
+    // The outer kernel still boots through the firmware.
+    return undefined;
+  }
+  // Loaders on UEFI need the PE header too.
+  return inner.toString("latin1", 0, 2) === "MZ" && kernelArchitecture(inner) === "arm64" ? inner : undefined;
 }
 
 /** Returns the architecture of a kernel from `bootableKernel`, or undefined if it is in no known format. */

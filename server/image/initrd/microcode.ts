@@ -4,7 +4,18 @@ import type { Tree } from "../foreign-tree.ts";
 import { firmwareDirectory } from "./initrd-modules.ts";
 
 /** Enterprise Linux keeps Intel's files here, and links them into /lib/firmware only on a running system. */
-const intelOfEnterpriseLinux = "/usr/share/microcode_ctl/ucode_with_caveats/intel/intel-ucode";
+const caveats = "/usr/share/microcode_ctl/ucode_with_caveats";
+
+/**
+ * Returns the directories that Enterprise Linux loads by default. `intel` has old revisions for some processors, whose current ones are in
+ * a directory beside it; the kernel picks the newest.
+ */
+function intelOfEnterpriseLinux(tree: Tree): string[] {
+  return tree
+    .list(caveats)
+    .filter((name) => !/^\s*disable\s.*\bearly\b/m.test(tree.text(`${caveats}/${name}/config`)))
+    .map((name) => `${caveats}/${name}/intel-ucode`);
+}
 
 /** Returns the tree's CPU microcode as the kernel looks for it at the start of an initrd (Documentation/arch/x86/microcode.rst). */
 export function microcodeEntries(tree: Tree): CpioEntry[] {
@@ -18,7 +29,9 @@ export function microcodeEntries(tree: Tree): CpioEntry[] {
       });
   const firmware = firmwareDirectory(tree);
   const intelName = /^[0-9a-f]{2}-[0-9a-f]{2}-[0-9a-f]{2}(?:\.initramfs)?(?:\.xz|\.zst)?$/;
-  const intel = [`${firmware}/intel-ucode`, intelOfEnterpriseLinux].flatMap((each) => read(each, intelName));
+  const intel = [`${firmware}/intel-ucode`, ...intelOfEnterpriseLinux(tree)].flatMap((each) =>
+    read(each, intelName),
+  );
   const vendors = {
     AuthenticAMD: read(`${firmware}/amd-ucode`, /\.bin(?:\.xz|\.zst)?$/),
     GenuineIntel: distinct(intel.flatMap(intelUpdates)),

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { zstdCompressSync } from "node:zlib";
+import { gzipSync, zstdCompressSync } from "node:zlib";
 import {
   firmwareFiles,
   modprobeSettings,
   standardModules,
   vendorDrivers,
 } from "../../../server/image/initrd/initrd-modules.ts";
-import { onlyKernel } from "../../../server/image/initrd/kernel.ts";
+import { bootableKernel, onlyKernel } from "../../../server/image/initrd/kernel.ts";
 import { microcodeEntries } from "../../../server/image/initrd/microcode.ts";
 import {
   isIndexCurrent,
   readModuleIndex,
   withDependencies,
 } from "../../../server/image/initrd/module-index.ts";
-import { fakeSystem, kernelVersion, modules } from "../../support/fake-system.ts";
+import { fakeSystem, kernelHeader, kernelVersion, modules } from "../../support/fake-system.ts";
 
 test("the initrd gets NIC drivers with all that they load, also a vendor's, but no switch drivers", (t) => {
   const tree = fakeSystem(t);
@@ -111,4 +111,38 @@ test("microcode is unpacked and joined, with each of Intel's updates once", (t) 
       ["/kernel/x86/microcode/GenuineIntel.bin", Buffer.concat([update(1), update(2)])],
     ],
   );
+});
+
+test("Enterprise Linux's microcode for single models is included unless it is off by default", (t) => {
+  const tree = fakeSystem(t);
+  const add = (directory: string, config: string, mark: number): void => {
+    const place = `/usr/share/microcode_ctl/ucode_with_caveats/${directory}`;
+    const update = Buffer.alloc(1024, mark);
+    update.writeUInt32LE(update.length, 32);
+    tree.write(`${place}/config`, config);
+    tree.write(`${place}/intel-ucode/06-55-04`, update);
+  };
+  add("intel", "vendor GenuineIntel\n", 1);
+  add("intel-06-4f-01", "model GenuineIntel 06-4f-01\ndisable early late\n", 2);
+  add("intel-06-55-04", "model GenuineIntel 06-55-04\n#disable early late\ndisable late\n", 3);
+  const [entry] = microcodeEntries(tree);
+  assert.ok(entry?.kind === "file");
+  assert.deepEqual(new Set(entry.content.subarray().filter((_, at) => at % 1024 === 0)), new Set([1, 3]));
+});
+
+test("an arm64 kernel that decompresses itself is unpacked for kexec, or else kept", (t) => {
+  const tree = fakeSystem(t);
+  const inner = kernelHeader("arm64");
+  inner.write("MZ");
+  const served = (payload: Buffer): Buffer => {
+    const header = Buffer.alloc(512);
+    header.write("MZ\0\0zimg");
+    header.writeUInt32LE(header.length, 8);
+    header.writeUInt32LE(payload.length, 12);
+    tree.write("/boot/vmlinuz", Buffer.concat([header, payload, Buffer.from("signature")]));
+    return bootableKernel(tree, "/boot/vmlinuz");
+  };
+  for (const compress of [gzipSync, zstdCompressSync]) assert.deepEqual(served(compress(inner)), inner);
+  for (const payload of [Buffer.from("another compression"), gzipSync(inner).subarray(0, 20)])
+    assert.deepEqual(served(payload), tree.read("/boot/vmlinuz"));
 });
