@@ -35,9 +35,7 @@ export function infinibandFiles(templates: Templates, settings: EffectiveSetting
     }));
   const rules = {
     ports: ports.filter(({ name, pci }) => pci !== null || isKernelName(name)),
-    namedBySystem: ports.filter(
-      ({ name, pci, connected }) => connected && pci === null && !isKernelName(name),
-    ),
+    connected: ports.filter(({ connected }) => connected),
   };
   return [
     file("/etc/modules-load.d/provision-infiniband.conf", "ib_ipoib\n"),

@@ -17,7 +17,9 @@ test("IPoIB needs no Ethernet settings and nothing in the initrd", () => {
   assert.deepEqual(checkSettings({ infiniband }, site), []);
   assert.deepEqual([...new Set(files.map(({ place }) => place))], ["root"]);
   const rules = textOf(files, "/etc/udev/rules.d/81-provision-infiniband.rules");
-  assert.match(rules, /KERNEL=="ib0", NAME="ib0", ATTR\{mode\}="connected"\n/);
+  assert.match(rules, /KERNEL=="ib0", NAME="ib0"\n/);
+  // udev adds no newline, and the driver compares the value with one.
+  assert.deepEqual(rules.match(/NAME==.*/g), [String.raw`NAME=="ib0", ATTR{mode}=e"connected\n"`]);
   assert.match(rules, /KERNELS=="0000:3b:00.0", ATTR\{dev_port\}=="1", NAME="fast"/);
 });
 
