@@ -1,19 +1,25 @@
 import express, { type Express, type Request, type Response } from "express";
+import { withoutIdleLimit } from "../http/idle-limit.ts";
 import { errorHandler } from "../http/problem.ts";
 import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { type BuiltVersion, builtVersionSchema, offerPath } from "../model/built-version.ts";
+import type { BackupResponse } from "../model/responses/head.ts";
 import type { HeadsResponse, RemovalResponse } from "../model/responses/heads.ts";
 import { localCaller } from "./authentication.ts";
 import { readJsonBody } from "./json-body.ts";
 import { sendProblemDetails } from "./problem-details.ts";
 import { requestFields } from "./request-fields.ts";
 import { parseRouteKey } from "./route-key.ts";
-import type { Route } from "./route.ts";
 import { routes } from "./routes.ts";
 
 export type Standby = {
   status: () => HeadsResponse;
   force: (dryRun: boolean, responded: AbortSignal) => Promise<RemovalResponse>;
+  /** Returns a temporary backup of the active head, as a file on this machine. */
+  backUp: (signal: AbortSignal) => Promise<BackupResponse>;
+  /** Gives the active head a version that was built here. Without one, it checks that the active head would accept it. */
+  offer: (built: BuiltVersion | undefined, signal: AbortSignal) => Promise<void>;
   /** Lets the active head respond. */
   forward: (request: Request, response: Response, user: string) => Promise<void>;
 };
@@ -28,19 +34,33 @@ export function createStandbyApi(standby: Standby, log: Log): Express {
     const { dryRun } = requestFields(parseRouteKey(forceKey), request, routes[forceKey].request) as {
       dryRun?: boolean;
     };
-    const responded = new AbortController();
-    response.once("close", () => responded.abort());
-    response.json(await standby.force(dryRun === true, responded.signal));
+    response.json(await standby.force(dryRun === true, untilClosed(response)));
   });
-  const table: Readonly<Record<string, Route | undefined>> = routes;
+  app.post("/api/v1/backups/temporary", async (_request, response) => {
+    response.json(await standby.backUp(untilClosed(response)));
+  });
+  app.post(offerPath, async (request, response) => {
+    await readJsonBody(request, response);
+    const { built } = Object(request.body) as { built?: unknown };
+    const { data, success } = builtVersionSchema.optional().safeParse(built);
+    if (!success) throw new AppError("invalid", "expected the name, the version and the tag of an image");
+    await withoutIdleLimit(response, () => standby.offer(data, untilClosed(response)));
+    response.json({});
+  });
+  app.post("/api/v1/snapshots", () => {
+    const { active = "the other machine" } = standby.status();
+    throw new AppError("conflict", "this command reads files of the active head", {
+      hint: `run it on ${active}`,
+    });
+  });
   app.use(async (request, response) => {
-    if (table[`${request.method} ${request.path}`]?.localOnly === true) {
-      const { active = "the other machine" } = standby.status();
-      throw new AppError("conflict", "this command reads files of the active head", {
-        hint: `run it on ${active}`,
-      });
-    }
     await standby.forward(request, response, (await localCaller(request)).name);
   });
   return app.use(errorHandler(log, sendProblemDetails));
+}
+
+function untilClosed(response: Response): AbortSignal {
+  const closed = new AbortController();
+  response.once("close", () => closed.abort());
+  return closed.signal;
 }

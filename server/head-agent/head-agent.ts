@@ -9,7 +9,6 @@ import type { LoadLink } from "../frontend/load-link.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf, orUndefined } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import { exportedPaths } from "../model/mounts.ts";
 import type { Launch, Program } from "../os/program.ts";
 import { pause } from "../os/timers.ts";
 import { pinnedNode } from "../paths.ts";
@@ -19,15 +18,15 @@ import type { Registry } from "../trust/registry.ts";
 type Programs = { head: Uint8Array; migration: Uint8Array; native?: string; fault?: string };
 
 export type HeadAgentDeps = {
-  config: Pick<
-    Config,
-    "address" | "socket" | "stateDirectory" | "sharedDirectory" | "sharedSource" | "exports"
-  >;
+  config: Pick<Config, "address" | "socket" | "stateDirectory">;
+  /** The directories that nodes can mount from `config.address`. */
+  exports: readonly string[];
   registry: Pick<Registry, "certify" | "membership" | "version">;
   /** The head's own name as a member. */
   name: string;
   programs: () => Promise<Programs>;
-  loadLink: LoadLink;
+  /** Only the active head has a front end. */
+  loadLink?: LoadLink;
   searchPath: string;
   clock: Clock;
   log: Log;
@@ -74,22 +73,22 @@ async function prepare(deps: HeadAgentDeps): Promise<Launch> {
       program,
       agentSocket(config),
       native,
-      ...exportLocations(config),
+      ...deps.exports.map((path) => `${config.address}:${path}`),
     ],
     extendEnv: false,
     env: { PATH: searchPath },
     exitsAtEndOfInput: true,
     onLine: (line, stream) => {
       if (stream === "stderr") log.warn({ part: "agent" }, line);
-      else if (!loadLink.receive(line)) log.info({ part: "agent" }, line);
+      else if (loadLink?.receive(line) !== true) log.info({ part: "agent" }, line);
     },
     onStart: ({ pid, input, exited }) => {
       // This fails without the privilege, or if the agent has already exited.
       orUndefined(() => setPriority(pid, niceness));
       const send: Send = (line) => void input.write(`${JSON.stringify(line)}\n`);
       send({ identity });
-      loadLink.connect(send);
-      exited.addEventListener("abort", () => loadLink.connect(undefined));
+      loadLink?.connect(send);
+      exited.addEventListener("abort", () => loadLink?.connect(undefined));
       void sendMembers(deps, { keyPair, identity }, send, exited);
     },
   };
@@ -155,15 +154,10 @@ async function sendMembers(
       }
       failure = "";
     } catch (error) {
-      if (messageOf(error) !== failure)
+      if (messageOf(error) !== failure && !signal.aborted)
         log.error({ error: messageOf(error) }, "cannot send the member list to the head's agent");
       failure = messageOf(error);
     }
     await pause(membersCheckMs, signal);
   }
-}
-
-/** Returns the directories that nodes can mount, each as `ADDRESS:PATH`. */
-function exportLocations(config: HeadAgentDeps["config"]): string[] {
-  return exportedPaths(config).map((path) => `${config.address}:${path}`);
 }

@@ -20,7 +20,7 @@ import { Frontend } from "../frontend/frontend.ts";
 import { HealthDrains } from "../health/drains.ts";
 import { NodeChecks } from "../health/node-checks.ts";
 import type { ActiveHead } from "../heads/member.ts";
-import { readMembership, reservedAddresses } from "../heads/membership.ts";
+import { otherHead, readMembership, reservedAddresses } from "../heads/membership.ts";
 import type { Pair } from "../heads/pair.ts";
 import { withoutActiveHead } from "../heads/publisher.ts";
 import { createImageCatalog } from "../image/versions.ts";
@@ -273,6 +273,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     groupsOf: ({ groups }) => directory.lineage(groups).map(({ group }) => group.name),
     backends: () => frontend.backendIds(),
     head: { name, address: config.address },
+    standbyAddress: () => (pair && config.cluster.agent ? otherHead(pair.membership())?.address : undefined),
     users: config.cluster.users,
     rootJobs: config.cluster.rootJobs,
     gossipSlowdown: config.cluster.gossipSlowdown,

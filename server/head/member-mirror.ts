@@ -17,7 +17,7 @@ export type MemberMirrorDeps = Omit<MirrorDeps, "services" | "copiesImages" | "c
   searchPath: string;
 };
 
-export type MemberMirror = Pick<Mirror, "warning" | "beforeRelease"> & {
+export type MemberMirror = Pick<Mirror, "warning" | "beforeRelease" | "download"> & {
   component: Component;
   beforeTakeover: () => Promise<void>;
   /** Returns what a takeover would lack or break. Only the active head knows the part about nodes. */
@@ -26,6 +26,7 @@ export type MemberMirror = Pick<Mirror, "warning" | "beforeRelease"> & {
   nodesAtRisk: () => PairProblem[];
   /** Receives the core when this head starts to serve, and undefined when it stops. */
   follow: (core: Core | undefined) => void;
+  core: () => Core | undefined;
 };
 
 export function createMemberMirror(deps: MemberMirrorDeps): MemberMirror {
@@ -66,5 +67,7 @@ export function createMemberMirror(deps: MemberMirrorDeps): MemberMirror {
     ],
     nodesAtRisk,
     follow: (serving) => void (core = serving),
+    core: () => core,
+    download: mirror.download,
   };
 }

@@ -1,20 +1,18 @@
 // The wiring of a head that is one of a pair.
 import { networkInterfaces } from "node:os";
-import { createStandbyApi } from "../api/standby-app.ts";
 import { asMember, type Config } from "../config/config.ts";
 import { readDataKey } from "../heads/certificates.ts";
 import { Cipher } from "../heads/cipher.ts";
-import { acceptForwarded, forward } from "../heads/forwarding.ts";
 import { MemberMachine } from "../heads/machine.ts";
 import { HeadMember } from "../heads/member.ts";
 import { hasVote, type Membership, otherHead } from "../heads/membership.ts";
 import { Pair } from "../heads/pair.ts";
-import { createSocketHttpServer } from "../http/server.ts";
 import type { Log } from "../lib/log.ts";
 import type { Restart } from "../model/member.ts";
 import { checkNotInUse } from "../store/database-file.ts";
 import { type Component, Components, type Lifecycle } from "../system/components.ts";
 import type { HeadOptions } from "./head.ts";
+import { connectCommands } from "./member-commands.ts";
 import { createMemberMirror } from "./member-mirror.ts";
 
 export type HeadFactory = (
@@ -58,7 +56,7 @@ export function createMember(deps: MemberDeps): Lifecycle {
     log,
     obstacle: () => obstacleOf(membership(), config.interface),
     warning: () => mirror.warning(),
-    createStandby: () => lifecycleOf([standbySocket()], log),
+    createStandby: () => lifecycleOf(standbyComponents(), log),
     beforeTakeover: () => mirror.beforeTakeover().then(readConfig),
     createHead: (current, active, signal) =>
       createHead(asMember(current), { active, pair, signal, onServing: mirror.follow }),
@@ -86,19 +84,7 @@ export function createMember(deps: MemberDeps): Lifecycle {
     searchPath,
     log,
   });
-  acceptForwarded(machine, member, config.socket);
-  const standbyApi = createStandbyApi(
-    {
-      status: () => pair.status(),
-      force: (dryRun, responded) => pair.force(dryRun, responded),
-      forward: (incoming, response, user) => forward(machine, member, { incoming, response, user }),
-    },
-    log,
-  );
-  const standbySocket = (): Component => ({
-    name: "api",
-    ...createSocketHttpServer(config.socket, standbyApi),
-  });
+  const standbyComponents = connectCommands({ config, machine, member, pair, mirror, searchPath, log });
   const members = { name: "members", start: () => machine.start(), stop: () => machine.stop() };
   const election = { name: "election", start: () => member.start(), stop: () => member.stop() };
   return lifecycleOf([members, mirror.component, election], log);

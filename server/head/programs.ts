@@ -4,6 +4,7 @@ import { agentProgram, agentSocket } from "../head-agent/head-agent.ts";
 import { systemClock as clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { HeadFault } from "../model/head-fault.ts";
+import { exportedPaths } from "../model/mounts.ts";
 import { mayBeRunning } from "../model/root-readers.ts";
 import { pausesSlurm } from "../model/rotation.ts";
 import type { NfsNodes } from "../nfs/clients.ts";
@@ -58,6 +59,7 @@ export function agentComponent(
 ): Component {
   const program = agentProgram({
     config,
+    exports: exportedPaths(config),
     registry,
     programs: nodeFiles.programs,
     loadLink: frontend.loadLink,

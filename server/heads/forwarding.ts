@@ -10,7 +10,7 @@ import { AppError } from "../lib/errors.ts";
 import type { Member } from "../model/member.ts";
 import { pause } from "../os/timers.ts";
 import type { MemberMachine } from "./machine.ts";
-import { otherHead } from "./membership.ts";
+import { otherHead, type RosterMember } from "./membership.ts";
 
 const prefix = "/forward";
 
@@ -32,13 +32,43 @@ export function acceptForwarded(
   });
 }
 
-/** Sends a request to the active head as `user`, and relays the response. It waits for a takeover that is in progress. */
+/** Sends a request to the active head as `user`, and relays the response. */
 export async function forward(
-  { channel, membership }: MemberMachine,
+  machine: MemberMachine,
   member: Member,
   { incoming, response, user }: { incoming: IncomingMessage; response: ServerResponse; user: string },
 ): Promise<void> {
   const signal = closeSignal(response);
+  const peer = await activeHead(machine, member, signal);
+  const headers: OutgoingHttpHeaders = { ...incoming.headers, "x-provision-user": user };
+  const { method = "GET", url } = incoming;
+  const request = { method, path: prefix + url, headers, body: incoming, signal };
+  await relay(await machine.channel.request(peer, request), response);
+}
+
+/** Calls `ask` with the active head, and explains the error of one that lacks the route. */
+export async function withActiveHead<Result>(
+  machine: MemberMachine,
+  member: Member,
+  signal: AbortSignal,
+  ask: (active: RosterMember) => Promise<Result>,
+): Promise<Result> {
+  const active = await activeHead(machine, member, signal);
+  return await ask(active).catch((cause: unknown) => {
+    if (!(cause instanceof AppError) || cause.code !== "not-found") throw cause;
+    throw new AppError("conflict", `the active head ${active.name} has an older version of Provision`, {
+      hint: `run the command on ${active.name}, or finish the upgrade`,
+      cause,
+    });
+  });
+}
+
+/** Returns the other head if it is active. It waits for a takeover that is in progress. @throws AppError("unavailable") */
+async function activeHead(
+  { membership }: MemberMachine,
+  member: Member,
+  signal: AbortSignal,
+): Promise<RosterMember> {
   const deadlineMs = performance.now() + 2 * membership().roster.takeoverMs;
   const activePeer = () => {
     const peer = otherHead(membership());
@@ -59,12 +89,7 @@ export async function forward(
           hint: "provision head status; if the other members are lost, provision head force",
         });
   }
-  const headers: OutgoingHttpHeaders = { ...incoming.headers, "x-provision-user": user };
-  const { method = "GET", url } = incoming;
-  await relay(
-    await channel.request(peer, { method, path: prefix + url, headers, body: incoming, signal }),
-    response,
-  );
+  return peer;
 }
 
 function closeSignal(response: ServerResponse): AbortSignal {

@@ -17,6 +17,7 @@ import { Tree } from "./foreign-tree.ts";
 import { assembleInitrd, commonInitrdPlace } from "./initrd/initrd.ts";
 import { installKernel, type Kernel, onlyKernel } from "./initrd/kernel.ts";
 import { imageFormatVersion, type Manifest, versionFiles, versionName } from "./manifest.ts";
+import { offerToActiveHead } from "./offer.ts";
 import { packagesOf } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
 import { createRootFile } from "./root-file.ts";
@@ -152,13 +153,15 @@ export function publishVersion(
   return storedVersion(store, { name: built.name, version });
 }
 
-/** Tags a version as soon as the standby head has it too, if there is one. */
+/** Tags a version as soon as the other head has it too, if there is one. */
 export async function tagVersion(
   image: ImageVersion,
   options: { store: string; tag: string | undefined } & Pick<Finishing, "onProgress" | "signal">,
 ): Promise<ImageVersion> {
   const { store, tag } = options;
-  if (tag === undefined || image.tags.includes(tag)) return image;
+  if (tag !== undefined && image.tags.includes(tag)) return image;
+  if (await offerToActiveHead(image, options)) return storedVersion(store, image);
+  if (tag === undefined) return image;
   await waitForStandby(image, { ...options, tag });
   moveTag(store, image.name, { atMs: Date.now(), tag, version: image.version });
   return storedVersion(store, image);

@@ -13,6 +13,8 @@ import type { BuildProgress } from "./progress.ts";
 const otherHeadSchema = z.object({
   /** The facts apply only while this file exists, so they end when the machine becomes a single head. */
   membershipFile: z.string(),
+  /** The local socket of the head that has written the file. Release 0.3.0 omits it. */
+  socket: z.string().optional(),
   name: z.string(),
   /** True if the store with this file is the standby's. */
   isActive: z.boolean(),
@@ -39,22 +41,9 @@ export function writeOtherHead(store: string, other: OtherHead | undefined): voi
   else if (readOrEmpty(fileIn(store)) !== text) replaceFile(fileIn(store), text);
 }
 
-function readOtherHead(store: string): OtherHead | undefined {
+export function readOtherHead(store: string): OtherHead | undefined {
   const other = otherHeadSchema.safeParse(readJson(fileIn(store))).data;
   return other !== undefined && existsSync(other.membershipFile) ? other : undefined;
-}
-
-/** @throws AppError("conflict") if the store is a standby's copy */
-export function refuseOnStandby(store: string): void {
-  const other = readOtherHead(store);
-  if (other?.isActive !== true) return;
-  throw new AppError(
-    "conflict",
-    `this head is the standby, and ${store} is a copy of the active head's store`,
-    {
-      hint: `run the command on ${other.name}`,
-    },
-  );
 }
 
 /** @throws AppError("conflict") if there is a standby, and the tag would move to a version that it lacks */
@@ -69,7 +58,6 @@ export async function waitForStandby(
   options: { store: string; tag: string; signal: AbortSignal; onProgress: (progress: BuildProgress) => void },
 ): Promise<void> {
   const { store, tag, signal, onProgress } = options;
-  refuseOnStandby(store);
   let last = { phase: "", atMs: 0 };
   for (let other = lacking(store, image); other !== undefined; other = lacking(store, image)) {
     const { name, copying, problem } = other;

@@ -5,7 +5,7 @@ import { AppError, messageOf } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { readOrEmpty } from "../os/files.ts";
 import { parseProcessStat } from "../os/processes.ts";
-import { refuseOnStandby } from "./standby.ts";
+import { checkOffer } from "./offer.ts";
 
 /**
  * Where a version is built: `<store>/.building-<process>-<its start time>`, on the store's own file system, so that a
@@ -21,7 +21,7 @@ const neededBytes = 1.75 * 1024 ** 3;
  * full of. One build at a time in a store, except that the build in the workspace `partOf` may wait for this one.
  */
 export async function openWorkspace(store: string, name: string, partOf?: string): Promise<string> {
-  refuseOnStandby(store);
+  await checkOffer(store);
   makeStore(store, name);
   for (const entry of readdirSync(store).filter((each) => each.startsWith(prefix))) {
     if (partOf !== undefined && entry === path.basename(partOf)) continue;

@@ -37,3 +37,6 @@ export type KeptKey = ClusterKey & { retiredAtMs?: number };
  * rotation, members accept `next` before any of them sends with it.
  */
 export type KeptKeys = { keys: readonly KeptKey[]; members: string; next?: ClusterKey };
+
+/** Stands for the standby head where a node ID is expected, as 0 does for the active head. */
+export const standbyNodeId = -1;

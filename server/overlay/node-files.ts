@@ -73,7 +73,7 @@ function withoutSecrets(node: ClusterNode, programs: NodePrograms): OverlayIdent
 /** What runs on nodes, and on the head. `native`: the file of mexec here; `fault`: why there is none. */
 export type Programs = NodePrograms & Bundles & { native?: string; fault?: string };
 
-async function makePrograms(stateDirectory: string): Promise<Programs> {
+export async function makePrograms(stateDirectory: string): Promise<Programs> {
   const compile = async (): Promise<Pick<Programs, "native" | "mexec" | "fault">> => {
     try {
       const native = await nativeProgram(join(stateDirectory, "native"));

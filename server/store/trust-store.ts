@@ -1,4 +1,4 @@
-import type { Authority, KeptKeys, MemberBinding } from "../model/trust.ts";
+import { type Authority, type KeptKeys, type MemberBinding, standbyNodeId } from "../model/trust.ts";
 import type { Database } from "./database.ts";
 import { NodeValuesStore } from "./node-values-store.ts";
 import { insertInto, onConflict } from "./statements.ts";
@@ -8,6 +8,7 @@ const saveSetting = `${insertInto("settings", ["key", "value"])} ${onConflict("k
 
 /** The name of the row in `settings` that holds the public key of the head's certificate. The head has no row in `nodes`. */
 const headSetting = "cluster-head";
+const standbySetting = "cluster-standby";
 
 /** Stores the cluster's CA, the gossip keys and each member's certified key. Writes are on disk when their promise resolves. */
 export class TrustStore {
@@ -41,13 +42,14 @@ export class TrustStore {
   }
 
   async bindings(): Promise<MemberBinding[]> {
-    const head = await this.#setting<MemberBinding>(headSetting);
-    return [...(head === undefined ? [] : [head]), ...(await this.#bindings.all()).values()];
+    const heads = await Promise.all([headSetting, standbySetting].map((key) => this.#setting<MemberBinding>(key)));
+    return [...heads.filter((head) => head !== undefined), ...(await this.#bindings.all()).values()];
   }
 
   /** Saves a member's certified public key, unless its node no longer exists. Node ID 0 is the head. */
   async saveBinding(binding: MemberBinding): Promise<void> {
     if (binding.nodeId === 0) await this.#save(headSetting, binding);
+    else if (binding.nodeId === standbyNodeId) await this.#save(standbySetting, binding);
     else await this.#bindings.save(binding.nodeId, binding);
   }
 

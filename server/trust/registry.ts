@@ -10,12 +10,13 @@ import type {
 } from "../../common/membership.ts";
 import { authoritiesVersion, gossipKeysVersion } from "../../common/secrets.ts";
 import { onClockStep, systemClock } from "../lib/clock.ts";
+import { AppError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import { reconcile } from "../lib/reconcile.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { Authority, KeptKeys, MemberBinding } from "../model/trust.ts";
+import { type Authority, type KeptKeys, type MemberBinding, standbyNodeId } from "../model/trust.ts";
 import { certify, certifyServer, isMemberKey, makeAuthority, successorOf } from "./authority.ts";
 import { acceptedKeys, forMembers, withRetirements } from "./gossip-keys.ts";
 import { assignNumbers, type MemberNumber, numbersText, parseNumbers } from "./member-numbers.ts";
@@ -43,10 +44,15 @@ export type RegistryDeps = {
   /** Returns the IDs of the nodes that are backends of an HTTP service. */
   backends?: () => ReadonlySet<number>;
   head: { name: string; address: Ipv4 };
+  /** Returns the standby head's own address, if there is one that may run an agent. */
+  standbyAddress?: () => Ipv4 | undefined;
   users: UserRule;
   rootJobs: boolean;
   gossipSlowdown?: number;
 };
+
+/** The standby has the highest member number, unless a node needs it. */
+const standbyNumber = limits.members;
 
 /** Who is certified. */
 type Holder = Pick<ClusterNode, "id" | "name" | "ip">;
@@ -78,7 +84,7 @@ export class Registry {
   #newestBoot = 0;
   readonly #serially = pLimit(1);
   readonly #known = reconcile({
-    inputs: (_nowMs: number) => [...this.#deps.inputs(), this.#given, this.#authority],
+    inputs: (_nowMs: number) => [...this.#deps.inputs(), this.#deps.standbyAddress?.(), this.#given, this.#authority],
     run: (nowMs) => this.#serially(() => this.#list(nowMs)),
   });
   /** Counts changes of the names, addresses and architectures that nodes run with, which the inventory does not show. */
@@ -128,8 +134,18 @@ export class Registry {
     return { certificate, authority: this.authorityCertificate() };
   }
 
+  /** Issues a certificate for the standby head's agent. @throws AppError if the standby is not a member */
+  async certifyStandby(request: KeyToCertify): Promise<CertificateResponse> {
+    const member = (await this.#now(request.nowMs)).members.get(standbyNodeId);
+    const holder = member && { id: standbyNodeId, name: member.name, ip: member.address as Ipv4 };
+    const response = holder && (await this.certify(holder, request));
+    if (response !== undefined) return response;
+    throw new AppError("conflict", `the standby's key was rejected, or a node has its member number ${standbyNumber}`);
+  }
+
   /** Returns a node's number in certificates and gossip, or undefined if it has none. */
   numberOf(nodeId: number): number | undefined {
+    if (nodeId === standbyNodeId) return standbyNumber;
     return nodeId <= limits.members ? nodeId : this.#numbers.get(nodeId)?.number;
   }
 
@@ -293,16 +309,15 @@ export class Registry {
     const backends = this.#deps.backends?.();
     const owners = new Map(nodes().map(({ id, name }) => [name, id]));
     const members = new Map<number, Member>();
-    members.set(0, {
-      id: 0,
-      ...head,
-      groups: [],
-      role: "head",
-      architecture: ownArchitecture,
-      guests: false,
-      drained: false,
-      rootJobs,
-    });
+    const ofHeads = { groups: [], role: "head", guests: false, drained: false, rootJobs } as const;
+    members.set(0, { id: 0, ...head, ...ofHeads, architecture: ownArchitecture });
+    const address = this.#deps.standbyAddress?.();
+    if (address !== undefined && !numbers.values().some(({ number }) => number === standbyNumber)) {
+      // The active head has the first head's name, whichever machine it is.
+      const standby = { id: standbyNumber, name: `${head.name}-standby`, address };
+      const architecture = architectureOfMember(this.#bindings.get(standbyNodeId));
+      members.set(standbyNodeId, { ...standby, ...ofHeads, architecture });
+    }
     for (const node of nodes()) {
       const { id } = node;
       const number = numbers.get(id)?.number;

@@ -34,6 +34,8 @@ export class PairMachine {
   state: "stopped" | "loading" | "standby" | "starting" | "active" = "stopped";
   /** Added to the environment of `provision serve`. */
   env: Record<string, string> = {};
+  /** A command that runs `provision serve`. */
+  prefix: readonly string[] = [];
   readonly #rack: Rack;
   readonly #head: HeadProcess | undefined;
   #process: ResultPromise | undefined;
@@ -70,7 +72,7 @@ export class PairMachine {
         : {
             process: this.#rack.spawn(
               this.member.host,
-              [command, "--config", this.#head.config, "serve"],
+              [...this.prefix, command, "--config", this.#head.config, "serve"],
               options,
             ),
           };

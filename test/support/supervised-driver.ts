@@ -158,7 +158,7 @@ const declarations: Record<DriverSettings["name"], () => Promise<void>> = {
     const programs = async () => (isBroken ? damaged : built);
     const loadLink = new LoadLink();
     const deps = { config, registry, name: "pc1", programs, loadLink, searchPath, clock: systemClock, log };
-    await supervise(agentProgram(deps), undefined);
+    await supervise(agentProgram({ ...deps, exports: [] }), undefined);
   },
 };
 

@@ -72,9 +72,10 @@ export type Download = {
 export async function receiveVersion(
   store: string,
   { manifest, open, onProgress, signal }: Download,
+  draftName = ".copying",
 ): Promise<void> {
   const { name, version, bytes, squashfsBytes = 0 } = JSON.parse(manifest.toString()) as Manifest;
-  const [draft, directory] = [join(store, ".copying"), join(store, name, version)];
+  const [draft, directory] = [join(store, draftName), join(store, name, version)];
   await rm(draft, { recursive: true, force: true });
   mkdirSync(join(store, name), { recursive: true, mode: 0o755 });
   checkSpace(store, (bytes + squashfsBytes) * blockOverhead + reservedBytes);

@@ -61,7 +61,7 @@ export class Mirror {
     const store = (): string => this.#files.config.imageStore;
     this.#deps = deps;
     this.#files = new LocalFiles(config, services, log);
-    this.#images = new LocalImages({ store, download: this.#download, signal: this.#stopping.signal, log });
+    this.#images = new LocalImages({ store, download: this.download, signal: this.#stopping.signal, log });
     this.#sets = [
       new Synchronizer(this.#files, new SharedItems("files", deps)),
       ...(copiesImages ? [new Synchronizer(this.#images, new SharedItems("images", deps))] : []),
@@ -226,6 +226,7 @@ export class Mirror {
     );
     writeOtherHead(imageStore, {
       membershipFile: memberFiles(stateDirectory).membership,
+      socket: this.#deps.config.socket,
       name: other.name,
       isActive: active === other.name,
       versions: common.map(([name]) => name),
@@ -234,7 +235,8 @@ export class Mirror {
     });
   }
 
-  readonly #download = async (
+  /** Requests a version from the other head. */
+  readonly download = async (
     { name, version }: VersionName,
     signal: AbortSignal,
   ): Promise<IncomingMessage> => {

@@ -1,8 +1,10 @@
 // Removes the temporary files of backups, which remain when the head or a command is killed.
+import { randomBytes } from "node:crypto";
 import { existsSync, lstatSync } from "node:fs";
-import { rm } from "node:fs/promises";
+import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { listOrEmpty, memoryDirectory } from "../../os/files.ts";
+import { freeBytes, listOrEmpty, memoryDirectory } from "../../os/files.ts";
+import { backupDirectory } from "../state-files.ts";
 import { namesIn } from "./directory.ts";
 
 export const unfinished = ".unfinished";
@@ -11,6 +13,9 @@ export const unfinished = ".unfinished";
 export const memoryPrefix = "provision-backup-";
 
 const dayMs = 86_400_000;
+
+/** A standby needs this much free space for its database and etcd. */
+const reservedBytes = 256 * 1024 ** 2;
 
 /** Cleans the head's backup directory. The caller must be its only writer. */
 export async function removeLeftovers(directory: string): Promise<void> {
@@ -27,6 +32,18 @@ export async function removeStaleMemoryDirectories(): Promise<void> {
     const isOwn = lstatSync(path, { throwIfNoEntry: false })?.uid === process.geteuid?.();
     if (isOwn && isStale(path)) await rm(path, { recursive: true, force: true });
   }
+}
+
+/** Returns a new path for a temporary backup of this size. It is in memory if the state disk is short of space. */
+export async function placeForTemporary(stateDirectory: string, bytes: number): Promise<string> {
+  const name = `${randomBytes(8).toString("hex")}.tmp`;
+  const directory = backupDirectory(stateDirectory);
+  await removeStaleMemoryDirectories();
+  if ((freeBytes(directory) ?? 0) < bytes + reservedBytes)
+    return join(await mkdtemp(join(memoryDirectory, memoryPrefix)), name);
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await removeLeftovers(directory);
+  return join(directory, name);
 }
 
 /** Deletes a temporary backup after it has been copied. */

@@ -19,6 +19,7 @@ test("without a C compiler, the agent's status and the log show what to do", asy
   const program = agentProgram({
     loadLink: new LoadLink(),
     config: { address: "10.0.1.254" as Ipv4, socket: join(directory, "api.sock"), stateDirectory: directory },
+    exports: [],
     registry: { certify: never, membership: never, version: never },
     name: "pc1",
     programs: async () => ({

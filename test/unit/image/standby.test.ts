@@ -74,10 +74,20 @@ test("promotions and rollbacks need the version on the standby, unless that is w
   assert.equal(current(), "20260101-00000001");
 });
 
-test("the standby refuses builds until it is a single head", async (t) => {
+test("a standby that does not run refuses builds until it is a single head", async (t) => {
   const { store, membershipFile, standby, tag } = scene(t);
-  standby({ isActive: true });
-  await assert.rejects(openWorkspace(store, "debian-13"), { hint: "run the command on pc2" });
+  standby({ isActive: true, socket: join(store, "api.sock") });
+  await assert.rejects(openWorkspace(store, "debian-13"), /this standby does not respond/);
   rmSync(membershipFile);
   assert.deepEqual((await tag()).tags, ["current"]);
+});
+
+test("a build on a standby that takes over during the copy keeps its version", async (t) => {
+  const { store, standby, phases, tag } = scene(t);
+  standby({ isActive: true, socket: join(store, "api.sock") });
+  const tagged = tag();
+  assert.deepEqual(phases, [`copying ${newer} to pc2`]);
+  standby({ problem: "it is not running" });
+  await assert.rejects(tagged, /stored but not tagged current/);
+  assert.ok(createImageCatalog(store).find(newer));
 });
