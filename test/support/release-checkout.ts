@@ -9,9 +9,13 @@ export async function checkOut(commit: string, checkout: string): Promise<void> 
   mkdirSync(join(checkout, ".node/bin"), { recursive: true });
   await execa({ cwd: repository })`git archive ${commit}`.pipe`tar -x -C ${checkout}`;
   symlinkSync(process.execPath, join(checkout, ".node/bin/node"));
-  const [own, theirs] = [repository, checkout].map((root) =>
-    readFileSync(join(root, "package-lock.json"), "utf8"),
-  );
+  const [own, theirs] = [repository, checkout].map((root) => {
+    // The entry without a name is Provision itself, whose version differs.
+    const { "": _own, ...packages } = JSON.parse(
+      readFileSync(join(root, "package-lock.json"), "utf8"),
+    ).packages;
+    return JSON.stringify(packages);
+  });
   if (own === theirs) symlinkSync(join(repository, "node_modules"), join(checkout, "node_modules"));
   else await execa({ cwd: checkout })`npm ci --omit=dev`;
 }
