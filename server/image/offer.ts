@@ -61,9 +61,13 @@ export async function offerToActiveHead(
   const isTagged = (): boolean =>
     tag === undefined || createImageCatalog(store).find(reference)?.tags.includes(tag) === true;
   if (await holdsWithin(patienceMs.tag, signal, isTagged)) return true;
-  throw new AppError("unavailable", `${active.name} has tagged ${reference}, but the tag has not arrived here`, {
-    hint: "provision head status",
-  });
+  throw new AppError(
+    "unavailable",
+    `${active.name} has tagged ${reference}, but the tag has not arrived here`,
+    {
+      hint: "provision head status",
+    },
+  );
 }
 
 async function holdsWithin(ms: number, signal: AbortSignal, holds: () => boolean): Promise<boolean> {
@@ -80,11 +84,21 @@ async function send(
   const hint = `start or restart Provision on this head, or run the command on ${name}`;
   if (socket === undefined) throw new AppError("conflict", "this standby runs an older version", { hint });
   const headers = { "content-type": "application/json" };
-  const outgoing = request({ socketPath: socket, method: "POST", path: offerPath, headers, agent: false, signal });
-  const [response] = (await once(outgoing.end(JSON.stringify({ built })), "response").catch((cause: unknown) => {
-    const reason = signal?.aborted === true ? "the copy was interrupted" : `this standby does not respond on ${socket}`;
-    throw new AppError("unavailable", reason, { hint, cause });
-  })) as [IncomingMessage];
+  const outgoing = request({
+    socketPath: socket,
+    method: "POST",
+    path: offerPath,
+    headers,
+    agent: false,
+    signal,
+  });
+  const [response] = (await once(outgoing.end(JSON.stringify({ built })), "response").catch(
+    (cause: unknown) => {
+      const reason =
+        signal?.aborted === true ? "the copy was interrupted" : `this standby does not respond on ${socket}`;
+      throw new AppError("unavailable", reason, { hint, cause });
+    },
+  )) as [IncomingMessage];
   const problem = (await json(response)) as ProblemDetails;
   if (response.statusCode === 200) return;
   throw new AppError(problem.code as ErrorCode, problem.detail, { hint: problem.hint ?? hint });

@@ -42,7 +42,9 @@ export class TrustStore {
   }
 
   async bindings(): Promise<MemberBinding[]> {
-    const heads = await Promise.all([headSetting, standbySetting].map((key) => this.#setting<MemberBinding>(key)));
+    const heads = await Promise.all(
+      [headSetting, standbySetting].map((key) => this.#setting<MemberBinding>(key)),
+    );
     return [...heads.filter((head) => head !== undefined), ...(await this.#bindings.all()).values()];
   }
 

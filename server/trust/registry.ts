@@ -84,7 +84,12 @@ export class Registry {
   #newestBoot = 0;
   readonly #serially = pLimit(1);
   readonly #known = reconcile({
-    inputs: (_nowMs: number) => [...this.#deps.inputs(), this.#deps.standbyAddress?.(), this.#given, this.#authority],
+    inputs: (_nowMs: number) => [
+      ...this.#deps.inputs(),
+      this.#deps.standbyAddress?.(),
+      this.#given,
+      this.#authority,
+    ],
     run: (nowMs) => this.#serially(() => this.#list(nowMs)),
   });
   /** Counts changes of the names, addresses and architectures that nodes run with, which the inventory does not show. */
@@ -140,7 +145,10 @@ export class Registry {
     const holder = member && { id: standbyNodeId, name: member.name, ip: member.address as Ipv4 };
     const response = holder && (await this.certify(holder, request));
     if (response !== undefined) return response;
-    throw new AppError("conflict", `the standby's key was rejected, or a node has its member number ${standbyNumber}`);
+    throw new AppError(
+      "conflict",
+      `the standby's key was rejected, or a node has its member number ${standbyNumber}`,
+    );
   }
 
   /** Returns a node's number in certificates and gossip, or undefined if it has none. */

@@ -16,6 +16,9 @@ import { writeImageVersions } from "../support/image-versions.ts";
 import { longTest } from "../support/long-test.ts";
 import { until } from "../support/until.ts";
 
+// The test injects no fault, so a busy machine must not cause a takeover.
+process.env["PROVISION_TEST_TAKEOVER_MS"] ??= "15000";
+
 const pathOn = (head: PairMachine, name: string): string => join(head.member.directory, name);
 
 const tagOn = (head: PairMachine, link: string): string | undefined =>
@@ -30,14 +33,22 @@ async function provision(head: PairMachine, ...words: string[]): Promise<string>
 /** Waits until a build on this head would know that the other one is active. */
 function knowsActiveHead(head: PairMachine): Promise<void> {
   const file = pathOn(head, "images/.other-head.json");
-  return until("the standby's store", () => existsSync(file) && JSON.parse(readFileSync(file, "utf8")).isActive);
+  return until(
+    "the standby's store",
+    () => existsSync(file) && JSON.parse(readFileSync(file, "utf8")).isActive,
+  );
 }
 
 test("mexec, backup FILE and builds work on the standby", { timeout: 600_000 }, async (t) => {
-  const { rack, heads, ready } = await createHeadPair(t, { nfsBackend: "none", headAgent: true, rootJobs: true });
+  const { rack, heads, ready } = await createHeadPair(t, {
+    nfsBackend: "none",
+    headAgent: true,
+    rootJobs: true,
+  });
   const [first, second] = heads;
   // The agents need cgroup v2, which `ip netns exec` unmounts.
-  for (const head of heads) head.prefix = ["sh", "-c", 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"', "sh"];
+  for (const head of heads)
+    head.prefix = ["sh", "-c", 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"', "sh"];
   writeSyntheticImage(pathOn(first, "images"), "debian-13", 4096);
   await ready();
   const host = rack.client("client");
@@ -70,20 +81,26 @@ test("mexec, backup FILE and builds work on the standby", { timeout: 600_000 }, 
     await knowsActiveHead(second);
     await removeWorkspace(await openWorkspace(pathOn(second, "images"), "debian-13"));
     assert.deepEqual((await finishBuild(version)).tags, ["canary"]);
-    assert.deepEqual([tagOn(first, "debian-13/canary"), tagOn(second, "debian-13/canary")], [version, version]);
+    assert.deepEqual(
+      [tagOn(first, "debian-13/canary"), tagOn(second, "debian-13/canary")],
+      [version, version],
+    );
     assert.ok(existsSync(pathOn(first, `images/debian-13/${version}/vmlinuz`)));
     await second.call("POST", "/api/v1/history/actions", { summary: "build on the standby" });
     assert.match(await provision(first, "history"), /build on the standby/);
   });
 
-  await t.test("a version that does not fit on the active head moves no tag and stays on neither", async () => {
-    const version = "20260103-00000003";
-    await assert.rejects(finishBuild(version, { bytes: 2 ** 50 }), /discarded.*head1.*but the copy needs/);
-    for (const head of heads) {
-      assert.ok(!existsSync(pathOn(head, `images/debian-13/${version}`)));
-      assert.notEqual(tagOn(head, "debian-13/canary"), version);
-    }
-  });
+  await t.test(
+    "a version that does not fit on the active head moves no tag and stays on neither",
+    async () => {
+      const version = "20260103-00000003";
+      await assert.rejects(finishBuild(version, { bytes: 2 ** 50 }), /discarded.*head1.*but the copy needs/);
+      for (const head of heads) {
+        assert.ok(!existsSync(pathOn(head, `images/debian-13/${version}`)));
+        assert.notEqual(tagOn(head, "debian-13/canary"), version);
+      }
+    },
+  );
 
   await t.test("mexec runs a job on a node from either head, also after a handover", async () => {
     const agent = await startCertifiedAgent(t, rack, host, { name: "n1", head: first.member.directory });
@@ -91,7 +108,14 @@ test("mexec, backup FILE and builds work on the standby", { timeout: 600_000 }, 
     const runJobs = async (): Promise<void> => {
       for (const head of heads) {
         const env = { PROVISION_AGENT_SOCKET: pathOn(head, "agent.sock") };
-        const options = { env, cwd: "/", stdin: "ignore", reject: false, all: true, timeout: 30_000 } as const;
+        const options = {
+          env,
+          cwd: "/",
+          stdin: "ignore",
+          reject: false,
+          all: true,
+          timeout: 30_000,
+        } as const;
         const words = ["-n", "n1", "readlink", "/proc/self/ns/net"];
         let output = "";
         await until(`a job from ${head.name}`, async () => {

@@ -31,13 +31,17 @@ export async function startCertifiedAgent(
   const overlay = new URL(/http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script)).pathname;
   const token = /"token": ?"([0-9a-f.-]+)"/.exec(await ask(overlay))?.[1];
   const secret = randomBytes(32).toString("hex");
-  await ask(`/node/${name}/credential`, token, { credentialDigest: createHash("sha256").update(secret).digest("hex") });
+  await ask(`/node/${name}/credential`, token, {
+    credentialDigest: createHash("sha256").update(secret).digest("hex"),
+  });
   const { publicKey, privateKey: key } = generateKeyPairSync("ec", {
     namedCurve: "prime256v1",
     publicKeyEncoding: { type: "spki", format: "pem" },
     privateKeyEncoding: { type: "pkcs8", format: "pem" },
   });
-  const pems = JSON.parse(await ask(`/node/${name}/certificate`, secret, { publicKey })) as CertificateResponse;
+  const pems = JSON.parse(
+    await ask(`/node/${name}/certificate`, secret, { publicKey }),
+  ) as CertificateResponse;
   const claim = readIdentity(new X509Certificate(pems.certificate).subjectAltName) ?? assert.fail();
   const program = join(head, "state/native/bin/mpmake");
   await until("the head's native program", () => existsSync(program));
@@ -46,14 +50,25 @@ export async function startCertifiedAgent(
   const write = async (): Promise<void> => {
     const membership = JSON.parse(await ask(`/node/${name}/members`, secret)) as Membership;
     const own = { ...claim, ...pems, key };
-    const content: ClusterFile = { own, membership, program: realpathSync(program), socket, shared: [], criu: "" };
+    const content: ClusterFile = {
+      own,
+      membership,
+      program: realpathSync(program),
+      socket,
+      shared: [],
+      criu: "",
+    };
     replaceFile(file, JSON.stringify(content), { mode: 0o600 });
   };
   await write();
   const cgroups = ["sh", "-c", 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"', "sh"];
-  const driver = rack.spawn(host, [...cgroups, process.execPath, join(import.meta.dirname, "cluster-driver.ts"), file], {
-    stdio: "ignore",
-  });
+  const driver = rack.spawn(
+    host,
+    [...cgroups, process.execPath, join(import.meta.dirname, "cluster-driver.ts"), file],
+    {
+      stdio: "ignore",
+    },
+  );
   await until(`the agent of ${name}`, () => existsSync(socket));
   return { refresh: () => write().then(() => void process.kill(driver.pid ?? Number.NaN, "SIGHUP")) };
 }

@@ -45,6 +45,7 @@ async function headOf(
   store: TrustStore,
   nodes: ClusterNode[],
   rules = new Map<number, JobRules>(),
+  standbyAddress?: Ipv4,
 ): Promise<Registry> {
   const registry = new Registry({
     store,
@@ -53,6 +54,7 @@ async function headOf(
     inputs: () => [nodes.length, rules.size],
     groupsOf: ({ groups }) => groups,
     head: { name: "pc1", address: "10.0.1.254" as Ipv4 },
+    standbyAddress: () => standbyAddress,
     users: { uidMin: 1000, uidMax: 60_000 },
     rootJobs: false,
   });
@@ -310,4 +312,38 @@ test("the limit on members is named, and removing a node makes room", async () =
   assert.equal(registry.limitError(65_536), undefined);
   assert.notEqual(await ask(), undefined);
   assert.equal(registry.numberOf(65_536), 7);
+});
+
+test("the standby is a member whose new key replaces the old one, unless a node has its number", async () => {
+  const [store, nodes, address] = [disk(), [nodeOf(1)], "10.0.1.253" as Ipv4];
+  const certify = async (registry: Registry) => {
+    const publicKey = generateKeyPairSync("ec", { namedCurve: "prime256v1" }).publicKey.export({
+      type: "spki",
+      format: "pem",
+    });
+    const { certificate } = await registry.certifyStandby({
+      publicKey,
+      credentialDigest: publicKey,
+      nowMs: 1000,
+    });
+    return readIdentity(new X509Certificate(certificate).subjectAltName);
+  };
+  await assert.rejects(certify(await headOf(store, nodes)), { code: "conflict" });
+  const old = await certify(await headOf(store, nodes, undefined, address));
+  const registry = await headOf(store, nodes, undefined, address);
+  const current = await certify(registry);
+  const { members } = await registry.membership(1000);
+  const standby = members.find(({ name }) => name === "pc1-standby") ?? assert.fail();
+  assert.deepEqual([standby.address, standby.role, standby.guests], [address, "head", false]);
+  const known = {
+    byId: (id: number) => members.find((each) => each.id === id),
+    newestBoot: () => standby.boot,
+  };
+  assert.equal(admission(current, known), standby);
+  assert.ok("refused" in admission(old, known));
+
+  nodes.push(nodeOf(standby.id));
+  const names = (await registry.membership(1000)).members.map(({ name }) => name);
+  assert.deepEqual(names, ["pc1", "n1", "n65535"]);
+  await assert.rejects(certify(registry), /a node has its member number/);
 });
