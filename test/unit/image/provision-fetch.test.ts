@@ -76,6 +76,30 @@ describe("the initrd's download of a root", () => {
     assert.ok(readFileSync(file).equals(content));
   });
 
+  it("reports a reset connection as an interruption, not as a lack of memory", async (t) => {
+    const reset: Answer = (request, response) => {
+      response.writeHead(200, { etag: '"one"', "content-length": content.length });
+      response.write(content.subarray(0, 1000));
+      const poll = setInterval(() => {
+        if (!existsSync(file) || readFileSync(file).length < 1000) return;
+        clearInterval(poll);
+        request.socket.resetAndDestroy();
+      }, 10);
+    };
+    const { file, run } = await fetching(t, [reset]);
+    assert.match((await run()).stderr, /the transfer was interrupted after 1000 of 300000 bytes$/);
+  });
+
+  it("refuses a file that does not fit before it downloads any of it", async (t) => {
+    const huge: Answer = (_, response) => {
+      response.writeHead(200, { "content-length": 2 ** 52 });
+      response.write(content.subarray(0, 1000), () => response.destroy());
+    };
+    const { file, run } = await fetching(t, [huge]);
+    assert.match((await run()).stderr, /out of memory: (\d+) of \1 bytes are missing, and only \d+ bytes/);
+    assert.equal(readFileSync(file).length, 0);
+  });
+
   it("begins anew when the head has another file now", async (t) => {
     const { file, run } = await fetching(t, [cutAfter(100_000), whole]);
     await run();

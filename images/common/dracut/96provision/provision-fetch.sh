@@ -9,6 +9,13 @@ complain() {
     exit 1
 }
 size() { stat -c %s "$file" 2>/dev/null || echo 0; }
+# The file is in a tmpfs. The status of cat cannot show that this is full, because a reset connection gives the same status.
+check_memory() {
+    local blocks block_size missing=$((have + length - $(size)))
+    read -r blocks block_size < <(stat -f -c '%a %S' "$file") || return 0
+    ((blocks * block_size >= missing)) ||
+        complain "out of memory: $missing of $((have + length)) bytes are missing, and only $((blocks * block_size)) bytes are free"
+}
 
 [[ $url =~ ^http://([^/:]+)(:([0-9]+))?(/.*)$ ]] || complain "$url is not a valid HTTP URL"
 host=${BASH_REMATCH[1]} port=${BASH_REMATCH[3]:-80} path=${BASH_REMATCH[4]}
@@ -43,6 +50,7 @@ case $status in
     *) complain "$host:$port returned HTTP status ${status:-unknown}: $(head -c 300 <&3)" ;;
 esac
 [[ $length =~ ^[0-9]+$ ]] || complain "the response from $host:$port has no valid Content-Length"
+check_memory
 printf '%s\n' "$etag" >"$file.etag"
 
 cat <&3 >>"$file" &
@@ -57,8 +65,7 @@ copying=$!
 ) 2>/dev/null &
 watching=$!
 wait $copying
-copied=$?
 kill $watching 2>/dev/null
 (($(size) == have + length)) && exit 0
-((copied == 1)) && complain "out of memory after $(size) of $((have + length)) bytes"
+check_memory
 complain "the transfer was interrupted after $(size) of $((have + length)) bytes"
