@@ -49,19 +49,12 @@ prepare() {
     packages_prepare
 }
 
-# Removes build leftovers, and the keys that packages generate: every machine on the node network can read an image.
+# The head then removes logs, keys and other leftovers (server/image/adapt/machine-files.ts).
 clean() {
     packages_clean
     for link in /etc/hosts /etc/resolv.conf; do
         case $(readlink "$link" || true) in /run/hosts | /run/resolv.conf) rm "$link" ;; esac
     done
-    rm -f /var/cache/ldconfig/aux-cache /etc/passwd- /etc/group- /etc/shadow- /etc/gshadow- /etc/.pwd.lock \
-        /etc/ssh/ssh_host_* /etc/munge/munge.key /var/lib/dkms/mok.key /var/lib/shim-signed/mok/MOK.priv /var/lib/dbus/machine-id
-    if [ -d /var/log ] && has find; then find /var/log/ -type f -exec rm {} +; fi
-    if [ -f /etc/machine-id ]; then
-        : >/etc/machine-id
-        touch /etc/.updated /var/.updated # see ConditionNeedsUpdate= in systemd.unit(5)
-    fi
 }
 
 # copy_files DIRECTORY: copies that part of the definition's files into the image. Existing directories keep their modes.

@@ -29,6 +29,8 @@ export type BuildOptions = {
   /** Tag for the version; nodes boot `current`. Undefined for a version that is only the base of another. */
   tag: string | undefined;
   onProgress: (progress: BuildProgress) => void;
+  /** Receives a sentence for each property of the new version that an administrator would not expect. */
+  onNote?: ((note: string) => void) | undefined;
   /** Aborted: whatever was begun is ended and removed, and the build rejects. */
   signal: AbortSignal;
   log: Log;

@@ -21,6 +21,8 @@ import { offerToActiveHead } from "./offer.ts";
 import { packagesOf } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
 import { createRootFile } from "./root-file.ts";
+import { resetState } from "./adapt/clean-tree.ts";
+import { remainingSecrets, removeMachineFiles } from "./adapt/machine-files.ts";
 import { offerSignedLoaders } from "./adapt/signed-loaders.ts";
 import { connectOverlay, systemOf } from "./adapt/system.ts";
 import { waitForStandby } from "./standby.ts";
@@ -50,6 +52,8 @@ export type Finishing = {
   /** If true, a listed NIC driver that lacks firmware fails the build. */
   requireFirmware?: boolean;
   log: Log;
+  /** Receives a sentence for each kind of file that is removed, and for the secrets that remain. */
+  onNote?: ((note: string) => void) | undefined;
   onProgress: (progress: BuildProgress) => void;
   signal: AbortSignal;
   environment: Readonly<Record<string, string | undefined>>;
@@ -65,6 +69,9 @@ export async function finishVersion(
   const root = path.join(workspace, versionFiles.root);
   chmodSync(root, 0o755);
   const tree = new Tree(root);
+  resetState(tree);
+  for (const note of [...removeMachineFiles(tree, "version"), ...remainingSecrets(tree)])
+    finishing.onNote?.(note);
   const kernel = onlyKernel(tree);
   const system = tree.has(commonInitrdPlace) ? await completeTree(tree, kernel, facts, finishing) : undefined;
   linkBootFiles(root, workspace);

@@ -17,6 +17,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
+import { escapeControls } from "../../common/escape-controls.ts";
 import { AppError, orUndefined } from "../lib/errors.ts";
 import { entriesBelow } from "./walk.ts";
 
@@ -52,6 +53,15 @@ export function resolveInside(root: string, place: string): string | undefined {
   return path.join(root, ...way);
 }
 
+/** The most paths that one note names. */
+const mostNamed = 100;
+
+/** Lists names from a tree for a note. */
+export function pathsText(places: readonly string[]): string {
+  const named = places.slice(0, mostNamed).map((place) => escapeControls(place));
+  return named.join(", ") + (places.length > mostNamed ? ` and ${places.length - mostNamed} more` : "");
+}
+
 function statOf(place: string): Stats | undefined {
   return orUndefined(() => lstatSync(place));
 }
@@ -80,6 +90,12 @@ export class Tree {
   read(place: string): Buffer | undefined {
     const file = this.file(place);
     return file === undefined ? undefined : readFileSync(file);
+  }
+
+  /** Returns the size of a regular file in bytes, or undefined if there is none. */
+  size(place: string): number | undefined {
+    const file = this.file(place);
+    return file === undefined ? undefined : lstatSync(file).size;
   }
 
   /** Returns at most `length` bytes from the start of a file, and none if it is missing. */

@@ -7,6 +7,7 @@ import type { ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { systemNotes } from "../model/image-system.ts";
 import { adaptTree } from "./adapt/adapt.ts";
+import { removeMachineFiles } from "./adapt/machine-files.ts";
 import { kernelVersionOf } from "./build.ts";
 import { prepareArchitecture } from "./cross-build.ts";
 import { customizeScript, type ImageDefinition, readDefinition } from "./definition.ts";
@@ -48,8 +49,10 @@ export type TreeSource = {
   description: string;
   /** What the new version keeps from the version that it is a copy of. */
   inherited?: Partial<Pick<Manifest, "additions" | "kernelArguments">>;
-  /** Makes `root`, in a workspace that only its owner may enter. */
-  bring: (workspace: string, root: string) => Promise<void>;
+  /** If true, the definition's customize.sh has prepared the tree before. A second run would undo later changes. */
+  isCustomized?: boolean;
+  /** Makes `root`, in a workspace that only its owner may enter. Returns notes. */
+  bring: (workspace: string, root: string) => Promise<string[]>;
 };
 
 /** Imports a root file system as a new image version, adds what a node needs, and tags it. */
@@ -61,7 +64,10 @@ export async function importImage(given: ImportOptions): Promise<ImageVersion> {
     description: options.source,
     bring: async (workspace, root) => {
       onProgress({ phase: "unpacking", percent: 1 });
-      await unpack({ source, workspace, root, architecture, signal });
+      const leftOut = await unpack({ source, workspace, root, architecture, signal });
+      // These notes come at once, because a file system that was left out can be why the import fails.
+      for (const note of leftOut) options.onNote?.(note);
+      return removeMachineFiles(new Tree(root), "source");
     },
   });
 }
@@ -75,23 +81,22 @@ export async function adoptTree(
   const onProgress = changesOnly(options.onProgress);
   const definition = readDefinition(options.definitionDirectory);
   const node = await inspectNodeBinary(options.nodeBinary, options.architecture);
-  const kernelOf = kernelVersionOf(definition, options);
+  const kernelOf = source.isCustomized === true ? undefined : kernelVersionOf(definition, options);
   const workspace = await openWorkspace(store, name);
   let version: ImageVersion;
   try {
     chmodSync(workspace, 0o700);
     const root = path.join(workspace, versionFiles.root);
-    await source.bring(workspace, root);
+    const notes = await source.bring(workspace, root);
     signal.throwIfAborted();
-    const notes =
-      definition.dracut === undefined
-        ? await customize(workspace, definition, kernelOf, options)
-        : await adaptTree(root, {
-            ...options,
-            drivers: definition.dracut.drivers,
-            onProgress: ({ phase, percent }) =>
-              onProgress({ phase, percent: Math.floor(10 + percent * 0.8) }),
-          });
+    if (definition.dracut !== undefined) {
+      const adapted = await adaptTree(root, {
+        ...options,
+        drivers: definition.dracut.drivers,
+        onProgress: ({ phase, percent }) => onProgress({ phase, percent: Math.floor(10 + percent * 0.8) }),
+      });
+      notes.push(...adapted);
+    } else if (source.isCustomized !== true) await customize(workspace, definition, kernelOf, options);
     const built = await finishVersion(
       workspace,
       {
@@ -108,6 +113,7 @@ export async function adoptTree(
         ...options,
         init: definition.init,
         onProgress,
+        onNote: (note) => notes.push(note),
         // Times stay: compiled Python and others compare them.
         epochSeconds: Math.floor(Date.now() / 1000),
       },
@@ -146,7 +152,7 @@ async function customize(
     onProgress,
     environment,
   }: Omit<ImportOptions, "source">,
-): Promise<string[]> {
+): Promise<void> {
   const root = path.join(workspace, versionFiles.root);
   checkTree(new Tree(root), definition, architecture);
   onProgress({ phase: "adding the agent and the kernel", percent: 40 });
@@ -178,5 +184,4 @@ async function customize(
       ["customize.sh failed to prepare the root file system for booting:", ...words].join("\n"),
     );
   }
-  return [];
 }

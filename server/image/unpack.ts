@@ -13,27 +13,36 @@ import { execa } from "execa";
 import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { lastWords } from "./failure.ts";
-import { needsConversion } from "./oci-layout.ts";
+import { pathsText } from "./foreign-tree.ts";
+import {
+  findSavedImages,
+  needsConversion,
+  type SavedImage,
+  type SavedImages,
+  selectImage,
+  type WantedImage,
+  writeLayoutOf,
+} from "./saved-images.ts";
 import { entriesBelow } from "./walk.ts";
 
-/** Where an image comes from. `registry`: in skopeo's words (containers-transports(5)). */
+/** Where an image comes from. `tag` is the name of an image in the layout, and `reference` is one of containers-transports(5). */
 export type ImportSource =
   | { kind: "directory" | "tar"; path: string }
-  | { kind: "oci"; path: string; tag: string }
+  | { kind: "oci"; path: string; tag?: string | undefined }
   | { kind: "registry"; reference: string };
 
 /**
- * Parses an import source: `oci:DIR[:TAG]`, `docker://REPOSITORY`, a directory or a tar archive.
+ * Parses an import source: `oci:DIR[:NAME]`, another transport of skopeo, a directory or a tar archive.
  * @throws AppError "invalid" or "not-found"
  */
 export function parseSource(text: string): ImportSource {
-  const oci = /^oci:(?<path>[^:]+)(?::(?<tag>[\w.-]+))?$/.exec(text)?.groups;
+  const oci = /^oci:(?<path>[^:]+)(?::(?<tag>.+))?$/.exec(text)?.groups;
   if (oci !== undefined) {
     const place = path.resolve(oci["path"] ?? "");
     if (!existsSync(path.join(place, "oci-layout"))) {
       throw new AppError("not-found", `${place} is not an OCI layout: the file oci-layout is missing`);
     }
-    return { kind: "oci", path: place, tag: oci["tag"] ?? "latest" };
+    return { kind: "oci", path: place, tag: oci["tag"] };
   }
   if (/^(?:docker|docker-archive|oci-archive|containers-storage|docker-daemon|dir):./.test(text)) {
     return { kind: "registry", reference: text };
@@ -59,50 +68,93 @@ export type Unpacking = {
 };
 
 /**
- * Brings the tree into the workspace. tar(1) strips what would lead out of it, and makes links only after everything that
- * they could lead astray; umoci resolves every path inside it. Device files go: nodes make their own.
+ * Brings the tree into the workspace, and returns sentences that name what it has left out. tar(1) strips what would lead out of
+ * the tree, and makes links only after everything that they could lead astray; umoci resolves every path inside it.
  */
-export async function unpack(job: Unpacking): Promise<void> {
-  const { source, workspace, root, signal } = job;
-  const program = (name: string, args: readonly string[], hint: string): Promise<void> =>
-    runProgram(name, args, hint, signal);
+export async function unpack(job: Unpacking): Promise<string[]> {
+  const { source, workspace, root } = job;
+  const scratch = path.resolve(workspace, "unpacking");
+  mkdirSync(scratch);
+  const inScratch = { ...job, workspace: scratch, root: path.resolve(root) };
+  let mounts: string[] = [];
   switch (source.kind) {
     case "directory": {
-      // -x: what is mounted in it, a running system's /proc, stays out.
-      const top = realpathSync(rootWithin(source.path) ?? source.path);
-      await program("cp", ["-a", "-x", "--reflink=auto", "--no-target-directory", top, root], "cp");
+      const saved = findSavedImages(source.path);
+      if (saved === undefined) mounts = await copyDirectory(source.path, inScratch);
+      else await unpackSaved(saved, { origin: source.path }, inScratch);
       break;
     }
     case "tar": {
-      const archive = path.join(workspace, "archive");
-      mkdirSync(archive);
-      const words = ["--extract", "--file", source.path, "--directory", archive, "--numeric-owner"];
-      await program(
-        "tar",
-        [...words, "--same-permissions", "--xattrs", "--xattrs-include=*"],
-        "tar zstd xz-utils",
-      );
-      const transport = savedImageTransport(archive);
-      if (transport === undefined) renameSync(rootWithin(archive) ?? archive, root);
-      rmSync(archive, { recursive: true, force: true });
-      if (transport !== undefined)
-        await unpack({ ...job, source: { kind: "registry", reference: `${transport}:${source.path}` } });
+      await unpackArchive({ origin: source.path }, inScratch);
       break;
     }
     case "oci": {
-      await unpackOci(source.path, source.tag, job);
+      const wanted = { origin: source.path, name: source.tag };
+      await unpackSaved({ format: "oci", directory: source.path }, wanted, inScratch);
       break;
     }
     case "registry": {
-      const layout = path.join(workspace, "layout");
-      await copyImage([source.reference, `oci:${layout}:import`], job);
-      await unpackOci(layout, "import", job);
-      rmSync(layout, { recursive: true });
+      const [, file, name] = /^(?:oci|docker)-archive:([^:]+)(?::(.+))?$/.exec(source.reference) ?? [];
+      if (file !== undefined) await unpackArchive({ origin: path.resolve(file), name }, inScratch);
+      else
+        await unpackReference(
+          source.reference.replace(/(?<=^dir:).+/, (dir) => path.resolve(dir)),
+          inScratch,
+        );
       break;
     }
   }
+  rmSync(scratch, { recursive: true });
   if (!lstatSync(root).isDirectory()) throw new AppError("invalid", "the unpacked source is not a directory");
-  removeDevices(root);
+  const devices = removeDevices(root);
+  return [
+    ...(mounts.length === 0
+      ? []
+      : [`left out other file systems; import a tar archive to include them: ${pathsText(mounts)}`]),
+    ...(devices.length === 0 ? [] : [`left out device files, sockets and pipes: ${pathsText(devices)}`]),
+  ];
+}
+
+/** Every boot creates the contents of these directories anew. */
+const volatile = /^\/(?:dev|proc|sys|run|tmp)(?:\/|$)/;
+
+/** Copies one file system, and returns the mount points and subvolumes whose contents it has left out. */
+async function copyDirectory(directory: string, job: Unpacking): Promise<string[]> {
+  const top = realpathSync(rootWithin(directory) ?? directory);
+  await runProgram("cp", ["-a", "-x", "--reflink=auto", "--no-target-directory", top, job.root], "cp", job);
+  const { dev } = lstatSync(top);
+  const isElsewhere = (place: string): boolean =>
+    (lstatSync(path.join(top, place), { throwIfNoEntry: false })?.dev ?? dev) !== dev;
+  return entriesBelow(job.root)
+    .flatMap(({ name, directory }) => (directory ? [`/${name}`] : []))
+    .filter((place) => !volatile.test(place) && isElsewhere(place));
+}
+
+async function unpackArchive(wanted: WantedImage, job: Unpacking): Promise<void> {
+  const archive = path.join(job.workspace, "archive");
+  mkdirSync(archive);
+  const words = ["--extract", "--force-local", "--file", wanted.origin, "--directory", archive];
+  const attributes = ["--numeric-owner", "--same-permissions", "--xattrs", "--xattrs-include=*"];
+  await runProgram("tar", [...words, ...attributes], "tar zstd xz-utils", job);
+  const saved = findSavedImages(archive);
+  if (saved === undefined) renameSync(rootWithin(archive) ?? archive, job.root);
+  else await unpackSaved(saved, wanted, job);
+}
+
+async function unpackSaved(saved: SavedImages, wanted: WantedImage, job: Unpacking): Promise<void> {
+  const { format, directory } = saved;
+  if (format === "dir") return await unpackReference(`dir:${directory}`, job);
+  const image = selectImage(saved, { ...wanted, architecture: job.architecture });
+  if (format === "oci") return await unpackOci(directory, image, job);
+  // skopeo reads Docker's format only from an archive.
+  await runProgram("tar", ["--create", "--file", "docker.tar", "--directory", directory, "."], "tar", job);
+  await unpackReference(`docker-archive:docker.tar:@${image.index}`, job);
+}
+
+async function unpackReference(reference: string, job: Unpacking): Promise<void> {
+  await copyImage([reference, "oci:layout:import"], job);
+  const directory = path.join(job.workspace, "layout");
+  await unpackOci(directory, selectImage({ format: "oci", directory }, { origin: reference }), job);
 }
 
 /**
@@ -122,53 +174,57 @@ function rootWithin(directory: string): string | undefined {
   return isRoot(inner) ? inner : rootWithin(inner);
 }
 
-/** Returns skopeo's transport for an unpacked archive of `docker save` or `podman save`, and undefined for any other archive. */
-function savedImageTransport(archive: string): string | undefined {
-  const has = (name: string): boolean => existsSync(path.join(archive, name));
-  if (has("etc") || has("usr") || has("rootfs")) return undefined;
-  if (has("manifest.json")) return "docker-archive";
-  return has("oci-layout") ? "oci-archive" : undefined;
-}
-
-async function unpackOci(layout: string, tag: string, job: Unpacking): Promise<void> {
-  const { workspace, root, signal } = job;
-  const converted = path.join(workspace, "converted");
-  let image = `${layout}:${tag}`;
-  if (needsConversion(layout, tag)) {
+async function unpackOci(layout: string, image: SavedImage, job: Unpacking): Promise<void> {
+  const { workspace, root } = job;
+  // umoci and skopeo each reject some names and media types in an index, so they get a layout with only this image.
+  writeLayoutOf(layout, image, path.join(workspace, "selected"), "import");
+  let name = "selected";
+  if (needsConversion(layout, image)) {
     // skopeo decompresses layers only into its `dir` format.
-    const plain = path.join(workspace, "plain");
-    await copyImage(["--dest-decompress", `oci:${image}`, `dir:${plain}`], job);
-    image = `${converted}:import`;
-    await copyImage(["--dest-oci-accept-uncompressed-layers", `dir:${plain}`, `oci:${image}`], job);
-    rmSync(plain, { recursive: true });
+    await copyImage(["--dest-decompress", "oci:selected", "dir:plain"], job);
+    name = "converted";
+    await copyImage(["--dest-oci-accept-uncompressed-layers", "dir:plain", `oci:${name}:import`], job);
+    rmSync(path.join(workspace, "plain"), { recursive: true });
   }
-  const bundle = path.join(workspace, "bundle");
-  await runProgram("umoci", ["unpack", "--image", image, bundle], "umoci", signal);
-  renameSync(path.join(bundle, "rootfs"), root);
-  for (const directory of [bundle, converted]) rmSync(directory, { recursive: true, force: true });
+  await runProgram("umoci", ["unpack", "--image", `${name}:import`, "bundle"], "umoci", job);
+  renameSync(path.join(workspace, "bundle/rootfs"), root);
 }
 
-function copyImage(args: readonly string[], { architecture, signal }: Unpacking): Promise<void> {
-  const platform = architecture === undefined ? [] : [`--override-arch=${architecture}`];
-  return runProgram("skopeo", [...platform, "copy", "--quiet", ...args], "skopeo", signal);
+function copyImage(args: readonly string[], job: Unpacking): Promise<void> {
+  const platform = job.architecture === undefined ? [] : [`--override-arch=${job.architecture}`];
+  // An OCI layout cannot store signatures. skopeo still checks those that the machine's policy requires.
+  return runProgram(
+    "skopeo",
+    [...platform, "copy", "--quiet", "--remove-signatures", ...args],
+    "skopeo",
+    job,
+  );
 }
 
-function removeDevices(root: string): void {
-  for (const { name, directory } of entriesBelow(root)) {
-    if (directory) continue;
-    const place = path.join(root, name);
-    const stat = lstatSync(place);
-    if (stat.isBlockDevice() || stat.isCharacterDevice() || stat.isSocket() || stat.isFIFO()) rmSync(place);
-  }
+/** Removes device files, because nodes make their own. Returns those that a boot does not create again. */
+function removeDevices(root: string): string[] {
+  const devices = entriesBelow(root).flatMap(({ name, directory }) => {
+    const stat = directory ? undefined : lstatSync(path.join(root, name));
+    return stat === undefined || stat.isFile() || stat.isSymbolicLink() ? [] : [`/${name}`];
+  });
+  for (const place of devices) rmSync(path.join(root, place));
+  return devices.filter((place) => !volatile.test(place));
 }
 
+/** Runs a program in the workspace. Paths there are relative, because skopeo and umoci end a path at its first colon. */
 async function runProgram(
   name: string,
   args: readonly string[],
   packages: string,
-  signal: AbortSignal,
+  { workspace, signal }: Unpacking,
 ): Promise<void> {
-  const result = await execa(name, args, { all: true, reject: false, stdin: "ignore", cancelSignal: signal });
+  const result = await execa(name, args, {
+    cwd: workspace,
+    all: true,
+    reject: false,
+    stdin: "ignore",
+    cancelSignal: signal,
+  });
   signal.throwIfAborted();
   if (errnoOf(result.cause) === "ENOENT") throw notInstalled(name, packages);
   if (!result.failed) return;

@@ -100,6 +100,7 @@ async function lenderVersion(root: string, options: AdaptOptions): Promise<Image
     ...options,
     definitionDirectory: path.join(imageDefinitions, lenderName),
     force: false,
+    onNote: undefined,
     tag: versions.some(({ current }) => current) ? undefined : "current",
     partOf: path.dirname(root),
     onProgress: ({ phase, percent }) =>

@@ -1,11 +1,10 @@
 import type { Tree } from "../foreign-tree.ts";
 
-/** Removes what identifies one machine or one build. Every machine on the node network can read an image, and the overlay gives each node its identity. */
+/** Removes the caches, temporary files and root password of a new root file system. machine-files.ts has the keys and identities. */
 export function cleanTree(tree: Tree): void {
   const removeMatching = (directory: string, pattern: RegExp): void => {
     for (const name of tree.list(directory)) if (pattern.test(name)) tree.remove(`${directory}/${name}`);
   };
-  removeMatching("/etc/ssh", /^ssh_host_/);
   removeMatching("/etc", /-$/);
   removeMatching("/var/lib/dpkg", /-old$/);
   removeMatching("/var/cache/debconf", /-old$/);
@@ -13,13 +12,18 @@ export function cleanTree(tree: Tree): void {
   // Any of these may be a link to a directory whose contents must stay.
   for (const directory of ["/run", "/tmp", "/var/tmp"])
     if (tree.linkTarget(directory) === undefined) removeMatching(directory, /^/);
-  // Many services fail to start without their log directory.
-  if (tree.linkTarget("/var/log") === undefined)
-    for (const file of tree.filesBelow("/var/log")) tree.remove(file);
-
   // Without this file, systemd would treat each boot as the first, and enable every service by its preset.
   tree.write("/etc/machine-id", "", 0o444);
   tree.edit("/etc/shadow", (text) => text.replace(/^root:[^:]*:/m, "root:*:"));
+}
+
+/** Removes the logs and the machine ID that a build or a shell has written. */
+export function resetState(tree: Tree): void {
+  // Many services fail to start without their log directory.
+  if (tree.linkTarget("/var/log") === undefined)
+    for (const file of tree.filesBelow("/var/log")) tree.remove(file);
+  if (!tree.has("/etc/machine-id")) return;
+  tree.write("/etc/machine-id", "", 0o444);
   // These mark /etc and /var as up to date (ConditionNeedsUpdate= in systemd.unit(5)).
   for (const directory of ["/etc", "/var"]) tree.write(`${directory}/.updated`, "");
 }
@@ -28,14 +32,8 @@ const removed = [
   "/etc/resolv.conf",
   "/etc/hostname",
   "/etc/nologin",
-  "/etc/.pwd.lock",
-  "/var/lib/dbus/machine-id",
-  "/var/lib/systemd/random-seed",
-  "/var/lib/systemd/credential.secret",
-  "/var/lib/NetworkManager/secret_key",
   "/var/lib/apt/lists",
   "/var/cache/apt",
-  "/var/cache/ldconfig/aux-cache",
   "/var/log/journal",
   // With these files, systemd would behave as in a container, or relabel all files.
   "/.dockerenv",

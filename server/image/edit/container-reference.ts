@@ -4,7 +4,7 @@ import { parseReference } from "../../model/image-reference.ts";
 /** A container image that a definition builds on. */
 export type ContainerReference =
   | { kind: "registry"; repository: string; tag?: string; digest?: string }
-  | { kind: "layout"; directory: string; tag: string };
+  | { kind: "layout"; directory: string; tag?: string | undefined };
 
 const registryPattern =
   /^docker:\/\/(?<repository>(?:[\w.-]+(?::\d+)?\/)?[a-z0-9][a-z0-9._/-]*)(?::(?<tag>\w[\w.-]*))?(?:@(?<digest>sha256:[0-9a-f]{64}))?$/;
@@ -20,7 +20,7 @@ export function parseContainerReference(text: string): ContainerReference | unde
       ...(digest === undefined ? {} : { digest }),
     };
   }
-  const [, directory, layoutTag = "latest"] = /^oci:([^:]+)(?::([\w.-]+))?$/.exec(text) ?? [];
+  const [, directory, layoutTag] = /^oci:([^:]+)(?::([\w./:@+-]+))?$/.exec(text) ?? [];
   return directory === undefined ? undefined : { kind: "layout", directory, tag: layoutTag };
 }
 
@@ -34,6 +34,6 @@ export function baseError(text: string): string | undefined {
 export function resolveBase(text: string, directory: string): string {
   const reference = parseContainerReference(text);
   return reference?.kind === "layout"
-    ? `oci:${path.resolve(directory, reference.directory)}:${reference.tag}`
+    ? `oci:${path.resolve(directory, reference.directory)}${reference.tag === undefined ? "" : `:${reference.tag}`}`
     : text;
 }

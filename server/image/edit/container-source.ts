@@ -1,26 +1,32 @@
 import { createHash } from "node:crypto";
 import { execa } from "execa";
 import { AppError, errnoOf, notInstalled } from "../../lib/errors.ts";
+import type { ImageArchitecture } from "../../model/image-architecture.ts";
 import type { ContainerReference } from "./container-reference.ts";
 import { lastWords } from "../failure.ts";
-import { taggedDigest } from "../oci-layout.ts";
+import { selectImage } from "../saved-images.ts";
 import { type ImportSource, parseSource } from "../unpack.ts";
 
 /** A container image with the digest that its tag had. `description` is the reference with that digest. */
 export type ResolvedContainer = { source: ImportSource; description: string };
 
 /** Resolves the image in an OCI layout. @throws AppError "not-found" */
-export function resolveLayout({ directory, tag }: { directory: string; tag: string }): ResolvedContainer {
-  const text = `oci:${directory}:${tag}`;
-  return { source: parseSource(text), description: `${text}@${taggedDigest(directory, tag)}` };
+export function resolveLayout(
+  { directory, tag }: Extract<ContainerReference, { kind: "layout" }>,
+  architecture: ImageArchitecture,
+): ResolvedContainer {
+  const source = parseSource(tag === undefined ? `oci:${directory}` : `oci:${directory}:${tag}`);
+  const { id } = selectImage({ format: "oci", directory }, { origin: directory, name: tag, architecture });
+  return { source, description: `oci:${directory}${tag === undefined ? "" : `:${tag}`}@${id}` };
 }
 
 /** Resolves a container image. A registry's image is then pulled by its digest, so that a tag that moves meanwhile changes nothing. */
 export async function resolveContainer(
   reference: ContainerReference,
+  architecture: ImageArchitecture,
   signal: AbortSignal,
 ): Promise<ResolvedContainer> {
-  if (reference.kind === "layout") return resolveLayout(reference);
+  if (reference.kind === "layout") return resolveLayout(reference, architecture);
   const repository = `docker://${reference.repository}`;
   const tagged = reference.tag === undefined ? repository : `${repository}:${reference.tag}`;
   const digest = reference.digest ?? (await registryDigest(tagged, signal));

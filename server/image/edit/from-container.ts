@@ -5,6 +5,7 @@ import { AppError } from "../../lib/errors.ts";
 import { systemNotes } from "../../model/image-system.ts";
 import { imageDefinitions } from "../../paths.ts";
 import { adaptTree, lenderName } from "../adapt/adapt.ts";
+import { removeMachineFiles } from "../adapt/machine-files.ts";
 import { type BuildOptions, type BuildResult, buildVersion } from "../build.ts";
 import { checkPackageManager } from "./check-base.ts";
 import type { ContainerReference } from "./container-reference.ts";
@@ -30,10 +31,7 @@ export type ContainerBuild = {
   additions: Manifest["additions"];
 };
 
-export type ContainerOptions = Omit<BuildOptions, "definitionDirectory"> & {
-  /** Receives a sentence for each property of the new version that an administrator would not expect. */
-  onNote?: (note: string) => void;
-};
+export type ContainerOptions = Omit<BuildOptions, "definitionDirectory">;
 
 /** Increases when the same inputs produce a different image than before. */
 const builderVersion = 1;
@@ -62,11 +60,13 @@ export async function buildFromContainer(
     // Until the build ends, the tree contains the keys that packages generate.
     chmodSync(workspace, 0o700);
     onProgress({ phase: `unpacking ${definition.from}`, percent: 0 });
-    const { source, description } = await resolveContainer(container, signal);
-    await unpack({ source, workspace, root, architecture, signal });
+    const { source, description } = await resolveContainer(container, architecture, signal);
+    notes.push(...(await unpack({ source, workspace, root, architecture, signal })));
     checkPackageManager({ root, reference: definition.from }, definition);
     const edit = { name, definition, baseName: name };
     await editTree(workspace, { ...edit, mode: "install" }, between(5, 70));
+    // This follows the installation, because the package manager may need a key of the source.
+    notes.push(...removeMachineFiles(new Tree(root), "source"));
     notes.push(...(await adaptTree(root, between(55, 80))));
     await editTree(workspace, { ...edit, mode: "customize" }, between(80, sealingFrom));
     if ((await containerBuildDigest(build, options)) !== inputsDigest) {
@@ -104,7 +104,7 @@ export async function containerBuildDigest(
   { architecture, nodeBinary }: Pick<BuildOptions, "architecture" | "nodeBinary">,
 ): Promise<string> {
   const { directory, ...fields } = definition;
-  const layout = container.kind === "layout" ? resolveLayout(container).description : "";
+  const layout = container.kind === "layout" ? resolveLayout(container, architecture).description : "";
   const node = await inspectNodeBinary(nodeBinary, architecture);
   return createHash("sha256")
     .update(

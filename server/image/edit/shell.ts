@@ -39,6 +39,7 @@ export async function shellImage(given: ShellOptions): Promise<ImageVersion | un
       { ...options, name: image.name },
       {
         description: `shell in ${image.name}@${image.version}`,
+        isCustomized: true,
         inherited: {
           kernelArguments: [...image.kernelArguments],
           ...(additions === undefined ? {} : { additions }),
@@ -92,6 +93,7 @@ export async function shellImage(given: ShellOptions): Promise<ImageVersion | un
             );
           }
           if (!(await options.confirm())) throw declined;
+          return [];
         },
       },
     );

@@ -6,11 +6,14 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import express from "express";
-import { taggedDigest } from "../../../server/image/oci-layout.ts";
+import { selectImage } from "../../../server/image/saved-images.ts";
 import { manifestOf } from "../../../server/image/versions.ts";
 import { writeFiles } from "../../support/apt-repository.ts";
 import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
 import { privateStore } from "../../support/private-store.ts";
+
+const taggedDigest = (directory: string, name: string): string =>
+  selectImage({ format: "oci", directory }, { origin: directory, name }).id;
 
 // The container image stands in for Ubuntu's. It is a minimal Debian 12 with apt and deb822 sources, and without a kernel or systemd.
 

@@ -11,6 +11,7 @@ import {
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { writeFiles } from "../../support/apt-repository.ts";
+import { expectSuccess } from "../../support/boot-lab.ts";
 import { privateStore } from "../../support/private-store.ts";
 
 const images = await privateStore("busybox");
@@ -77,4 +78,13 @@ test("packages are refused for a base without apt-get", async () => {
   assert.equal(exitCode, 2);
   assert.match(stderr, /has no apt-get/);
   assert.ok(!existsSync(join(images.store, "other")));
+});
+
+test("a shell in the BusyBox image keeps its changes, except for keys", { timeout: 600_000 }, async () => {
+  const script = "echo '# mine' >>/etc/inittab; mkdir /etc/munge; echo secret >/etc/munge/munge.key\n";
+  const { stderr } = expectSuccess(await images.run(["shell-image", "busybox", "--yes"], script), ["shell"]);
+  const root = join(images.store, "busybox/current/rootfs");
+  assert.match(readFileSync(join(root, "etc/inittab"), "utf8"), /^# mine$/m);
+  assert.match(stderr, /note: removed keys .*: \/etc\/munge\/munge\.key$/m);
+  assert.deepEqual(readdirSync(join(root, "etc/munge")), []);
 });

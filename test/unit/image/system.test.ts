@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { test } from "node:test";
-import { cleanTree, removeContainerUser } from "../../../server/image/adapt/clean-tree.ts";
+import { cleanTree, removeContainerUser, resetState } from "../../../server/image/adapt/clean-tree.ts";
 import { selectUnits } from "../../../server/image/adapt/node-units.ts";
 import { connectOverlay, systemOf } from "../../../server/image/adapt/system.ts";
 import { isEnabled, isMasked, maskUnit } from "../../../server/image/adapt/units.ts";
@@ -75,19 +75,14 @@ test("sshd and chrony are made to read the overlay's files, once", (t) => {
   assert.equal(statSync(tree.file("/usr/libexec/openssh/ssh-keysign") ?? "").mode & 0o7777, 0o4555);
 });
 
-test("keys, identities and the marks of a container are removed", (t) => {
+test("logs, the machine ID and the marks of a container are removed", (t) => {
   const tree = fakeSystem(t);
-  const gone = [
-    "/etc/ssh/ssh_host_rsa_key",
-    "/etc/shadow-",
-    "/.dockerenv",
-    "/run/nologin",
-    "/var/log/munge/log",
-  ];
+  const gone = ["/etc/shadow-", "/.dockerenv", "/run/nologin", "/var/log/munge/log"];
   for (const file of [...gone, "/etc/machine-id", "/srv/data"]) tree.write(file, "x");
   tree.write("/etc/shadow", "root:$6$hash:1::\nada:$6$hers:1::\n");
   tree.link("/var/tmp", "/srv");
   cleanTree(tree);
+  resetState(tree);
   assert.deepEqual(
     gone.filter((file) => tree.has(file)),
     [],

@@ -33,7 +33,7 @@ describe("sources of imports", () => {
     assert.equal(parseSource(path.join(place, "a.tar")).kind, "tar");
     const layout = path.join(place, "layout");
     assert.deepEqual(parseSource(`oci:${layout}:v1`), { kind: "oci", path: layout, tag: "v1" });
-    assert.deepEqual(parseSource(`oci:${layout}`), { kind: "oci", path: layout, tag: "latest" });
+    assert.deepEqual(parseSource(`oci:${layout}`), { kind: "oci", path: layout, tag: undefined });
     assert.deepEqual(parseSource("docker://r/x:1"), { kind: "registry", reference: "docker://r/x:1" });
     for (const wrong of ["/nowhere/at/all", `oci:${place}:v1`, "docker:", "-x"])
       assert.throws(() => parseSource(wrong), AppError, wrong);

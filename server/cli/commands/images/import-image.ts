@@ -9,13 +9,13 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "import a node image from a directory, tar archive or container image",
-  description: `Imports a root file system that was built elsewhere as a new image version, and tags it. The source is a directory, a tar archive (optionally .gz, .zst or .xz), an OCI layout (oci:DIRECTORY:TAG) or an image in a registry (docker://REPOSITORY:TAG). Container images are downloaded with skopeo and unpacked with umoci.
+  description: `Imports a root file system that was built elsewhere as a new image version, and tags it. The source is a directory, a tar archive (optionally .gz, .zst or .xz), an image in a registry (docker://REPOSITORY:TAG), or an archive or directory that podman, Docker or skopeo has saved. To select one of several saved images, write oci:DIRECTORY:NAME, oci-archive:FILE:NAME or docker-archive:FILE:NAME. Container images are downloaded with skopeo and unpacked with umoci.
 
 The source needs one kernel with its modules, systemd with udev, and the GNU C library 2.28 or later. Anything missing is listed, with the package that has it. The image boots its own kernel with Provision's initrd, which comes from the image debian-13; that image is built first if necessary. The agent is added, and so are an NFS client and disk tools if the source lacks them. Nodes boot with SELinux off.
 
 With --definition busybox, the source needs busybox and dropbear instead of a kernel and systemd, and the image uses the kernel of debian-13.
 
-Device files are not imported. Requires root. Ctrl-C cancels the import and removes the partial result.`,
+The source's network configuration, host identifiers and keys are removed. Device files and file systems that are mounted below a directory are left out. Notes name all of these. Requires root. Ctrl-C cancels the import and removes the partial result.`,
   examples: [
     ["sudo provision import-image rocky /srv/rocky-root", "import a directory"],
     [
@@ -58,21 +58,26 @@ export function addImportImage(program: Command, context: CliContext): void {
     if (run.options.dryRun === true) {
       const { parseSource } = await import("../../../image/unpack.ts");
       const parsed = parseSource(source);
-      if (run.options.json === true) run.json({ dryRun: true, source: parsed });
+      const shown = parsed.kind === "oci" ? { ...parsed, tag: parsed.tag ?? "latest" } : parsed;
+      if (run.options.json === true) run.json({ dryRun: true, source: shown });
       else run.terminal.out(`would import ${name} from ${source} (${parsed.kind})`);
       return;
     }
     const { importImage } = await import("../../../image/import.ts");
     const notes: string[] = [];
     const onNote = (note: string) => notes.push(note);
+    const printNotes = (): void => notes.forEach((note) => run.terminal.err(`provision: note: ${note}`));
     const { version } = await createVersion(run, { ...settings, verb: "import", name }, async (controls) => ({
       version: await importImage({ ...settings, ...controls, name, source, onNote }),
-    }));
+    })).catch((error: unknown) => {
+      printNotes();
+      throw error;
+    });
     if (run.options.json === true) run.json({ version, notes });
     else {
       const { name: image, version: made, bytes } = version;
       run.terminal.out(`imported ${image}@${made} (${formatBytes(bytes)}) and tagged it ${settings.tag}`);
-      for (const note of notes) run.terminal.err(`provision: note: ${note}`);
+      printNotes();
     }
   });
 }

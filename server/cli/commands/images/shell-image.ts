@@ -2,7 +2,12 @@ import type { Command } from "commander";
 import { AppError } from "../../../lib/errors.ts";
 import { imageNameOf } from "../../../model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
+import {
+  addNodeImageFlags,
+  flagSettings,
+  type NodeImageFlags,
+  nodeImageSettings,
+} from "./node-image-flags.ts";
 import { createVersion } from "./new-version.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
@@ -32,7 +37,7 @@ The next build-image does not include changes made here. Make permanent changes 
   ],
 };
 
-type Options = NodeImageFlags & { definition: string; yes?: boolean };
+type Options = NodeImageFlags & { definition?: string; yes?: boolean };
 
 /** `provision shell-image` */
 export function addShellImage(program: Command, context: CliContext): void {
@@ -41,22 +46,25 @@ export function addShellImage(program: Command, context: CliContext): void {
     .option("--yes", "save the changes without asking for confirmation")
     .option(
       "--definition <name>",
-      "debian-13 for an image with a kernel and systemd, or busybox (default: debian-13)",
-      "debian-13",
+      "debian-13 for an image with a kernel and systemd, or busybox (default: detected from the image)",
     );
   addNodeImageFlags(command);
   act<Options>(command, text, "changes", context, async (run, reference = "") => {
     const { yes = false, dryRun = false, json = false } = run.options;
     const { terminal } = run;
-    const settings = nodeImageSettings(run, run.options.definition);
+    const { store } = flagSettings(run);
     const { createImageCatalog } = await import("../../../image/versions.ts");
-    const image = createImageCatalog(settings.store).find(reference, run.options.architecture);
+    const image = createImageCatalog(store).find(reference, run.options.architecture);
     if (image === undefined) {
       const which = run.options.architecture === undefined ? "" : ` for ${run.options.architecture}`;
-      throw new AppError("not-found", `image ${reference}${which} not found in ${settings.store}`, {
+      throw new AppError("not-found", `image ${reference}${which} not found in ${store}`, {
         hint: "provision list-images",
       });
     }
+    const { Tree } = await import("../../../image/foreign-tree.ts");
+    const { systemdOf } = await import("../../../image/adapt/tree-check.ts");
+    const detected = systemdOf(new Tree(image.root)) === undefined ? "busybox" : "debian-13";
+    const settings = nodeImageSettings(run, run.options.definition ?? detected);
     const full = `${image.name}@${image.version}`;
     if (dryRun) {
       if (json) run.json({ dryRun, version: image });
@@ -70,6 +78,7 @@ export function addShellImage(program: Command, context: CliContext): void {
     const options = {
       ...settings,
       image,
+      onNote: (note: string) => terminal.err(`provision: note: ${note}`),
       terminal: terminal.interactive,
       output: json && !terminal.interactive ? ("stderr" as const) : ("stdout" as const),
       confirm: async () =>
