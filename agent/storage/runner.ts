@@ -62,7 +62,7 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
       if (!ok) break;
       done.push(stepText(step));
       if (step.kind === "create") created.add(step.array);
-      if (step.kind === "mkfs") failed.delete(`mount ${step.target}`);
+      if (step.kind === "mkfs") for (const use of ["mount", "swapon"]) failed.delete(`${use} ${step.target}`);
     }
   }
 }

@@ -193,6 +193,23 @@ test("a swap area is reported as in use only if its own device is", async () => 
   );
 });
 
+test("a scratch swap area that cannot be enabled is made again, and then enabled", async () => {
+  const world = three();
+  const swap = { on: { disk: "one" }, type: "swap", options: [], scratch: true } as const;
+  const given = {
+    mark,
+    disks: { one: { serial: world.disks[0]!.serial } },
+    arrays: {},
+    filesystems: { swap },
+  };
+  await runStorage(parts(world, given).runner);
+  world.reboot();
+  let attempts = 0;
+  const failsOnce = (step: Step): boolean => step.kind === "swapon" && (attempts += 1) === 1;
+  const { done, refusals } = await runStorage(parts(world, given, failsOnce).runner);
+  assert.deepEqual([done, refusals], [["create swap for swap", "enable swap area swap"], []]);
+});
+
 test("long reasons are reported whole, and many of them do not exceed the size of a report", async () => {
   const outcome = await runStorage(parts(three(), config).runner);
   const refusal = { subject: "array safe", reason: `run: mdadm --assemble ${"/dev/sdaa1 ".repeat(100)}` };
