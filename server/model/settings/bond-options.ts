@@ -140,9 +140,12 @@ function listOf(
 
 /** Checks for conflicting options: ARP together with MII monitoring, and delays that the driver would round to a multiple of miimon. */
 function faultsBetween(settings: readonly BondSetting[]): ValidationError[] {
-  const number = (name: string): number =>
-    Number(settings.find((setting) => setting.name === name)?.value ?? 0);
-  const [miimon, arpInterval] = [number("miimon"), number("arp_interval")];
+  const given = (name: string): string | undefined =>
+    settings.find((setting) => setting.name === name)?.value.toString();
+  const number = (name: string): number => Number(given(name) ?? 0);
+  const arpInterval = number("arp_interval");
+  const miimon = Number(given("miimon") ?? (arpInterval > 0 ? 0 : defaultMiimon));
+  const miimonText = given("miimon") ?? `${defaultMiimon} by default`;
   const faults: ValidationError[] = [];
   if (miimon > 0 && arpInterval > 0)
     faults.push({
@@ -153,8 +156,9 @@ function faultsBetween(settings: readonly BondSetting[]): ValidationError[] {
     const delay = number(option);
     if (delay > 0 && arpInterval > 0)
       faults.push({ path: [option], message: "requires miimon and cannot be combined with arp_interval" });
+    else if (delay > 0 && miimon === 0) faults.push({ path: [option], message: "requires a miimon above 0" });
     else if (miimon > 0 && delay % miimon !== 0)
-      faults.push({ path: [option], message: `must be a multiple of miimon (${miimon})` });
+      faults.push({ path: [option], message: `must be a multiple of miimon (${miimonText})` });
   }
   return faults;
 }

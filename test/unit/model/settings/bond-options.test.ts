@@ -64,3 +64,13 @@ test("an option that the bond's mode does not support is an error", () => {
     assert.match(fault.message, /^is not supported in mode .*, only in /);
   }
 });
+
+test("a delay is checked against the miimon that the bond gets", () => {
+  const errors = (options: Record<string, number>): string[] =>
+    bondOptionFaults({ options }, ports).map(formatError);
+  assert.deepEqual(errors({ updelay: 150, downdelay: 200 }), [
+    "updelay: must be a multiple of miimon (100 by default)",
+  ]);
+  assert.deepEqual(errors({ downdelay: 200, miimon: 0 }), ["downdelay: requires a miimon above 0"]);
+  assert.deepEqual(errors({ updelay: 150, miimon: 50 }), []);
+});
