@@ -2,7 +2,7 @@ import { type ArrayReport, type NodeProblem, problemLimits } from "../../common/
 import { escapeControls } from "../../common/escape-controls.ts";
 import { builtInChecks, type HealthChecks, isEnabled, isOneOf } from "../../common/health-checks.ts";
 import { shorten } from "../../common/shorten.ts";
-import type { FailedCheck } from "../model/health.ts";
+import { checkBehind, type FailedCheck } from "../model/health.ts";
 import { crashCheck } from "../model/recovery.ts";
 import { arrayText } from "../model/storage-word.ts";
 
@@ -58,13 +58,17 @@ export function failedChecks(
 type Symptom = readonly [check: string, message: string];
 
 function symptomsOf({ problems, arrays, unmounted, isRequiredMount }: Evidence): Symptom[] {
-  const ofProblem = ({ kind, subject, message }: NodeProblem): Symptom[] => {
-    if (kind === "hardware") return [[subject, message]];
-    if (kind === "check") return isOneOf(builtInChecks, subject) ? [] : [[subject, message]];
-    if (kind === "clock") return [["clock", message]];
-    if (kind === "disk-space") return [["disk-space", `${subject} is ${message}`]];
-    if ((kind !== "mount" && kind !== "nfs") || !isRequiredMount(subject)) return [];
-    return [["mounts", `${subject} ${kind === "mount" ? notMounted : "cannot be accessed"}`]];
+  /** Returns undefined for a problem that does not fail its check. */
+  const textOf = ({ kind, subject, message }: NodeProblem): string | undefined => {
+    if (kind === "gpu" || (kind === "check" && isOneOf(builtInChecks, subject))) return undefined;
+    if (kind === "disk-space") return `${subject} is ${message}`;
+    if (kind !== "mount" && kind !== "nfs") return message;
+    if (!isRequiredMount(subject)) return undefined;
+    return `${subject} ${kind === "mount" ? notMounted : "cannot be accessed"}`;
+  };
+  const ofProblem = (problem: NodeProblem): Symptom[] => {
+    const [check, text] = [checkBehind(problem), textOf(problem)];
+    return check === undefined || text === undefined ? [] : [[check, text]];
   };
   return [
     ...problems.flatMap(ofProblem),

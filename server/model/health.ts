@@ -16,10 +16,11 @@ export type HardwareSummary = {
 /** The hardware that a node is expected to have, and the hardware that it reported last. */
 export type HardwareRecord = { expected: HardwareSummary; reported: HardwareSummary };
 
-/** Returns the health check that has found a problem, or undefined for one that is reported without a check, such as a missing mount. */
+/** Returns the health check that a problem belongs to, or undefined for one that has no check, such as a failed unit. */
 export function checkBehind({ kind, subject }: NodeProblem): string | undefined {
   if (kind === "hardware" || kind === "check") return subject;
   if (kind === "clock" || kind === "disk-space") return kind;
+  if (kind === "mount" || kind === "nfs") return "mounts";
   return kind === "gpu" ? "gpus" : undefined;
 }
 

@@ -1,10 +1,11 @@
 import { problemText } from "../../../common/contract.ts";
-import { settingsOfCheck, siteCheckDefaults } from "../../../common/health-checks.ts";
+import { isEnabled, settingsOfCheck, siteCheckDefaults } from "../../../common/health-checks.ts";
 import { type Clock, onClockStep } from "../../lib/clock.ts";
 import type { RecordedEvent } from "../../model/boot-record.ts";
 import { checkBehind } from "../../model/health.ts";
 import type { ClusterNode } from "../../model/node.ts";
 import { type Phase, stepIndex } from "../../model/phase.ts";
+import { crashCheck } from "../../model/recovery.ts";
 import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../model/rollout.ts";
 import { effectiveSettings } from "../../model/settings/effective.ts";
 import { storageFindings } from "../../model/storage-word.ts";
@@ -132,14 +133,17 @@ export class NodeHealth {
 
   /** Returns a node's problems by their subjects, such as `unit x.service`, because the messages differ from boot to boot. */
   #problemsOf(node: ClusterNode): Map<string, string> {
-    const { tracker, storage, nodeChecks } = this.#deps;
+    const { tracker, storage, nodeChecks, directory } = this.#deps;
     const status = tracker.statusOf(node);
     // A check that only reports must not stop a rollout either. In the configuration of an earlier release, all built-in ones do that.
-    const problems = status.problems.filter((problem) => {
-      const check = checkBehind(problem);
-      return check === undefined || nodeChecks.drains(node, check);
-    });
-    const disks = storage.stateOf(node.id);
+    const { healthChecks } = effectiveSettings(node, directory);
+    const counts = (check: string | undefined): boolean =>
+      check === undefined ||
+      check === crashCheck ||
+      (isEnabled(healthChecks, check) && nodeChecks.drains(node, check));
+    const problems = status.problems.filter((problem) => counts(checkBehind(problem)));
+    const state = storage.stateOf(node.id);
+    const disks = state === undefined || counts("arrays") ? state : { ...state, arrays: [] };
     const texts = [...(disks === undefined ? [] : storageFindings(disks)), ...linkTroubles(status)];
     return new Map([
       ...texts.map((text) => [text.replaceAll(/\d+ ?%/g, ""), text] as const),

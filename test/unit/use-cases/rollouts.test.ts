@@ -157,6 +157,23 @@ test("a health check that does not drain does not stop a rollout", async (t) => 
   assert.deepEqual(head.ordered(), ["n2"]);
 });
 
+for (const drain of [false, true]) {
+  for (const check of ["mounts", "arrays"]) {
+    test(`the check ${check} ${drain ? "stops a rollout if it drains" : "stops no rollout if it only reports"}`, async (t) => {
+      const head = await rack(t);
+      await head.inventory.setNodes({ range: "all", settings: [`healthChecks.${check}.drain=${drain}`] });
+      await head.start(1);
+      const array = { name: "data", level: 5, state: "degraded", working: 2, devices: 3 };
+      if (check === "arrays")
+        t.mock.method(head.core.storage, "stateOf", () => ({ arrays: [array], refusals: [] }));
+      const problems =
+        check === "mounts" ? [{ kind: "mount", subject: "/shared", message: "not mounted" }] : [];
+      await head.boot("n1", problems, rolloutLimits.problemMs + 1);
+      assert.equal(head.rollout().failure?.why.subject, drain ? "n1" : undefined);
+    });
+  }
+}
+
 test("a problem that the previous agent could not see does not stop a rollout", async (t) => {
   const head = await rack(t);
   const problem = { kind: "gpu", subject: "0000:3b:00.0", message: "has no driver" };
