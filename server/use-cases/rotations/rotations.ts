@@ -132,12 +132,21 @@ export class RotationUseCases {
     return nodeIds;
   }
 
-  /** Returns the running rotation of a secret. @throws AppError("conflict") if it is for other nodes */
+  /** Returns the running rotation of a secret. @throws AppError("conflict") if it is for other nodes, or too late to join */
   #sameRotation(secret: RotatedSecret, nodeIds: readonly number[]): Rotation | undefined {
     const rotation = this.#running().find((each) => each.secret === secret);
-    if (rotation === undefined || new Set(nodeIds).isSubsetOf(new Set(rotation.nodeIds))) return rotation;
-    throw new AppError("conflict", `the rotation of the host keys of ${rotation.range} has not finished`, {
-      hint: "provision rotate status",
+    if (rotation === undefined) return undefined;
+    const [wanted, rotating] = [new Set(nodeIds), new Set(rotation.nodeIds)];
+    const unfinished = `the rotation of the host keys of ${rotation.range} has not finished`;
+    if (!wanted.isSubsetOf(rotating))
+      throw new AppError("conflict", unfinished, { hint: "provision rotate status" });
+    // From the switch on, the nodes have their new keys, so a request for some of them is about those keys.
+    const hasFewer = rotation.nodeIds.some(
+      (id) => !wanted.has(id) && this.#deps.directory.byId(id) !== undefined,
+    );
+    if (!hasFewer || rotation.step === "announce") return rotation;
+    throw new AppError("conflict", `${unfinished}, and it is too late for it to make other keys`, {
+      hint: "finish it, if necessary with --force and its whole range, and then run this command again",
     });
   }
 

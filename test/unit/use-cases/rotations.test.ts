@@ -117,6 +117,26 @@ test("a node whose SSH server does not reload stalls the rotation, and force fin
   assert.equal(await summary("host-key"), "done retire pending:n1 off:n2");
 });
 
+test("a request for some of the nodes joins a rotation only before the switch", async (t) => {
+  const { boot, begin, pass, summary } = await rotationScene(t);
+  const n1 = await boot("n1");
+  n1.failing.add("sshd.service");
+  await begin({ secret: "host-key", range: "all" });
+  assert.equal((await begin({ secret: "host-key", range: "n1" })).continues, true);
+  for (const _ of [1, 2]) {
+    await pass();
+    await n1.sync();
+  }
+  await pass(stepLimits.stalledMs);
+  assert.match(await summary("host-key"), /^stalled switch/);
+  for (const force of [false, true])
+    await assert.rejects(
+      begin({ secret: "host-key", range: "n1", force }),
+      /too late for it to make other keys/,
+    );
+  assert.equal((await begin({ secret: "host-key", range: "all", force: true })).continues, true);
+});
+
 test("a node without systemd converts its new host key for Dropbear", async (t) => {
   const { boot, begin, pass } = await rotationScene(t);
   const n1 = await boot("n1");

@@ -95,8 +95,12 @@ function addSecret(rotate: Command, secret: RotatedSecret, context: CliContext):
       const start = await renameFields({ range: "RANGE" }, () =>
         head.call("POST /api/v1/rotations", { secret, range, force, dryRun }),
       );
-      if (start.rotation === undefined || !wait) return start;
-      if (start.continues) run.terminal.err("this rotation is already running");
+      if (start.rotation === undefined) return start;
+      if (start.continues)
+        run.terminal.err(
+          "this rotation is already running; to replace its new secret too, run this command again after it has ended",
+        );
+      if (!wait) return start;
       return { ...start, rotation: await follow(run, head, start.rotation) };
     });
     const { rotation } = result;
