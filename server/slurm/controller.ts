@@ -12,6 +12,7 @@ import { fatalError } from "./daemon-errors.ts";
 import { makeDirectory, replaceReadable } from "./files.ts";
 import { furtherFiles, type LastGood } from "./last-good.ts";
 import type { SlurmLayout } from "./layout.ts";
+import { checkMunged } from "./probes.ts";
 import { prepareQueue } from "./queue.ts";
 import { sandboxedDaemon } from "./sandbox.ts";
 import { contentOf } from "./site.ts";
@@ -76,7 +77,8 @@ export function controllerProgram({
       run("scontrol", "ping").catch((cause: unknown) => {
         throw new Error("scontrol ping failed", { cause });
       }),
-    limits: { startMs: Infinity, stopMs: 30_000 },
+    checkHealth: () => checkMunged(layout.sockets),
+    limits: { startMs: Infinity, hangMs: 60_000, stopMs: 30_000 },
     digest: controllerDigest,
     explainExit: (output) => fatalError(output)?.replaceAll(controllerState, layout.queue),
   };

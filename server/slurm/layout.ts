@@ -46,6 +46,8 @@ export type AccountingLayout = {
   dump: string;
   /** The directory of MariaDB's socket. Only root can enter it. */
   sockets: string;
+  /** The directory of the socket of slurmdbd's own munged. Only root can enter it. */
+  mungeSockets: string;
   /** The directory of slurmdbd's configuration and key, which only root can enter. */
   settings: string;
 };
@@ -82,6 +84,7 @@ export function slurmLayout({
       dumps: dirname(dump),
       dump,
       sockets: join(runtime, "mariadb"),
+      mungeSockets: join(runtime, "slurmdbd-munge"),
       settings: join(state, "slurmdbd"),
     },
   };

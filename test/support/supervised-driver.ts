@@ -24,6 +24,7 @@ import { chronyProgram } from "../../server/ntp/chrony.ts";
 import type { Program } from "../../server/os/program.ts";
 import { machine, Supervisor } from "../../server/os/supervisor.ts";
 import { pause } from "../../server/os/timers.ts";
+import { slurmdbdProgram } from "../../server/slurm/accounting/slurmdbd.ts";
 import { slurmRunner } from "../../server/slurm/client.ts";
 import { controllerProgram, writeAccounts } from "../../server/slurm/controller.ts";
 import { slurmLayout } from "../../server/slurm/layout.ts";
@@ -46,6 +47,7 @@ const address = text as Ipv4;
 const foreignAddress = "192.0.2.1" as Ipv4;
 const searchPath = process.env["PATH"] ?? "";
 const timeoutMs = 2000;
+const mungeKey = Buffer.alloc(128, "key").toString("base64");
 const config = {
   address,
   networks: [{ subnet: { base: "10.77.9.0" as Ipv4, bits: 24 } }],
@@ -129,9 +131,16 @@ const declarations: Record<DriverSettings["name"], () => Promise<void>> = {
     };
     const run = slurmRoot === undefined ? pingStandIn : slurmRunner(layout, new AbortController().signal);
     writeAccounts(layout, image.root, noAccounts);
-    const mungeKey = Buffer.alloc(128, "key").toString("base64");
     const input = { image, conf, site: { conf: "", files: [] }, head, nodes: [node], mungeKey };
     return supervise(controllerProgram({ layout, run, onStart: () => undefined, searchPath, log }), input);
+  },
+  slurmdbd: () => {
+    const layout = slurmLayout(config);
+    const root = slurmStandIn(join(directory, "image"));
+    writeAccounts(layout, root, noAccounts);
+    mkdirSync(layout.accounting.sockets, { recursive: true });
+    const input = { root, mungeKey, site: isBroken ? "NoSuchKey=1" : "" };
+    return supervise(slurmdbdProgram({ layout, address, searchPath, log }), input);
   },
   agent: async () => {
     const registry = new Registry({

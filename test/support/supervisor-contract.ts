@@ -12,7 +12,10 @@ import { until } from "./until.ts";
 
 type Expectations = {
   port: number;
+  /** True if the health check tests the process that the supervisor starts. That of a sandbox only waits. */
   hasHealthCheck: boolean;
+  /** The processes in the program's sandbox whose failure the health check must notice. `listener` is the one that has the port. */
+  checked?: readonly ("munged" | "listener")[];
   /** The status message for the driver's broken configuration. */
   failure: RegExp;
   /** Present if the program outlives the head. Changes the state directory to what release 0.2.0 leaves. */
@@ -49,7 +52,14 @@ const programs = {
   slurm: {
     port: 6817,
     hasHealthCheck: false,
+    checked: ["munged"],
     failure: /slurmctld died .*Unable to process configuration file/,
+  },
+  slurmdbd: {
+    port: 6819,
+    hasHealthCheck: false,
+    checked: ["munged", "listener"],
+    failure: /slurmdbd died .*Unable to process configuration file/,
   },
   agent: { port: 7946, hasHealthCheck: false, failure: /agent died \(exit status 1: SyntaxError/ },
 } satisfies Record<string, Expectations>;
@@ -93,7 +103,7 @@ function startHead(namespace: string, settings: DriverSettings) {
 
 /** Runs the tests that every supervised program must pass, with its real declaration in a new network namespace. */
 export async function testSupervision(t: TestContext, name: ProgramName, slurmRoot?: string): Promise<void> {
-  const { port, hasHealthCheck, failure, toFormerRelease }: Expectations = programs[name];
+  const { port, hasHealthCheck, checked = [], failure, toFormerRelease }: Expectations = programs[name];
   const namespace = `provision-supervised-${name}-${process.pid}`;
   await run(["ip", "netns", "add", namespace]);
   t.after(async () => {
@@ -152,6 +162,19 @@ export async function testSupervision(t: TestContext, name: ProgramName, slurmRo
       signal("SIGSTOP");
       assert.match((await newProcessRuns()).lastExit?.description ?? "", /^stopped responding/);
     });
+  }
+
+  for (const which of checked) {
+    for (const mishap of which === "munged" ? ["SIGKILL", "SIGSTOP"] : ["SIGSTOP"]) {
+      await t.test(`is replaced when its ${which} gets ${mishap}`, async () => {
+        const filter = which === "munged" ? ["-x", "src", "*munge.socket.2"] : ["-t", `sport = :${port}`];
+        const listeners = await run(["ss", "-N", namespace, "-Hlnp", ...filter]);
+        process.kill(Number(/pid=(\d+)/.exec(listeners)?.[1] ?? assert.fail(listeners)), mishap);
+        const { lastExit } = await newProcessRuns();
+        const daemon = which === "munged" ? which : name;
+        assert.match(lastExit?.description ?? "", new RegExp(`^stopped responding: ${daemon}: `));
+      });
+    }
   }
 
   if (toFormerRelease === undefined) {

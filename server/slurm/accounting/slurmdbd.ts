@@ -1,6 +1,4 @@
 import { hash } from "node:crypto";
-import { once } from "node:events";
-import { connect } from "node:net";
 import { join } from "node:path";
 import type { Log } from "../../lib/log.ts";
 import { replaceFile } from "../../os/files.ts";
@@ -8,6 +6,7 @@ import type { Program } from "../../os/program.ts";
 import { isYes, parseConf } from "../conf-syntax.ts";
 import { fatalError } from "../daemon-errors.ts";
 import { makeDirectory } from "../files.ts";
+import { checkMunged, exchange } from "../probes.ts";
 import { type SandboxDeps, sandboxedDaemon } from "../sandbox.ts";
 import { databaseAccess } from "./mariadb.ts";
 
@@ -37,8 +36,7 @@ const archiveKeys = ["Events", "Jobs", "Resvs", "Steps", "Suspend", "TXN", "Usag
 );
 
 /** slurmdbd has a munged of its own, so that it works while the controller restarts. */
-const startScript = `mkdir /run/munge
-munged --force --key-file=${settingsDirectory}/munge.key --pid-file=/run/munged.pid --seed-file=/run/munged.seed --log-file=/run/munged.log
+const startScript = `munged --force --key-file=${settingsDirectory}/munge.key --pid-file=/run/munged.pid --seed-file=/run/munged.seed --log-file=/run/munged.log
 exec slurmdbd -D`;
 
 /** @throws if the site sets a key that only Provision may set, or asks for archive files */
@@ -62,11 +60,13 @@ export function slurmdbdConf(site: string): string {
 /** Declares slurmdbd for the supervisor. Call `writeAccounts` first, because it shares the controller's users. */
 export function slurmdbdProgram(deps: SandboxDeps & { address: string; log: Log }): Program<SlurmdbdInput> {
   const { layout, address, log } = deps;
-  const { settings, sockets, siteConf } = layout.accounting;
+  const { settings, sockets, mungeSockets, siteConf } = layout.accounting;
   return {
     name: "slurmdbd",
     command: ({ root, mungeKey, site }) => {
       makeDirectory(settings, 0o700);
+      makeDirectory(layout.runtime, 0o755);
+      makeDirectory(mungeSockets, 0o700);
       replaceFile(join(settings, "munge.key"), Buffer.from(mungeKey, "base64"), { mode: 0o600 });
       replaceFile(join(settings, "slurmdbd.conf"), slurmdbdConf(site), { mode: 0o600 });
       const sandbox = {
@@ -74,6 +74,7 @@ export function slurmdbdProgram(deps: SandboxDeps & { address: string; log: Log 
         hostname: address,
         mounts: {
           "/etc": layout.etc,
+          "/run/munge": mungeSockets,
           [settingsDirectory]: settings,
           [databaseAccess.socketDirectory]: sockets,
         },
@@ -87,14 +88,13 @@ export function slurmdbdProgram(deps: SandboxDeps & { address: string; log: Log 
       const onLine = (line: string): void => log.info({ program: "slurmdbd" }, line);
       return { ...sandboxedDaemon(deps, sandbox, startScript), onLine };
     },
-    checkStart: async () => {
-      const connection = connect(port, address);
-      await once(connection, "connect", { signal: AbortSignal.timeout(5000) }).finally(() =>
-        connection.destroy(),
-      );
+    checkHealth: async () => {
+      // The kernel accepts connections for a frozen process too, but only slurmdbd itself can close one.
+      await exchange("slurmdbd", { host: address, port });
+      await checkMunged(mungeSockets);
     },
     // slurmdbd listens only after it has converted the tables of an earlier release, which must not be interrupted.
-    limits: { startMs: Infinity },
+    limits: { startMs: Infinity, hangMs: 60_000 },
     digest: (input) => hash("sha256", JSON.stringify(input)),
     explainExit: (output) => fatalError(output)?.replaceAll(`${settingsDirectory}/slurmdbd.conf`, siteConf),
   };
