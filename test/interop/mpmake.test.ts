@@ -125,6 +125,12 @@ describe("mpmake", { timeout: 120_000 }, () => {
     assert.equal(jobs.length, 0);
   });
 
+  it("distributes the recipes with -p, because make runs them too", async () => {
+    const result = await make(`all: a b c d\na b c d:\n\t@${told}\n`, ["-p"]);
+    assert.match(result.stdout, /^all: a b c d$/m);
+    assert.ok(["a", "b", "c", "d"].map(where).includes("away"));
+  });
+
   it("runs in parallel below a make that was given variables, however long they are", async () => {
     const long = "x".repeat(10_000);
     const makefile = `outer:\n\t@${mpmake} all\nall: a b c d\n\t@echo $(CC) $(LONG)\na b c d:\n\t@${told}\n`;

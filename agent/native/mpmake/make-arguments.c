@@ -26,7 +26,7 @@ static bool is_long(const char *word, const char *name) {
 }
 
 static void read_long(struct make_arguments *found, const char *word) {
-  static const char *const passive[] = {"--just-print", "--dry-run", "--recon", "--question", "--touch", "--version", "--help", "--print-data-base"};
+  static const char *const passive[] = {"--just-print", "--dry-run", "--recon", "--question", "--touch", "--version", "--help"};
   for (size_t i = 0; i < sizeof passive / sizeof *passive; i++)
     if (is_long(word, passive[i])) found->passive = true;
   if (is_long(word, "--silent") || is_long(word, "--quiet")) found->silent = true;
@@ -45,7 +45,7 @@ static bool read_short(struct make_arguments *found, const char *word, const cha
       c += digits;
       continue;
     }
-    if (strchr("nqtvhp", *c) != NULL) found->passive = true;
+    if (strchr("nqtvh", *c) != NULL) found->passive = true;
     if (*c == 's') found->silent = true;
     *to++ = *c;
     if (strchr(with_argument, *c) != NULL || *c == 'O') {

@@ -8,7 +8,7 @@ struct make_arguments {
   char **words;  /* make's arguments without -j; words[0] is reserved for the program; has space to append one argument and NULL */
   int count;
   unsigned jobs; /* value of -j; 0 if -j is absent or has no number */
-  bool passive;  /* make runs no recipes (-n, -q, -t, -v, -h) or prints its database (-p); nothing is distributed */
+  bool passive;  /* make runs no recipes (-n, -q, -t, -v, -h), so nothing is distributed */
   bool silent;
 };
 
