@@ -9,6 +9,8 @@ export type NfsProgramDeps = {
   backend: NfsBackend;
   /** The directories that must be served. */
   paths: readonly string[];
+  /** Returns the mount points of root files, which must be served too. */
+  roots?: () => readonly string[];
   probe: Probe;
   directory: string;
   searchPath: string;
@@ -23,6 +25,7 @@ export function recordFile(directory: string): string {
 /** Declares the NFS server for the supervisor. Nodes have their roots on it, so it outlives a head that is killed. */
 export function nfsProgram(deps: NfsProgramDeps): Program {
   const { backend, probe, directory, searchPath, endsWithHead = false } = deps;
+  let earlierRoots: readonly string[] = [];
   return {
     name: "the NFS server",
     command: async () => {
@@ -33,7 +36,13 @@ export function nfsProgram(deps: NfsProgramDeps): Program {
       const result = await probe.alive();
       if (!result.ok) throw new Error(result.message);
     },
-    maintain: () => restoreExports(deps),
+    maintain: () => {
+      // A root that has just been mounted may not be exported yet.
+      const roots = deps.roots?.() ?? [];
+      const settled = roots.filter((root) => earlierRoots.includes(root));
+      earlierRoots = roots;
+      return restoreExports({ ...deps, paths: [...deps.paths, ...settled] });
+    },
     digest: () => backend.digest,
     outlivesHead: { record: recordFile(directory), logFile: backend.logFile, endsWithHead },
     release: backend.release,

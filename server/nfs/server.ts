@@ -140,7 +140,16 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       if (wasKernel && backend !== kernel) await kernel.withdraw();
       const paths = exports.directories.map((each) => each.path);
       const supervisor = new Supervisor(
-        nfsProgram({ backend, paths, probe, directory, searchPath, log, endsWithHead: isMember }),
+        nfsProgram({
+          backend,
+          paths,
+          roots: () => clients().roots ?? [],
+          probe,
+          directory,
+          searchPath,
+          log,
+          endsWithHead: isMember,
+        }),
         log,
       );
       running = { supervisor, backend: backend.name };
@@ -172,23 +181,28 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     },
     status: () => {
       const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
-      const message =
-        status.message ??
-        updates?.problem() ??
-        kernel.problem?.() ??
-        omitted ??
-        roots?.mounts.problem() ??
-        recorderProblem(recorder);
+      // The first three can have one cause. Each of the others lasts, and must not hide another.
+      const problems = [
+        status.message ?? updates?.problem() ?? kernel.problem?.(),
+        omitted,
+        roots?.mounts.problem(),
+        recorderProblem(recorder),
+      ].filter((problem) => problem !== undefined);
       return {
         ...status,
         ...(running === undefined ? {} : { backend: running.backend }),
-        ...(message === undefined ? {} : { message }),
+        ...(problems.length === 0 ? {} : { message: problems.join("; ") }),
         unconfined: running?.backend === "ganesha" && isUnconfined(status, exports, directory),
         exports: exports.directories.map(({ path, access }) => ({ path, access })),
       };
     },
     checkExports: () =>
-      Promise.all(exports.directories.map(async ({ path }) => ({ path, ...(await probe.serves(path)) }))),
+      Promise.all(
+        [...exports.directories.map(({ path }) => path), ...(clients().roots ?? [])].map(async (path) => ({
+          path,
+          ...(await probe.serves(path)),
+        })),
+      ),
   };
 }
 

@@ -75,6 +75,7 @@ test("versions are exported and released while the server runs, and the others k
   const [kept, passing, last] = [copyOf("c", "1"), copyOf("c", "2"), copyOf("c", "3")];
   const head = await startHead("c", { roots: [kept] });
   const handle = await handleOf(head, exported(kept));
+  assert.deepEqual((await head.ask<object[]>("check")).at(-1), { path: mountPointOf(kept), ok: true });
   const handles = new Map<RootFile, string>();
   for (const root of [passing, last, passing]) {
     await head.ask(`roots ${JSON.stringify([kept, root])}`);

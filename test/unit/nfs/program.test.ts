@@ -33,3 +33,23 @@ test("an export that cannot be restored is reported", async () => {
     `${problem}; restoring the export failed: disk full`,
   );
 });
+
+test("a root file that is mounted but not served is reported, once it has had time to be exported", async () => {
+  const root = "/run/provision-roots/debian-13@1";
+  const { maintain: check } = nfsProgram({
+    backend: { repair: async () => undefined } as NfsBackend,
+    paths: ["/images"],
+    roots: () => [root],
+    probe: {
+      alive: async () => ({ ok: true }),
+      serves: async (path) => (path === root ? { ok: false, message: "NFS4ERR_NOENT" } : { ok: true }),
+    },
+    directory: "",
+    searchPath: "",
+    log: silentLog,
+  });
+  assert.deepEqual(
+    [await check?.(), await check?.()],
+    [undefined, `export ${root} is unavailable: NFS4ERR_NOENT`],
+  );
+});
