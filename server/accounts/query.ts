@@ -1,4 +1,4 @@
-import { execa } from "execa";
+import { execa } from "../os/execa.ts";
 import { pinnedNode, workerEntryPoints } from "../paths.ts";
 
 /** A directory server that does not respond must not block its service for ever. */

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { execa } from "execa";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { grub, grubModuleDirectory } from "../model/arch.ts";
+import { execa } from "../os/execa.ts";
 import { replaceWithAsync } from "../os/files.ts";
 
 /** The images that grub-mkimage can build from Debian's GRUB modules. */

@@ -1,7 +1,7 @@
-import { execaSync } from "execa";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import { formatSubnet } from "../lib/ipv4.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
+import { execaSync } from "../os/execa.ts";
 import type { Config } from "./config.ts";
 
 /** The network interfaces of this machine, against which a configuration is checked. */

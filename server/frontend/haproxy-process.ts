@@ -1,8 +1,8 @@
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { execa } from "execa";
 import { followLog } from "../os/child.ts";
+import { execa } from "../os/execa.ts";
 import { readOrEmpty, replaceFile } from "../os/files.ts";
 import { endGroup, findProgram, identify, isRunning, type ProcessIdentity } from "../os/processes.ts";
 import type { Program } from "../os/program.ts";

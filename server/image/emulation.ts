@@ -1,8 +1,8 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import path from "node:path";
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import { architectureNames, hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { execa } from "../os/execa.ts";
 import { emulationScript } from "../paths.ts";
 import { findProgram } from "../os/processes.ts";
 import { programArchitecture } from "./node-binary.ts";

@@ -8,11 +8,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { ImageSystem } from "../model/image-system.ts";
 import type { ImageVersion } from "../model/image.ts";
+import { execa } from "../os/execa.ts";
 import { Tree } from "./foreign-tree.ts";
 import { assembleInitrd, commonInitrdPlace } from "./initrd/initrd.ts";
 import { installKernel, type Kernel, onlyKernel } from "./initrd/kernel.ts";

@@ -1,7 +1,8 @@
 import { constants, cpSync, copyFileSync, existsSync, mkdirSync } from "node:fs";
 import path from "node:path";
-import { execa, type Options } from "execa";
+import type { Options } from "execa";
 import { shellQuoted } from "../lib/shell-quote.ts";
+import { execa } from "../os/execa.ts";
 import type { Command } from "../os/processes.ts";
 import { insideImageScript } from "../paths.ts";
 import { architectureOfTree, emulationPrefix } from "./emulation.ts";

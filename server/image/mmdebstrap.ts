@@ -1,9 +1,9 @@
 import { type WriteStream, createWriteStream } from "node:fs";
 import path from "node:path";
-import { execa } from "execa";
 import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { execa } from "../os/execa.ts";
 import { signalGroup } from "../os/processes.ts";
 import { commonImageFiles } from "../paths.ts";
 import { type ImageDefinition, customizeScript } from "./definition.ts";

@@ -1,11 +1,11 @@
 import { closeSync, openSync, readSync } from "node:fs";
-import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
 import {
   architectureNames,
   type ImageArchitecture,
   imageArchitectures,
 } from "../model/image-architecture.ts";
+import { execa } from "../os/execa.ts";
 import { fileDigest } from "./inputs.ts";
 import type { NodePackage } from "./node-download.ts";
 

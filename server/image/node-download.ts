@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { chmod, mkdir, mkdtempDisposable, rename } from "node:fs/promises";
 import path from "node:path";
-import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
+import { execa } from "../os/execa.ts";
 import { pinnedNode } from "../paths.ts";
 import { findProgram } from "../os/processes.ts";
 import { fileDigest } from "./inputs.ts";

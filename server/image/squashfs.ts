@@ -1,5 +1,5 @@
-import { execa } from "execa";
 import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
+import { execa } from "../os/execa.ts";
 import { lastWords } from "./failure.ts";
 
 export type SquashfsJob = {

@@ -9,9 +9,9 @@ import {
   statSync,
 } from "node:fs";
 import path from "node:path";
-import { execa } from "execa";
 import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { execa } from "../os/execa.ts";
 import { lastWords } from "./failure.ts";
 import { pathsText } from "./foreign-tree.ts";
 import {

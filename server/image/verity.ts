@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
-import { execa } from "execa";
 import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import { type RootVerity, verityBlockBytes } from "../model/root-verity.ts";
+import { execa } from "../os/execa.ts";
 
 /** Returns the options of veritysetup(8) for the layout that the initrd expects (provision-root.sh). Without a salt, builds are reproducible. */
 function layout(dataBytes: number): string[] {

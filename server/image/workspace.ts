@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync, readdirSync, rmSync, statfsSync } from "node:fs";
 import path from "node:path";
-import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
+import { execa } from "../os/execa.ts";
 import { readOrEmpty } from "../os/files.ts";
 import { parseProcessStat } from "../os/processes.ts";
 import { checkOffer } from "./offer.ts";

@@ -1,4 +1,4 @@
-import { execaSync } from "execa";
+import { execaSync } from "../os/execa.ts";
 import type { FileState } from "./files.ts";
 
 /** Describes how `file`, whose state is `current`, differs from what Provision wrote. `path` is its name in the text. */

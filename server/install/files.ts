@@ -11,8 +11,8 @@ import {
   symlinkSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { execaSync } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
+import { execaSync } from "../os/execa.ts";
 import { createFile, flushSync, type Owner, replaceWith } from "../os/files.ts";
 
 // File operations that leave either the old or the new state after a crash. Paths are those of this machine.

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
+import { execa } from "../os/execa.ts";
 import { findProgram } from "../os/processes.ts";
 import { copyFile, moveFile, removeFile } from "./files.ts";
 import type { GroupEntry } from "./manifest.ts";

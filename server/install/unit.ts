@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import { mountedRoots } from "../nfs/root-mounts.ts";
+import { execa } from "../os/execa.ts";
 import { readState, removeFile, writeState } from "./files.ts";
 import { localUnit, packagedUnit, unitName } from "./head-layout.ts";
 import type { Session } from "./session.ts";

@@ -1,6 +1,6 @@
 import { accessSync, constants, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { execa } from "execa";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { execa } from "../os/execa.ts";
 import { type Accelerator, virtBoard } from "./qemu.ts";
 
 export type Acceleration = { accelerator: Accelerator; reason: string };

@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from "node:fs";
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import type { NodeResponse } from "../model/responses/nodes.ts";
+import { execa } from "../os/execa.ts";
 import type { ConnectHead } from "./head.ts";
 import { inNamespace } from "../system/namespace.ts";
 import { type LabPaths, labPaths } from "./paths.ts";

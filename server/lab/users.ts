@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
+import { execa } from "../os/execa.ts";
 import { inNamespace } from "../system/namespace.ts";
 import { withMount } from "./accounts.ts";
 import type { ConnectHead, LabHead } from "./head.ts";

@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
-import { execa } from "execa";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { execa } from "../os/execa.ts";
 import { readOrEmpty } from "../os/files.ts";
 import { blocksByDefault, natTable, parseForwardChains, parseTable, type TableState } from "./ruleset.ts";
 

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { execa } from "execa";
+import { execa } from "../os/execa.ts";
 import { sharedLibc } from "./libc.ts";
 
 const solSocket = 1;

@@ -1,4 +1,4 @@
-import { execa, execaSync } from "execa";
+import { execa, execaSync } from "../os/execa.ts";
 
 /** A UDP socket that is bound to the wildcard address. */
 export type UdpListener = {

@@ -1,4 +1,4 @@
-import { execa } from "execa";
+import { execa } from "../os/execa.ts";
 import type { Command } from "../os/processes.ts";
 
 /**

@@ -1,8 +1,8 @@
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
+import { execa } from "../os/execa.ts";
 import { replaceFile, replaceWithAsync } from "../os/files.ts";
 import { prebuiltHandleSigner, templateDirectory } from "../paths.ts";
 import type { NfsExports } from "./exports.ts";

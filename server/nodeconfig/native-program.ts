@@ -3,9 +3,9 @@ import { copyFile, mkdir, mkdtempDisposable, readdir, readFile, rm, symlink } fr
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
-import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { execa } from "../os/execa.ts";
 import { replaceWithAsync } from "../os/files.ts";
 import { nativeSources, prebuiltNativeProgram } from "../paths.ts";
 import { crossCompiler, missingCrossPackages } from "../system/cross-compiler.ts";

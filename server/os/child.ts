@@ -4,9 +4,9 @@ import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { execa } from "execa";
 import { z } from "zod";
 import { AppError, orUndefined } from "../lib/errors.ts";
+import { execa } from "./execa.ts";
 import { readJson, replaceFile, rotateLog } from "./files.ts";
 import {
   endGroup,

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { createWriteStream, existsSync, readdirSync, statSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { execa } from "execa";
 import { AppError, messageOf, notInstalled, orUndefined } from "../lib/errors.ts";
+import { execa } from "./execa.ts";
 import { readOrEmpty } from "./files.ts";
 
 /** Identifies a process by PID and start time, because PIDs are reused. */

@@ -1,7 +1,7 @@
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import type { ConsoleLink } from "../model/power.ts";
 import type { Bmc } from "../model/settings/bmc.ts";
+import { execa } from "../os/execa.ts";
 import { signalGroup } from "../os/processes.ts";
 import { quoted } from "./failures.ts";
 
@@ -30,6 +30,8 @@ export async function runProgram({ file, args, env }: Program, signal: AbortSign
   signal.throwIfAborted();
   if (child.pid === undefined)
     throw new AppError("environment", `cannot start ${file}: ${result.code ?? "unknown error"}`);
+  if (result.isMaxBuffer)
+    return { ok: false, output: "", errors: `the program printed more than ${maxOutputBytes / 1024} KiB` };
   const errors = result.stderr.trim() || `exit status ${result.exitCode ?? result.signal}`;
   return { ok: !result.failed, output: result.stdout, errors };
 }

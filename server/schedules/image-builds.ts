@@ -1,4 +1,3 @@
-import { execa } from "execa";
 import pLimit from "p-limit";
 import type { Config } from "../config/config.ts";
 import { findAll } from "../image/versions.ts";
@@ -6,6 +5,7 @@ import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageCatalog } from "../model/image.ts";
+import { execa } from "../os/execa.ts";
 import { provisionCommand } from "../paths.ts";
 import { type CronSchedule, scheduleCron } from "./cron.ts";
 import type { ActionUseCases } from "../use-cases/actions.ts";

@@ -1,6 +1,6 @@
 import { networkInterfaces } from "node:os";
-import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
+import { execa } from "../os/execa.ts";
 
 /** Lets further requests for addresses come in before ip(8) is started for all of them. */
 const gatherMs = 5;

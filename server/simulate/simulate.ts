@@ -1,6 +1,5 @@
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { execa } from "execa";
 import { foldNames } from "../../common/fold-names.ts";
 import type { Config } from "../config/config.ts";
 import { AppError } from "../lib/errors.ts";
@@ -10,6 +9,7 @@ import type { EventResponse } from "../model/responses/events.ts";
 import type { StatusResponse } from "../model/responses/head.ts";
 import type { NodeResponse } from "../model/responses/nodes.ts";
 import type { ImageCatalog } from "../model/image.ts";
+import { execa } from "../os/execa.ts";
 import { pinnedNode, workerEntryPoints } from "../paths.ts";
 import { inNamespace } from "../system/namespace.ts";
 import { readProcessUse, resetPeak } from "./process-cost.ts";

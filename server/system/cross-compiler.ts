@@ -1,6 +1,6 @@
 import { isAbsolute } from "node:path";
-import { execa } from "execa";
 import { architectureNames, hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { execa } from "../os/execa.ts";
 import { prebuiltNativeProgram } from "../paths.ts";
 
 /** Returns the name of the C compiler for another architecture than this machine's. */

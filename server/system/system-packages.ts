@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { parseEnv } from "node:util";
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
+import { execa } from "../os/execa.ts";
 import { packageInstallScript } from "../paths.ts";
 import { findProgram } from "../os/processes.ts";
 import type { Requirement } from "./requirements.ts";

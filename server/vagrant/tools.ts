@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
+import { execa } from "../os/execa.ts";
 import { findProgram } from "../os/processes.ts";
 
 export type ToolContext = {

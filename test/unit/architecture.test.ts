@@ -465,6 +465,11 @@ test("the shared mechanisms that CONTRIBUTING.md lists are not written again", (
       use: "pLimit(1) or serial()",
       home: "agent/lib/serial.ts",
     },
+    {
+      pattern: /import \{[^}]*\bexeca(?:Sync)?\b[^}]*\} from "execa"|import\("execa"\)/,
+      use: "server/os/execa.ts",
+      home: "server/os/execa.ts",
+    },
     { pattern: /instanceof Error \? \w+\.message : String\(/, use: "messageOf", home: "common/errors.ts" },
   ];
   const violations = sources.flatMap(({ file, code }) =>

@@ -4,12 +4,12 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { execa } from "execa";
 import { formatBytes } from "../../../common/sizes.ts";
 import { type Manifest, versionFiles } from "../../image/manifest.ts";
 import { removeVersions } from "../../image/removal.ts";
 import { AppError } from "../../lib/errors.ts";
 import { isImageName, isVersionName } from "../../model/image-reference.ts";
+import { execa } from "../../os/execa.ts";
 import { flush } from "../../os/files.ts";
 import { run } from "../../os/processes.ts";
 

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { execa } from "execa";
 import { AppError, errnoOf, notInstalled } from "../../lib/errors.ts";
 import type { ImageArchitecture } from "../../model/image-architecture.ts";
+import { execa } from "../../os/execa.ts";
 import type { ContainerReference } from "./container-reference.ts";
 import { lastWords } from "../failure.ts";
 import { selectImage } from "../saved-images.ts";

@@ -1,6 +1,7 @@
 import { gunzipSync, zstdDecompressSync } from "node:zlib";
-import { execaSync } from "execa";
+import { ExecaSyncError } from "execa";
 import { AppError, errnoOf, messageOf, notInstalled } from "../../lib/errors.ts";
+import { execaSync } from "../../os/execa.ts";
 
 /** Returns the contents of a file that may be compressed with gzip, zstd or xz. `name` is used in error messages. */
 export function decompressed(bytes: Buffer, name: string): Buffer {
@@ -14,11 +15,16 @@ export function decompressed(bytes: Buffer, name: string): Buffer {
       encoding: "buffer",
       stripFinalNewline: false,
     });
-    return Buffer.from(stdout);
+    return Buffer.from(stdout.buffer, stdout.byteOffset, stdout.length);
   } catch (error) {
     if (errnoOf(error) === "ENOENT") throw notInstalled("xz", "xz-utils");
-    throw new AppError("invalid", `cannot decompress ${name} in the image: ${messageOf(error)}`, {
-      cause: error,
-    });
+    // The message of execa's error quotes the whole output.
+    const isFromXz = error instanceof ExecaSyncError;
+    const reason = isFromXz
+      ? Buffer.from(error.stderr ?? "")
+          .toString()
+          .trim() || error.shortMessage
+      : messageOf(error);
+    throw new AppError("invalid", `cannot decompress ${name} in the image: ${reason}`);
   }
 }

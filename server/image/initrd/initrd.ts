@@ -1,11 +1,11 @@
 import { mkdirSync, mkdtempDisposableSync } from "node:fs";
 import path from "node:path";
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
-import { execa } from "execa";
 import { type CpioEntry, newcArchive } from "../../lib/cpio.ts";
 import { AppError, errnoOf, notInstalled } from "../../lib/errors.ts";
 import type { Log } from "../../lib/log.ts";
 import type { ImageArchitecture } from "../../model/image-architecture.ts";
+import { execa } from "../../os/execa.ts";
 import { decompressed } from "./compression.ts";
 import { Tree } from "../foreign-tree.ts";
 import {

@@ -34,7 +34,7 @@ export function addMigrate(program: Command, context: CliContext): void {
     .argument("[node]", "node to move it to");
   act(command, text, "changes", context, async (run, job = "", node?: string) => {
     const { json, dryRun } = run.options;
-    const { execa } = await import("execa");
+    const { execa } = await import("../../../os/execa.ts");
     const socket = context.env["PROVISION_AGENT_SOCKET"] || join(dirname(run.config().socket), "agent.sock");
     const flags = [...(json === true ? ["--json"] : []), ...(dryRun === true ? ["--dry-run"] : [])];
     const argv = ["--migrate", ...flags, "--", job, ...(node === undefined ? [] : [node])];

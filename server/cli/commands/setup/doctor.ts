@@ -142,7 +142,7 @@ async function nfsOf(config: Config, searchPath: string): Promise<HeadFacts["nfs
 
 /** Runs a program for findServers. A non-zero exit status is not an error. */
 async function runProgram({ file, args }: { file: string; args: readonly string[] }) {
-  const { execa } = await import("execa");
+  const { execa } = await import("../../../os/execa.ts");
   const { exitCode, all } = await execa(file, args, { reject: false, all: true, stdin: "ignore" });
   return { exitCode: exitCode ?? 127, output: all };
 }
