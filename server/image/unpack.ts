@@ -115,7 +115,7 @@ export async function unpack(job: Unpacking): Promise<string[]> {
   ];
 }
 
-/** Every boot creates the contents of these directories anew. */
+/** Every boot recreates the contents of these directories. */
 const volatile = /^\/(?:dev|proc|sys|run|tmp)(?:\/|$)/;
 
 /** Copies one file system, and returns the mount points and subvolumes whose contents it has left out. */

@@ -175,7 +175,13 @@ function matches(tree: Tree, pattern: string): string[] {
     return ["/root", "/home/*"].flatMap((home) => matches(tree, pattern.replace("~", home)));
   let places = [""];
   for (const part of pattern.split("/").slice(1)) {
-    const name = new RegExp(`^${part.split("*").map(RegExp.escape).join(".*")}$`, "s");
+    const name = new RegExp(
+      `^${part
+        .split("*")
+        .map((text) => RegExp.escape(text))
+        .join(".*")}$`,
+      "s",
+    );
     places = places.flatMap((directory) =>
       tree.list(`${directory}/`).flatMap((each) => (name.test(each) ? [`${directory}/${each}`] : [])),
     );

@@ -46,15 +46,20 @@ test(
   "an OCI image of a node's root becomes the image that it was made of, with all NIC drivers in its initrd",
   { timeout: 300_000 },
   async () => {
+    const machineFiles = ["/etc/hostid", "/etc/krb5.keytab", "/etc/systemd/network/10-eth0.network"];
+    const content = join(place, "content");
+    writeFileSync(content, "of one machine\n");
     for (const words of [
       ["init", "--layout", layout],
       ["new", "--image", `${layout}:v1`],
       ["insert", "--image", `${layout}:v1`, join(built, "rootfs"), "/"],
+      ...machineFiles.map((file) => ["insert", "--image", `${layout}:v1`, content, file]),
     ])
       await execa("umoci", words);
     const imported = await provision(["import-image", "theirs", `oci:${layout}:v1`, "--json"]);
     const version = versionOf(expectSuccess(imported, ["import-image"]));
     assert.deepEqual([version.current, version.source], [true, `oci:${layout}:v1`]);
+    for (const file of machineFiles) assert.ok(JSON.parse(imported.stdout).notes.join().includes(file), file);
     const [ours, theirs] = [await readInitrd(join(built, "initrd.img")), await readInitrd(version.initrd)];
     assert.ok(theirs.microcode.equals(ours.microcode));
     assert.deepEqual(theirs.files, ours.files);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { remainingSecrets, removeMachineFiles } from "../../../server/image/adapt/machine-files.ts";
 import { emptyTree } from "../../support/fake-system.ts";
 
-const key = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" }).toString();
+const key = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
 
 const generated = [
   "/etc/ssh/ssh_host_rsa_key",
@@ -51,7 +51,7 @@ test("every version loses what packages generate, and keeps what its definition 
   assert.deepEqual(tree.filesBelow("/"), configured.toSorted());
 });
 
-test("Debian's iSCSI initiator is told to generate a name", (t) => {
+test("Debian's iSCSI initiator is set to generate a name", (t) => {
   const tree = emptyTree(t);
   tree.write("/etc/debian_version", "13.0\n");
   tree.write("/etc/iscsi/initiatorname.iscsi", "InitiatorName=iqn.1993-08.org.debian:01:0f\n");
