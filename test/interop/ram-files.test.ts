@@ -4,6 +4,8 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { tmpfsStore } from "../../agent/limits/ram-stores.ts";
+import { limitFiles } from "../../server/nodeconfig/limits.ts";
+import { createTemplates } from "../../server/template/engine.ts";
 
 /** Mounts a tmpfs of 4 MiB. */
 function scene(t: TestContext, inodes = 100) {
@@ -103,4 +105,19 @@ test("System V objects count by their memory or their number, and are removed", 
     [2001, 64_000 / 2 ** 17, 0],
     [2001, 0.5, 0],
   ]);
+});
+
+test("systemd-tmpfiles spares the old files of a user who has a process, and removes those of others", () => {
+  const templates = createTemplates(join(import.meta.dirname, "../../templates/node"), "templates/node");
+  const [limits] = limitFiles(templates, { settings: {}, recovery: { limits: true, reboot: false } });
+  // A test cannot set the other times of a file, so the rule considers only the time of access.
+  const script = `mount -t tmpfs tmpfs /tmp; mount -t tmpfs tmpfs /var/tmp; cd /var/tmp; cat >limits; sh limits $PWD
+    echo 'q /tmp 1777 root root aA:10d' >tmp.conf
+    for uid in 2001 2002; do mkdir /tmp/$uid; touch -d '11 days ago' /tmp/$uid/.old; chown -R $uid /tmp/$uid; done
+    mkfifo -m 666 started; setpriv --reuid 2001 sh -c 'echo >started; exec sleep infinity' & read -r _ <started
+    sh limits $(sed -n 's/^ExecStartPre=.* //p' systemd-tmpfiles-clean.service.d/*)
+    systemd-tmpfiles --clean $PWD/tmp.conf; find /tmp -type f`;
+  const isolated = ["--pid", "--fork", "--mount-proc", "sh", "-ec", script];
+  const output = execFileSync("unshare", isolated, { input: limits?.content, encoding: "utf8" });
+  assert.equal(output, "/tmp/2001/.old\n");
 });
