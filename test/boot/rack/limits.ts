@@ -55,6 +55,11 @@ export function testLimits(rack: BootLab): void {
     );
   });
 
+  test("terminals, whose memory counts for no user, cannot use up the reserve", async () => {
+    const most = Number(await on("n001", "cat /proc/sys/kernel/pty/max"));
+    assert.ok(most > 500 && most < 1000, `${most} terminals`);
+  });
+
   test("a job that allocates without end is killed alone, and says where and why", async () => {
     const before = await services();
     const killed = await mexec("sh", "-c", greedy.memory);
