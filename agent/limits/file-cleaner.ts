@@ -20,8 +20,8 @@ const fullShare = 0.9;
 const fullKeepSeconds = 30;
 const leastShare = { full: 0.01, otherwise: 0.1 };
 
-/** Looking through many files takes CPU time from jobs, so it may take at most this part of the time. */
-const searchShare = 0.01;
+/** Looking through many files takes CPU time from jobs, so it may take at most this part of the time. A full store is urgent. */
+const searchShare = { full: 0.25, otherwise: 0.01 };
 
 /** Removes what absent users have left in one store, so that it does not take the space or the memory of the next user. */
 export class FileCleaner {
@@ -29,7 +29,7 @@ export class FileCleaner {
   /** When each user was last seen with a process, or first seen with files. */
   readonly #seenAtMs = new Map<number, number>();
   #holdings: readonly Holding[] = [];
-  #search = { usedShare: 0, nextAtMs: -Infinity };
+  #search = { usedShare: 0, startMs: -Infinity, tookMs: 0 };
 
   constructor(deps: FileCleanerDeps) {
     this.#deps = deps;
@@ -45,7 +45,9 @@ export class FileCleaner {
       return;
     }
     const isFull = usedShare >= fullShare;
-    if (usedShare !== this.#search.usedShare && nowMs() >= this.#search.nextAtMs) await this.#findHoldings();
+    const { startMs, tookMs } = this.#search;
+    const maySearch = nowMs() >= startMs + tookMs / (isFull ? searchShare.full : searchShare.otherwise);
+    if (usedShare !== this.#search.usedShare && maySearch) await this.#findHoldings();
     for (const uid of presentUsers()) this.#seenAtMs.set(uid, nowMs());
     if (!this.#holdings.some((holding) => this.#isDue(holding, isFull))) return;
 
@@ -62,7 +64,7 @@ export class FileCleaner {
     const { store, nowMs } = this.#deps;
     const [startMs, usedShare] = [nowMs(), store.usedShare()];
     this.#holdings = (await store.holdings()).filter(({ uid }) => uid >= firstUser);
-    this.#search = { usedShare, nextAtMs: startMs + (nowMs() - startMs) / searchShare };
+    this.#search = { usedShare, startMs, tookMs: nowMs() - startMs };
     const holders = new Set(this.#holdings.map(({ uid }) => uid));
     for (const uid of this.#seenAtMs.keys()) if (!holders.has(uid)) this.#seenAtMs.delete(uid);
     for (const uid of holders) if (!this.#seenAtMs.has(uid)) this.#seenAtMs.set(uid, nowMs());

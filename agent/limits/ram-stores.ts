@@ -1,4 +1,4 @@
-import { constants, type StatsFs, statfsSync } from "node:fs";
+import { constants, type Stats, type StatsFs, statfsSync } from "node:fs";
 import { lstat, open, readdir } from "node:fs/promises";
 import { orUndefined } from "../../common/errors.ts";
 import { sum } from "../../common/sum.ts";
@@ -28,6 +28,8 @@ type Owned = { bytes: number; inodes: number; trees: Tree[]; hasMount: boolean }
 
 /** A path may have 4096 bytes. Beyond this length, the walk continues from a file descriptor, and it holds a limited number of those. */
 const deepPath = { bytes: 3800, descriptors: 64 };
+
+const entriesAtOnce = 64;
 
 /** Returns the store for a tmpfs. It counts as empty if another file system is mounted there, such as a disk. */
 export function tmpfsStore(directory: string): RamStore {
@@ -76,9 +78,7 @@ async function ownersIn(directory: string): Promise<Map<number, Owned>> {
     }
     const trees: Tree[] = [];
     let isWhole = holder !== 0;
-    for (const name of await readdir(parent, "buffer").catch(() => [])) {
-      const path = Buffer.concat([parent, Buffer.from("/"), name]);
-      const stats = await lstat(path).catch(() => undefined);
+    for await (const { path, stats } of entriesOf(parent)) {
       if (stats?.dev !== dev) {
         if (stats !== undefined) ownedBy(holder).hasMount = true;
         continue;
@@ -98,6 +98,18 @@ async function ownersIn(directory: string): Promise<Map<number, Owned>> {
   await visit(Buffer.from(directory), 0, true);
   owners.delete(0);
   return owners;
+}
+
+/** Examines many entries at once, because a turn of the event loop for each one would take most of the time. */
+async function* entriesOf(directory: Buffer): AsyncGenerator<{ path: Buffer; stats: Stats | undefined }> {
+  const names = await readdir(directory, "buffer").catch(() => []);
+  for (let start = 0; start < names.length; start += entriesAtOnce)
+    yield* await Promise.all(
+      names.slice(start, start + entriesAtOnce).map(async (name) => {
+        const path = Buffer.concat([directory, Buffer.from("/"), name]);
+        return { path, stats: await lstat(path).catch(() => undefined) };
+      }),
+    );
 }
 
 /** The programs run as the owner, so that a link that is swapped in meanwhile cannot lead them to another user's files. */

@@ -4,7 +4,7 @@ import { FileCleaner } from "../../../../agent/limits/file-cleaner.ts";
 import { ipcStores } from "../../../../agent/limits/ram-stores.ts";
 
 /** A store of 100 MiB, in which each user holds the given MiB. */
-function scene(held: Record<number, number>, { isRemovable = true } = {}) {
+function scene(held: Record<number, number>, { isRemovable = true, searchMs = 0 } = {}) {
   const sizes = new Map(Object.entries(held).map(([uid, size]) => [Number(uid), size]));
   const present = new Set<number>();
   const messages: string[] = [];
@@ -16,6 +16,7 @@ function scene(held: Record<number, number>, { isRemovable = true } = {}) {
       usedShare: () => [...sizes.values()].reduce((sum, size) => sum + size, 0) / 100,
       holdings: async () => {
         counts.searches += 1;
+        nowMs += searchMs;
         return [...sizes].map(([uid, size]) => ({
           uid,
           bytes: size * 2 ** 20,
@@ -79,6 +80,17 @@ it("does not search a file system that is nearly empty or unchanged", async () =
   sizes.set(1000, 50);
   await pass(600);
   assert.equal(counts.searches, 1);
+});
+
+it("searches again soon after a slow search if the file system has become full", async () => {
+  const { sizes, present, counts, pass } = scene({ 1000: 20 }, { searchMs: 60_000 });
+  present.add(1000);
+  await pass(5);
+  sizes.set(1001, 30);
+  await pass(600);
+  assert.equal(counts.searches, 1);
+  sizes.set(1001, 80);
+  assert.deepEqual(await pass(300), [1000]);
 });
 
 it("reports no removal that failed, and waits before the next attempt", async () => {
