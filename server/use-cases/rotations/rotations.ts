@@ -146,7 +146,7 @@ export class RotationUseCases {
     );
     if (!hasFewer || rotation.step === "announce") return rotation;
     throw new AppError("conflict", `${unfinished}, and it is too late for it to make other keys`, {
-      hint: "finish it, if necessary with --force and its whole range, and then run this command again",
+      hint: "let it finish or force it for its whole range, and then rotate these keys again",
     });
   }
 
