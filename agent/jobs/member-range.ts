@@ -34,15 +34,16 @@ export function namesInRange(text: string, live: readonly Member[], all: readonl
     });
   });
   const liveNames = new Set(live.map(({ name }) => name));
-  for (const name of names) if (!liveNames.has(name)) missing.add(name);
-  if (missing.size > 0) {
-    const listed = [...missing].slice(0, maxListed).join(", ");
-    throw new MemberRangeError(
-      `no available node matches ${listed}${missing.size > maxListed ? " and more" : ""}`,
-    );
-  }
+  if (missing.size > 0) throw new MemberRangeError(`no available node matches ${listOf([...missing])}`);
+  const down = names.filter((name) => !liveNames.has(name));
+  if (down.length > 0)
+    throw new MemberRangeError(`${listOf(down)} ${down.length === 1 ? "is" : "are"} down or unreachable`);
   if (names.length === 0) throw new MemberRangeError("the node range selects no nodes");
   return names;
+}
+
+function listOf(names: readonly string[]): string {
+  return `${names.slice(0, maxListed).join(", ")}${names.length > maxListed ? " and more" : ""}`;
 }
 
 function evaluate(text: string, resolve: OperandResolver): string[] {

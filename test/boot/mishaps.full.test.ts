@@ -29,7 +29,7 @@ const settings = ["silentSeconds=100", "bootSeconds=400", "crashes=20"];
 
 /** The errors with which a job may end. Each names what has happened to its node or to the head. */
 const namedCauses =
-  /^mexec: .*(?:n00\d(?: stopped responding| has rebooted| closed the connection| cannot be reached|: out of memory)|the connection to n00\d failed|no node can accept the job: n00\d|the local agent (?:stopped|is stopping)|no agent is running)/m;
+  /^mexec: .*(?:n00\d(?: stopped responding| is down or unreachable| has rebooted| closed the connection| cannot be reached|: out of memory)|the connection to n00\d failed|no node can accept the job: n00\d|the local agent (?:stopped|is stopping)|no agent is running)/m;
 
 type Outcome = { node: string; error?: string; isWrong?: true };
 
@@ -125,10 +125,7 @@ test(`the rack recovers from 30 mishaps by itself (seed ${testSeed})`, { timeout
   await Promise.all(workers);
   for (const [error, all] of Map.groupBy(outcomes, (each) => each.error?.replace(/n00\d/g, "NODE")))
     t.diagnostic(`${all.length} jobs: ${error ?? "right output"}`);
-  assert.deepEqual(
-    outcomes.filter(({ isWrong }) => isWrong),
-    [],
-  );
+  assert.deepEqual([...new Set(outcomes.filter(({ isWrong }) => isWrong).map(({ error }) => error))], []);
   for (const node of nodes) {
     assert.ok(
       outcomes.some((each) => each.node === node && each.error === undefined),

@@ -34,7 +34,7 @@ describe("a range of members", () => {
     assert.deepEqual(expand("n[002-004]!n003", ["n003"]), ["n002", "n004"]);
     assert.deepEqual(expand("all,!@even", even), ["n001", "n003"]);
     assert.deepEqual(expand("@even", ["n004"]), ["n002", "n012"]);
-    assert.throws(() => expand("n[002-004]", ["n003"]), { message: "no available node matches n003" });
+    assert.throws(() => expand("n[002-004]", ["n003"]), { message: "n003 is down or unreachable" });
     assert.throws(() => expand("n001,@even", even), { message: "no available node matches @even" });
   });
 
