@@ -36,7 +36,7 @@ Before=final.target
 
 [Service]
 Type=oneshot
-TimeoutStartSec=30
+TimeoutStartSec=120
 Environment=RESET_SECONDS=${resetSeconds}
 ExecStart=/bin/sh -c '/usr/lib/provision/mexec --watchdog release $$RESET_SECONDS || { \\
   /sbin/modprobe --first-time softdog soft_margin=$$RESET_SECONDS && cd /sys/class/watchdog && \\
