@@ -100,3 +100,14 @@ test("the initrd names the first damaged block of the root file that it opened l
     "the root file is damaged: metadata block 12 does not match its checksum",
   );
 });
+
+test("the root file gets a decompressor for each CPU where the kernel offers that choice", async () => {
+  const mountedWith = async (rejected: string): Promise<string> => {
+    const script = `. ${library}; modprobe() { :; }; getarg() { false; }
+      mount() { case $4 in *${rejected}*) return 32 ;; esac; echo "$4"; }
+      provision_open_root file /sysroot`;
+    return (await execa("sh", ["-c", script])).stdout;
+  };
+  assert.equal(await mountedWith("nothing"), "ro,loop,threads=percpu");
+  assert.equal(await mountedWith("threads="), "ro,loop");
+});

@@ -27,13 +27,19 @@ provision_root_bytes() {
     echo "$_total"
 }
 
+# provision_mount_squashfs OPTIONS SOURCE TARGET: Ubuntu's kernel decompresses on one CPU at a time unless the mount has `threads`.
+# Kernels that are built without this choice, such as Debian's, reject the option.
+provision_mount_squashfs() {
+    mount -t squashfs -o "$1,threads=percpu" "$2" "$3" 2>/dev/null || mount -t squashfs -o "$1" "$2" "$3"
+}
+
 # provision_open_root FILE TARGET [whole]: mounts the root file on TARGET. With `whole`, it first checks every block.
 # Returns 2 if the file is damaged, with the reason in $root_damage, and 1 after any other failure.
 provision_open_root() {
     modprobe -q -a loop squashfs dm-verity
     # The head omits the argument for a kernel without dm-verity.
     if ! _verity=$(getarg provision.verity=); then
-        mount -t squashfs -o ro,loop "$1" "$2" && return 0
+        provision_mount_squashfs ro,loop "$1" "$2" && return 0
         root_damage="the root file is damaged: it cannot be mounted"
         return 2
     fi
@@ -62,7 +68,7 @@ provision_open_root() {
     fi
 
     _device=/dev/mapper/provision-root
-    if { [ "${3-}" != whole ] || cat "$_device" >/dev/null; } && mount -t squashfs -o ro "$_device" "$2"; then
+    if { [ "${3-}" != whole ] || cat "$_device" >/dev/null; } && provision_mount_squashfs ro "$_device" "$2"; then
         # squashfs always reads a whole block of 128 KiB. With the default read-ahead, a page fault would also fetch a neighbouring one.
         echo 16 >"/sys/class/bdi/$(stat -L -c %Hr:%Lr "$_device")/read_ahead_kb"
         return 0
