@@ -28,7 +28,8 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "interfaces.NAME.mac": "The NIC's MAC address.",
   "interfaces.NAME.card":
     "`onboard`, `znyx` for the first four-port card, `znyx2` for the second, and so on.",
-  "interfaces.NAME.port": "The NIC's position on the card, counted from 1 in the order of PCI addresses.",
+  "interfaces.NAME.port":
+    "The NIC's position on the card, counted from 1 in the order of PCI addresses. With `pci`, the port of a card that has several at that address.",
   "interfaces.NAME.pci": "The NIC's PCI address, such as `0000:02:04.0`.",
   ...addressing("interfaces"),
 

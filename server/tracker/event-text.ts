@@ -105,10 +105,13 @@ export function queueText(before: number): string {
 const fallbackReport =
   /^the described network \((?<link>[^)]*)\).*? (?<seconds>\d+) s\b.*?(?=; network up on |$)/;
 
+/** Matches the message from describe-network.sh in the same directory. */
+const lateNicReport = /^the boot NIC did not appear[^;]*/;
+
 /** Explains the network fallback that an initrd message reports, or returns undefined if it reports none. */
 export function networkFallbackText(message: string): string | undefined {
   const found = fallbackReport.exec(message)?.groups;
-  if (found === undefined) return undefined;
+  if (found === undefined) return lateNicReport.exec(message)?.[0];
   return `the root file system was not reachable over ${found["link"]} within ${found["seconds"]} s, so this boot ignores the network settings and uses only the boot NIC`;
 }
 

@@ -85,7 +85,7 @@ function checkWay(name: string, { mac, card, port, pci }: Interface, report: Rep
   const path = ["interfaces", name];
   const ways = [
     ...(mac === undefined ? [] : ["mac"]),
-    ...(card === undefined && port === undefined ? [] : ["card and port"]),
+    ...(card === undefined && (port === undefined || pci !== undefined) ? [] : ["card and port"]),
     ...(pci === undefined ? [] : ["pci"]),
   ];
   if (ways.length === 0) report(path, "does not identify a NIC; set mac, or card and port, or pci");
@@ -93,7 +93,8 @@ function checkWay(name: string, { mac, card, port, pci }: Interface, report: Rep
     report(path, `identifies the NIC in ${ways.length} ways (${ways.join("; ")}); use only one`);
   if (card !== undefined && port === undefined)
     report(path, `sets card ${card} without port; set port to the number of the NIC on that card`);
-  if (card === undefined && port !== undefined) report([...path, "port"], "requires card to be set as well");
+  if (card === undefined && pci === undefined && port !== undefined)
+    report([...path, "port"], "requires card to be set as well, or pci on the same node or group");
 }
 
 function checkSamePort({ interfaces }: EffectiveSettings, report: Report): void {
@@ -101,7 +102,7 @@ function checkSamePort({ interfaces }: EffectiveSettings, report: Report): void 
   for (const [name, { mac, card, port, pci }] of entriesOf(interfaces)) {
     const words = [
       ...(mac === undefined ? [] : [mac.toLowerCase()]),
-      ...(pci === undefined ? [] : [pci]),
+      ...(pci === undefined ? [] : [port === undefined || port === 1 ? pci : `port ${port} of ${pci}`]),
       ...(card === undefined || port === undefined ? [] : [`port ${port} of ${card}`]),
     ];
     for (const word of words) {

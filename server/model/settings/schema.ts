@@ -113,7 +113,7 @@ const networkInterface = thing({
     /^(?:onboard|znyx(?:[2-9]|[1-9]\d+)?)$/,
     "onboard, znyx (the first four-port ZNYX card), znyx2 (the second), and so on",
   ).exactOptional(),
-  /** The number of the NIC on `card`, counted from 1 in the order of PCI addresses. */
+  /** The number of the NIC on `card`, counted from 1 in the order of PCI addresses, or its number at the address `pci`. */
   port: whole(1, 64, "a NIC number on the card").exactOptional(),
   /** Selects the NIC by PCI address, such as `0000:02:04.0`. */
   pci: pciAddress.exactOptional(),

@@ -138,7 +138,7 @@ function whereText(where: PortWhere): string {
       return `mac ${where.mac}`;
     }
     case "pci": {
-      return `pci ${where.address}`;
+      return `pci ${where.address}${where.port === undefined ? "" : ` ${where.port}`}`;
     }
     case "card": {
       return `card ${where.card} ${where.port}`;

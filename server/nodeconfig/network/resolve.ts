@@ -133,7 +133,11 @@ function whereOf({ mac, pci, card, port }: Interface): PortWhere | undefined {
   const parsed = mac === undefined ? undefined : parseMac(mac);
   if (parsed !== undefined) return { by: "mac", mac: parsed };
   if (pci !== undefined && /^[0-9a-f]{4,}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]$/i.test(pci))
-    return { by: "pci", address: pci.toLowerCase() };
+    return {
+      by: "pci",
+      address: pci.toLowerCase(),
+      ...(port !== undefined && isWhole(port, 1, 99) && { port }),
+    };
   if (card !== undefined && /^[a-z][a-z0-9]{0,30}$/.test(card) && port !== undefined && isWhole(port, 1, 99))
     return { by: "card", card, port };
   return undefined;

@@ -42,7 +42,7 @@ export type Link = {
 /** How a port is found among a node's: by its own address, by where it sits, or as the nth of a card. */
 export type PortWhere =
   | { by: "mac"; mac: Mac }
-  | { by: "pci"; address: string }
+  | { by: "pci"; address: string; port?: number }
   | { by: "card"; card: string; port: number };
 
 export type NetworkInput = {

@@ -5,7 +5,7 @@
 #
 # /provision/network/plan, a line each:
 #   mac MAC                        of the node, as the inventory has them
-#   port NAME card CARD NUMBER | port NAME pci ADDRESS | port NAME mac MAC
+#   port NAME card CARD NUMBER | port NAME pci ADDRESS [NUMBER] | port NAME mac MAC
 #   made LINK PORT…                a bond or a bridge, and the ports it is made of: it takes the MAC of one that the inventory knows
 #   stack PORT ROOT LINK…          when PORT has booted, ROOT carries the root; all of LINK have to be there
 . "${LIB:-/usr/lib}/provision-ports.sh"
@@ -14,6 +14,7 @@ RUN=${RUN:-/run}
 TMP=${TMP:-/tmp}
 net=$RUN/systemd/network
 boot_mac=$1
+tried=''
 
 words_of() { # what follows a word in the plan
     sed -n "s/^$1 //p" "$PLAN/plan"
@@ -30,17 +31,35 @@ load_drivers() {
             [ -e "$_virtio" ] && read -r _alias <"$_virtio" && modprobe -q -b "$_alias"
         done
     done
+    # The PCI driver of a ConnectX-3 only creates an auxiliary device, whose own driver creates the ports.
+    load_new_drivers auxiliary
 }
 
+# load_new_drivers BUS: loads the drivers that udev would load for the devices on a bus, or on all buses with `*`. It tries each alias once.
+load_new_drivers() {
+    # The devices of some buses, such as the auxiliary bus, have their alias only in uevent.
+    # shellcheck disable=SC2086
+    grep -hs '' "$SYS"/bus/$1/devices/*/modalias "$SYS"/bus/$1/devices/*/uevent \
+        | sed -n 's/^MODALIAS=//; /^[^=]*:/p' >"$TMP/provision-devices"
+    while read -r _alias; do
+        case $tried in *"|$_alias|"*) continue ;; esac
+        tried="$tried|$_alias|"
+        modprobe -q -b "$_alias"
+    done <"$TMP/provision-devices"
+    rm "$TMP/provision-devices"
+}
+
+# A NIC on USB or on a board's own bus appears only after the drivers of the buses and clocks above it, so each round goes one level deeper.
 wait_for_boot_port() {
     for _try in 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19; do
         provision_name_of "$boot_mac" >/dev/null && return
+        load_new_drivers '*'
         sleep 0.5
     done
-    return 1
+    provision_name_of "$boot_mac" >/dev/null
 }
 
-# The PCI address of a port of a card.
+# Prints the PCI address of a port of a card, followed by the port's number on that function unless it is the first.
 address_of_card() {
     echo "$cards" | while read -r _card _number _address; do
         [ "$_card $_number" = "$1 $2" ] && echo "$_address"
@@ -70,22 +89,36 @@ rename_port() { # FROM TO
     ip link set dev "$1" name "$2"
 }
 
+# name_pci_port NAME ADDRESS [NUMBER]: fails if there is no such port.
+name_pci_port() {
+    [ -n "${2-}" ] || return 1
+    _current=$(provision_name_at "$2" "${3-}")
+    if [ -n "$_current" ] && provision_has_several_ports "$2"; then
+        # All ports of a function have the same path.
+        read -r _mac <"$SYS/class/net/$_current/address"
+        write_link "$1" "PermanentMACAddress=$_mac"
+    elif [ -n "$_current" ] || [ -z "${3-}" ]; then
+        write_link "$1" "Path=*pci-$2"
+    else
+        return 1
+    fi
+    rename_port "$_current" "$1"
+    return 0
+}
+
 name_ports() {
     while read -r _name _by _what _number; do
         [ -n "$_by" ] || continue
         where="$_by $_what${_number:+ $_number}"
-        case $_by in
-            mac) write_link "$_name" "PermanentMACAddress=$_what" ;;
-            card) _what=$(address_of_card "$_what" "$_number") ;;
-        esac
         if [ "$_by" = mac ]; then
+            write_link "$_name" "PermanentMACAddress=$_what"
             rename_port "$(provision_name_of "$_what")" "$_name"
-        elif [ -n "$_what" ]; then
-            write_link "$_name" "Path=*pci-$_what"
-            rename_port "$(provision_name_at "$_what")" "$_name"
-        else
-            echo "provision: no NIC found for interface $_name ($where)"
+            continue
         fi
+        _place="$_what $_number"
+        [ "$_by" != card ] || _place=$(address_of_card "$_what" "$_number")
+        # shellcheck disable=SC2086
+        name_pci_port "$_name" $_place || echo "provision: no NIC found for interface $_name ($where)"
     done <<EOF
 $(words_of port)
 EOF
@@ -112,21 +145,26 @@ bring() { # LINK: its files, with an address that the head knows
 }
 
 mkdir -p "$net" "$RUN/provision"
+load_drivers
+wait_for_boot_port
 cards=$(provision_cards)
 # On a machine without a card, `znyx` still selects four on-board ports, as existing settings may expect.
 case $cards in
     *znyx*) ;;
     *) cards=$(echo "$cards" && provision_cards any-quad | grep ^znyx) ;;
 esac
-load_drivers
-wait_for_boot_port || echo "provision: no NIC with MAC address $boot_mac found; its driver may be missing from the initrd"
 name_ports
 if [ -e "$PLAN/60-provision-bond.rules" ]; then
     mkdir -p "$RUN/udev/rules.d"
     cp "$PLAN/60-provision-bond.rules" "$RUN/udev/rules.d/"
 fi
 
-boot_port=$(provision_name_of "$boot_mac") || exit 1
+if ! boot_port=$(provision_name_of "$boot_mac"); then
+    echo "provision: no NIC with MAC address $boot_mac found; its driver may be slow, or missing from the initrd"
+    # The head recognizes this message (server/tracker/event-text.ts).
+    echo "the boot NIC did not appear within 10 s, so this boot uses it without its network settings" >"$RUN/provision/network-fallback"
+    exit 1
+fi
 stack=$(words_of "stack $boot_port")
 [ -n "$stack" ] || exit 1
 root=${stack%% *}

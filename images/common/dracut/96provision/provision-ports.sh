@@ -4,15 +4,25 @@
 # A card is whatever ZNYX (subsystem vendor 110d) has put behind one bridge, or four identical functions behind one bridge that are not on the
 # mainboard: `znyx`, the next `znyx2`. All other Ethernet functions are `onboard`. Ports count from 1 in the order of PCI addresses, so neither
 # the order in which drivers are loaded nor the port that booted changes a name.
+#
+# Some functions have several ports, as on a ConnectX-3. Only their drivers reveal those, so they are numbered after all functions.
 SYS=${SYS:-/sys}
 
-# provision_cards [any-quad]: prints a line `CARD PORT ADDRESS` for every Ethernet function. With `any-quad`, four on-board ports count as a card too.
+# provision_cards [any-quad]: prints a line `CARD PORT ADDRESS` for every Ethernet function, and `CARD PORT ADDRESS NUMBER` for each
+# further port of a function. With `any-quad`, four on-board ports count as a card too.
 provision_cards() {
-    _nics='' _seen='' _ports='' _number=0 _builtin=''
+    _nics='' _further='' _seen='' _ports='' _number=0 _builtin=''
     for _dev in "$SYS"/bus/pci/devices/*; do
         read -r _class 2>/dev/null <"$_dev/class" || continue
-        case $_class in 0x0200*) ;; *) continue ;; esac
+        case $_class in 0x02* | 0x0c06*) ;; *) continue ;; esac
         [ -e "$_dev/physfn" ] && continue # a virtual function of another
+        # A card that can also run InfiniBand has another class, so all of its Ethernet ports are further ports.
+        case $_class in 0x0200*) _first=2 ;; *) _first=1 ;; esac
+        for _index in $(provision_ports_at "${_dev##*/}" | sed -n "$_first,\$s/ .*//p"); do
+            _further="$_further${_dev##*/} onboard $_index
+"
+        done
+        [ "$_first" = 2 ] || continue
         _bridge=$(readlink -f "$_dev") _bridge=${_bridge%/*} _key=onboard
         if read -r _class 2>/dev/null <"$_bridge/class" && [ "${_class#0x0604}" != "$_class" ]; then
             read -r _vendor <"$_dev/vendor"
@@ -27,7 +37,7 @@ provision_cards() {
     [ -n "$_builtin" ] || _builtin=$(provision_guess_onboard)
     [ "${1-}" = any-quad ] && _builtin=''
     # A here document and no pipe: the variables are wanted afterwards.
-    while read -r _address _key; do
+    while read -r _address _key _index; do
         [ -n "$_key" ] || continue
         if provision_is_card "$_key"; then
             case " $_seen " in
@@ -46,11 +56,11 @@ provision_cards() {
         _port=1
         case "$_ports" in *"|$_card "*) _port=${_ports##*"|$_card "} _port=$((${_port%%|*} + 1)) ;; esac
         _ports="$_ports|$_card $_port|"
-        echo "$_card $_port $_address"
+        echo "$_card $_port $_address${_index:+ $_index}"
     done <<EOF
-$_nics
+$_nics$_further
 EOF
-    unset _nics _seen _ports _builtin
+    unset _nics _further _seen _ports _builtin
 }
 
 # The firmware numbers the devices on the mainboard (ACPI _DSM or SMBIOS type 41). QEMU reports 0 for all others.
@@ -80,12 +90,25 @@ provision_is_card() {
     [ "$(printf %s "$_nics" | grep -c " $1\$")" = 4 ]
 }
 
-# The name that the port at a PCI address has now; fails while no driver has it.
-provision_name_at() {
+# provision_ports_at ADDRESS: prints `NUMBER NAME` for each Ethernet port of a PCI function, in order. NUMBER is the kernel's dev_port plus 1.
+provision_ports_at() {
     for _net in "$SYS/bus/pci/devices/$1"/net/* "$SYS/bus/pci/devices/$1"/virtio*/net/*; do
-        [ -e "$_net" ] && echo "${_net##*/}" && return
-    done
-    return 1
+        [ -e "$_net" ] || continue
+        read -r _type 2>/dev/null <"$_net/type" && [ "$_type" != 1 ] && continue
+        read -r _dev_port 2>/dev/null <"$_net/dev_port" || _dev_port=0
+        echo "$((_dev_port + 1)) ${_net##*/}"
+    done | awk '!($1 in names) { names[$1] = $2 } END { for (n = 1; n <= 64; n++) if (n in names) print n, names[n] }'
+}
+
+# provision_name_at ADDRESS [NUMBER]: prints the current name of that port of a PCI function, or of its first port.
+provision_name_at() {
+    provision_ports_at "$1" | sed -n "s/^${2:-[0-9]*} //p" | head -n 1
+}
+
+# The second port of a ConnectX-3 may be an InfiniBand port, which appears only after the initrd.
+provision_has_several_ports() {
+    set -- "$SYS/bus/pci/devices/$1" "$SYS/bus/pci/devices/$1"/net/*
+    [ "$#" -gt 2 ] || [ -e "$1/mlx4_port2" ]
 }
 
 # The name that the port with a MAC address has now: of hardware, not of what is made of it.

@@ -71,6 +71,13 @@ test("what is right has no faults", () => {
   );
 });
 
+test("port selects one of several NICs at a PCI address", () => {
+  const pci = "0000:03:00.0";
+  assert.deepEqual(faultsOf({ interfaces: { a: { pci }, b: { pci, port: 2 }, c: { pci, port: 1 } } }), [
+    `interfaces.c: refers to the same NIC as a: ${pci}`,
+  ]);
+});
+
 test("ports of bonds and bridges", () => {
   assert.deepEqual(
     faultsOf({

@@ -14,6 +14,7 @@ import { basename, dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 import type { PlacedFile } from "../../../../server/nodeconfig/network/files.ts";
+import { networkFallbackText } from "../../../../server/tracker/event-text.ts";
 import { render, sixPorts } from "./network-scene.ts";
 
 const scripts = join(import.meta.dirname, "../../../../images/common/dracut/96provision");
@@ -64,7 +65,7 @@ function machine(t: TestContext, nics: readonly Nic[]) {
   // What would change this machine says so instead, and changes the tree.
   const bin = join(root, "bin");
   const programs = {
-    modprobe: "",
+    modprobe: `[ ! -e "${root}/drivers/$3" ] || . "${root}/drivers/$3"`,
     sleep: "",
     systemctl: "",
     ip: '[ "$1" != -4 ] || exec cat "$SYS/class/net/$6/inet" 2>/dev/null; at=$(readlink "$SYS/class/net/$4"); mv "$at" "${at%/*}/$6"; rm "$SYS/class/net/$4"; ln -s "${at%/*}/$6" "$SYS/class/net/$6"',
@@ -84,6 +85,7 @@ function machine(t: TestContext, nics: readonly Nic[]) {
   };
   mkdirSync(environment.TMP);
   return {
+    sys,
     run: environment.RUN,
     tmp: environment.TMP,
     /** As the kernel unpacks the node's overlay. */
@@ -92,6 +94,8 @@ function machine(t: TestContext, nics: readonly Nic[]) {
         write(join(root, place === "root" ? "provision/root" : "", path), text);
       return join(environment.PROVISION, "network");
     },
+    /** Adds a driver for an alias. The script does to sysfs what the driver would. */
+    addDriver: (alias: string, script: string): void => write(join(root, "drivers", alias), script),
     /** Gives the image these files below /usr/lib/systemd. */
     install: (...names: string[]): void => {
       for (const name of names) write(join(environment.NEWROOT, "usr/lib/systemd", name), "");
@@ -240,6 +244,85 @@ test("a port of which nothing is described, or that has no driver, comes up alon
   const { describe, unpack } = machine(t, cabinet);
   const plan = unpack(render({ interfaces: { zn1: { card: "znyx", port: 1 } } }));
   assert.throws(() => describe(plan, "52:54:00:00:00:01"), { status: 1 });
+});
+
+/** Returns a script that creates a device which needs a driver. As on the auxiliary bus, its alias is only in uevent. */
+const addDevice = (bus: string, name: string, alias: string): string =>
+  `mkdir -p $SYS/bus/${bus}/devices/${name}; echo 'MODALIAS=${alias}' >$SYS/bus/${bus}/devices/${name}/uevent`;
+
+/** Returns a script that creates a network interface of a device. */
+const addPort = (device: string, name: string, mac: string, devPort = 0, type = 1): string =>
+  `at=$SYS/${device}/net/${name}; mkdir -p $at; ln -s ../.. $at/device; ln -s $at $SYS/class/net/${name}
+  echo ${mac} >$at/address; echo ${devPort} >$at/dev_port; echo ${type} >$at/type; echo 9 >$at/ifindex\n`;
+
+const connectX3 = { path: "pci0000:00/0000:00:02.0/0000:03:00.0", id: "15b3:1007" };
+const connectX3Device = "bus/pci/devices/0000:03:00.0";
+const [firstMac, secondMac] = ["52:54:00:00:00:01", "52:54:00:00:00:02"];
+
+for (const [way, interfaces] of Object.entries({
+  "card and port": { lan0: { card: "onboard", port: 1 }, lan1: { card: "onboard", port: 2 } },
+  "pci and port": { lan0: { pci: "0000:03:00.0" }, lan1: { pci: "0000:03:00.0", port: 2 } },
+})) {
+  test(`both ports of a ConnectX-3, which need a second driver, form a bond by ${way}`, (t) => {
+    const { describe, addDriver, unpack, run, done } = machine(t, [connectX3]);
+    addDriver("pci:v15b3", addDevice("auxiliary", "mlx4_core.eth.0", "auxiliary:mlx4_core.eth"));
+    addDriver(
+      "auxiliary:mlx4_core.eth",
+      addPort(connectX3Device, "eth9", firstMac) + addPort(connectX3Device, "eth10", secondMac, 1),
+    );
+    describe(unpack(render({ interfaces, bonds: { bond0: { ports: ["lan0", "lan1"] } } })), secondMac);
+    assert.deepEqual(done().slice(2), ["ip link set dev eth9 name lan0", "ip link set dev eth10 name lan1"]);
+    const text = (name: string): string => readFileSync(join(run, name), "utf8");
+    assert.equal(text("provision/root-stack"), "lan0 lan1 bond0\n");
+    assert.ok(text("systemd/network/20-provision-lan0.link").includes(`\nPermanentMACAddress=${firstMac}\n`));
+    assert.ok(
+      text("systemd/network/20-provision-lan1.link").includes(`\nPermanentMACAddress=${secondMac}\n`),
+    );
+  });
+}
+
+test("further ports of a function do not change the numbers of other NICs, and InfiniBand ports get none", (t) => {
+  const { shell, sys } = machine(t, [
+    connectX3,
+    { path: "pci0000:00/0000:00:04.0/0000:04:00.0", id: "15b3:1003" },
+    { path: "pci0000:00/0000:00:05.0/0000:05:00.0" },
+  ]);
+  const both = "bus/pci/devices/0000:04:00.0";
+  writeFileSync(join(sys, both, "class"), "0x028000\n");
+  shell(addPort(connectX3Device, "eth0", firstMac) + addPort(connectX3Device, "eth1", secondMac, 1));
+  shell(addPort(both, "ib0", "80:00", 0, 32) + addPort(both, "eth2", "52:54:00:00:00:03", 1));
+  assert.deepEqual(shell(cards).trim().split("\n"), [
+    "onboard 1 0000:03:00.0",
+    "onboard 2 0000:05:00.0",
+    "onboard 3 0000:03:00.0 2",
+    "onboard 4 0000:04:00.0 2",
+  ]);
+});
+
+test("a port that a function does not have is reported, and names no other port", (t) => {
+  const { describe, unpack, run } = machine(t, [{ ...connectX3, name: "eth0", mac: firstMac }]);
+  const interfaces = { lan1: { pci: "0000:03:00.0", port: 2 }, lan0: { pci: "0000:03:00.0" } };
+  assert.match(describe(unpack(render({ interfaces })), firstMac), /no NIC found for interface lan1/);
+  assert.ok(!existsSync(join(run, "systemd/network/20-provision-lan1.link")));
+});
+
+test("a boot NIC on USB behind a board's own controller gets its settings", (t) => {
+  const { describe, addDriver, shell, unpack, run } = machine(t, []);
+  shell(addDevice("platform", "fe200000.usb", "of:NusbT(null)Cgeneric-xhci"));
+  addDriver("of:NusbT(null)Cgeneric-xhci", addDevice("usb", "1-1:1.0", "usb:v0BDAp8153"));
+  addDriver("usb:v0BDAp8153", addPort("bus/usb/devices/1-1:1.0", "eth0", firstMac));
+  const settings = { interfaces: { lan0: { mac: firstMac } }, bonds: { bond0: { ports: ["lan0"] } } };
+  describe(unpack(render(settings)), firstMac);
+  assert.equal(readFileSync(join(run, "provision/root-link"), "utf8"), "bond0\n");
+});
+
+test("a boot NIC that does not appear is reported to the head as a fallback", (t) => {
+  const { describe, unpack, run, done } = machine(t, [connectX3]);
+  assert.throws(() => describe(unpack(render({ interfaces: { lan0: { mac: firstMac } } })), firstMac));
+  const report = readFileSync(join(run, "provision/network-fallback"), "utf8").trim();
+  assert.match(report, /^the boot NIC did not appear/);
+  assert.equal(networkFallbackText(`${report}; network up on eth0`), report);
+  assert.ok(done().filter((line) => line.startsWith("modprobe")).length <= 2, "no alias is tried each round");
 });
 
 /** Hooks as dracut sources them, in one shell: their variables last. */
