@@ -5,7 +5,7 @@ import { createHead } from "./head/head.ts";
 import type { HeadFactory } from "./head/member.ts";
 import { createRole } from "./head/role.ts";
 import { asProxy, type Config } from "./config/config.ts";
-import { loadConfig } from "./config/load.ts";
+import { parseConfig, readConfigText } from "./config/load.ts";
 import type { Log } from "./lib/log.ts";
 import type { Restart } from "./model/member.ts";
 
@@ -34,7 +34,8 @@ export async function serve(
     log.info({ signal }, "the head is shutting down");
     return stopping.abort();
   });
-  const readConfig = (): Config => (proxy ? asProxy(loadConfig(configFile)) : loadConfig(configFile));
+  const readConfig = (text = readConfigText(configFile)): Config =>
+    proxy ? asProxy(parseConfig(text, configFile)) : parseConfig(text, configFile);
   // The listener closes the inherited socket when it stops, so only the first head of this process gets it.
   const apiDescriptors = [inheritedApiSocket()];
   const searchPath = process.env["PATH"] ?? "";

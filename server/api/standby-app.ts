@@ -15,6 +15,8 @@ import { routes } from "./routes.ts";
 
 export type Standby = {
   status: () => HeadsResponse;
+  /** Returns the active head's assessment if it can, and otherwise `status`. */
+  check: () => Promise<HeadsResponse>;
   force: (dryRun: boolean, responded: AbortSignal) => Promise<RemovalResponse>;
   /** Returns a temporary backup of the active head, as a file on this machine. */
   backUp: (signal: AbortSignal) => Promise<BackupResponse>;
@@ -27,7 +29,7 @@ export type Standby = {
 /** Creates the application for the local socket of a head that is not active. Two routes must work without a majority. */
 export function createStandbyApi(standby: Standby, log: Log): Express {
   const app = express().disable("x-powered-by");
-  app.get("/api/v1/heads", (_request, response) => void response.json(standby.status()));
+  app.get("/api/v1/heads", async (_request, response) => void response.json(await standby.check()));
   const forceKey = "POST /api/v1/heads/force";
   app.post(parseRouteKey(forceKey).path, async (request, response) => {
     await readJsonBody(request, response);

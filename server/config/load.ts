@@ -25,7 +25,12 @@ export function markInitialized(configFile: string): void {
 
 /** Reads and validates the head's configuration. @throws AppError("invalid") with the line and key of every error */
 export function loadConfig(file: string): Config {
-  return parseConfig(decodeText(readConfigFile(file), file, { exact: true }), file);
+  return parseConfig(readConfigText(file), file);
+}
+
+/** @throws AppError if the file is missing or is not text */
+export function readConfigText(file: string): string {
+  return decodeText(readConfigFile(file), file, { exact: true });
 }
 
 /**

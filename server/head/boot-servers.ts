@@ -20,7 +20,6 @@ import type { Log } from "../lib/log.ts";
 import { nodeOfIdentity } from "../model/boot-identity.ts";
 import { hasTlsInitrd } from "../model/image.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
-import type { DeviceAddress } from "../net/device-socket.ts";
 import { textFile } from "../nodeconfig/overlay-file.ts";
 import { overlayArchive } from "../nodeconfig/overlay.ts";
 import { isPublic } from "../nodeconfig/public-part.ts";
@@ -32,14 +31,13 @@ import { shareOpens } from "../tftp/shared-open.ts";
 import type { Fetch } from "../tftp/transfers.ts";
 import { initrdSettings } from "../tpm/decide.ts";
 import type { Core } from "./core.ts";
+import { dhcp6Port, headAddresses, heartbeatListeners, httpListeners } from "./listeners.ts";
 
 // The servers that a node boots from, as components of the head.
 
 export function httpComponent(core: Core, log: Log): Component {
   const { config, directory, catalog, tracker, bootScripts, liveUpdates } = core;
   const { credentials, access, exchanges, refusals, registry, acceptTls } = core;
-  const { interface: device, address, ipv6, ports } = config;
-  const port = ports.http;
   const { nodeReports } = core.useCases;
   const heartbeats = new HeartbeatServer({ directory, credentials, nodeReports, refusals });
   const app = nodeFacing(
@@ -65,10 +63,8 @@ export function httpComponent(core: Core, log: Log): Component {
     },
     { ...defaultNodeFacingLimits, cacheBytes: config.boot.cacheMebibytes * 1024 * 1024 },
   );
-  const listeners: DeviceAddress[] = ["lo", device].map((each) => ({ device: each, address, port }));
-  if (ipv6 !== undefined) listeners.push({ device, address: ipv6.address, port });
   const updates = new UpdateChannel({ directory, credentials, registry, refusals, liveUpdates });
-  const http = createDeviceHttpServer(listeners, app.listener, (server) => {
+  const http = createDeviceHttpServer(httpListeners(config), app.listener, (server) => {
     app.watch(server);
     updates.watch(server);
     noteHttpContacts(server, tracker.contacts.note, clock);
@@ -77,8 +73,7 @@ export function httpComponent(core: Core, log: Log): Component {
     name: "http",
     start: async () => {
       await http.start();
-      // Agents reach the head by IPv4, even if their node has booted over IPv6.
-      await heartbeats.start(listeners.filter((listener) => listener.address === address));
+      await heartbeats.start(heartbeatListeners(config));
     },
     stop: () => {
       heartbeats.stop();
@@ -86,7 +81,7 @@ export function httpComponent(core: Core, log: Log): Component {
       return http.stop();
     },
     status: () => ({
-      detail: endpoint(config, port),
+      detail: endpoint(config, config.ports.http),
       counters: { ...app.counters(), ...updates.counters(), ...heartbeats.counters() },
     }),
   };
@@ -121,7 +116,7 @@ export function tftpComponent(core: Core, log: Log): Component {
     fromBytes: fileInMemory,
     overlays: overlaysOf(core),
   });
-  const addresses = [config.address, config.ipv6?.address ?? []].flat();
+  const addresses = headAddresses(config);
   const note = (fetch: Fetch): void => tracker.contacts.note(tftpContact(fetch, clock.nowMs()));
   const servers = addresses.map((address) =>
     createTftpServer({
@@ -171,7 +166,7 @@ export function dhcp6Component(core: Core, mac: Dhcp6ServerOptions["mac"], log: 
   const detail =
     ipv6 === undefined
       ? `IPv6 is not configured; answering router solicitations on ${device} with "no router"`
-      : endpoint(config, 547, ipv6.address);
+      : endpoint(config, dhcp6Port, ipv6.address);
   return {
     name: "dhcp6",
     reads: ["mac"],

@@ -41,6 +41,7 @@ export function connectCommands(deps: Deps): () => Component[] {
   const api = createStandbyApi(
     {
       status: () => pair.status(),
+      check: () => pair.assessment.check(),
       force: (dryRun, responded) => pair.force(dryRun, responded),
       forward: (incoming, response, user) => forward(machine, member, { incoming, response, user }),
       backUp: (signal) =>

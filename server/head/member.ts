@@ -3,6 +3,7 @@ import { networkInterfaces } from "node:os";
 import { asMember, type Config } from "../config/config.ts";
 import { readDataKey } from "../heads/certificates.ts";
 import { Cipher } from "../heads/cipher.ts";
+import { Comparison } from "../heads/comparison.ts";
 import { MemberMachine } from "../heads/machine.ts";
 import { HeadMember } from "../heads/member.ts";
 import { hasVote, type Membership, otherHead } from "../heads/membership.ts";
@@ -23,8 +24,8 @@ export type HeadFactory = (
 export type MemberDeps = {
   config: Config;
   membership: Membership;
-  /** Reads the configuration again, because the other head may have changed it. */
-  readConfig: () => Config;
+  /** Parses a configuration, by default the present content of the file. */
+  readConfig: (text?: string) => Config;
   createHead: HeadFactory;
   restart: Restart;
   searchPath: string;
@@ -47,6 +48,7 @@ export function createMember(deps: MemberDeps): Lifecycle {
   const { membership, etcd, channel } = machine;
   const { self, roster } = membership();
   const cipher = new Cipher(readDataKey(stateDirectory));
+  const comparison = new Comparison({ ask: (signal) => pair.assessment.activeChecksums(signal), log });
   const member: HeadMember = new HeadMember({
     name: self.name,
     takeoverMs: roster.takeoverMs,
@@ -56,10 +58,13 @@ export function createMember(deps: MemberDeps): Lifecycle {
     log,
     obstacle: () => obstacleOf(membership(), config.interface),
     warning: () => mirror.warning(),
+    comparison,
     createStandby: () => lifecycleOf(standbyComponents(), log),
-    beforeTakeover: () => mirror.beforeTakeover().then(readConfig),
+    beforeTakeover: (signal) => mirror.beforeTakeover(signal),
     createHead: (current, active, signal) =>
       createHead(asMember(current), { active, pair, signal, onServing: mirror.follow }),
+    afterStart: (failure) =>
+      failure === undefined ? void mirror.configurations.started() : mirror.configurations.failed(failure),
     beforeRelease: () => mirror.beforeRelease(),
   });
   const mirror = createMemberMirror({
@@ -70,17 +75,18 @@ export function createMember(deps: MemberDeps): Lifecycle {
     etcd,
     cipher,
     commit: (operations) => member.commit(operations),
+    parse: readConfig,
+    comparison,
     isSource: () => member.isSource(),
     searchPath,
     log,
   });
   const pair: Pair = new Pair({
-    config,
+    configurations: mirror.configurations,
     machine,
     member,
     restart,
-    findings: mirror.problems,
-    nodesAtRisk: mirror.nodesAtRisk,
+    findings: mirror.findings,
     searchPath,
     log,
   });

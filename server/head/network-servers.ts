@@ -25,10 +25,9 @@ import { optionalComponent } from "../system/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../system/server-programs.ts";
 import { supervisedComponent } from "../system/supervised-component.ts";
 import type { Core } from "./core.ts";
+import { dnsListeners, dnsPort, headAddresses, logListener } from "./listeners.ts";
 
 // DNS, NAT, NTP and the log receiver as components of the head.
-
-const dnsPort = 53;
 
 /** Single queries also fail when a remote domain is broken. */
 const failuresUntilDegraded = 5;
@@ -50,7 +49,7 @@ export function serverComponents(
 
 function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined, log: Log): Component {
   const { interface: device, address, domain, ipv6, networks } = config;
-  const head = { name: headName(config), addresses: [address, ipv6?.address ?? []].flat() };
+  const head = { name: headName(config), addresses: headAddresses(config) };
   const { dnsForwarders, dnsRecords = {} } = config.networkServices;
   const hosts = new LiveHosts({
     head,
@@ -61,10 +60,7 @@ function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined,
   });
   const firstSerial = Math.floor(clock.nowMs() / 1000);
   const server = new DnsServer({
-    // The head's own queries can arrive on the loopback interface.
-    listeners: [...new Set([device, "lo"])].flatMap((each) =>
-      head.addresses.map((own) => ({ device: each, address: own, port: dnsPort })),
-    ),
+    listeners: dnsListeners(config),
     zones: {
       domains: [domain, ...networks.map((network) => network.domain).filter((other) => other !== domain)],
       // In proxy mode, the site's DNS knows the other hosts of these networks.
@@ -162,7 +158,7 @@ function logsComponent(core: Core, log: Log): Component {
   const { config, directory, journals, credentials, access, exchanges, acceptTls } = core;
   const { interface: device, address, ports } = config;
   const receiver = new JournalReceiver({
-    listener: { device, address, port: ports.logs },
+    listener: logListener(config),
     store: journals,
     acceptTls,
     authenticate: (nodeId, token, client, overTls) => {

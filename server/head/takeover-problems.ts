@@ -1,7 +1,9 @@
 // This module finds what the running cluster would lose in a takeover, however well the standby is prepared.
 import { foldNames } from "../../common/fold-names.ts";
 import { rootFormOf } from "../boot/root-arguments.ts";
+import type { Config } from "../config/config.ts";
 import { isOnSharedStorage } from "../heads/mirror/machine-checks.ts";
+import { blockingProblem } from "../heads/problems.ts";
 import { parseListen } from "../model/http-service.ts";
 import { cachedFind } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -22,6 +24,8 @@ const rootCauses = {
   boot: ["the boot was before the heads were paired", "provision reboot RANGE"],
 } as const;
 
+const runningPhases: ReadonlySet<string> = new Set(["starting", "root", "up"]);
+
 /** Returns the running nodes whose NFS file handles only this head can resolve. */
 export function rootProblems({
   config,
@@ -36,7 +40,7 @@ export function rootProblems({
   const causeOf = (node: ClusterNode): keyof typeof rootCauses | undefined => {
     const { phase, image: booted } = tracker.bootFactsOf(node);
     const image = booted === undefined ? undefined : find(booted);
-    if (image === undefined || !["starting", "root", "up"].includes(phase)) return undefined;
+    if (image === undefined || !runningPhases.has(phase)) return undefined;
     const { root } = planOf(node);
     if (root === "nfs-directory") return "setting";
     if (root !== "nfs") return undefined;
@@ -54,6 +58,37 @@ export function rootProblems({
     });
   const unmounted = portableRoots.problem();
   return [...problems, ...(unmounted === undefined ? [] : [{ message: unmounted, blocks: true }])];
+}
+
+/** Returns why the inventory or the running nodes cannot continue with an edited configuration. */
+export function changeProblem(
+  { config, inventory, directory, tracker, bootScripts }: Core,
+  next: Config,
+): PairProblem | undefined {
+  try {
+    inventory.checkServable(next);
+  } catch (error) {
+    return blockingProblem(error);
+  }
+  const hasNfs = config.nfs.backend !== "none";
+  const changes = {
+    "ports.http": config.ports.http !== next.ports.http,
+    "ports.nfs": hasNfs && config.ports.nfs !== next.ports.nfs,
+    "nfs.backend": hasNfs && config.nfs.backend !== next.nfs.backend && next.nfs.backend !== "auto",
+  };
+  const keys = Object.entries(changes).flatMap(([key, isChanged]) => (isChanged ? key : []));
+  if (keys.length === 0) return undefined;
+  const planOf = bootScripts.planner();
+  const affected = directory
+    .nodes()
+    .filter((node) => runningPhases.has(tracker.bootFactsOf(node).phase))
+    .filter((node) => changes["ports.http"] || planOf(node).root.startsWith("nfs"));
+  if (affected.length === 0) return undefined;
+  return {
+    message: `${foldNames(affected.map(({ name }) => name))} would lose the head in a takeover, because ${keys.join(" and ")} has changed`,
+    hint: "undo the edit, or shut these nodes down first",
+    blocks: true,
+  };
 }
 
 /** Returns the written data that only one head has. */

@@ -1,12 +1,10 @@
 import { writeFileSync } from "node:fs";
 import type { Config } from "../config/config.ts";
-import { orUndefined } from "../lib/errors.ts";
-import { ipv4ToNumber } from "../lib/ipv4.ts";
-import { ipv6ToBytes } from "../lib/ipv6.ts";
-import { openAddressProbe } from "../net/address-probe.ts";
+import { AppError, orUndefined } from "../lib/errors.ts";
+import { type Ip, ipv6ToBytes } from "../lib/ipv6.ts";
+import { holderOf } from "../net/address-holder.ts";
 import { announceAddress } from "../net/announce.ts";
 import { addAddress, type InterfaceAddress, removeAddress } from "../net/interface-address.ts";
-import { pause } from "../os/timers.ts";
 
 /** The kernel rounds its timer for address lifetimes, and removes an address up to this much too late. */
 const kernelDelayMs = 550;
@@ -69,22 +67,30 @@ export class MovingAddress {
   }
 
   /**
-   * Waits briefly until no other machine responds to ARP for the address, and returns the MAC address of one that still
-   * does. The other head's kernel can be a second late if another of its addresses has just changed.
+   * Waits briefly until no other machine responds for the address. The other head's kernel can be a second late if another of
+   * its addresses has just changed. @throws AppError if one still does
    */
-  async waitUntilFree(signal: AbortSignal): Promise<string | undefined> {
-    const address = ipv4ToNumber(this.#config.address);
-    const probe = openAddressProbe(this.#config.interface);
+  async waitUntilFree(signal: AbortSignal): Promise<void> {
     const deadlineMs = performance.now() + maxProbeMs;
-    try {
-      for (;;) {
-        probe.ask(address, "arp");
-        await pause(probeMs, signal);
-        const holder = probe.answers().find((reply) => reply.address === address && reply.mac !== undefined);
-        if (holder === undefined || signal.aborted || performance.now() > deadlineMs) return holder?.mac;
-      }
-    } finally {
-      probe.close();
+    for (;;) {
+      const conflict = await addressConflict(this.#config);
+      if (conflict === undefined || signal.aborted) return;
+      if (performance.now() > deadlineMs) throw conflict;
     }
   }
+}
+
+/** Returns an error if another machine has the moving address, of either family. */
+export async function addressConflict(
+  config: AddressConfig,
+  addresses: readonly Ip[] = [config.address, config.ipv6?.address ?? []].flat(),
+): Promise<AppError | undefined> {
+  const holders = await Promise.all(
+    addresses.map((address) => holderOf(address, config.interface, { attempts: 1, waitMs: probeMs })),
+  );
+  const at = holders.findIndex((holder) => holder !== undefined);
+  if (at === -1) return undefined;
+  return new AppError("conflict", `another machine (${holders[at]}) has the address ${addresses[at]}`, {
+    hint: "remove the address from that machine and from its network configuration, or power it off",
+  });
 }

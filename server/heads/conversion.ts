@@ -2,12 +2,13 @@ import { randomUUID } from "node:crypto";
 import { readMachineNetwork } from "../config/machine.ts";
 import { type Ipv4, isHostOf } from "../lib/ipv4.ts";
 import type { InvitationsResponse } from "../model/responses/heads.ts";
+import { holderOf } from "../net/address-holder.ts";
 import { checkIdentity, identityError, type Site } from "./admission.ts";
 import { generateMemberKey, memberIdOf, publicKeyOf } from "./certificates.ts";
 import { etcdVersion } from "./etcd-program.ts";
 import { etcdSpaceBytes } from "./findings.ts";
 import { createInvitations } from "./invitation.ts";
-import { checkPorts, checkSpace, holderOf, machineName } from "./preflight.ts";
+import { checkPorts, checkSpace, machineName } from "./preflight.ts";
 import { found, foundingRoster } from "./transitions.ts";
 
 export type ConversionRequest = {

@@ -38,7 +38,17 @@ export type Outcome = { succeeded: boolean; revision: number; results: Entry[][]
 /** Reports a failed request. The request may have taken effect nevertheless. */
 export class EtcdError extends Error {
   override readonly name = "EtcdError";
+  /** True if etcd has rejected the request for a reason that a majority would not remove, such as a full database. */
+  readonly isRefusal: boolean;
+
+  constructor(message: string, options: ErrorOptions & { isRefusal?: boolean } = {}) {
+    super(message, options);
+    this.isRefusal = options.isRefusal === true;
+  }
 }
+
+/** The gRPC codes INVALID_ARGUMENT, PERMISSION_DENIED, RESOURCE_EXHAUSTED, DATA_LOSS and UNAUTHENTICATED. */
+const refusalCode = /"code":\s*(?:3|7|8|15|16)\b/;
 
 type GatewayOutcome = {
   header: { revision: string };
@@ -145,7 +155,8 @@ export class EtcdClient {
         },
         (error: EtcdError) => {
           pending.delete(controller);
-          failure = error;
+          // A member that is down must not hide the reason that the others give.
+          if (!failure.isRefusal) failure = error;
           if (!isSettled && attempts < endpoints.length) attempt();
         },
       );
@@ -167,6 +178,7 @@ export class EtcdClient {
   }
 
   async #post(endpoint: string, path: string, body: string, signal: AbortSignal): Promise<unknown> {
+    let isRefusal = false;
     try {
       const { status, content } = await new Promise<{ status: number | undefined; content: string }>(
         (resolve, reject) => {
@@ -178,10 +190,11 @@ export class EtcdClient {
         },
       );
       if (status === 200) return JSON.parse(content);
+      isRefusal = refusalCode.test(content);
       throw new Error(/"message":\s*"([^"]*)"/.exec(content)?.[1] ?? `status ${status}: ${content.trim()}`);
     } catch (error) {
       const reason = signal.aborted ? "no response" : messageOf(error);
-      throw new EtcdError(`etcd at ${endpoint}: ${reason}`, { cause: error });
+      throw new EtcdError(`etcd at ${endpoint}: ${reason}`, { cause: error, isRefusal });
     }
   }
 }

@@ -48,14 +48,21 @@ export function etcdProgram(stateDirectory: string, searchPath: string): Program
       };
     },
     // The client port responds only after etcd has found a majority, and a restart does not help with that.
-    checkHealth: async () => {
-      const options = { ...readMemberTls(stateDirectory), agent: false, signal: AbortSignal.timeout(5000) };
-      const [response] = await once(get(`${peerUrl(self)}/version`, options), "response");
-      await text(response as IncomingMessage);
-    },
+    checkHealth: () => checkPeerPort(self, stateDirectory, 5000),
     explainExit,
     limits: { startMs: 120_000, hangMs: 30_000, stopMs: 3000 },
   };
+}
+
+/** Rejects unless a member's etcd responds on the port that the other members use. */
+export async function checkPeerPort(
+  member: Membership["self"],
+  stateDirectory: string,
+  timeoutMs: number,
+): Promise<void> {
+  const options = { ...readMemberTls(stateDirectory), agent: false, signal: AbortSignal.timeout(timeoutMs) };
+  const [response] = await once(get(`${peerUrl(member)}/version`, options), "response");
+  await text(response as IncomingMessage);
 }
 
 /** etcd would start without its data, and could then vote against what it has promised before. */

@@ -73,6 +73,8 @@ function clusterProblems(
   active: string | undefined,
 ): PairProblem[] {
   const { members } = membership.roster;
+  if (status.isRefused === true && status.problem !== undefined)
+    return [{ ...status.problem, message: `${status.name}: ${status.problem.message}`, blocks: true }];
   if (!status.hasMajority) {
     const hint = "start the other members; if they are lost, run provision head force";
     return [blocking(`${status.name} cannot reach a majority of the members, so it serves nothing`, hint)];
@@ -98,11 +100,16 @@ function machineProblems({ id, name, address, seat }: RosterMember, facts: PairF
     const hint = `start Provision there and open ${ports}; if the machine is lost, run provision head remove ${name}`;
     return [blocking(`${name} (${address}) is unreachable`, hint)];
   }
-  const { etcd, clockOffsetMs, freeBytes = Infinity, version } = seen;
+  const { etcd, unreachable, silentPeers = [], clockOffsetMs, freeBytes = Infinity, version } = seen;
   const problems: PairProblem[] = [];
   for (const other of roster.members) {
-    if (id !== self.id && seen.unreachable.includes(other.name) && facts.observe(other.id) !== undefined)
+    const its = facts.observe(other.id);
+    if (its !== undefined && id !== self.id && unreachable.includes(other.name))
       problems.push(blocking(`${name} cannot reach ${other.name}`, `open ${ports} between them`));
+    else if (its?.etcd !== undefined && its.etcd.problem === undefined && silentPeers.includes(other.name)) {
+      const hint = `open ${ports} between them, and read the log on ${other.name}`;
+      problems.push(blocking(`${name} cannot reach the etcd of ${other.name}`, hint));
+    }
   }
   // A member can get its vote before its next report, so a report without etcd does not show that etcd works.
   if (seat?.votes === true && etcd === undefined && facts.status.hasMajority)
@@ -111,7 +118,7 @@ function machineProblems({ id, name, address, seat }: RosterMember, facts: PairF
   if (
     seat?.votes === true &&
     etcd?.problem !== undefined &&
-    (facts.status.hasMajority || etcd.hasFailed === true)
+    (facts.status.hasMajority || facts.status.isRefused === true || etcd.hasFailed === true)
   ) {
     const hint = `read the log on ${name}; if its etcd data is lost or damaged, remove the member and join it again`;
     problems.push(blocking(`${name}: ${etcd.problem}`, hint));

@@ -1,6 +1,9 @@
 import type { Lease } from "../model/node.ts";
+import { pause } from "../os/timers.ts";
+import { type Checksums, checksumsOf, differingTables } from "../store/checksums.ts";
 import { DatabaseCopy, removeDatabase } from "../store/replication.ts";
 import { databaseFile } from "../store/state-files.ts";
+import type { Write } from "../store/statements.ts";
 import { type Entry, EtcdError } from "./etcd-client.ts";
 import { keys, numbered, valueBytes } from "./keys.ts";
 import { LeaseCopy } from "./lease-copy.ts";
@@ -27,6 +30,8 @@ export type LogState = {
 /** The number of entries in one request: `few` unless the previous ones were small. */
 const pageEntries = { few: 8, many: 32 } as const;
 
+const pollMs = 50;
+
 /** Keeps a copy of the committed state: the snapshot, and every complete change in the log after it. */
 export class Follower {
   readonly state: LogState;
@@ -34,7 +39,12 @@ export class Follower {
   unknownMigration: string | undefined;
   readonly #storage: Storage;
   readonly #decoder = new LogDecoder();
+  readonly #closing = new AbortController();
   #copy: DatabaseCopy | undefined;
+  #stateDirectory = "";
+  #outdated: string | undefined;
+  /** The writes since the start of the current comparison. */
+  #recorded: { number: number; writes: readonly Write[] }[] | undefined;
   /** The revision of the last entry that was applied. */
   #lastRevision: number | undefined;
 
@@ -69,6 +79,8 @@ export class Follower {
         if (count === pageEntries.few || !(error instanceof EtcdError)) throw error;
         return this.#read((count = pageEntries.few), signal);
       });
+      if (this.#copy?.isUntouched() === false) this.outdate("another program has changed the database file");
+      if (this.#outdated !== undefined) throw new OutdatedError(this.#outdated);
       for (const entry of entries) this.#apply(entry);
       if (entries.length < count) return this.#copy?.flushInBackground();
       count = entries.every(({ value }) => value.length < valueBytes / 8)
@@ -77,12 +89,54 @@ export class Follower {
     }
   }
 
+  get closed(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  /** Makes the next `catchUp` throw an OutdatedError. */
+  outdate(reason: string): void {
+    this.#outdated = reason;
+  }
+
+  /**
+   * Returns the tables that differ from the active head's, or undefined if `ask` has no checksums. Neither head pauses: a scratch copy
+   * is made first, and then gets exactly the writes that the active head's checksums include. `catchUp` must run meanwhile.
+   */
+  async compare(ask: (signal: AbortSignal) => Promise<Checksums | undefined>): Promise<string[] | undefined> {
+    const [copy, { closed }] = [this.#copy, this];
+    if (copy === undefined) return undefined;
+    const scratch = `${databaseFile(this.#stateDirectory)}.comparing`;
+    const recorded = (this.#recorded = [] as { number: number; writes: readonly Write[] }[]);
+    try {
+      removeDatabase(scratch);
+      await copy.copyTo(scratch);
+      const theirs = await ask(closed);
+      if (theirs === undefined) return undefined;
+      while (copy.number < theirs.writes && !closed.aborted) await pause(pollMs, closed);
+      closed.throwIfAborted();
+      const replay = new DatabaseCopy(scratch);
+      try {
+        for (const { number, writes } of recorded) if (number <= theirs.writes) replay.apply(number, writes);
+      } finally {
+        replay.close();
+      }
+      const own = await checksumsOf(scratch);
+      // The numbers differ if a restore has replaced the active head's database meanwhile.
+      return own.writes === theirs.writes ? differingTables(own, theirs) : undefined;
+    } finally {
+      this.#recorded = undefined;
+      removeDatabase(scratch);
+    }
+  }
+
   close(): void {
+    this.#closing.abort();
     this.#copy?.close();
   }
 
   async #loadDatabase(snapshot: Snapshot, stateDirectory: string, signal: AbortSignal): Promise<void> {
     const draft = `${databaseFile(stateDirectory)}.loading`;
+    this.#stateDirectory = stateDirectory;
     removeDatabase(draft);
     try {
       await downloadDatabase(this.#storage, snapshot, draft, signal);
@@ -123,7 +177,10 @@ export class Follower {
     if (key !== numbered(keys.log, state.next)) throw new OutdatedError("the log was trimmed");
     for (const change of this.#decoder.decode(this.#storage.cipher.decrypt(key, value))) {
       if ("leases" in change) state.leases.update(change.leases);
-      else this.#copy?.apply(change.number, change.writes);
+      else {
+        this.#copy?.apply(change.number, change.writes);
+        this.#recorded?.push(change);
+      }
     }
     state.next += 1;
     state.bytes += value.length;

@@ -82,7 +82,9 @@ async function activeHead(
     await pause(100, signal);
   const peer = activePeer();
   if (peer === undefined) {
-    const { name, hasMajority } = member.status();
+    const { name, hasMajority, isRefused, problem } = member.status();
+    if (isRefused === true && problem !== undefined)
+      throw new AppError("unavailable", problem.message, problem);
     throw hasMajority
       ? new AppError("unavailable", "no head is active", { hint: "provision head status" })
       : new AppError("unavailable", `${name} cannot reach a majority of the members, so it serves nothing`, {

@@ -1,18 +1,17 @@
 import { rmSync } from "node:fs";
-import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import type { Config } from "../config/config.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import type { PairProblem } from "../model/responses/heads.ts";
 import { freeBytes, listOrEmpty } from "../os/files.ts";
-import { run } from "../os/processes.ts";
 import { Supervisor } from "../os/supervisor.ts";
 import { pause, unlessAborted } from "../os/timers.ts";
 import { provisionVersion } from "../paths.ts";
 import { readMemberTls } from "./certificates.ts";
 import { Channel } from "./channel.ts";
 import { EtcdClient } from "./etcd-client.ts";
-import { etcdProgram } from "./etcd-program.ts";
+import { checkPeerPort, etcdProgram } from "./etcd-program.ts";
 import { type EtcdHealth, maintainEtcd } from "./maintenance.ts";
 import {
   etcdEndpoints,
@@ -24,6 +23,7 @@ import {
   rosterSchema,
   writeMembership,
 } from "./membership.ts";
+import { OwnAddress } from "./own-address.ts";
 
 /** A member's report about its machine. */
 export type MachineReport = {
@@ -34,6 +34,8 @@ export type MachineReport = {
   etcd: EtcdHealth | undefined;
   /** The names of the members that this one cannot reach. */
   unreachable: string[];
+  /** The names of the members whose etcd does not respond to this one. Only heads check that. */
+  silentPeers?: string[];
 };
 
 /** A report, and by how much the member's clock is ahead. */
@@ -53,6 +55,7 @@ export type MachineOptions = {
 const pollMs = 1000;
 const pollTimeoutMs = 2000;
 const maintenanceMs = 2000;
+const peerCheckMs = 5000;
 
 /** Runs the parts that every member has: the channel, etcd and its maintenance, and the exchange of rosters and reports. */
 export class MemberMachine {
@@ -62,7 +65,10 @@ export class MemberMachine {
   readonly #supervisor: Supervisor<Membership>;
   readonly #observations = new Map<string, Observation>();
   readonly #stopping = new AbortController();
+  readonly #address: OwnAddress | undefined;
   #membership: Membership;
+  #silentPeers: string[] = [];
+  #isListening = false;
   #seatId: string | undefined;
   #health: EtcdHealth | undefined;
   #loops: Promise<unknown> | undefined;
@@ -72,6 +78,7 @@ export class MemberMachine {
     const tls = readMemberTls(stateDirectory);
     this.#options = options;
     this.#membership = membership;
+    this.#address = options.network && new OwnAddress(membership.self, options.network, log);
     this.#supervisor = new Supervisor(etcdProgram(stateDirectory, searchPath), log);
     const endpoints = (): string[] => etcdEndpoints(this.#membership);
     this.etcd = new EtcdClient({ endpoints, tls, timeoutMs: membership.roster.takeoverMs });
@@ -92,18 +99,21 @@ export class MemberMachine {
   }
 
   async start(): Promise<void> {
-    await this.#addOwnAddress();
-    await this.channel.start();
-    // Two members that were left behind by `force` would form a majority, so they ask before they start etcd.
-    await this.poll();
+    await this.#connect();
     this.#loops = Promise.all([
       this.#repeat(pollMs, async () => {
-        await this.#followSeat();
-        await this.#addOwnAddress();
-        await this.poll();
+        // Two members that were left behind by `force` would form a majority, so they ask before they start etcd.
+        if (this.#isListening) await this.#followSeat();
+        await this.#connect();
       }),
       this.#repeat(maintenanceMs, () => this.#maintain()),
+      this.#membership.self.role === "head" ? this.#repeat(peerCheckMs, () => this.checkPeers()) : undefined,
     ]);
+  }
+
+  /** Returns why this machine lacks its own address. */
+  problems(): PairProblem[] {
+    return [this.#address?.problem ?? []].flat();
   }
 
   async stop(): Promise<void> {
@@ -147,6 +157,25 @@ export class MemberMachine {
     );
   }
 
+  /** Tests the connections between the etcd members. While the active head leads etcd, the other two need none until it fails. */
+  async checkPeers(): Promise<void> {
+    const { self, roster } = this.#membership;
+    const peers = roster.members.filter(({ id, seat }) => id !== self.id && seat?.votes === true);
+    const results = await Promise.allSettled(
+      peers.map((peer) => checkPeerPort(peer, this.#options.stateDirectory, pollTimeoutMs)),
+    );
+    this.#silentPeers = peers.filter((_, at) => results[at]?.status === "rejected").map(({ name }) => name);
+  }
+
+  /** Opens the channel as soon as the machine has its address, and polls the other members. */
+  async #connect(): Promise<void> {
+    await this.#address?.addIfMissing();
+    if (this.#stopping.signal.aborted || (!this.#isListening && this.#address?.problem !== undefined)) return;
+    if (!this.#isListening) await this.channel.start();
+    await this.poll();
+    this.#isListening = true;
+  }
+
   #report(): MachineReport {
     const { self, roster } = this.#membership;
     const { state, message } = this.#supervisor.status();
@@ -160,6 +189,7 @@ export class MemberMachine {
       unreachable: roster.members
         .filter(({ id }) => id !== self.id && !this.#observations.has(id))
         .map(({ name }) => name),
+      silentPeers: this.#silentPeers,
     };
   }
 
@@ -179,28 +209,6 @@ export class MemberMachine {
   async #maintain(): Promise<void> {
     if (ownEntry(this.#membership)?.seat?.votes !== true) return;
     this.#health = await maintainEtcd(this.etcd, this.#membership, this.#options.log);
-  }
-
-  /** The first head's network configuration has only the moving address until the administrator changes it. */
-  async #addOwnAddress(): Promise<void> {
-    const { network } = this.#options;
-    const { address } = this.#membership.self;
-    if (
-      network === undefined ||
-      networkInterfaces()[network.interface]?.some((each) => each.address === address)
-    )
-      return;
-    await run([
-      "ip",
-      "address",
-      "replace",
-      `${address}/${network.subnet.bits}`,
-      "dev",
-      network.interface,
-    ]).catch(
-      // The channel reports a missing address at the start, and the head reports a missing interface.
-      () => undefined,
-    );
   }
 
   async #repeat(intervalMs: number, work: () => Promise<void>): Promise<void> {

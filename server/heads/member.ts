@@ -6,8 +6,10 @@ import { type Log, withoutRepeatedErrors } from "../lib/log.ts";
 import type { Fence, HeadReport, Member, MemberRole, MemberStatus } from "../model/member.ts";
 import { pause } from "../os/timers.ts";
 import { provisionVersion } from "../paths.ts";
+import type { Checksums } from "../store/checksums.ts";
 import type { Lifecycle } from "../system/components.ts";
 import { MovingAddress } from "./address.ts";
+import type { Comparison } from "./comparison.ts";
 import { Election } from "./election.ts";
 import { EtcdError, type Operation } from "./etcd-client.ts";
 import { Publisher } from "./publisher.ts";
@@ -15,7 +17,7 @@ import { type OwnReport, Reports } from "./reports.ts";
 import type { Storage } from "./snapshot.ts";
 import { removeSourceMarker } from "./source-marker.ts";
 import { asAppError, Standby, type Takeover } from "./standby.ts";
-import { noMajorityError, notActiveError } from "./term.ts";
+import { cannotWriteError, notActiveError } from "./term.ts";
 
 /** A head that steps down keeps the term for at most this many takeover times. */
 const maxStopTakeovers = 5;
@@ -36,16 +38,19 @@ export type MemberOptions = Storage & {
   obstacle: () => string | undefined;
   /** Returns why a takeover would be incomplete. */
   warning: () => string | undefined;
+  comparison: Comparison;
   /** Creates what runs while this head is not active. */
   createStandby: () => Lifecycle;
   /** Runs after the election, and returns the configuration to serve. */
-  beforeTakeover: () => Promise<Config>;
+  beforeTakeover: (signal: AbortSignal) => Promise<Config>;
   createHead: (config: Config, active: ActiveHead, signal: AbortSignal) => Promise<Lifecycle>;
+  /** Runs when the head has started, or with the error if it could not. */
+  afterStart: (failure?: AppError) => void;
   /** Runs in a planned stop or handover, after the head has stopped and while it still has the term. */
   beforeRelease: () => Promise<void>;
 };
 
-type Leading = Takeover & { role: MemberRole; stepDown: AbortController };
+type Leading = Takeover & { role: MemberRole; stepDown: AbortController; publisher?: Publisher };
 
 /** The life cycle of a head in a pair: it is the standby until it wins an election, and again after its term. */
 export class HeadMember implements Member, Lifecycle {
@@ -60,7 +65,9 @@ export class HeadMember implements Member, Lifecycle {
   #leading: Leading | undefined;
   /** Keeps this head from claiming the term, so that the other head gets it. */
   #restraint: { untilMs: number; failure?: AppError } = { untilMs: -Infinity };
-  #hasLoggedNoMajority = false;
+  /** The error of the last exchange of reports, if that has failed. */
+  #etcdError: unknown;
+  #loggedEtcdProblem: string | undefined;
   /** When this head last had no obstacle. */
   #unhinderedAtMs = performance.now();
   #running: Promise<unknown> | undefined;
@@ -81,6 +88,7 @@ export class HeadMember implements Member, Lifecycle {
       pollMs: this.#pollMs,
       retryMs: takeoverMs,
       mayLead: () => options.obstacle() === undefined && performance.now() > this.#restraint.untilMs,
+      onLoaded: (follower) => void options.comparison.follow(follower),
       log: this.#log,
     });
   }
@@ -109,11 +117,13 @@ export class HeadMember implements Member, Lifecycle {
     const { name } = this.#options;
     const term = this.#leading?.term;
     const hasMajority = term?.holds() ?? this.#reports.hasMajority();
-    const problem = hasMajority ? this.#problem() : noMajorityError();
+    const cause = term?.heartbeatError ?? this.#etcdError;
+    const problem = hasMajority ? this.#problem() : cannotWriteError(cause);
     return {
       name,
       role: this.role(),
       hasMajority,
+      ...(!hasMajority && cause instanceof EtcdError && cause.isRefusal && { isRefused: true }),
       active: term === undefined ? this.#election.rival() : name,
       heads: this.#reports.all(this.#ownReport()),
       ...(problem && {
@@ -141,6 +151,13 @@ export class HeadMember implements Member, Lifecycle {
   async commit(operations: readonly Operation[]): Promise<void> {
     if (this.#leading === undefined) throw notActiveError();
     await this.#leading.term.commit(operations);
+  }
+
+  /** @throws AppError("unavailable") unless this head is active */
+  async checksums(): Promise<Checksums> {
+    const publisher = this.role() === "active" ? this.#leading?.publisher : undefined;
+    if (publisher === undefined) throw notActiveError();
+    return await publisher.checksums();
   }
 
   /** Returns true during a term that began by replacing the state in etcd with this head's. */
@@ -177,6 +194,10 @@ export class HeadMember implements Member, Lifecycle {
       onDiskFailure: (error) => this.handover(`the disk has failed: ${messageOf(error)}`),
       log: this.#log,
     });
+    leading.publisher = publisher;
+    this.#options.comparison.forget();
+    term.onError = (error) =>
+      this.#log.error({ error: messageOf(error) }, "a write to etcd has failed; retrying");
     log.info({ term: term.number }, "taking over");
     let head: Lifecycle | undefined;
     let failure: AppError | undefined;
@@ -207,22 +228,27 @@ export class HeadMember implements Member, Lifecycle {
   }
 
   async #startHead({ term, waitMs }: Takeover, publisher: Publisher, over: AbortSignal): Promise<Lifecycle> {
-    const { beforeTakeover, createHead, log } = this.#options;
+    const { beforeTakeover, createHead, afterStart } = this.#options;
     if (waitMs > 0) await pause(waitMs, over);
     over.throwIfAborted();
-    const config = await beforeTakeover();
+    const config = await beforeTakeover(over);
     const address = (this.#address = new MovingAddress(config));
-    const holder = await address.waitUntilFree(over);
-    if (holder !== undefined) log.warn({ mac: holder }, `another machine has the address ${config.address}`);
+    await address.waitUntilFree(over);
     over.throwIfAborted();
     term.onChange = () =>
       void this.#logFailure("cannot update the head's address", async () =>
         term.holds() ? address.holdUntil(term.exclusiveUntilMs) : address.release(),
       );
     await term.confirm();
-    const head = await createHead(config, { member: this, fence: term, publisher }, over);
-    await head.start();
-    return head;
+    try {
+      const head = await createHead(config, { member: this, fence: term, publisher }, over);
+      await head.start();
+      afterStart();
+      return head;
+    } catch (error) {
+      if (!over.aborted) afterStart(asAppError(error));
+      throw error;
+    }
   }
 
   async #observe(signal: AbortSignal): Promise<void> {
@@ -238,13 +264,15 @@ export class HeadMember implements Member, Lifecycle {
   async #report(signal: AbortSignal): Promise<void> {
     try {
       await this.#reports.exchange(this.#ownReport(), signal);
-      if (this.#hasLoggedNoMajority) this.#log.info({}, "the head has a majority again");
-      this.#hasLoggedNoMajority = false;
+      if (this.#loggedEtcdProblem !== undefined) this.#log.info({}, "the head has a majority again");
+      this.#etcdError = undefined;
+      this.#loggedEtcdProblem = undefined;
     } catch (error) {
-      if (this.#hasLoggedNoMajority || signal.aborted || this.#reports.hasMajority()) return;
-      const { message, hint } = noMajorityError();
+      this.#etcdError = error;
+      const { message, hint } = cannotWriteError(error);
+      if (message === this.#loggedEtcdProblem || signal.aborted || this.#reports.hasMajority()) return;
       this.#log.warn({ hint, error: messageOf(error) }, message);
-      this.#hasLoggedNoMajority = true;
+      this.#loggedEtcdProblem = message;
     }
   }
 

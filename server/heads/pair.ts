@@ -2,10 +2,9 @@
 import { addAbortListener } from "node:events";
 import { existsSync } from "node:fs";
 import express from "express";
-import type { Config } from "../config/config.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { Member, Restart } from "../model/member.ts";
+import type { Restart } from "../model/member.ts";
 import type {
   HandoverResponse,
   HeadsResponse,
@@ -13,30 +12,22 @@ import type {
   PairProblem,
   RemovalResponse,
 } from "../model/responses/heads.ts";
+import { holderOf } from "../net/address-holder.ts";
 import { pause, unlessAborted } from "../os/timers.ts";
 import { databaseFile } from "../store/state-files.ts";
 import type { Component } from "../system/components.ts";
 import { admit, type Site } from "./admission.ts";
+import { Assessment, type AssessmentDeps, checkMs } from "./assessment.ts";
 import { readDataKey } from "./certificates.ts";
 import { etcdVersion } from "./etcd-program.ts";
-import { describePair } from "./findings.ts";
 import { createInvitations, vacancies } from "./invitation.ts";
-import type { MemberMachine } from "./machine.ts";
 import { obstacleOf } from "./member.ts";
 import { type Membership, otherHead } from "./membership.ts";
-import { holderOf } from "./preflight.ts";
 import { Seats } from "./seats.ts";
 import { continueAlone, dissolve } from "./transitions.ts";
 
-export type PairDeps = {
-  config: Config;
-  machine: MemberMachine;
-  member: Member;
+export type PairDeps = Omit<AssessmentDeps, "seatFailure"> & {
   restart: Restart;
-  /** Returns the problems that other parts of the head have found. */
-  findings: () => readonly PairProblem[];
-  /** Returns those of them that would make running nodes lose their root. */
-  nodesAtRisk: () => readonly PairProblem[];
   searchPath: string;
   log: Log;
 };
@@ -48,16 +39,17 @@ const leadershipIntervalsMs = { check: 2000, afterAttempt: 60_000 };
 
 /** A parameter `responded` is aborted when the caller has its response. A step that stops the API waits for it. */
 export class Pair {
+  readonly assessment: Assessment;
   readonly #deps: PairDeps;
   readonly #seats: Seats;
   /** Set while this head is active. */
   #site: Site | undefined;
 
   constructor(deps: PairDeps) {
-    const { config, machine, searchPath, log } = deps;
+    const { configurations, machine, searchPath, log } = deps;
     this.#deps = deps;
-    this.#seats = new Seats(machine, readDataKey(config.stateDirectory), log);
-    machine.channel.certified.get("/heads", (_request, response) => void response.json(this.status()));
+    this.#seats = new Seats(machine, readDataKey(configurations.current.stateDirectory), log);
+    this.assessment = new Assessment({ ...deps, seatFailure: () => this.#site && this.#seats.failure });
     machine.channel.anyone.post("/join", express.json({ limit: "4kb" }), async (request, response) => {
       const site = this.#site;
       if (site === undefined)
@@ -79,15 +71,7 @@ export class Pair {
   }
 
   status(): HeadsResponse {
-    const { config, machine, member, findings } = this.#deps;
-    return describePair({
-      address: config.address,
-      membership: machine.membership(),
-      status: member.status(),
-      observe: (id) => machine.observe(id),
-      seatFailure: this.#site && this.#seats.failure,
-      others: findings(),
-    });
+    return this.assessment.status();
   }
 
   /** Returns the component of the active head, which admits members and gives them their votes. */
@@ -133,8 +117,9 @@ export class Pair {
   }
 
   /** Checks a handover, and returns the function that starts it. */
-  planHandover(): Omit<HandoverResponse, "dryRun"> & { start: () => void } {
-    const { member } = this.#deps;
+  async planHandover(): Promise<Omit<HandoverResponse, "dryRun"> & { start: () => void }> {
+    const { member, findings } = this.#deps;
+    const doubts = member.role() === "active" ? await this.assessment.checkBothHeads(checkMs.handover) : [];
     const membership = this.membership();
     if (member.role() !== "active")
       throw new AppError("conflict", `${membership.self.name} is ${member.role()}`, {
@@ -145,12 +130,12 @@ export class Pair {
       throw new AppError("conflict", "there is no standby", { hint: "provision head invite" });
     // The two heads are a majority, so the witness may be down.
     const report = member.status().heads.find(({ name }) => name === to);
-    const obstacle = report === undefined ? "it does not respond" : (obstacleOf(report) ?? report.warning);
-    if (obstacle !== undefined)
-      throw new AppError("conflict", `${to} is not ready: ${obstacle}`, { hint: "provision head status" });
-    const [risk] = this.#deps.nodesAtRisk();
-    if (risk !== undefined)
-      throw new AppError("conflict", risk.message, { hint: risk.hint ?? "provision head status" });
+    const obstacle = report === undefined ? "it does not respond" : obstacleOf(report);
+    if (obstacle !== undefined) throw refusal({ message: obstacle }, `${to} is not ready: `);
+    const own = findings.ownObstacle();
+    if (own !== undefined) throw refusal(own);
+    const other = doubts.find(({ blocks }) => blocks) ?? findings.standbyObstacle();
+    if (other !== undefined) throw refusal(other, `${to} is not ready: `);
     return {
       from: membership.self.name,
       to,
@@ -159,7 +144,7 @@ export class Pair {
   }
 
   async remove(name: string, dryRun: boolean, responded: AbortSignal): Promise<RemovalResponse> {
-    const { config, member, restart } = this.#deps;
+    const { configurations, member, restart } = this.#deps;
     const { self, roster } = this.membership();
     const target = roster.members.find((each) => each.name === name);
     const remaining = roster.members.filter((each) => each !== target).map((each) => each.name);
@@ -170,7 +155,8 @@ export class Pair {
         hint: `hand over first; or, to return to a single head, first remove ${remaining.join(" and ")}`,
       });
     if (dryRun) return { dryRun, removed: [name], remaining };
-    if (target.id === self.id) addAbortListener(responded, () => restart(() => dissolve(config)));
+    if (target.id === self.id)
+      addAbortListener(responded, () => restart(() => dissolve(configurations.current)));
     else {
       await this.#seats.remove(target.id);
       await member.forget(name);
@@ -180,7 +166,8 @@ export class Pair {
 
   /** Restarts this head as the only member. @throws AppError if that could leave two active heads */
   async force(dryRun: boolean, responded: AbortSignal): Promise<RemovalResponse> {
-    const { config, machine, member, restart } = this.#deps;
+    const { configurations, machine, member, restart } = this.#deps;
+    const config = configurations.current;
     const { self, roster } = this.membership();
     const others = roster.members.filter(({ id }) => id !== self.id);
     const refuse = (message: string, hint = "provision head status"): never => {
@@ -229,4 +216,11 @@ export class Pair {
       );
     }
   }
+}
+
+function refusal(
+  { message, hint = "provision head status" }: Omit<PairProblem, "blocks">,
+  prefix = "",
+): AppError {
+  return new AppError("conflict", prefix + message, { hint });
 }

@@ -1,13 +1,10 @@
-// Checks of this machine that run before it becomes a member, or takes the moving address by force.
+// Checks of this machine that run before it becomes a member.
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { hostname } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
 import { formatBytes } from "../../common/sizes.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
-import { type Ipv4, ipv4ToNumber } from "../lib/ipv4.ts";
 import { toLabel } from "../model/host-name.ts";
-import { openAddressProbe } from "../net/address-probe.ts";
 import { freeBytes } from "../os/files.ts";
 import { run } from "../os/processes.ts";
 import { memberPorts } from "./membership.ts";
@@ -46,22 +43,5 @@ export async function checkPorts(): Promise<void> {
       });
     });
     await once(server.close(), "close");
-  }
-}
-
-/** Returns the MAC of another machine that has an address, or undefined if none responds to ARP. */
-export async function holderOf(address: Ipv4, device: string): Promise<string | undefined> {
-  const probe = openAddressProbe(device);
-  const wanted = ipv4ToNumber(address);
-  try {
-    for (let attempt = 0; attempt < 3; attempt += 1) {
-      probe.ask(wanted, "arp");
-      await sleep(150);
-      const reply = probe.answers().find((each) => each.address === wanted && each.mac !== undefined);
-      if (reply !== undefined) return reply.mac;
-    }
-    return undefined;
-  } finally {
-    probe.close();
   }
 }

@@ -1,9 +1,11 @@
 import { randomUUID } from "node:crypto";
+import pLimit from "p-limit";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { Lease } from "../model/node.ts";
 import { pause } from "../os/timers.ts";
 import { integrityError } from "../store/backups/integrity.ts";
+import { type Checksums, checksumsOf } from "../store/checksums.ts";
 import { removeDatabase, type Replication } from "../store/replication.ts";
 import type { Cipher } from "./cipher.ts";
 import type { LogState } from "./follower.ts";
@@ -43,6 +45,7 @@ export class Publisher implements Replication {
   #batchStart: number;
   #copyDatabase: ((name: string) => Promise<string>) | undefined;
   #snapshotting: Promise<void> | undefined;
+  readonly #oneComparison = pLimit(1);
   readonly #closed = new AbortController();
 
   constructor(options: PublisherOptions) {
@@ -68,6 +71,22 @@ export class Publisher implements Replication {
   readonly loadLeases = async (): Promise<Lease[]> => this.#options.state.leases.all();
 
   readonly saveLeases = (leases: readonly Lease[]): Promise<void> => this.#publish({ leases });
+
+  /** Returns the checksums of a copy of the database, once the log has every write that the copy contains. */
+  checksums(): Promise<Checksums> {
+    return this.#oneComparison(async () => {
+      this.check();
+      const file = await this.#copyDatabase?.("provision.db.checksums");
+      if (file === undefined) throw new Error("the database is not open");
+      try {
+        if (this.#isWriting) await this.#publish({ leases: [] });
+        this.check();
+        return await checksumsOf(file);
+      } finally {
+        removeDatabase(file);
+      }
+    });
+  }
 
   /** Waits for a snapshot in progress, which ends with the term. */
   async close(): Promise<void> {

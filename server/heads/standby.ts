@@ -19,6 +19,8 @@ export type StandbyOptions = Storage & {
   retryMs: number;
   /** Returns false while this head must not take over. */
   mayLead: () => boolean;
+  /** Runs for each copy of the database that has been loaded. */
+  onLoaded?: (follower: Follower) => void;
   log: Log;
 };
 
@@ -30,6 +32,8 @@ export class Standby {
   readonly #options: StandbyOptions;
   #follower: Follower | undefined;
   #failure: AppError | undefined;
+  /** Set while the requests of this loop fail. The heads' reports can still succeed, for example because they are smaller. */
+  #etcdFailure: { sinceMs: number; error: EtcdError } | undefined;
   /** The attempt to publish this head's database is `overtaken` if the other head has become active after it. */
   #sourceAttempt: "none" | "made" | "overtaken" = "none";
 
@@ -45,10 +49,16 @@ export class Standby {
   /** Returns why the local copy is unusable, unless it is only being loaded. */
   problem(): AppError | undefined {
     const migration = this.#follower?.unknownMigration;
-    if (migration === undefined) return this.#failure;
+    if (migration === undefined) return this.#failure ?? this.#etcdProblem();
     return new AppError("environment", `the database is from a newer version (migration ${migration})`, {
       hint: "upgrade Provision on this head",
     });
+  }
+
+  #etcdProblem(): AppError | undefined {
+    const { sinceMs = Infinity, error } = this.#etcdFailure ?? {};
+    if (performance.now() - sinceMs < this.#options.retryMs) return undefined;
+    return new AppError("unavailable", `cannot read the changes from etcd (${error?.message})`);
   }
 
   /** Resolves when this head has the term and all committed changes, or with undefined after `signal`. Never rejects. */
@@ -57,12 +67,15 @@ export class Standby {
     while (!signal.aborted) {
       try {
         const takeover = await this.#step(signal);
+        this.#etcdFailure = undefined;
         if (takeover !== undefined) return takeover;
       } catch (error) {
         if (error instanceof OutdatedError) {
           log.info({ reason: error.message }, "loading the cluster's state again");
           await this.#discard();
-        } else if (!(error instanceof EtcdError)) {
+        } else if (error instanceof EtcdError) {
+          this.#etcdFailure = { sinceMs: this.#etcdFailure?.sinceMs ?? performance.now(), error };
+        } else {
           const failure = explainFailure(error, stateDirectory) ?? asAppError(error);
           if (failure.message !== this.#failure?.message) log.error({ hint: failure.hint }, failure.message);
           this.#failure = failure;
@@ -96,6 +109,7 @@ export class Standby {
       this.#follower.state.leases.keepInFile(stateDirectory, log);
       this.#failure = undefined;
       log.info({}, "the head is the standby");
+      this.#options.onLoaded?.(this.#follower);
     }
     const follower = this.#follower;
     await follower.catchUp(signal);

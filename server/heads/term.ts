@@ -1,8 +1,8 @@
 import pLimit from "p-limit";
-import { AppError } from "../lib/errors.ts";
+import { AppError, messageOf } from "../lib/errors.ts";
 import type { Fence } from "../model/member.ts";
 import { pause } from "../os/timers.ts";
-import type { EtcdClient, Operation } from "./etcd-client.ts";
+import { type EtcdClient, EtcdError, type Operation } from "./etcd-client.ts";
 import { keys } from "./keys.ts";
 
 /** The holder of a term. It states its own `takeoverMs`, so that a standby with a lower setting does not take over too early. */
@@ -15,11 +15,23 @@ const timers = {
   hold: 5 / 6,
   /** Until then the head only pauses, so that an election in etcd does not restart its servers. */
   giveUp: 2,
+  /** All later writes wait behind a commit, so one that fails although heartbeats succeed must end the term. */
+  commit: 5,
 } as const;
 
-export function noMajorityError(): AppError {
+const etcdHint =
+  "run provision head status, and read etcd's messages in journalctl -u provision on each member";
+
+/** Explains why this head cannot write to etcd. `cause` is the error of the last request. */
+export function cannotWriteError(cause: unknown): AppError {
+  if (cause instanceof EtcdError && cause.isRefusal)
+    return new AppError("unavailable", `etcd refuses this head's writes (${cause.message})`, {
+      hint: etcdHint,
+      cause,
+    });
   return new AppError("unavailable", "this head cannot reach a majority of the heads and the witness", {
     hint: "start the other head or the witness; if both are lost for good, run provision head force",
+    cause,
   });
 }
 
@@ -38,6 +50,8 @@ export class Term implements Fence {
   readonly number: number;
   /** Runs after each heartbeat, and when the fence stops holding. */
   onChange: () => void = () => undefined;
+  /** Runs when a request to etcd has failed. The request is repeated while the term lasts. */
+  onError: (error: unknown) => void = () => undefined;
   readonly #etcd: EtcdClient;
   readonly #leader: Leader;
   readonly #end = new AbortController();
@@ -45,6 +59,7 @@ export class Term implements Fence {
   #confirmedAtMs = -Infinity;
   #lapse: NodeJS.Timeout | undefined;
   #commits = 0;
+  #lastErrors: { heartbeat?: unknown; commit?: unknown } = {};
 
   /** `claimedAtMs` is the time at which the claim was sent. */
   constructor(etcd: EtcdClient, leader: Leader, number: number, claimedAtMs: number) {
@@ -58,6 +73,11 @@ export class Term implements Fence {
   /** Aborted with an AppError when the term is over. */
   get ended(): AbortSignal {
     return this.#end.signal;
+  }
+
+  /** The error of the last heartbeat, if that has failed. */
+  get heartbeatError(): unknown {
+    return this.#lastErrors.heartbeat;
   }
 
   /** The earliest time at which another head can take over. */
@@ -74,14 +94,21 @@ export class Term implements Fence {
 
   /**
    * Commits the operations exactly once, and in the order of the calls. A request with an unknown outcome is repeated
-   * until the outcome is known, so the only failure is the end of the term.
+   * until the outcome is known or the term ends, so the only failure is the end of the term.
    * @throws AppError("unavailable") if the term has ended; the operations may have been committed nevertheless
    */
   commit(operations: readonly Operation[]): Promise<void> {
     return this.#serially(async () => {
       const number = ++this.#commits;
       const run = [...operations, { put: keys.commits, value: String(number) }];
-      while (!(await this.#send(run, number))) this.ended.throwIfAborted();
+      const deadlineMs = performance.now() + timers.commit * this.#leader.takeoverMs;
+      while (!(await this.#send(run, number))) {
+        if (performance.now() > deadlineMs) {
+          const message = `etcd does not accept a change (${messageOf(this.#lastErrors.commit)})`;
+          this.#finish(new AppError("unavailable", message, { hint: etcdHint }));
+        }
+        this.ended.throwIfAborted();
+      }
     });
   }
 
@@ -107,7 +134,7 @@ export class Term implements Fence {
     const isRenewed = await this.#send([{ put: keys.heartbeat, value: "" }]);
     if (isRenewed) this.#confirmed(sentAtMs);
     else if (performance.now() > this.#confirmedAtMs + timers.giveUp * this.#leader.takeoverMs)
-      this.#finish(noMajorityError());
+      this.#finish(cannotWriteError(this.heartbeatError));
     return isRenewed;
   }
 
@@ -119,8 +146,14 @@ export class Term implements Fence {
       run,
       otherwise: [{ get: { key: keys.leader } }, { get: { key: keys.commits } }],
     };
-    const outcome = await this.#etcd.transact(transaction, this.ended).catch(() => undefined);
+    const kind = number === undefined ? "heartbeat" : "commit";
+    const outcome = await this.#etcd.transact(transaction, this.ended).catch((error: unknown) => {
+      if (this.ended.aborted) return;
+      this.#lastErrors[kind] = error;
+      this.onError(error);
+    });
     if (outcome === undefined) return false;
+    this.#lastErrors[kind] = undefined;
     if (outcome.succeeded) return true;
     const [leader, commits] = outcome.results.map(([entry]) => entry?.value.toString());
     const isOwnTerm = leader === this.#isCurrent().value;

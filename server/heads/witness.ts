@@ -31,7 +31,7 @@ export async function askHeads(stateDirectory: string): Promise<HeadsResponse> {
   const channel = new Channel(readMemberTls(stateDirectory), () => membership, silentLog);
   const heads = membership.roster.members.filter(({ role }) => role === "head");
   const results = await Promise.allSettled(
-    heads.map((head) => channel.call<HeadsResponse>(head, "/heads", undefined, 3000)),
+    heads.map((head) => channel.call<HeadsResponse>(head, "/heads", undefined, 15_000)),
   );
   await channel.stop();
   const views = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));

@@ -71,9 +71,8 @@ export class Inventory {
   }
 
   /** @throws AppError("invalid") if DHCP would give a node the address of the head or of a router */
-  checkServable(): void {
-    const { directory, view } = this.#deps;
-    const { site } = view();
+  checkServable(site = this.#deps.view().site): void {
+    const { directory } = this.#deps;
     const reserved = [site.address, ...site.networks.flatMap(({ router }) => router ?? [])];
     const faults = reserved
       .flatMap((ip) => directory.byIp(ip) ?? [])

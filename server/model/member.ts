@@ -30,6 +30,8 @@ export type MemberStatus = {
   role: MemberRole;
   /** False if this head cannot reach a majority of etcd's members. */
   hasMajority: boolean;
+  /** Set if `hasMajority` is false only because etcd rejects writes. `problem` then has etcd's reason. */
+  isRefused?: true;
   /** The name of the head that holds the current term. */
   active: string | undefined;
   /** All heads that have reported, including this one. The witness does not report. */

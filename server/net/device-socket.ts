@@ -29,7 +29,12 @@ export type DeviceAddress = {
   port: number;
   /** Beside other sockets of this port that allow it too; each has what is broadcast. */
   isShared?: boolean;
+  /** Lets the socket bind an IPv4 address that the machine does not have yet (IP_FREEBIND, ip(7)). */
+  mayLackAddress?: boolean;
 };
+
+/** A socket with this `device` is not bound to an interface. */
+export const everyDevice = "";
 
 // Linux; the same numbers on amd64 and arm64 (asm-generic/socket.h, asm-generic/fcntl.h).
 const SO_REUSEADDR = 2;
@@ -38,6 +43,8 @@ const SO_SNDBUF = 7;
 const SO_RCVBUF = 8;
 const SO_SNDBUFFORCE = 32;
 const SO_RCVBUFFORCE = 33;
+const IPPROTO_IP = 0;
+const IP_FREEBIND = 15;
 const IPV6_V6ONLY = 26;
 const IPV6_FREEBIND = 78;
 
@@ -100,7 +107,7 @@ function openBound(libc: Libc, type: number, place: DeviceAddress): number {
     setInteger(libc, fd, IPV6_V6ONLY, 1, place, IPPROTO_IPV6);
     // An address is tentative, and cannot be bound to, for as long as the rack's switch is off.
     setInteger(libc, fd, IPV6_FREEBIND, 1, place, IPPROTO_IPV6);
-  }
+  } else if (place.mayLackAddress === true) setInteger(libc, fd, IP_FREEBIND, 1, place, IPPROTO_IP);
   const address = socketAddress(place);
   const bind = (): number => libc.bind(fd, address, address.length);
   if (type === SOCK_DGRAM && isSharedWithOtherInterfaces(place)) bindBesideOthers(libc, fd, bind, place);
@@ -183,7 +190,7 @@ function check(libc: Libc, result: number, fd: number | undefined, call: string,
 }
 
 function socketError(name: string, call: string, place: DeviceAddress): AppError {
-  const where = `${place.address}:${place.port} on ${place.device}`;
+  const where = `${place.address}:${place.port}${place.device === everyDevice ? "" : ` on ${place.device}`}`;
   if (name === "EADDRINUSE") return portInUse(place.port, ownerOfPort(place.port));
   if (name === "EPERM" || name === "EACCES") {
     return new AppError("environment", `not allowed to open ${where}: ${name}`, {

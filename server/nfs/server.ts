@@ -232,7 +232,7 @@ function recorderProblem(recorder: Supervisor | undefined): string | undefined {
 }
 
 /** Leaves out the configured directories that cannot be exported: either server would fail, and no node could boot. */
-function availableExports(config: ExportConfig): { exports: NfsExports; problem: string | undefined } {
+export function availableExports(config: ExportConfig): { exports: NfsExports; problem: string | undefined } {
   const checked = (config.exports ?? []).map((entry) => ({
     entry,
     obstacle: entry.source === undefined ? exportObstacle(entry) : undefined,
@@ -276,7 +276,7 @@ function notStarted(wanted: Config["nfs"]["backend"]): SupervisorStatus {
 }
 
 /** Creates the missing directories. Existing ones keep the owner and mode that the administrator gave them. */
-function prepareDirectories(exports: NfsExports): void {
+export function prepareDirectories(exports: Pick<NfsExports, "directories">): void {
   for (const { path: directory, access } of exports.directories) {
     // A writable directory is like /tmp: every user may create files, and delete only their own.
     const mode = access === "rw" ? 0o1777 : 0o755;

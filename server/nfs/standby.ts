@@ -10,6 +10,7 @@ import { exportsOf } from "./exports.ts";
 import { ganeshaConfigFile } from "./ganesha.ts";
 import { exportsFile, kernelBackend, kernelListensOn } from "./kernel.ts";
 import { recordFile } from "./program.ts";
+import { availableExports, prepareDirectories } from "./server.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
 
 /**
@@ -31,15 +32,33 @@ export async function endLeftoverServer(config: Config, searchPath: string): Pro
   children.forgetSurvivor(survival);
 }
 
-/** @throws AppError if this machine could not continue the work of the active head's NFS server */
-export async function checkNfsTakeover(config: Config, given: string): Promise<void> {
+/**
+ * Creates the exported directories, as the start does. Those for which `isRemote` holds are not touched, because a file server that does
+ * not respond would block the head. @throws AppError if this machine could not continue the work of the active head's NFS server
+ */
+export async function checkNfsTakeover(
+  config: Config,
+  given: string,
+  isRemote: (directory: string) => boolean,
+): Promise<void> {
   const { backend } = config.nfs;
+  const { exports, problem } = availableExports({
+    ...config,
+    exports: config.exports.filter((each) => !isRemote(each.path)),
+  });
   if (backend === "none") return;
+  if (problem !== undefined)
+    throw new AppError("environment", problem, { hint: "run provision doctor on that head" });
+  prepareDirectories({ directories: exports.directories.filter((each) => !isRemote(each.path)) });
   const searchPath = withSystemDirectories(given);
   const found = await findServers(searchPath, runIn(searchPath));
   // File handles work only with the kind of server that issued them. The active head's file has been copied here.
   const inUse = existsSync(ganeshaConfigFile(path.join(config.stateDirectory, "nfs"))) ? "ganesha" : "kernel";
-  chooseBackend(backend === "auto" ? inUse : backend, found);
+  const chosen = chooseBackend(backend === "auto" ? inUse : backend, found);
+  if (chosen === "ganesha" && found.ganesha.release === undefined)
+    throw new AppError("environment", `${found.ganesha.program} does not run`, {
+      hint: "apt-get install --reinstall nfs-ganesha",
+    });
   if (found.kernel.namespaced || !kernelListensOn(config.ports.nfs)) return;
   throw new AppError(
     "conflict",

@@ -2,7 +2,9 @@
 // statement must give the same result there: it must not read the clock or use random().
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
+import { fileVersion } from "../os/file-version.ts";
 import { flush, flushSync } from "../os/files.ts";
+import { run } from "../os/processes.ts";
 import { failureOf } from "./database-errors.ts";
 import { checkNotInUse } from "./database-file.ts";
 import type { DurableWriter } from "./durable-writer.ts";
@@ -60,6 +62,8 @@ export class DatabaseCopy {
   #number: number;
   #flushedNumber: number;
   #isFlushing = false;
+  /** The version of the files after this object has last written them. */
+  #version: string;
 
   constructor(file: string) {
     this.#raw = new DatabaseSync(file, { timeout: 3000, enableForeignKeyConstraints: true });
@@ -70,10 +74,41 @@ export class DatabaseCopy {
       const row = this.#raw.prepare("select value from settings where key = 'writes'").get();
       this.#number = Number(row?.["value"] ?? 0);
       this.#flushedNumber = this.#number;
+      this.#version = this.#currentVersion();
     } catch (error) {
       this.#raw.close();
       throw error;
     }
+  }
+
+  /** The number of the last write that the database contains. */
+  get number(): number {
+    return this.#number;
+  }
+
+  /** Returns false if another program has deleted, replaced or written the files. SQLite would not notice that before a takeover. */
+  isUntouched(): boolean {
+    return this.#version === this.#currentVersion();
+  }
+
+  /** Copies the file as it is on the disk. Later writes stay in the write-ahead log meanwhile, so the copy does not contain them. */
+  async copyTo(target: string): Promise<void> {
+    const pages = Number(this.#raw.prepare("PRAGMA wal_autocheckpoint").get()?.["wal_autocheckpoint"]);
+    if (!this.isUntouched()) throw new Error("another program has changed the database");
+    this.#raw.exec("PRAGMA wal_checkpoint(TRUNCATE); PRAGMA wal_autocheckpoint=0");
+    this.#version = this.#currentVersion();
+    try {
+      // This process would lose SQLite's lock if it opened and closed the file itself.
+      await run(["cp", "--", this.#raw.location() ?? "", target]);
+      // SQLite would otherwise flush the whole copy in this thread.
+      await flush(target);
+    } finally {
+      if (this.#raw.isOpen) this.#raw.exec(`PRAGMA wal_autocheckpoint=${pages}`);
+    }
+  }
+
+  #currentVersion(): string {
+    return ["", "-wal"].map((suffix) => fileVersion(`${this.#raw.location()}${suffix}`)).join(" ");
   }
 
   /** Returns a migration of the database that this version of Provision does not know. */
@@ -97,6 +132,7 @@ export class DatabaseCopy {
       if (this.#raw.isTransaction) this.#raw.exec("rollback");
     }
     this.#number = number;
+    this.#version = this.#currentVersion();
   }
 
   /** Starts to write the applied changes to disk. They matter only if this head must continue without etcd. */

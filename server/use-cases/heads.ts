@@ -64,6 +64,11 @@ export class HeadUseCases {
     return this.#pair()?.status() ?? single;
   }
 
+  /** Like `status`, but the members check their machines first. */
+  async check(): Promise<HeadsResponse> {
+    return (await this.#pair()?.assessment.check()) ?? this.status();
+  }
+
   async invite(request: InviteRequest, author: Author, responded: AbortSignal): Promise<InvitationsResponse> {
     const { address, name, takeoverSeconds, lifetimeSeconds = 3600, dryRun = false } = request;
     const expiresAtMs = Date.now() + lifetimeSeconds * 1000;
@@ -80,7 +85,7 @@ export class HeadUseCases {
   }
 
   async handover(dryRun: boolean, author: Author, responded: AbortSignal): Promise<HandoverResponse> {
-    const { from, to, start } = this.#requirePair().planHandover();
+    const { from, to, start } = await this.#requirePair().planHandover();
     if (!dryRun) {
       await this.#actions.record({ summary: `hand over from ${from} to ${to}` }, author);
       addAbortListener(responded, start);

@@ -115,7 +115,13 @@ test(
   "a job, a boot and add-node continue through a crash of the active head",
   limit,
   logged(async () => {
-    assert.deepEqual((await readFromHead<HeadsResponse>(paths.socket, "/api/v1/heads")).problems, []);
+    // The members check each other for each request, and a busy machine can delay one of the checks.
+    let problems: unknown[] = [];
+    const isFree = async (): Promise<true | undefined> => {
+      ({ problems } = await readFromHead<HeadsResponse>(paths.socket, "/api/v1/heads"));
+      return problems.length === 0 || undefined;
+    };
+    await eventually("a pair without problems", 120, isFree, async () => JSON.stringify(problems));
     const acknowledged = await whileAdding(async () => {
       assert.equal(await labHead("crash"), "pc1 has crashed");
       await setRunning(paths, ["n002"], true);

@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { Election } from "../../server/heads/election.ts";
 import type { EtcdClient, Outcome } from "../../server/heads/etcd-client.ts";
 import { keys } from "../../server/heads/keys.ts";
-import type { Term } from "../../server/heads/term.ts";
+import { cannotWriteError, type Term } from "../../server/heads/term.ts";
 import { startLoopbackEtcd } from "../support/loopback-etcd.ts";
 import { until } from "../support/until.ts";
 
 const { signal } = new AbortController();
 
-async function winTerm(etcd: EtcdClient): Promise<Term> {
-  const election = new Election(etcd, { name: "head1", takeoverMs: 600_000 });
+async function winTerm(etcd: EtcdClient, takeoverMs = 600_000): Promise<Term> {
+  const election = new Election(etcd, { name: "head1", takeoverMs });
   await election.observe(signal);
   return (await election.claim(signal))?.term ?? assert.fail("the term is taken");
 }
@@ -52,4 +52,35 @@ test("a write is not acknowledged after etcd has lost an earlier one", async (t)
   await etcd.transact({ run: [{ delete: { key: "one" } }, { put: keys.commits, value: "0" }] });
   await assert.rejects(term.commit([{ put: "two", value: "" }]), /etcd has lost/);
   assert.equal(term.holds(), false);
+});
+
+test("a commit that etcd refuses is reported, and ends the term although heartbeats succeed", async (t) => {
+  const { etcd } = await (await startLoopbackEtcd(t))(2000);
+  const term = await winTerm(etcd, 1000);
+  t.after(() => term.release());
+  const errors: unknown[] = [];
+  term.onError = (error) => errors.push(error);
+  const tooMany = Array.from({ length: 200 }, (_, index) => ({ put: `key${index}`, value: "" }));
+  const commits = [term.commit(tooMany), term.commit([{ put: "later", value: "" }])];
+  await Promise.all(
+    commits.map((commit) => assert.rejects(commit, /does not accept a change.*too many operations/)),
+  );
+  assert.match(errors.join(), /too many operations/);
+});
+
+test("a full etcd ends the term with etcd's reason, and does not suggest force", async (t) => {
+  const { etcd } = await (await startLoopbackEtcd(t))(2000);
+  const term = await winTerm(etcd, 1000);
+  t.after(() => term.release());
+  const { header } = await etcd.call<{ header: { member_id: string } }>("/v3/maintenance/status", {});
+  await etcd.call("/v3/maintenance/alarm", {
+    action: "ACTIVATE",
+    alarm: "NOSPACE",
+    memberID: header.member_id,
+  });
+  await until("the end of the term", () => term.ended.aborted);
+  const { message, hint } = term.ended.reason;
+  assert.match(message, /etcd refuses .* database space exceeded/);
+  assert.doesNotMatch(hint, /force/);
+  assert.equal(cannotWriteError(term.heartbeatError).message, message);
 });

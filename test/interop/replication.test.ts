@@ -1,13 +1,15 @@
 // The election, the log and the standby's copy, in one process and with a real etcd.
 import assert from "node:assert/strict";
-import { copyFileSync, existsSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cipher, generateDataKey } from "../../server/heads/cipher.ts";
+import { Comparison } from "../../server/heads/comparison.ts";
 import { Election } from "../../server/heads/election.ts";
 import { below } from "../../server/heads/etcd-client.ts";
+import type { Follower } from "../../server/heads/follower.ts";
 import { keys } from "../../server/heads/keys.ts";
 import { defaultLogLimits, Publisher } from "../../server/heads/publisher.ts";
 import { markAsSource, removeSourceMarker, sourceMarker } from "../../server/heads/source-marker.ts";
@@ -39,6 +41,7 @@ class Head {
   readonly standby: Standby;
   readonly logged: string[] = [];
   onDiskFailure: (error: unknown) => void = assert.ifError;
+  onLoaded: (follower: Follower) => void = () => undefined;
   readonly #cipher: Cipher;
   #mayLead = false;
   #stop = new AbortController();
@@ -58,6 +61,7 @@ class Head {
       pollMs: 20,
       retryMs: 100,
       mayLead: () => this.#mayLead,
+      onLoaded: (follower) => this.onLoaded(follower),
       log: { ...silentLog, info: (fields, message) => this.logged.push(JSON.stringify([message, fields])) },
     });
   }
@@ -391,4 +395,61 @@ test("a head that cannot decrypt the state keeps its database and reports the re
   await second.stop();
   assert.deepEqual(dump(second.directory), []);
   assert.equal(existsSync(`${databaseFile(second.directory)}.loading`), false);
+});
+
+test("the checksums of both databases are equal during writes, and reveal a row that only one has", async (t) => {
+  const [first, second] = await createPair(t);
+  const active = await first.lead();
+  const ask = () => active.publisher.checksums();
+  const loaded = Promise.withResolvers<Follower>();
+  second.onLoaded = loaded.resolve;
+  void second.follow();
+  const follower = await loaded.promise;
+  const done = new AbortController();
+  const writing = (async () => {
+    for (let count = 0; !done.signal.aborted; count++)
+      await active.database.write(insert([`row${count}`, ""]));
+  })();
+  const results = [await follower.compare(ask), await follower.compare(ask)];
+  done.abort();
+  await writing;
+  assert.deepEqual(results, [[], []]);
+
+  // A statement that is not deterministic gives each head another row. Loading the copy again cannot repair that.
+  await active.database.write([
+    { sql: "insert into services (name, value) values ('random', hex(randomblob(8)))", rows: [[]] },
+  ]);
+  const comparison = new Comparison({ ask, log: silentLog, pausesMs: { first: 0, next: 0, perMsOfWork: 0 } });
+  let loads = 0;
+  second.onLoaded = (next) => void ((loads += 1), comparison.follow(next));
+  await comparison.follow(follower);
+  assert.match(comparison.difference ?? "", /tables: services\)/);
+  await until("the new copy", () => loads === 1);
+  assert.match(second.logged.join(), /checksums of the databases differ/);
+  await active.database.write([{ sql: "delete from services where name = 'random'", rows: [[]] }]);
+  await until("equal databases", () => comparison.difference === undefined);
+});
+
+test("a standby whose database file was deleted loads it again before it takes over", async (t) => {
+  const [first, second] = await createPair(t);
+  const active = await first.lead();
+  await active.database.write(insert(["one", ""]));
+  void second.follow();
+  await until("the standby", () => second.standby.position === active.state.next);
+  rmSync(databaseFile(second.directory));
+  await active.close();
+  assert.deepEqual(await namesIn(await second.lead()), ["one"]);
+});
+
+test("a standby that cannot read the log reports etcd's error", async (t) => {
+  const [first, second] = await createPair(t);
+  await first.lead();
+  void second.follow();
+  await until("the standby", () => second.standby.position !== undefined);
+  second.link.drop = "responses";
+  await until("the problem", () =>
+    /cannot read .*etcd did not respond/.test(second.standby.problem()?.message ?? ""),
+  );
+  second.link.drop = undefined;
+  await until("the recovery", () => second.standby.problem() === undefined);
 });

@@ -33,6 +33,8 @@ export type Machine = {
   /** Deletes all of the machine's files. */
   wipe: () => void;
   log: () => string;
+  /** Returns what `provision head status` would print. */
+  status: () => Promise<HeadsResponse>;
   /** Polls the local socket until the members are in a state. */
   waitFor: (what: string, holds: (heads: HeadsResponse) => boolean) => Promise<void>;
 };
@@ -41,8 +43,8 @@ const addresses = { head1: "10.77.0.1", head2: "10.77.0.3", witness: "10.77.0.4"
 
 export type Machines = Record<keyof typeof addresses, Machine> & { rack: Rack };
 
-/** Creates three machines, and starts a single head with the node n1 on the first. */
-export async function createMachines(t: TestContext): Promise<Machines> {
+/** Creates three machines, and starts a single head with the node n1 on the first. In `settings`, `ROOT` stands for `Machine.root`. */
+export async function createMachines(t: TestContext, settings = "nfs: { backend: none }"): Promise<Machines> {
   const rack = await createRack({
     networks: [{ name: "br0", address: "10.77.0.254/24" }],
     clients: Object.entries(addresses).map(([name, address]) => ({ name, address: `${address}/24` })),
@@ -63,8 +65,8 @@ stateDirectory: ${root}/state
 imageStore: ${root}/images
 sharedDirectory: ${root}/shared
 socket: ${root}/api.sock
-nfs: { backend: none }
 cluster: { agent: false }
+${settings.replaceAll("ROOT", root)}
 `,
   );
   head1.start();
@@ -82,11 +84,16 @@ function machineOf(rack: Rack, directory: string, name: string): Machine {
   const options = {
     reject: false,
     stdin: "ignore",
-    env: { ...cachedCompilerEnv, PROVISION_CONFIG: `${root}/etc/provision.yaml` },
+    env: {
+      ...cachedCompilerEnv,
+      PROVISION_CONFIG: `${root}/etc/provision.yaml`,
+      PATH: `${root}/bin:${process.env["PATH"]}`,
+    },
   } as const;
   const exec: Machine["exec"] = (...argv) => rack.exec(host, [...enter, ...argv], options);
   const logFile = join(directory, `${name}.log`);
   writeFileSync(logFile, "");
+  const status: Machine["status"] = () => readFromHead(join(own, "api.sock"), "/api/v1/heads");
   let serving: ResultPromise | undefined;
   return {
     name,
@@ -125,10 +132,10 @@ function machineOf(rack: Rack, directory: string, name: string): Machine {
       mkdirSync(own);
     },
     log: () => readFileSync(logFile, "utf8"),
+    status,
     waitFor: async (what, holds) => {
       let last: unknown;
-      const check = async (): Promise<boolean> =>
-        holds((last = await readFromHead<HeadsResponse>(join(own, "api.sock"), "/api/v1/heads")));
+      const check = async (): Promise<boolean> => holds((last = await status()));
       await until(what, () => check().catch(() => false)).catch((error: Error) => {
         throw new Error(`${error.message}; ${name} reports ${JSON.stringify(last)}\n${logsIn(directory)}`);
       });
@@ -164,8 +171,11 @@ export async function joinAs(
 }
 
 /** Converts the single head, and joins the other two machines. */
-export async function formPair({ head1, head2, witness }: Machines): Promise<void> {
-  const invitations = await invite(head1, "--address", "10.77.0.2", ...patientTakeover);
+export async function formPair(
+  { head1, head2, witness }: Machines,
+  takeover = patientTakeover,
+): Promise<void> {
+  const invitations = await invite(head1, "--address", "10.77.0.2", ...takeover);
   await joinAs("head", head2, invitations.head);
   await joinAs("witness", witness, invitations.witness);
   await head1.waitFor("a working pair", ({ canFailOver }) => canFailOver);

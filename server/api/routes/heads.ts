@@ -17,7 +17,7 @@ export const pairRoutes = {
     summary: "Get the heads, the witness and whether a failover would work",
     role: "viewer",
     response: headsSchema,
-    handler: (_, { heads }) => heads.status(),
+    handler: (_, { heads }) => heads.check(),
   }),
   "POST /api/v1/heads/invitations": jsonRoute({
     summary: "Invite the missing standby and witness; a single head restarts as the first member",

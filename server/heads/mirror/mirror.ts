@@ -1,7 +1,8 @@
 import type { IncomingMessage } from "node:http";
+import pLimit from "p-limit";
 import type { Config } from "../../config/config.ts";
 import { writeOtherHead } from "../../image/standby.ts";
-import { AppError, messageOf, orUndefined } from "../../lib/errors.ts";
+import { messageOf, orUndefined } from "../../lib/errors.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Member } from "../../model/member.ts";
 import type { PairProblem } from "../../model/responses/heads.ts";
@@ -13,9 +14,13 @@ import { sendVersion, type VersionName } from "./image-copy.ts";
 import { LocalFiles, type Services } from "./local-files.ts";
 import { LocalImages } from "./local-images.ts";
 import { directoryProblems, localAccountsDigest } from "./machine-checks.ts";
-import { differenceProblems, type MirrorReport, reportProblems } from "./report.ts";
+import { differenceProblems, type MirrorReport, type Needs, reportProblems } from "./report.ts";
 import { type EtcdAccess, SharedItems } from "./shared-items.ts";
 import { Synchronizer } from "./synchronizer.ts";
+
+type Side = "active" | "standby";
+
+export type Inspection = Pick<MirrorReport, "problems" | "needs" | "failure">;
 
 export type MirrorDeps = EtcdAccess & {
   config: Config;
@@ -25,17 +30,24 @@ export type MirrorDeps = EtcdAccess & {
   services: Services;
   /** False if both heads use the same image store, as those of a lab do. */
   copiesImages: boolean;
-  /** Rejects if this machine could not serve the running nodes' NFS mounts. */
-  checkNfs: (config: Config) => Promise<void>;
+  /** Checks the machine of the active head, or rehearses the start on the standby. `needs` are those of the other head. */
+  inspect: (role: Side, needs: Needs | undefined, signal: AbortSignal) => Promise<Inspection>;
   log: Log;
 };
 
 const intervalMs = 500;
-const machineCheckMs = 15_000;
+const machineCheckMs = 10_000;
 /** The longest waits for the files, which only a hung disk needs. A standby has normally applied them before a takeover. */
 const patienceMs = { takeover: 5000, release: 10_000 };
 /** A download ends after this long without data. */
 const silenceMs = 60_000;
+
+const notCompared = { message: "its files have not been compared yet", blocks: true };
+const notRehearsed = {
+  message: "its start has not been rehearsed yet",
+  hint: "wait a few seconds",
+  blocks: true,
+};
 
 const imagePath = "/mirror/image";
 const reportPrefix = "mirror/reports/";
@@ -52,7 +64,11 @@ export class Mirror {
   readonly #sets: Synchronizer[];
   readonly #failures = new Map<unknown, string>();
   #loops: Promise<void>[] = [];
-  #machine: { atMs: number; problems: PairProblem[] } = { atMs: -Infinity, problems: [] };
+  readonly #serially = pLimit(1);
+  /** The last inspection. `inputs` identifies the role, the configuration and the needs for which it was made. */
+  #machine: (Inspection & { side: Side; inputs: string; atMs: number }) | undefined;
+  /** The refresh that has not started yet. */
+  #nextRefresh: Promise<void> | undefined;
   /** The reports in etcd, by member ID. */
   #reports = new Map<string, MirrorReport>();
 
@@ -80,7 +96,7 @@ export class Mirror {
     };
     this.#loops = [
       ...this.#sets.map((set) => this.#repeat(set, () => compare(set))),
-      this.#repeat("report", () => this.#report()),
+      this.#repeat("report", () => this.#serially(() => this.#report("due"))),
     ];
   }
 
@@ -99,6 +115,31 @@ export class Mirror {
   /** Publishes the last changes, such as the edit of the configuration for which the head is restarted. */
   beforeRelease(): Promise<void> {
     return this.#compareAll(true, "always", patienceMs.release);
+  }
+
+  /** Compares the files, inspects the machine and exchanges the reports now. Callers that wait at the same time share one run. */
+  refresh(): Promise<void> {
+    return (this.#nextRefresh ??= this.#serially(async () => {
+      this.#nextRefresh = undefined;
+      const [side, [files], { signal }] = [this.#side(), this.#sets, this.#stopping];
+      if (side === undefined || files === undefined) return;
+      await this.#attempt(files, () => files.compare(side === "active", "always", signal));
+      await this.#attempt("report", async () => {
+        if (side === "standby") await this.#exchange();
+        await this.#report("always");
+      });
+    }));
+  }
+
+  /** Reads the other head's report now. */
+  reread(): Promise<void> {
+    return this.#serially(() => this.#attempt("report", () => this.#exchange()));
+  }
+
+  /** Returns why the other head's takeover would be incomplete. */
+  standbyObstacle(): PairProblem | undefined {
+    const report = this.#otherReport();
+    return report === undefined ? notCompared : report.problems.find(({ blocks }) => blocks);
   }
 
   /** Returns what both heads have reported. */
@@ -154,6 +195,8 @@ export class Mirror {
     }));
     const [files, images = []] = this.#sets.map(({ differences }) => differences);
     const isCompared = this.#sets.every(({ differences }) => differences !== undefined);
+    const side = this.#side();
+    const machine = this.#machine?.side === side ? this.#machine : undefined;
     return {
       versions,
       copying: copying && { version: copying.version, percent: copying.percent },
@@ -161,20 +204,35 @@ export class Mirror {
       accounts: this.#files.config.accounts.enabled ? localAccountsDigest() : undefined,
       problems: [
         ...failures.slice(0, 1),
-        ...(isCompared
-          ? differenceProblems(files ?? [], images)
-          : [{ message: "its files have not been compared yet", blocks: true }]),
-        ...this.#machine.problems,
+        ...(isCompared ? differenceProblems(files ?? [], images) : [notCompared]),
+        ...(machine?.problems ?? (isCompared && side === "standby" ? [notRehearsed] : [])),
       ],
+      needs: machine?.needs,
+      failure: machine?.failure,
     };
   }
 
+  #otherReport(): MirrorReport | undefined {
+    return this.#reports.get(otherHead(this.#deps.membership())?.id ?? "");
+  }
+
+  /** Returns undefined while the head's servers start or stop. */
+  #side(): Side | undefined {
+    const role = this.#deps.member.role();
+    if (role === "active") return role;
+    return role === "standby" || role === "loading" ? "standby" : undefined;
+  }
+
+  async #report(inspects: "always" | "due"): Promise<void> {
+    this.#informBuilds();
+    await this.#inspect(inspects);
+    await this.#exchange();
+  }
+
   /** Stores this head's report if it has changed, and reads the other head's. */
-  async #report(): Promise<void> {
+  async #exchange(): Promise<void> {
     const { etcd, cipher, membership } = this.#deps;
     const { signal } = this.#stopping;
-    this.#informBuilds();
-    if (performance.now() - this.#machine.atMs > machineCheckMs) await this.#checkMachine();
     const { id } = membership().self;
     const text = JSON.stringify(this.#ownReport());
     const key = reportPrefix + id;
@@ -193,22 +251,20 @@ export class Mirror {
     );
   }
 
-  async #checkMachine(): Promise<void> {
+  async #inspect(when: "always" | "due"): Promise<void> {
+    const side = this.#side();
+    if (side === undefined) this.#machine = undefined;
+    // The standby needs the active head's configuration first.
+    if (side === undefined || (side === "standby" && this.#sets[0]?.differences === undefined)) return;
     const { config } = this.#files;
-    const problems = directoryProblems(config);
-    // On the active head, the check would find the head's own NFS server.
-    const isStandby = (): boolean => this.#deps.member.role() === "standby";
-    const isChecked = isStandby() && this.#sets[0]?.differences !== undefined;
-    if (isChecked) {
-      await this.#deps.checkNfs(config).catch((error: unknown) => {
-        const hint = error instanceof AppError && error.hint !== undefined ? { hint: error.hint } : {};
-        if (isStandby()) problems.push({ message: messageOf(error), ...hint, blocks: true });
-      });
-    }
-    this.#machine = {
-      atMs: isChecked || this.#deps.member.role() === "active" ? performance.now() : -Infinity,
-      problems,
-    };
+    const needs = this.#otherReport()?.needs;
+    const inputs = JSON.stringify([side, config, needs]);
+    const last = this.#machine;
+    if (when === "due" && last?.inputs === inputs && performance.now() - last.atMs < machineCheckMs) return;
+    const { problems, ...rest } = await this.#deps.inspect(side, needs, this.#stopping.signal);
+    const result = { ...rest, problems: [...directoryProblems(config), ...problems] };
+    // A rehearsal that overlaps with a takeover finds the head's own servers.
+    this.#machine = this.#side() === side ? { ...result, side, inputs, atMs: performance.now() } : undefined;
   }
 
   /** Writes the file from which builds and promotions learn which versions both heads have. */

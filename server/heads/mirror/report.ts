@@ -1,6 +1,18 @@
 import type { PairProblem } from "../../model/responses/heads.ts";
 import type { Difference } from "./synchronizer.ts";
 
+/** What the active head uses because of its inventory, and a standby must therefore have too. */
+export type Needs = {
+  services: readonly { name: string; address: string; port: number }[];
+  programs: readonly { program: string; debianPackage: string; versionFlag: string; use: string }[];
+  /** The names of the boot loaders' files. */
+  loaders: readonly string[];
+  /** The size of each file that nodes download, by its path in the image store. */
+  imageFiles: Readonly<Record<string, number>>;
+  /** The directory of Slurm's queue, if it is on a file server. */
+  sharedQueue?: string | undefined;
+};
+
 /** The state of a head's copies of the files. It is stored in etcd, so that the other head has it while this one is off. */
 export type MirrorReport = {
   /** The digest of each image version, by `NAME@VERSION`. */
@@ -10,6 +22,10 @@ export type MirrorReport = {
   /** The digest of the machine's own users and groups, if nodes get them. */
   accounts?: string | undefined;
   problems: readonly PairProblem[];
+  /** Only the active head reports this. */
+  needs?: Needs | undefined;
+  /** Why the head's last start has failed. It is not among the problems, because only a handover can show that it is fixed. */
+  failure?: PairProblem | undefined;
 };
 
 /** Summarizes the files and images that differ between a head and etcd. */
@@ -55,6 +71,14 @@ export function reportProblems(
       }),
     ),
   );
+  for (const { name, report } of heads) {
+    if (report?.failure === undefined) continue;
+    problems.push({
+      message: `${name}: its last takeover has failed: ${report.failure.message}`,
+      hint: `${report.failure.hint ?? `read the log on ${name}`}; then run provision head handover`,
+      blocks: true,
+    });
+  }
   if (new Set(heads.flatMap(({ report }) => report?.accounts ?? [])).size > 1) {
     problems.push({
       message:

@@ -42,6 +42,9 @@ export const headsSchema = named("Heads", "The heads and the witness, and whethe
   address: text.describe("The address that the active head holds."),
   active: optionalText.describe("The name of the active head, if there is one."),
   canFailOver: flag.describe("True if the standby would take over now."),
+  configurationError: optionalText.describe(
+    "Why the active head runs with the previous configuration instead of the file.",
+  ),
   members: list(member).describe("Empty on a single head."),
   problems: list(problem).describe("What prevents a failover, or would make it incomplete."),
 });

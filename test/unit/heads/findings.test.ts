@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { describePair } from "../../../server/heads/findings.ts";
 import type { Observation } from "../../../server/heads/machine.ts";
-import type { HeadReport } from "../../../server/model/member.ts";
+import type { HeadReport, MemberStatus } from "../../../server/model/member.ts";
 import type { HeadsResponse } from "../../../server/model/responses/heads.ts";
 import { pairMachines } from "../../support/etcd-members.ts";
 import { serveDashboard } from "../web/dashboard-fixture.ts";
@@ -11,6 +11,7 @@ import { serveDashboard } from "../web/dashboard-fixture.ts";
 function describe(
   seen: Record<string, Partial<Observation> | null> = {},
   standby: Partial<HeadReport> = {},
+  own: Partial<MemberStatus> = {},
 ): HeadsResponse {
   const members = pairMachines.map((machine) => ({
     ...machine,
@@ -39,6 +40,7 @@ function describe(
         { ...report, name: "head1", role: "active" },
         { ...report, name: "head2", role: "standby", ...standby },
       ],
+      ...own,
     },
     observe: (id) => (seen[id] === null ? undefined : { ...healthy, ...seen[id] }),
     seatFailure: undefined,
@@ -74,6 +76,23 @@ test("a failover waits until a member with a new vote has reported on its etcd",
   assert.equal(canFailOver, false);
   assert.deepEqual(problems, [
     { message: "witness: etcd is starting", hint: "wait a few seconds", blocks: true },
+  ]);
+});
+
+test("a failover needs the connection between the etcd of the standby and that of the witness", () => {
+  assert.deepEqual(verdict(describe({ head2: { silentPeers: ["witness"] } })), [
+    false,
+    "head2 cannot reach the etcd of witness",
+  ]);
+});
+
+test("a head whose writes etcd refuses reports that, and not a missing majority", () => {
+  const problem = { message: "etcd refuses this head's writes (database space exceeded)" };
+  const seen = { witness: { etcd: { problem: "alarm:NOSPACE" } } };
+  assert.deepEqual(verdict(describe(seen, {}, { hasMajority: false, isRefused: true, problem })), [
+    false,
+    `head1: ${problem.message}`,
+    "witness: alarm:NOSPACE",
   ]);
 });
 

@@ -10,7 +10,7 @@ import { waitForMembers } from "./members.ts";
 
 const handoverText: CommandText = {
   summary: "make the standby the active head",
-  description: `Stops the active head's services and starts them on the standby, then waits until it serves. Running nodes notice a short pause. The command works on either head, and is refused unless the standby is ready.`,
+  description: `Stops the active head's services and starts them on the standby, then waits until it serves. Running nodes notice a short pause. The command works on either head, and is refused unless the standby is ready and has rehearsed its start with the present configuration file.`,
   examples: [["provision head handover", "swap the two heads, for example before maintenance"]],
 };
 
@@ -28,10 +28,18 @@ export function addHeadHandover(head: Command, context: CliContext): void {
 /** The old head takes the address back if the standby cannot start. */
 async function waitForHandover(run: Run, { from, to }: HandoverResponse): Promise<void> {
   let hasSteppedDown = false;
-  const { active } = await waitForMembers(run, `${to} to take over`, (heads) => {
+  const { active, configurationError } = await waitForMembers(run, `${to} to take over`, (heads) => {
     hasSteppedDown ||= heads.active !== from;
     return hasSteppedDown && heads.active !== undefined;
   });
+  if (configurationError !== undefined)
+    throw new AppError(
+      "conflict",
+      `${active} is active, but with the previous configuration: ${configurationError}`,
+      {
+        hint: "correct the configuration there, and hand over again",
+      },
+    );
   if (active === to) return;
   throw new AppError("unavailable", `${to} could not take over, and ${from} is active again`, {
     hint: `journalctl -u provision on ${to}`,
