@@ -254,7 +254,7 @@ function entriesOf(values: ConfigValues): Entry[] {
       value: undefined,
       fallback: "10.0.1.5:/export/shared",
       comment:
-        "A file server from which nodes mount /shared over NFSv4, so that it does not depend on one head.\n" +
+        "A file server from which nodes mount /shared over NFS, so that it does not depend on one head.\n" +
         "The head then does not export sharedDirectory. Mount the same export there yourself.",
     },
     {

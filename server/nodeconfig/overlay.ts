@@ -7,6 +7,7 @@ import { type CpioEntry, newcArchive } from "../lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
 import { limitFiles } from "./limits.ts";
 import { withBothHostKeys } from "./known-hosts.ts";
+import { nfsClientFiles } from "./nfs-client.ts";
 import { enablingLink, type OverlayFile, publicFile, symbolicLink, textFile } from "./overlay-file.ts";
 import { ownersList, ownFiles } from "./custom-files.ts";
 import { nodeNetworkFiles, tlsFiles } from "./public-part.ts";
@@ -127,6 +128,7 @@ export function overlayFiles(
     // PAM logs an error at every login if the image has no locale. This creates the file only if it is missing.
     textFile("/usr/lib/tmpfiles.d/provision-locale.conf", "f /etc/locale.conf - - - - LANG=C.UTF-8\\n\n"),
     ...localeFiles(input.settings),
+    ...nfsClientFiles(templates, view),
     ...shutdownFiles,
     ...watchdogFiles,
     ...limitFiles(templates, input),

@@ -83,7 +83,7 @@ export type NodeView = {
   dns: readonly string[];
   search: readonly string[];
   authorizedKeys: readonly string[];
-  shared: { source: string; target: string; options: string };
+  shared: FstabEntry;
   mounts: readonly FstabEntry[];
   nodes: readonly { name: string; ip: string; hostKey: string; addresses: readonly NamedAddress[] }[];
 };
@@ -100,8 +100,11 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
     });
   }
   const { node, head, token, dns, search, authorizedKeys, sharedMount, sharedSource } = input;
-  const external =
-    sharedSource === undefined ? undefined : { source: sharedSource, options: nfsDefaults.join() };
+  // With the type nfs, mount.nfs falls back to version 3 if the file server has nothing newer.
+  const shared =
+    sharedSource === undefined
+      ? { ...sharedMount, type: "nfs4" }
+      : { source: sharedSource, options: nfsDefaults.join(), type: "nfs" };
   return {
     node: { name: node.name, ip: node.ip, macs: node.macs, machineId: node.machineId, groups: node.groups },
     url: `${head.url}/node/${node.id}`,
@@ -114,7 +117,7 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
     // A DHCP option can hold any bytes, and resolv.conf has no quoting.
     search: search.filter((name) => /^[\w.-]+$/.test(name)),
     authorizedKeys,
-    shared: { ...(external ?? sharedMount), target: sharedTarget },
+    shared: { ...shared, target: sharedTarget },
     mounts: fstabEntries(input.settings, {
       address: head.address,
       exports: input.exports ?? [],

@@ -16,7 +16,10 @@ const unmasked = names(`
   systemd-logind.service systemd-user-sessions.service systemd-modules-load.service systemd-tmpfiles-setup.service
   systemd-tmpfiles-setup-dev.service getty.target getty@.service console-getty.service dev-hugepages.mount`);
 
-/** These serve or maintain what a diskless node does not have. The setting `services` can turn them on. */
+/**
+ * These serve or maintain what a diskless node does not have. The setting `services` can turn them on. rpcbind must not be masked,
+ * because mount.nfs starts it for NFSv3.
+ */
 const disabled = names(`
   nfs-server.service nfs-blkmap.service nfs-client.target rpcbind.service rpcbind.socket ssh.socket sshd.socket
   e2scrub_reap.service e2scrub_all.timer fstrim.timer systemd-pstore.service kdump.service kdump-tools.service
@@ -25,8 +28,8 @@ const disabled = names(`
 
 /** These cost boot time or fail on a read-only image, and other units would start them even if they were disabled. */
 const masked = names(`
-  sshd-keygen.service sshd-keygen@.service rpcbind.service rpcbind.socket nfs-blkmap.service rpc-statd-notify.service
-  auth-rpcgss-module.service systemd-firstboot.service ldconfig.service systemd-hwdb-update.service
+  sshd-keygen.service sshd-keygen@.service nfs-blkmap.service rpc-statd-notify.service
+  systemd-firstboot.service ldconfig.service systemd-hwdb-update.service
   systemd-journal-catalog-update.service systemd-update-done.service systemd-machine-id-commit.service
   systemd-remount-fs.service systemd-networkd-persistent-storage.service systemd-random-seed.service
   systemd-udev-load-credentials.service systemd-boot-update.service dracut-shutdown.service

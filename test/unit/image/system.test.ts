@@ -110,3 +110,12 @@ test("the account ubuntu is removed only if it cannot log in", (t) => {
     ["root:x:0:0::/root:/bin/bash\n", "adm:x:4:syslog\nsudo:x:27:\nusers:x:100:\n", ""],
   );
 });
+
+test("rpcbind and Kerberos do not start at boot, but a mount can start them", (t) => {
+  const tree = fakeSystem(t);
+  const units = ["rpcbind.service", "rpcbind.socket", "nfs-client.target"];
+  for (const unit of units) addUnit(tree, unit);
+  selectUnits(tree);
+  for (const unit of [...units, "auth-rpcgss-module.service"])
+    assert.deepEqual([isEnabled(tree, unit), isMasked(tree, unit)], [false, false], unit);
+});

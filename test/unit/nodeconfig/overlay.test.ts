@@ -89,9 +89,31 @@ describe("files of a node", () => {
       exports: [{ ...opt, source: "10.0.1.5:/export/opt" }],
     });
     const fstab = textOf(input, "/etc/fstab");
-    assert.match(fstab, /^10\.0\.1\.5:\/export\/shared \/shared nfs4 nosuid,nodev,/m);
+    assert.match(fstab, /^10\.0\.1\.5:\/export\/shared \/shared nfs nosuid,nodev,/m);
     assert.match(fstab, /^10\.0\.1\.5:\/export\/opt \/opt nfs ro,nosuid,nodev,/m);
     assert.doesNotMatch(fstab, /port=|10\.0\.1\.1/);
+  });
+
+  it("unmask rpcbind if a mount may use NFSv3, and start rpc.gssd for Kerberos", () => {
+    const unitsOf = (source: string, ...options: string[]): string[] =>
+      overlayFiles(templates, inputOf({ settings: { mounts: { "/data": { source, options } } } }))
+        .filter(({ path, link }) => link !== undefined && /rpc|nfs/.test(path))
+        .map(({ link = "" }) => link.replace("/usr/lib/systemd/system/", ""));
+    assert.deepEqual(unitsOf("head:/data"), []);
+    assert.deepEqual(unitsOf("files:/data", "vers=4.2"), []);
+    assert.deepEqual(unitsOf("files:/data"), ["rpcbind.service", "rpcbind.socket"]);
+    assert.deepEqual(unitsOf("files:/data", "nfsvers=4", "sec=krb5p"), [
+      "auth-rpcgss-module.service",
+      "nfs-client.target",
+    ]);
+    const input = inputOf({
+      sharedSource: "files:/shared",
+      settings: { mounts: { "/a": { source: "[fd77::5]:/a" }, "/b": { source: "files:/b" } } },
+    });
+    assert.match(
+      textOf(input, "/usr/lib/provision/notify-nfs-servers"),
+      /^for server in files fd77::5; do$/m,
+    );
   });
 
   it("follow the image's network renderer and time service, unless the settings name a renderer", () => {
