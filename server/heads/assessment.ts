@@ -159,10 +159,11 @@ export class Assessment {
     }
   }
 
-  /** Makes a slow request, but gives up as soon as the peer does not respond to a quick one. @throws AppError */
+  /** Makes a slow request. Unless it is for a handover, it gives up when the peer misses a quick one. @throws AppError */
   async #ask<Result>(peer: RosterMember, path: string, timeoutMs: number): Promise<Result> {
     const { machine } = this.#deps;
     const reply = machine.channel.call<Result>(peer, path, undefined, timeoutMs);
+    if (timeoutMs >= checkMs.handover) return await reply;
     const hasReplied = await Promise.race([reply.then(() => true), machine.poll().then(() => false)]);
     if (!hasReplied && machine.observe(peer.id) === undefined)
       throw new AppError("unavailable", `cannot reach ${peer.name}`);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { provisionCommand } from "../../server/paths.ts";
 import {
   createMachines,
   formPair,
@@ -12,6 +13,10 @@ import {
 import { editConfig, occupy } from "../support/standby-faults.ts";
 
 const append = (line: string) => (text: string) => `${text}${line}\n`;
+
+/** The command fails while the pair is degraded. */
+const statusOf = async (machine: Machine): Promise<string> =>
+  (await machine.exec(provisionCommand, "status")).stdout;
 
 const addressesOf = async (machine: Machine): Promise<string> =>
   (await machine.exec("ip", "-br", "address")).stdout;
@@ -64,12 +69,12 @@ test("a change of the configuration takes effect, is refused, or falls back", as
       await head2.refuse("head", "status"),
       /head2 runs with the previous configuration: http: port 9090/,
     );
-    assert.match(await head2.run("status"), /10\.77\.0\.1:8080/);
+    assert.match(await statusOf(head2), /10\.77\.0\.1:8080/);
     await free();
     head1.start();
     await ready(head2);
     await head2.run("head", "handover");
-    assert.match(await head1.run("status"), /10\.77\.0\.1:9090/);
+    assert.match(await statusOf(head1), /10\.77\.0\.1:9090/);
   });
 
   await t.test("a file that fails only in the real start is left out at the next attempt", async () => {
