@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { provisionCommand } from "../../server/paths.ts";
 import {
@@ -11,6 +11,7 @@ import {
   patientTakeover,
 } from "../support/pair-machines.ts";
 import { editConfig, occupy } from "../support/standby-faults.ts";
+import { until } from "../support/until.ts";
 
 const append = (line: string) => (text: string) => `${text}${line}\n`;
 
@@ -92,18 +93,19 @@ test("a change of the configuration takes effect, is refused, or falls back", as
   });
 
   await t.test("a start that has failed is reported until a handover succeeds", async () => {
-    // This program passes the rehearsal, which asks only for its version.
-    mkdirSync(head1.file("bin"));
-    const failing = '#!/bin/sh\n[ "$1" = -v ] && exec /usr/bin/ganesha.nfsd -v\nexit 1\n';
-    writeFileSync(head1.file("bin/ganesha.nfsd"), failing, { mode: 0o755 });
-    editConfig(head2, (text) => text.replace("backend: none", "backend: ganesha"));
-    assert.match(await head2.refuse("head", "handover"), /head1 could not take over|previous configuration/);
-    await head2.waitFor(
-      "the report",
-      ({ canFailOver, configurationError, problems }) =>
-        configurationError !== undefined ||
-        (!canFailOver && problems.some(({ message }) => /head1: its last takeover has failed/.test(message))),
+    // The rehearsal checks the directory, but not the files that the start writes into it.
+    const obstacle = head1.file("state/loaders/grub-first.cfg");
+    rmSync(obstacle);
+    mkdirSync(obstacle);
+    assert.match(await head2.refuse("head", "handover"), /head1 could not take over/);
+    await head2.waitFor("the report", ({ problems }) =>
+      problems.some(({ message, blocks }) => blocks && /head1: its last takeover has failed/.test(message)),
     );
+    rmSync(obstacle, { recursive: true });
+    await until("the next handover", async () => {
+      return (await head2.exec(provisionCommand, "head", "handover")).exitCode === 0;
+    });
+    await ready(head1);
   });
 });
 
