@@ -13,6 +13,7 @@ const notExercised: [pattern: RegExp, reason: string][] = [
     /^provision head |\/api\/v1\/heads\/|^provision_(?:member|failover)_/,
     "needs three machines; the tests of two heads run it",
   ],
+  [/^POST \/node\/:id\/(?:tpm-challenge|overlay)$/, "needs TLS and a TPM; the tests of both run it"],
   [/^provision vagrant box/, "builds a disk from a Debian mirror; the Vagrant tests run it"],
   [/^provision .*--(?:config|color|remote)$/, "one implementation for all commands, exercised on some"],
   [/^provision .* -n$/, "short form of --dry-run, which is exercised"],
@@ -22,6 +23,7 @@ const notExercised: [pattern: RegExp, reason: string][] = [
   ],
   [/^(?:GET \/live\/|POST \/actions\/|POST \/logout$)/, "only the dashboard's own pages request it"],
   [/^provision_dhcp_(?:send_failures|address_conflicts)_total$/, "absent until the network fails"],
+  [/^provision_health_alarm_nodes$/, "absent until most nodes fail a health check"],
   [/^provision_nat_connections_total$/, "absent until a timer has read the kernel's counter"],
 ];
 

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { test } from "node:test";
+import { fullRun } from "../support/long-test.ts";
 import { differences, knownFields } from "./compare.ts";
 import { listCommands } from "./describe-interface.ts";
-import { describeStep, isObject, readReleases, type Step } from "./fixtures.ts";
+import { describeStep, isObject, readReleases, type Release, type Step } from "./fixtures.ts";
 import { runInSandbox } from "./sandbox/run.ts";
 import { authorizedKey, wholeKey } from "./scenario/setup.ts";
 
@@ -29,12 +30,24 @@ function withWholeKey<T extends { step: Step }>(steps: readonly T[]): T[] {
   );
 }
 
-/** The releases refused `root: disk`, which is valid now. Another invalid word of the same length keeps the errors' columns. */
+/** Releases before 0.3.0 refused `root: disk`, which is valid now. Another invalid word of the same length keeps the errors' columns. */
 function withInvalidRoot<T>(steps: readonly T[]): T[] {
   return JSON.parse(JSON.stringify(steps).replaceAll(/\b(root=|root: )disk\b/g, "$1tape")) as T[];
 }
 
-for (const release of readReleases()) {
+const releases = readReleases();
+
+/** A later recording of a suite has its steps too, so only `--full` replays both. Each release's stored state is always read. */
+function isReplayed(release: Release, suite: string): boolean {
+  const isLater = ({ state }: Release): boolean => state.savedAtMs > release.state.savedAtMs;
+  return (
+    fullRun ||
+    suite.startsWith("stored-") ||
+    !releases.some((other) => isLater(other) && suite in other.suites)
+  );
+}
+
+for (const release of releases) {
   test(`${release.name}: every command and flag exists and takes the same arguments`, async () => {
     const commands = await listCommands(checkout);
     // A flag or an argument may become optional, and an argument may start to accept several values.
@@ -51,9 +64,10 @@ for (const release of readReleases()) {
 
   test(`${release.name}: recorded steps give the same results`, async (context) => {
     assert.equal(process.getuid?.(), 0, "the compatibility tests need root");
-    const recorded = Object.entries(release.suites).map(
-      ([name, steps]) => [name, withInvalidRoot(withWholeKey(steps))] as const,
-    );
+    const hasDiskRoot = release.interface.settings?.includes("rootDisk") === true;
+    const recorded = Object.entries(release.suites)
+      .filter(([name]) => isReplayed(release, name))
+      .map(([name, steps]) => [name, withWholeKey(hasDiskRoot ? steps : withInvalidRoot(steps))] as const);
     const suites = Object.fromEntries(recorded.map(([name, steps]) => [name, steps.map(({ step }) => step)]));
     const { results } = await runInSandbox({
       checkout,

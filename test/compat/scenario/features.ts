@@ -199,7 +199,7 @@ export const offline: Step[] = [
   cli("vagrant init --directory project --force --json"),
   shapeOnly(
     cli(
-      "vagrant machines project/cluster.yaml --nodes 2 --firmware bios --accelerator tcg --memory 600 --cpus 2 --json",
+      "vagrant machines project/cluster.yaml --nodes 2 --firmware bios --accelerator tcg --memory 600 --cpus 2 --heads 1 --json",
     ),
   ),
 ];

@@ -35,6 +35,14 @@ const featureClusterFile = `version: 1
 groups:
   sealed:
     settings:
+      root: disk
+      rootDisk: /local
+      filesystems:
+        /local: { on: { disk: system }, type: ext4 }
+      disks:
+        system: { serial: SYSTEM1 }
+      slurm: { allowLogins: true }
+      bmc: { driver: ipmi, address: "{name}-bmc", user: admin, password: secret, privilege: operator, kgKey: "0x0a0b" }
       tpm: { required: true, enrol: approval, fingerprint: "ecc:${"5a".repeat(32)}" }
 nodes:
   n006:

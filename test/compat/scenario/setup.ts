@@ -3,6 +3,7 @@ import { createHash, createPublicKey } from "node:crypto";
 import type { Json, Step } from "../fixtures.ts";
 import { httpPort, root, socket } from "../sandbox/layout.ts";
 import { featureFiles, featureKeys, installFeatures, storeFeatures, testPem } from "./setup-features.ts";
+import { gpus, mixedVersions, storeOperations } from "./setup-operations.ts";
 import { boot, change, cli, node, start, stop, write } from "./steps.ts";
 
 /** This key lacks three bytes. A configuration may have it, but `init` refuses it. */
@@ -275,6 +276,11 @@ export const fullReport = {
   jobs: { guests: 0, drained: false },
 };
 
+export const reportWith = (cards: Json[]): Json => ({
+  ...fullReport,
+  hardware: { ...fullReport.hardware, gpus: cards },
+});
+
 const hex = (text: string): string => Buffer.from(text).toString("hex");
 
 /** The options of UEFI PXE firmware. */
@@ -307,6 +313,9 @@ export const setup: Step[] = [
     ...Object.fromEntries(versions.flatMap((version, index) => imageFiles("base", version, index))),
     ...Object.fromEntries(imageFiles("work", versions[1], 1, derivedImage)),
     ...Object.fromEntries(slurmPrograms.map((path) => [`images/work/${versions[1]}/rootfs/usr/${path}`, ""])),
+    ...Object.fromEntries(
+      mixedVersions.flatMap(({ version, fields }) => imageFiles("mixed", version, 1, fields)),
+    ),
     ...featureFiles,
   }),
   // The tag history: current is 0, 1, 2, then back to 1; canary is 2; old was removed.
@@ -370,6 +379,9 @@ export const setup: Step[] = [
 
   ...storeFeatures,
   ...bringUp(6),
+  node(6, "POST /report", credential(6), reportWith(gpus)),
+  cli("accept-hardware n006 --json"),
+  ...storeOperations,
   stop,
   ...installFeatures,
 ];

@@ -7,6 +7,7 @@ import { commands } from "./commands.ts";
 import { socket } from "./socket.ts";
 import { tools } from "./tools.ts";
 import { inventoryByCli, inventoryBySocket } from "./inventory.ts";
+import { operations, storedOperations } from "./operations.ts";
 import { setup } from "./setup.ts";
 import { storedState } from "./stored-state.ts";
 
@@ -16,6 +17,7 @@ export const suites: Record<string, Step[]> = {
   "stored-features": storedFeatures,
   "stored-accounts": storedAccounts,
   "stored-backup": storedBackup,
+  "stored-operations": storedOperations,
   "inventory-cli": inventoryByCli,
   "inventory-socket": inventoryBySocket,
   commands,
@@ -23,5 +25,6 @@ export const suites: Record<string, Step[]> = {
   tools,
   api: versionedApi,
   features,
+  operations,
   offline,
 };
