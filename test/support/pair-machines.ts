@@ -25,6 +25,8 @@ export type Machine = {
   run: (...words: string[]) => Promise<string>;
   /** Runs a command that must fail, and returns all that it has printed. */
   refuse: (...words: string[]) => Promise<string>;
+  /** Replaces the program `provision` for later commands and starts. */
+  install: (program: string) => void;
   /** Starts `provision serve`. */
   start: () => void;
   /** Resolves with the exit status of `provision serve`. */
@@ -43,15 +45,24 @@ const addresses = { head1: "10.77.0.1", head2: "10.77.0.3", witness: "10.77.0.4"
 
 export type Machines = Record<keyof typeof addresses, Machine> & { rack: Rack };
 
-/** Creates three machines, and starts a single head with the node n1 on the first. In `settings`, `ROOT` stands for `Machine.root`. */
-export async function createMachines(t: TestContext, settings = "nfs: { backend: none }"): Promise<Machines> {
+/**
+ * Creates three machines, and starts a single head with the node n1 on the first. In `settings`, `ROOT` stands for `Machine.root`.
+ * `program` is their `provision`.
+ */
+export async function createMachines(
+  t: TestContext,
+  settings = "nfs: { backend: none }",
+  program = provisionCommand,
+): Promise<Machines> {
   const rack = await createRack({
     networks: [{ name: "br0", address: "10.77.0.254/24" }],
     clients: Object.entries(addresses).map(([name, address]) => ({ name, address: `${address}/24` })),
   });
   t.after(rack.dispose);
   const directory = temporaryDirectory(t);
-  const [head1, head2, witness] = Object.keys(addresses).map((name) => machineOf(rack, directory, name));
+  const [head1, head2, witness] = Object.keys(addresses).map((name) =>
+    machineOf(rack, directory, name, program),
+  );
   assert.ok(head1 && head2 && witness);
   const { root } = head1;
   mkdirSync(head1.file("etc"));
@@ -75,7 +86,8 @@ ${settings.replaceAll("ROOT", root)}
   return { rack, head1, head2, witness };
 }
 
-function machineOf(rack: Rack, directory: string, name: string): Machine {
+function machineOf(rack: Rack, directory: string, name: string, installed: string): Machine {
+  let program = installed;
   const [root, own] = [join(directory, "machine"), join(directory, name)];
   for (const path of [root, own]) mkdirSync(path, { recursive: true });
   const host = rack.client(name);
@@ -101,7 +113,7 @@ function machineOf(rack: Rack, directory: string, name: string): Machine {
     exec,
     file: (path) => join(own, path),
     run: async (...words) => {
-      const { stdout, stderr, exitCode } = await exec(provisionCommand, ...words);
+      const { stdout, stderr, exitCode } = await exec(program, ...words);
       assert.equal(
         exitCode,
         0,
@@ -110,13 +122,14 @@ function machineOf(rack: Rack, directory: string, name: string): Machine {
       return stdout;
     },
     refuse: async (...words) => {
-      const { stdout, stderr, exitCode } = await exec(provisionCommand, ...words);
+      const { stdout, stderr, exitCode } = await exec(program, ...words);
       assert.notEqual(exitCode, 0, `${name}: provision ${words.join(" ")}\n${stdout}`);
       return stripVTControlCharacters(`${stdout}\n${stderr}`);
     },
+    install: (next) => void (program = next),
     start: () => {
       const output = { file: logFile, append: true };
-      serving = rack.spawn(host, [...enter, provisionCommand, "serve"], {
+      serving = rack.spawn(host, [...enter, program, "serve"], {
         ...options,
         stdout: output,
         stderr: output,

@@ -12,7 +12,7 @@ import { createHeadProcess } from "./head-process.ts";
 import { readFromHead } from "./head-socket.ts";
 import { mpiPackages } from "./mpi-program.ts";
 import { createRack } from "./netns.ts";
-import { privateStore } from "./private-store.ts";
+import { type PrivateStore, privateStore } from "./private-store.ts";
 import { startReportingNodes } from "./reporting-nodes.ts";
 import { until } from "./until.ts";
 
@@ -68,20 +68,36 @@ function topologyXml({ fast, efficient }: Processor): string {
   return `<?xml version="1.0" encoding="UTF-8"?>\n<!DOCTYPE topology SYSTEM "hwloc2.dtd">\n<topology version="2.0">${machine}${kinds}</topology>\n`;
 }
 
-/**
- * Starts a real head with the real slurmctld in a network namespace. The nodes n1 and n2 can run the real slurmd. Their image
- * has Slurm and the packages `more`. It is not built if the tests' image store has these packages already.
- */
-export async function startSlurmRack(
-  more: readonly string[] = mpiPackages,
-  config: Partial<ConfigValues> = {},
-) {
+/** Returns a store whose debian-13 has Slurm and the packages `more`. It is not built if the tests' image has them already. */
+export async function slurmStore(more: readonly string[]): Promise<PrivateStore> {
   const images = await privateStore("debian-13");
   const base = createImageCatalog(images.store).find("debian-13");
   const installed = (base && manifestOf(base)?.packages) ?? {};
   const packages = ["munge", "slurm-client", "slurmctld", "slurmd", ...more];
   if (packages.some((name) => !(name in installed)))
     await images.create(["build-image", "debian-13", "--package", packages.join(",")]);
+  return images;
+}
+
+/** Returns the command that runs a script as the node `name`, in the tree `root` and with Slurm's files from `directory`. */
+export function inTree(
+  name: string,
+  { root, directory }: { root: string; directory: string },
+  script: string,
+): string[] {
+  const unshare = "unshare --mount --uts --pid --fork --kill-child sh -c".split(" ");
+  return [...unshare, `hostname ${name}; ${enterTree}`, "sh", root, directory, script];
+}
+
+/**
+ * Starts a real head with the real slurmctld in a network namespace. The nodes n1 and n2 can run the real slurmd. Their image
+ * has Slurm and the packages `more`.
+ */
+export async function startSlurmRack(
+  more: readonly string[] = mpiPackages,
+  config: Partial<ConfigValues> = {},
+) {
+  const images = await slurmStore(more);
   const root = realpathSync(join(images.store, "debian-13/current/rootfs"));
   const directory = mkdtempSync(join(tmpdir(), "provision-slurm-rack-"));
   chmodSync(directory, 0o755);
@@ -104,14 +120,7 @@ export async function startSlurmRack(
   const slurm = async (...words: string[]): Promise<string> =>
     (await rack.exec(rack.head, ["sh", join(directory, "slurm/client"), ...words], { cwd: directory }))
       .stdout;
-  const onNode = (name: string, script: string): string[] => [
-    ..."unshare --mount --uts --pid --fork --kill-child sh -c".split(" "),
-    `hostname ${name}; ${enterTree}`,
-    "sh",
-    root,
-    directory,
-    script,
-  ];
+  const onNode = (name: string, script: string): string[] => inTree(name, { root, directory }, script);
   const daemons = new Map<string, ResultPromise>();
   const stopSlurmd = async (name: string): Promise<void> => {
     daemons.get(name)?.kill("SIGKILL");

@@ -1,0 +1,97 @@
+/** Upgrades a pair that release 0.3.0 has formed, by the steps of docs/standby.md. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { HeadsResponse } from "../../server/model/responses/heads.ts";
+import { readOrEmpty } from "../../server/os/files.ts";
+import { provisionCommand, provisionVersion } from "../../server/paths.ts";
+import { writeImageVersions } from "../support/image-versions.ts";
+import { createMachines, formPair, type Machine, nodeNames } from "../support/pair-machines.ts";
+import { checkOut } from "../support/release-checkout.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
+import { until } from "../support/until.ts";
+
+const release = { commit: "ff603eab", version: "0.3.0" };
+const imageVersion = "20260101-00000001";
+
+const addNode = (machine: Machine, number: number): Promise<string> =>
+  machine.run("add-node", `n${number}`, "--mac", `52:54:00:00:00:0${number}`);
+
+const hasVersions = ({ members }: HeadsResponse, ...versions: string[]): boolean =>
+  members.map(({ version }) => version).join() === versions.join();
+
+async function upgrade(machine: Machine): Promise<void> {
+  await machine.stop();
+  machine.install(provisionCommand);
+  machine.start();
+}
+
+test(
+  "a pair of release 0.3.0 is upgraded one member at a time, and loses nothing",
+  { timeout: 1_800_000 },
+  async (t) => {
+    const checkout = temporaryDirectory(t);
+    await checkOut(release.commit, checkout);
+    const machines = await createMachines(t, undefined, join(checkout, "scripts/provision"));
+    const { head1, head2, witness } = machines;
+    const [old, current] = [release.version, provisionVersion];
+    await formPair(machines);
+    await addNode(head2, 2);
+    await head1.run("add-token", "before", "--role", "viewer");
+    await head1.run("rotate", "host-key", "n1");
+
+    await upgrade(witness);
+    await head1.waitFor(
+      "the new witness",
+      (heads) => heads.canFailOver && hasVersions(heads, old, old, current),
+    );
+    await addNode(head1, 3);
+
+    await upgrade(head2);
+    for (const head of [head1, head2])
+      await head.waitFor(
+        "the new standby",
+        (heads) => heads.canFailOver && hasVersions(heads, old, current, current),
+      );
+    // The new standby follows the old head's changes, files and images.
+    await addNode(head2, 4);
+    writeFileSync(head1.file("etc/power"), "written during the upgrade");
+    writeImageVersions(head1.file("images"), [imageVersion]);
+    await until("the file", () => readOrEmpty(head2.file("etc/power")) === "written during the upgrade");
+    await until("the image", () => existsSync(head2.file(`images/debian-13/${imageVersion}`)));
+    assert.match(await head2.refuse("backup", `${head2.root}/early.db`), /head1 has an older version/);
+    await head1.waitFor("the copies", ({ canFailOver }) => canFailOver);
+    const exported = await head1.run("export", "--secrets");
+
+    assert.equal(await head1.run("head", "handover"), "handed over from head1 to head2");
+    assert.equal(await head2.run("export", "--secrets"), exported);
+    // The old head must not take over with a database that the new one has migrated.
+    for (const head of [head1, head2]) {
+      await head.waitFor(
+        "the refusal of the old head",
+        ({ canFailOver, problems }) =>
+          !canFailOver && problems.some(({ message }) => /head1.*newer version/.test(message)),
+      );
+    }
+    assert.match(await head2.refuse("head", "handover"), /head1 is not ready.*newer version/);
+    await addNode(head1, 5);
+
+    await upgrade(head1);
+    for (const head of [head1, head2])
+      await head.waitFor(
+        "the upgraded pair",
+        (heads) => heads.canFailOver && hasVersions(heads, current, current, current),
+      );
+    await addNode(head1, 6);
+
+    await head2.stop("SIGKILL");
+    await head1.waitFor("the takeover", ({ members }) => members[0]?.state === "active");
+    assert.deepEqual(await nodeNames(head1), ["n1", "n2", "n3", "n4", "n5", "n6"]);
+    assert.match(await head1.run("list-tokens"), /^before +viewer/m);
+    const rotations = await head1.run("rotate", "status", "--json");
+    assert.match(rotations, /"secret": "host-key"[^]*"state": "done"/);
+    assert.match(await head1.run("list-images"), new RegExp(imageVersion));
+    assert.equal(readFileSync(head1.file("etc/power"), "utf8"), "written during the upgrade");
+  },
+);
