@@ -20,6 +20,8 @@ const unstablePaths = [
   /updates\.json\.content\.(?:version|boot\..+)$/,
   // The packages that this machine lacks, and those of the Vagrant box.
   /^\.json\.(?:missing|head\.packages)$/,
+  // A timer starts the first wave of a rollout, before or after the step that cancels it.
+  /^\.json\.(?:current|untouched)$/,
   // Slurm's problems are sentences.
   /^\.json\.problems$/,
 ];
