@@ -1,6 +1,7 @@
+import { fstatSync, writeFileSync } from "node:fs";
 import { CommanderError } from "commander";
 import { escapeControlsInLines } from "../../common/escape-controls.ts";
-import { AppError, errnoOf } from "../lib/errors.ts";
+import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import { commandsNeeded, loadCommands } from "./command-table.ts";
 import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
 import { createRootCommand } from "./root-command.ts";
@@ -27,9 +28,25 @@ let finishesUnread = false;
 // `provision events | head`, or a terminal that has been closed: nobody reads on, which is no failure.
 for (const stream of [process.stdout, process.stderr]) {
   stream.on("error", (error) => {
-    if (errnoOf(error) !== (stream.isTTY ? "EIO" : "EPIPE")) throw error;
+    if (errnoOf(error) !== (stream.isTTY ? "EIO" : "EPIPE")) {
+      if (stream === process.stdout)
+        process.stderr.write(`provision: cannot write the output: ${messageOf(error)}\n`);
+      process.exit(1);
+    }
     if (!finishesUnread) process.exit(0);
   });
+}
+
+// Node's stream for a file ignores a partial write, so a disk that becomes full would cut the output without an error.
+if (fstatSync(1).isFile()) {
+  process.stdout._write = (chunk: Buffer, _encoding, done) => {
+    try {
+      writeFileSync(1, chunk);
+    } catch (error) {
+      return done(error as Error);
+    }
+    done();
+  };
 }
 
 function printError(error: unknown, words: readonly string[]): number {

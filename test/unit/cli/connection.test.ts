@@ -5,6 +5,7 @@ import http from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { DatabaseSync } from "node:sqlite";
+import { execa } from "execa";
 import { chooseConfigFile } from "../../../server/cli/config-file.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import { fakeHead, headDirectory, page, provision, Stream, Unchecked } from "./fake-head.ts";
@@ -184,6 +185,20 @@ describe("a running head", { concurrency: 2 }, () => {
     assert.match(Buffer.concat(chunks as Buffer[]).toString(), /^NAME .*\n$/);
     assert.doesNotMatch(Buffer.concat(errors as Buffer[]).toString(), /EPIPE|provision:/);
     assert.equal(child.exitCode, 0);
+  });
+
+  it("output that does not fit into its file is an error", async (context) => {
+    const nodes = Array.from({ length: 100 }, (_, index) => ({ ...upNode, name: `n${index}` }));
+    const head = await fakeHead(context, { "GET /api/v1/nodes": page(...nodes) });
+    const main = join(import.meta.dirname, "../../../server/cli/main.ts");
+    // A size limit cuts a write short, as a disk does that becomes full.
+    for (const file of [`${head.config}.out`, "/dev/full"]) {
+      const command = `trap '' XFSZ; ulimit -f 1; "$0" "$1" list-nodes --json --config "$2" >"$3"`;
+      const words = ["-c", command, process.execPath, main, head.config, file];
+      const { stderr, exitCode } = await execa("bash", words, { reject: false });
+      assert.match(stderr, /^provision: cannot write the output: E(?:FBIG|NOSPC)[^\n]*$/);
+      assert.equal(exitCode, 1);
+    }
   });
 });
 
