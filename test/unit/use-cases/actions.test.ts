@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -167,6 +167,15 @@ test("a build is recorded with the sudo user when no head runs, also if Ctrl-C c
   writeFileSync(join(run.config().stateDirectory, "provision.db"), "damaged");
   await createVersion(run, image, build);
   assert.match(printed, /warning: cannot record this action/);
+
+  const mask = process.umask(0o077);
+  t.after(() => process.umask(mask));
+  await createVersion(run, image, () => {
+    mkdirSync(join(directory, "usr"));
+    return build();
+  });
+  assert.equal(statSync(join(directory, "usr")).mode & 0o777, 0o755, "a build ignores the caller's umask");
+  assert.equal(process.umask(mask), 0o077);
 });
 
 test("a power request for each of 2,000 nodes makes one short entry, although another user acts meanwhile", async (t) => {

@@ -10,6 +10,16 @@ type Report = ReturnType<typeof createProgressReport>;
 
 type Controls = { onProgress: Report["update"]; signal: AbortSignal; log: Log };
 
+/** Runs a build with the usual umask. A stricter one would hide the image's new files and directories from the users of its nodes. */
+export async function withImageUmask<Result>(build: () => Promise<Result>): Promise<Result> {
+  const mask = process.umask(0o022);
+  try {
+    return await build();
+  } finally {
+    process.umask(mask);
+  }
+}
+
 /**
  * Runs `work`, which adds a version to an image store, shows its progress, and records the outcome in the history. An error
  * before the first progress report means that the request was refused, so it is not recorded.
@@ -26,7 +36,9 @@ export async function createVersion<Result extends { version: ImageVersion | und
     report.update(progress);
   };
   const timer = setInterval(report.tick, 1000);
-  const result = await work({ onProgress, signal: run.context.interrupt(), log: run.log() })
+  const result = await withImageUmask(() =>
+    work({ onProgress, signal: run.context.interrupt(), log: run.log() }),
+  )
     .finally(() => {
       clearInterval(timer);
       report.end();

@@ -15,6 +15,7 @@ import { usageError } from "../../output/problem.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import type { Run } from "../../run.ts";
 import { imageStoreOf } from "../images/image-store.ts";
+import { withImageUmask } from "../images/new-version.ts";
 import { nodeImageSettings } from "../images/node-image-flags.ts";
 
 export type BoxFlags = {
@@ -122,6 +123,6 @@ function imageSource(run: Run<BoxFlags>, reference: string): ImageSource {
   return async (onProgress, signal) => {
     const report = ({ phase, percent }: BuildProgress): void =>
       onProgress({ phase: `${reference}: ${phase}`, percent });
-    return (await buildImage({ ...settings, signal, onProgress: report })).version;
+    return (await withImageUmask(() => buildImage({ ...settings, signal, onProgress: report }))).version;
   };
 }
