@@ -53,6 +53,8 @@ export function lastWords(lines: readonly string[]): string[] {
 
 const lastLines = 15;
 
+export const diskFullHint = "free up space on the file system of the image store: the disk is full";
+
 const causes: readonly (readonly [RegExp, string])[] = [
   [
     /temporary failure resolving|could not resolve|could not connect|unable to connect|connection timed out|failed to fetch/i,
@@ -62,7 +64,7 @@ const causes: readonly (readonly [RegExp, string])[] = [
     /lacks firmware/,
     "add the firmware package to packages in image.yaml, or remove the driver from dracut.drivers",
   ],
-  [/no space left on device/i, "free up space on the file system of the image store: the disk is full"],
+  [/no space left on device/i, diskFullHint],
   [
     /unable to locate package|has no installation candidate/i,
     "check the packages in image.yaml: one of them does not exist in this Debian suite",

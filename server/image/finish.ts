@@ -13,7 +13,7 @@ import type { Log } from "../lib/log.ts";
 import type { ImageSystem } from "../model/image-system.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { execa } from "../os/execa.ts";
-import { Tree } from "./foreign-tree.ts";
+import { removeInvalidNames, Tree } from "./foreign-tree.ts";
 import { assembleInitrd, commonInitrdPlace } from "./initrd/initrd.ts";
 import { installKernel, type Kernel, onlyKernel } from "./initrd/kernel.ts";
 import { imageFormatVersion, type Manifest, versionFiles, versionName } from "./manifest.ts";
@@ -69,6 +69,7 @@ export async function finishVersion(
   const root = path.join(workspace, versionFiles.root);
   chmodSync(root, 0o755);
   const tree = new Tree(root);
+  for (const note of removeInvalidNames(root)) finishing.onNote?.(note);
   resetState(tree);
   for (const note of [...removeMachineFiles(tree, "version"), ...remainingSecrets(tree)])
     finishing.onNote?.(note);

@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import {
   chmodSync,
   closeSync,
@@ -60,6 +61,25 @@ const mostNamed = 100;
 export function pathsText(places: readonly string[]): string {
   const named = places.slice(0, mostNamed).map((place) => escapeControls(place));
   return named.join(", ") + (places.length > mostNamed ? ` and ${places.length - mostNamed} more` : "");
+}
+
+/** Removes files whose names are not UTF-8, because a path in a string cannot name them. Returns a note that lists them, if there are any. */
+export function removeInvalidNames(root: string): string[] {
+  const removed: string[] = [];
+  const directories = ["/"];
+  for (const directory of directories) {
+    const parent = path.join(root, directory, "/");
+    for (const entry of readdirSync(parent, { withFileTypes: true, encoding: "buffer" })) {
+      const place = path.join(directory, entry.name.toString());
+      if (!isUtf8(entry.name)) {
+        rmSync(Buffer.concat([Buffer.from(parent), entry.name]), { recursive: true });
+        removed.push(place);
+      } else if (entry.isDirectory()) directories.push(place);
+    }
+  }
+  return removed.length === 0
+    ? []
+    : [`left out files whose names are not valid UTF-8: ${pathsText(removed.toSorted())}`];
 }
 
 function statOf(place: string): Stats | undefined {

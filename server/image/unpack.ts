@@ -12,8 +12,8 @@ import path from "node:path";
 import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { execa } from "../os/execa.ts";
-import { lastWords } from "./failure.ts";
-import { pathsText } from "./foreign-tree.ts";
+import { diskFullHint, lastWords } from "./failure.ts";
+import { pathsText, removeInvalidNames } from "./foreign-tree.ts";
 import {
   findSavedImages,
   needsConversion,
@@ -76,11 +76,11 @@ export async function unpack(job: Unpacking): Promise<string[]> {
   const scratch = path.resolve(workspace, "unpacking");
   mkdirSync(scratch);
   const inScratch = { ...job, workspace: scratch, root: path.resolve(root) };
-  let mounts: string[] = [];
+  let copied: string | undefined;
   switch (source.kind) {
     case "directory": {
       const saved = findSavedImages(source.path);
-      if (saved === undefined) mounts = await copyDirectory(source.path, inScratch);
+      if (saved === undefined) copied = await copyDirectory(source.path, inScratch);
       else await unpackSaved(saved, { origin: source.path }, inScratch);
       break;
     }
@@ -106,8 +106,11 @@ export async function unpack(job: Unpacking): Promise<string[]> {
   }
   rmSync(scratch, { recursive: true });
   if (!lstatSync(root).isDirectory()) throw new AppError("invalid", "the unpacked source is not a directory");
+  const invalidNames = removeInvalidNames(root);
+  const mounts = copied === undefined ? [] : otherFileSystems(copied, root);
   const devices = removeDevices(root);
   return [
+    ...invalidNames,
     ...(mounts.length === 0
       ? []
       : [`left out other file systems; import a tar archive to include them: ${pathsText(mounts)}`]),
@@ -118,14 +121,19 @@ export async function unpack(job: Unpacking): Promise<string[]> {
 /** Every boot recreates the contents of these directories. */
 const volatile = /^\/(?:dev|proc|sys|run|tmp)(?:\/|$)/;
 
-/** Copies one file system, and returns the mount points and subvolumes whose contents it has left out. */
-async function copyDirectory(directory: string, job: Unpacking): Promise<string[]> {
+/** Copies one file system, and returns the directory that has become the root. */
+async function copyDirectory(directory: string, job: Unpacking): Promise<string> {
   const top = realpathSync(rootWithin(directory) ?? directory);
   await runProgram("cp", ["-a", "-x", "--reflink=auto", "--no-target-directory", top, job.root], "cp", job);
+  return top;
+}
+
+/** Returns the mount points and subvolumes below `top`, whose contents its copy `root` lacks. */
+function otherFileSystems(top: string, root: string): string[] {
   const { dev } = lstatSync(top);
   const isElsewhere = (place: string): boolean =>
     (lstatSync(path.join(top, place), { throwIfNoEntry: false })?.dev ?? dev) !== dev;
-  return entriesBelow(job.root)
+  return entriesBelow(root)
     .flatMap(({ name, directory }) => (directory ? [`/${name}`] : []))
     .filter((place) => !volatile.test(place) && isElsewhere(place));
 }
@@ -135,10 +143,25 @@ async function unpackArchive(wanted: WantedImage, job: Unpacking): Promise<void>
   mkdirSync(archive);
   const words = ["--extract", "--force-local", "--file", wanted.origin, "--directory", archive];
   const attributes = ["--numeric-owner", "--same-permissions", "--xattrs", "--xattrs-include=*"];
-  await runProgram("tar", [...words, ...attributes], "tar zstd xz-utils", job);
+  const output = await runProgram(
+    "tar",
+    [...words, ...attributes, "--block-number"],
+    "tar zstd xz-utils",
+    job,
+  );
   const saved = findSavedImages(archive);
-  if (saved === undefined) renameSync(rootWithin(archive) ?? archive, job.root);
-  else await unpackSaved(saved, wanted, job);
+  if (saved !== undefined) return await unpackSaved(saved, wanted, job);
+  // tar succeeds if an archive is cut off between two files. Only this line of --block-number shows it.
+  if (output.includes("** End of File **")) {
+    throw new AppError(
+      "invalid",
+      `${wanted.origin} is incomplete: it lacks the end marker of a tar archive`,
+      {
+        hint: "create or copy the archive again; if it is complete, extract it and import the directory",
+      },
+    );
+  }
+  renameSync(rootWithin(archive) ?? archive, job.root);
 }
 
 async function unpackSaved(saved: SavedImages, wanted: WantedImage, job: Unpacking): Promise<void> {
@@ -190,7 +213,7 @@ async function unpackOci(layout: string, image: SavedImage, job: Unpacking): Pro
   renameSync(path.join(workspace, "bundle/rootfs"), root);
 }
 
-function copyImage(args: readonly string[], job: Unpacking): Promise<void> {
+function copyImage(args: readonly string[], job: Unpacking): Promise<string> {
   const platform = job.architecture === undefined ? [] : [`--override-arch=${job.architecture}`];
   // An OCI layout cannot store signatures. skopeo still checks those that the machine's policy requires.
   return runProgram(
@@ -211,23 +234,31 @@ function removeDevices(root: string): string[] {
   return devices.filter((place) => !volatile.test(place));
 }
 
-/** Runs a program in the workspace. Paths there are relative, because skopeo and umoci end a path at its first colon. */
+/** Runs a program in the workspace, and returns its output. Paths there are relative, because skopeo and umoci end a path at its first colon. */
 async function runProgram(
   name: string,
   args: readonly string[],
   packages: string,
   { workspace, signal }: Unpacking,
-): Promise<void> {
-  const result = await execa(name, args, {
+): Promise<string> {
+  // A program that outlived a killed import would keep writing into a workspace that the next build removes.
+  const result = await execa("setpriv", ["--pdeathsig", "KILL", name, ...args], {
     cwd: workspace,
+    // Messages are matched in English.
+    env: { LC_ALL: "C.UTF-8", LANGUAGE: "" },
     all: true,
     reject: false,
     stdin: "ignore",
     cancelSignal: signal,
   });
   signal.throwIfAborted();
-  if (errnoOf(result.cause) === "ENOENT") throw notInstalled(name, packages);
-  if (!result.failed) return;
-  const words = lastWords(result.all.split("\n")).map((line) => `  ${line}`);
-  throw new AppError("invalid", [`${name} could not unpack the source:`, ...words].join("\n"));
+  if (errnoOf(result.cause) === "ENOENT") throw notInstalled("setpriv", "util-linux");
+  if (result.exitCode === 127) throw notInstalled(name, packages);
+  if (!result.failed) return result.all;
+  const lines = result.all.split("\n").filter((line) => !/^block \d+: \*\* /.test(line));
+  const message = [`${name} could not unpack the source:`, ...lastWords(lines)].join("\n  ");
+  // tar gives no reason for a write that is cut short.
+  if (/no space left on device|disk quota exceeded|: wrote only \d+ of /i.test(result.all))
+    throw new AppError("environment", message, { hint: diskFullHint });
+  throw new AppError("invalid", message);
 }

@@ -5,8 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { execa } from "execa";
+import { readOrEmpty } from "../../server/os/files.ts";
 import { parseSource, unpack } from "../../server/image/unpack.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { until } from "../support/until.ts";
 
 // podman saves images with skopeo's library. Docker's formats are assembled here from their specifications.
 
@@ -131,16 +133,51 @@ test("the architecture is selected from an index, also with Docker's media types
   assert.equal(await nameIn(t, "oci:%list:9"), "rocky");
 });
 
+/** Unpacks its first argument into its second, and prints the notes or the error. */
+const program = `
+  const { parseSource, unpack } = await import(${JSON.stringify(import.meta.resolve("../../server/image/unpack.ts"))});
+  const [source, workspace] = process.argv.slice(1);
+  const { signal } = new AbortController();
+  const notes = unpack({ source: parseSource(source), workspace, root: workspace + "/rootfs", signal });
+  console.log(...await notes.catch(({ code, hint }) => [code, hint]));`;
+
 test("a file system that is mounted below a directory is named as left out", async (t) => {
   const tree = temporaryDirectory(t);
   for (const name of ["etc", "proc", "var"]) mkdirSync(join(tree, name));
   const workspace = temporaryDirectory(t);
-  const program = `
-    const { unpack } = await import(${JSON.stringify(import.meta.resolve("../../server/image/unpack.ts"))});
-    const [path, workspace] = process.argv.slice(1);
-    const { signal } = new AbortController();
-    console.log(...await unpack({ source: { kind: "directory", path }, workspace, root: workspace + "/rootfs", signal }));`;
   const script = 'for each in proc var; do mount -t tmpfs none "$2/$each"; done; exec "$0" -e "$@"';
   const words = ["--mount", "sh", "-ec", script, process.execPath, program, tree, workspace];
   assert.match((await execa("unshare", words)).stdout, /^left out other file systems; .*: \/var$/);
+});
+
+test("a full image store is not blamed on the source", async (t) => {
+  await sh(`mkdir -p large/etc; head -c 1M /dev/urandom >large/etc/data; tar -cf large.tar -C large .
+    umoci init --layout large-oci; umoci new --image large-oci:9; umoci raw add-layer --image large-oci:9 large.tar`);
+  const script = 'mount -t tmpfs -o size=256k none "$3"; exec "$0" -e "$@"';
+  for (const name of ["large", "large.tar", "large-oci"]) {
+    const words = [
+      "--mount",
+      "sh",
+      "-ec",
+      script,
+      process.execPath,
+      program,
+      at(name),
+      temporaryDirectory(t),
+    ];
+    assert.match((await execa("unshare", words)).stdout, /^environment free up space/, name);
+  }
+});
+
+test("tar does not outlive an import that is killed", async (t) => {
+  await sh("mkfifo endless.tar");
+  const words = ["-e", program, at("endless.tar"), temporaryDirectory(t)];
+  const importer = execa(process.execPath, words, { reject: false, stdio: "ignore" });
+  const child = (): string => readOrEmpty(`/proc/${importer.pid}/task/${importer.pid}/children`).trim();
+  const isTar = (pid: string): boolean => readOrEmpty(`/proc/${pid}/cmdline`).startsWith("tar\0");
+  await until("tar runs", () => isTar(child()));
+  const tar = child();
+  t.after(() => isTar(tar) && process.kill(Number(tar), "SIGKILL"));
+  importer.kill("SIGKILL");
+  await until("tar has exited", () => !isTar(tar));
 });

@@ -108,6 +108,30 @@ describe("unpacking", () => {
     assert.deepEqual(readdirSync(await unpacked(t, tree)), ["file"]);
   });
 
+  it("leaves out and names the files and directories whose names are not UTF-8", async (t) => {
+    const place = temporaryDirectory(t);
+    const script = String.raw`bad=$(printf 'caf\351'); mkdir -p tree/etc tree/usr/$bad
+      touch tree/etc/$bad.doc tree/usr/$bad/$bad tree/etc/café; tar -cf tree.tar -C tree .`;
+    await execa("sh", ["-ec", script], { cwd: place });
+    for (const name of ["tree", "tree.tar"]) {
+      const workspace = temporaryDirectory(t);
+      const root = path.join(workspace, "rootfs");
+      const source = parseSource(path.join(place, name));
+      assert.deepEqual(await unpack({ source, workspace, root, signal: t.signal }), [
+        "left out files whose names are not valid UTF-8: /etc/caf\uFFFD.doc, /usr/caf\uFFFD",
+      ]);
+      assert.deepEqual(readdirSync(root, { recursive: true }).toSorted(), ["etc", "etc/café", "usr"]);
+    }
+  });
+
+  it("refuses a tar that was cut off between two files, also if it is compressed afterwards", async (t) => {
+    const place = temporaryDirectory(t);
+    const script = "mkdir etc usr; tar -c --format=gnu etc usr | head -c 512 >cut.tar; gzip -k cut.tar";
+    await execa("sh", ["-ec", script], { cwd: place });
+    for (const name of ["cut.tar", "cut.tar.gz"])
+      await assert.rejects(unpacked(t, path.join(place, name)), /is incomplete/, name);
+  });
+
   it("says what is wrong with a broken source", async (t) => {
     const place = path.join(temporaryDirectory(t), "broken.tar.zst");
     writeFileSync(place, "this is no tar");
