@@ -29,5 +29,7 @@ export function parseMetrics(text: string): Json {
       .join(",");
     metric[`${series.slice(name.length)}{${key}}`] = exactValues.test(name) ? Number(value) : "any";
   }
+  // This metric appears only after a timer has fired, so its presence depends on the machine's speed.
+  delete metrics["provision_nat_connections_total"];
   return metrics;
 }
