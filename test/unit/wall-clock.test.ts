@@ -88,5 +88,7 @@ test("scripts on nodes read the wall clock only to set it; a duration needs /pro
   const pattern = /\b(?:SECONDS|EPOCHSECONDS|EPOCHREALTIME)\b|\bdate\b.*\+['"]?%s/;
   assert.deepEqual(filesWith(pattern, "{images,templates}/**/*.{sh,hbs}"), [
     "images/common/dracut/96provision/provision-head.sh",
+    // The time only makes the number of this boot differ from that of the last one.
+    "templates/node/notify-nfs-servers.hbs",
   ]);
 });
