@@ -80,12 +80,15 @@ test(
         "1",
       );
       assert.equal(await on(node, "cat /sys/class/watchdog/watchdog0/state"), "active");
+      await eventually(
+        `the jobs of ${node} have a memory limit`,
+        60,
+        async () =>
+          /^\d+$/.test(await on(node, "cat /sys/fs/cgroup/mexec.*/memory.max || true")) || undefined,
+      );
       assert.match(
-        await on(
-          node,
-          "cd /sys/fs/cgroup; cat logins/memory.max; head -1 logins/cgroup.procs; stat -f -c %T /var/tmp",
-        ),
-        /^\d+\n\d+\ntmpfs$/,
+        await on(node, "cat /proc/self/cgroup /sys/fs/cgroup/logins/memory.max; stat -f -c %T /var/tmp"),
+        /^0::\/logins\n\d+\ntmpfs$/,
       );
       assert.match(await on(node, "ip -4 addr show scope global | tail -1"), /valid_lft forever/);
       assert.equal(
