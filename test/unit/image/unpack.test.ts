@@ -120,7 +120,11 @@ describe("unpacking", () => {
       assert.deepEqual(await unpack({ source, workspace, root, signal: t.signal }), [
         "left out files whose names are not valid UTF-8: /etc/caf\uFFFD.doc, /usr/caf\uFFFD",
       ]);
-      assert.deepEqual(readdirSync(root, { recursive: true }).toSorted(), ["etc", "etc/café", "usr"]);
+      assert.deepEqual(readdirSync(root, { recursive: true, encoding: "utf8" }).toSorted(), [
+        "etc",
+        "etc/café",
+        "usr",
+      ]);
     }
   });
 
