@@ -25,7 +25,7 @@ import { findLoader, imageFiles } from "./takeover-needs.ts";
 
 export type Stage = {
   membership: Membership;
-  /** What the active head uses because of its inventory. */
+  /** The active head needs these because of its inventory. */
   needs: Needs | undefined;
   searchPath: string;
 };

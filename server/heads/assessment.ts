@@ -10,7 +10,7 @@ import type { HeadMember } from "./member.ts";
 import { otherHead, type RosterMember } from "./membership.ts";
 import { blockingProblem } from "./problems.ts";
 
-/** What other parts of the head have found. */
+/** Other parts of the head report their problems through these functions. */
 export type Findings = {
   /** Checks this machine now, and publishes the result. */
   refresh: () => Promise<void>;

@@ -25,7 +25,7 @@ import {
 } from "./saved-images.ts";
 import { entriesBelow } from "./walk.ts";
 
-/** Where an image comes from. `tag` is the name of an image in the layout, and `reference` is one of containers-transports(5). */
+/** The source of an image. `tag` is the name of an image in the layout, and `reference` is one of containers-transports(5). */
 export type ImportSource =
   | { kind: "directory" | "tar"; path: string }
   | { kind: "oci"; path: string; tag?: string | undefined }

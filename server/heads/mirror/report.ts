@@ -1,7 +1,7 @@
 import type { PairProblem } from "../../model/responses/heads.ts";
 import type { Difference } from "./synchronizer.ts";
 
-/** What the active head uses because of its inventory, and a standby must therefore have too. */
+/** The active head needs these because of its inventory, so a standby must have them too. */
 export type Needs = {
   services: readonly { name: string; address: string; port: number }[];
   programs: readonly { program: string; debianPackage: string; versionFlag: string; use: string }[];
