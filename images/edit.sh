@@ -1,12 +1,12 @@
 #!/bin/sh
 # Changes a copy of an image. Runs inside the copy (inside.sh), and needs only a POSIX shell there.
 #
-#   edit.sh derive         applies the files that server/image/edit/derive-inputs.ts has put beside this script
+#   edit.sh derive         applies the files that server/nodes/image/edit/derive-inputs.ts has put beside this script
 #   edit.sh install        applies only the repositories and packages, to a container image that cannot boot yet
 #   edit.sh customize      applies the rest, after the head has made that container image bootable
 #   edit.sh shell COMMAND  runs COMMAND with the package manager ready for use
 #
-# Lines that start with "==> " are progress reports for server/image/edit/derive.ts.
+# Lines that start with "==> " are progress reports for server/nodes/image/edit/derive.ts.
 #
 # packages.sh beside this script is the file of images/packages/ for the image's package manager. It defines these functions:
 #
@@ -49,7 +49,7 @@ prepare() {
     packages_prepare
 }
 
-# The head then removes logs, keys and other leftovers (server/image/adapt/machine-files.ts).
+# The head then removes logs, keys and other leftovers (server/nodes/image/adapt/machine-files.ts).
 clean() {
     packages_clean
     for link in /etc/hosts /etc/resolv.conf; do

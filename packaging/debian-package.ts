@@ -13,10 +13,13 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
-import { hostArchitecture as architecture, imageArchitectures } from "../server/model/image-architecture.ts";
+import {
+  hostArchitecture as architecture,
+  imageArchitectures,
+} from "../server/state/model/image-architecture.ts";
 import { installationRoot } from "../server/paths.ts";
-import { readRequirements, type Requirement } from "../server/system/requirements.ts";
-import { serverPrograms } from "../server/system/server-programs.ts";
+import { readRequirements, type Requirement } from "../server/state/host/requirements.ts";
+import { serverPrograms } from "../server/state/host/server-programs.ts";
 import { type Release, writeDebianTree } from "./debian-tree.ts";
 
 const controlDirectory = join(installationRoot, "packaging/debian");

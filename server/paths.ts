@@ -100,10 +100,10 @@ function entryPoint(source: string): string {
 
 /** Entry points of the server's worker threads and helper processes. The packages bundle each of them. */
 export const workerEntryPoints = {
-  accountQuery: entryPoint("server/accounts/library-query.ts"),
-  clusterFileReader: entryPoint("server/inventory/file/read-thread.ts"),
-  labWatchdog: entryPoint("server/lab/watchdog.ts"),
-  simulatedClients: entryPoint("server/simulate/walker.ts"),
+  accountQuery: entryPoint("server/nodes/accounts/library-query.ts"),
+  clusterFileReader: entryPoint("server/state/inventory/file/read-thread.ts"),
+  labWatchdog: entryPoint("server/testbed/lab/watchdog.ts"),
+  simulatedClients: entryPoint("server/testbed/simulate/walker.ts"),
 } as const;
 
 /** Returns the directory of a set of templates, such as `ipxe` or `node`. */

@@ -1,4 +1,4 @@
-import { renderConfigFile } from "../../server/config/template.ts";
+import { renderConfigFile } from "../../server/state/config/template.ts";
 
 /** Keys that the comments of the configuration file do not describe individually. */
 const additions: Readonly<Record<string, string>> = {

@@ -1,5 +1,5 @@
-import { configSchema } from "../../server/config/schema.ts";
-import { settingsSchema } from "../../server/model/settings/schema.ts";
+import { configSchema } from "../../server/state/config/schema.ts";
+import { settingsSchema } from "../../server/state/model/settings/schema.ts";
 import { configDescriptions } from "./config-descriptions.ts";
 import { codeBlock, page, table } from "./markdown.ts";
 import { keysOf, type SchemaKey } from "./schema-keys.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { settingHints } from "../../server/model/settings/schema.ts";
+import { settingHints } from "../../server/state/model/settings/schema.ts";
 
 /** A key of a schema. In `path`, `NAME` stands for any name and `[]` for any item of a list. */
 export type SchemaKey = {

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Builds the common initrd in a freshly installed Debian tree. mmdebstrap runs this as --customize-hook, with the root directory as $1.
-# The head then adds the agent's runtime and units, as it does for an imported tree (server/image/adapt/adapt.ts).
+# The head then adds the agent's runtime and units, as it does for an imported tree (server/nodes/image/adapt/adapt.ts).
 #
 #   COMMON_DIRECTORY   images/common of Provision
 #   NODE_BINARY        Node 26 for the image's architecture
@@ -12,7 +12,7 @@ umask 022
 root=${1%/}
 : "${COMMON_DIRECTORY:?}" "${NODE_BINARY:?}" "${DRACUT_MODULES:?}" "${SOURCE_DATE_EPOCH:?}"
 
-# The head serves the arm64 boot loaders from this image (server/boot/loader-directories.ts), because Debian 12 has none for an
+# The head serves the arm64 boot loaders from this image (server/netboot/boot/loader-directories.ts), because Debian 12 has none for an
 # x86-64 head. Their packages are only unpacked, since nodes do not need them.
 if [[ -e $root/usr/lib/ld-linux-aarch64.so.1 ]]; then
     work=$(mktemp -d "$root/tmp/loaders.XXXXXX")

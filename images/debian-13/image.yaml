@@ -1,4 +1,4 @@
-# The Debian 13 node image. server/image reads this file and runs mmdebstrap; customize.sh builds the common initrd.
+# The Debian 13 node image. server/nodes/image reads this file and runs mmdebstrap; customize.sh builds the common initrd.
 name: debian-13
 suite: trixie
 components: [main, non-free-firmware]

@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { parseJson } from "../../common/parse-json.ts";
-import { type Method, parseRouteKey } from "../api/route-key.ts";
+import { type Method, parseRouteKey } from "../admin/api/route-key.ts";
 import type {
   EventRouteKey,
   JsonRouteKey,
@@ -11,10 +11,10 @@ import type {
   RequestArguments,
   RouteRequest,
   RouteResponse,
-} from "../api/routes.ts";
-import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../lib/errors.ts";
-import { limits } from "../lib/limits.ts";
-import type { ProblemDetails } from "../model/responses/problems.ts";
+} from "../admin/api/routes.ts";
+import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../base/lib/errors.ts";
+import { limits } from "../base/lib/limits.ts";
+import type { ProblemDetails } from "../state/model/responses/problems.ts";
 import { socketProblem } from "./output/problem.ts";
 import type { RemoteHead } from "./remote-head.ts";
 

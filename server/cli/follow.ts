@@ -1,5 +1,5 @@
-import { AppError } from "../lib/errors.ts";
-import { pause } from "../os/timers.ts";
+import { AppError } from "../base/lib/errors.ts";
+import { pause } from "../base/os/timers.ts";
 import type { Run } from "./run.ts";
 
 const pollMs = 1000;

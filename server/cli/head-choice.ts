@@ -1,4 +1,4 @@
-import { AppError } from "../lib/errors.ts";
+import { AppError } from "../base/lib/errors.ts";
 import { usageError } from "./output/problem.ts";
 
 /** Commands that work on the files, processes or network of the machine that they run on. */

@@ -1,7 +1,7 @@
-import { limits } from "../lib/limits.ts";
-import type { EventResponse } from "../model/responses/events.ts";
-import type { BriefNodeResponse } from "../model/responses/nodes.ts";
-import { briefNodeResponse } from "../use-cases/node-responses.ts";
+import { limits } from "../base/lib/limits.ts";
+import type { EventResponse } from "../state/model/responses/events.ts";
+import type { BriefNodeResponse } from "../state/model/responses/nodes.ts";
+import { briefNodeResponse } from "../admin/use-cases/node-responses.ts";
 import type { HeadClient } from "./client.ts";
 
 /**

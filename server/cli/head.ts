@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Config } from "../config/config.ts";
-import type { Log } from "../lib/log.ts";
+import type { Config } from "../state/config/config.ts";
+import type { Log } from "../base/lib/log.ts";
 import { type Author, HeadClient, headListens } from "./client.ts";
 
 /**
@@ -51,13 +51,13 @@ export async function headRuns(config: Config, signal: AbortSignal): Promise<boo
 
 /** Returns a function that tests whether the member's process runs. The ports of a lab's member are in another namespace. */
 async function memberCheck({ file, socket }: Config): Promise<() => boolean> {
-  const { labOfConfig, labPaths } = await import("../lab/paths.ts");
+  const { labOfConfig, labPaths } = await import("../testbed/lab/paths.ts");
   const lab = labOfConfig(file);
   if (lab !== undefined) {
-    const { runsMemberAt } = await import("../lab/state.ts");
+    const { runsMemberAt } = await import("../testbed/lab/state.ts");
     return () => runsMemberAt(labPaths(lab), socket);
   }
-  const { memberPorts } = await import("../heads/membership.ts");
-  const { socketsOnPort } = await import("../net/port-owner.ts");
+  const { memberPorts } = await import("../standby/membership.ts");
+  const { socketsOnPort } = await import("../base/net/port-owner.ts");
   return () => socketsOnPort(memberPorts.channel, ["tcp"]).length > 0;
 }

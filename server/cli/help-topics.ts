@@ -1,5 +1,5 @@
-import { settableOptionNames } from "../dhcp/option-text.ts";
-import { type Shape, settingsShape } from "../model/settings/shape.ts";
+import { settableOptionNames } from "../state/dhcp-options/option-text.ts";
+import { type Shape, settingsShape } from "../state/model/settings/shape.ts";
 
 /** `provision help ranges`, and a part of `provision --help`. */
 export const rangesHelp = `Node ranges:

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { AppError, messageOf } from "../lib/errors.ts";
-import type { ActionReport } from "../model/requests.ts";
-import { databaseFile } from "../store/state-files.ts";
+import { AppError, messageOf } from "../base/lib/errors.ts";
+import type { ActionReport } from "../state/model/requests.ts";
+import { databaseFile } from "../state/store/state-files.ts";
 import { withHead } from "./head.ts";
 import type { Run } from "./run.ts";
 

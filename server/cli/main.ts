@@ -1,7 +1,7 @@
 import { fstatSync, writeFileSync } from "node:fs";
 import { CommanderError } from "commander";
 import { escapeControlsInLines } from "../../common/escape-controls.ts";
-import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { AppError, errnoOf, messageOf } from "../base/lib/errors.ts";
 import { commandsNeeded, loadCommands } from "./command-table.ts";
 import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
 import { createRootCommand } from "./root-command.ts";

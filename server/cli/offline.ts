@@ -4,12 +4,12 @@ import { mkdtemp, rm } from "node:fs/promises";
 import http from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createApi } from "../api/server.ts";
-import { openCore } from "../head/core.ts";
-import type { Config } from "../config/config.ts";
-import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
-import type { Log } from "../lib/log.ts";
-import { memoryDirectory } from "../os/files.ts";
+import { createApi } from "../admin/api/server.ts";
+import { openCore } from "../wiring/core.ts";
+import type { Config } from "../state/config/config.ts";
+import { AppError, errnoOf, messageOf } from "../base/lib/errors.ts";
+import type { Log } from "../base/lib/log.ts";
+import { memoryDirectory } from "../base/os/files.ts";
 
 /** The head's API, served by the CLI process while no head is running. */
 export type Offline = { socket: string; close: () => Promise<void> };

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import { getCACertificates } from "node:tls";
-import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { AppError, errnoOf, messageOf } from "../base/lib/errors.ts";
 import { usageError } from "./output/problem.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;

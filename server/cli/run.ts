@@ -1,9 +1,9 @@
 import { userInfo } from "node:os";
-import type { Config } from "../config/config.ts";
-import { loadConfig, loadUsableConfig } from "../config/load.ts";
-import { formatError } from "../lib/errors.ts";
-import type { Log } from "../lib/log.ts";
-import { ignoredArgumentErrors } from "../model/kernel-arguments.ts";
+import type { Config } from "../state/config/config.ts";
+import { loadConfig, loadUsableConfig } from "../state/config/load.ts";
+import { formatError } from "../base/lib/errors.ts";
+import type { Log } from "../base/lib/log.ts";
+import { ignoredArgumentErrors } from "../state/model/kernel-arguments.ts";
 import { type Author, HeadClient } from "./client.ts";
 import { chooseConfigFile, labDirectory } from "./config-file.ts";
 import { chooseRemote, localCommandError } from "./head-choice.ts";

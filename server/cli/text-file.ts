@@ -1,8 +1,8 @@
 import { createReadStream, statSync } from "node:fs";
-import { decodeText } from "../lib/decode-text.ts";
-import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
-import { exceedsLimit, limits } from "../lib/limits.ts";
-import { replaceFile } from "../os/files.ts";
+import { decodeText } from "../base/lib/decode-text.ts";
+import { AppError, errnoOf, messageOf } from "../base/lib/errors.ts";
+import { exceedsLimit, limits } from "../base/lib/limits.ts";
+import { replaceFile } from "../base/os/files.ts";
 
 /** Returns the name of a file argument for messages. */
 export function inputName(file: string): string {

@@ -6,11 +6,11 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { finished } from "node:stream/promises";
-import { createApi } from "../../server/api/server.ts";
-import { parseConfig } from "../../server/config/load.ts";
-import { openCore } from "../../server/head/core.ts";
-import { silentLog } from "../../server/lib/log.ts";
-import { unversionedRoutes } from "../../server/api/unversioned/routes.ts";
+import { createApi } from "../../server/admin/api/server.ts";
+import { parseConfig } from "../../server/state/config/load.ts";
+import { openCore } from "../../server/wiring/core.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
+import { unversionedRoutes } from "../../server/admin/api/unversioned/routes.ts";
 
 /** `delayMs` is the longest gap between timer ticks. `busyMs` is the most CPU time in one gap, which other processes do not inflate. */
 export type AdminDelay = { what: string; seconds: number; delayMs: number; busyMs: number };

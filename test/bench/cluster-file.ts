@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../../server/lib/ipv4.ts";
+import { ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../../server/base/lib/ipv4.ts";
 import { firstNodeMac, type Head, prepareHead } from "./head.ts";
 import { writeImage } from "./image.ts";
 import { loadHttp } from "./loads.ts";

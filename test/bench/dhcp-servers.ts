@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../../server/lib/ipv4.ts";
+import { ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../../server/base/lib/ipv4.ts";
 import { firstNodeMac, firstPoolMac, prepareHead } from "./head.ts";
 import { ours } from "./report.ts";
 import type { Rivals } from "./rivals.ts";

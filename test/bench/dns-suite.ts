@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../server/lib/ipv4.ts";
+import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../server/base/lib/ipv4.ts";
 import { prepareHead } from "./head.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";

@@ -1,6 +1,6 @@
 // Runs on a client: `failover-driver.ts RELAY SERVER [NFS-FILE]`. It prints the time of each lease and of each NFS read.
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
 import { DhcpLoad } from "../support/dhcp-load.ts";
 import { fileHandle, readByHandle } from "../support/nfs-client.ts";
 

@@ -1,9 +1,9 @@
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import type * as template from "../../server/config/template.ts";
-import { ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../../server/lib/ipv4.ts";
-import type * as syntheticImage from "../../server/simulate/synthetic-image.ts";
+import type * as template from "../../server/state/config/template.ts";
+import { ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../../server/base/lib/ipv4.ts";
+import type * as syntheticImage from "../../server/testbed/simulate/synthetic-image.ts";
 import { network, pause, type RunningServer, type Workplace } from "./workplace.ts";
 
 export const thisCheckout = join(import.meta.dirname, "../..");
@@ -45,7 +45,9 @@ export async function prepareHead(
   checkout = thisCheckout,
 ): Promise<Head> {
   const command = join(checkout, "scripts/provision");
-  const { renderConfigFile } = (await import(join(checkout, "server/config/template.ts"))) as typeof template;
+  const { renderConfigFile } = (await import(
+    sourceIn(checkout, "state", "config/template.ts")
+  )) as typeof template;
   const directory = workplace.scratch(`head-${nodes}`);
   const place = (name: string): string => join(directory, name);
   for (const name of ["images", "loaders"]) mkdirSync(place(name));
@@ -108,7 +110,7 @@ export async function prepareHead(
     resume,
     writeSyntheticImage: async ({ bytes, tls } = { bytes: 4096, tls: true }) => {
       const { writeSyntheticImage } = (await import(
-        join(checkout, "server/simulate/synthetic-image.ts")
+        sourceIn(checkout, "testbed", "simulate/synthetic-image.ts")
       )) as typeof syntheticImage;
       writeSyntheticImage(place("images"), "debian-13", bytes, { tls });
     },
@@ -139,4 +141,10 @@ async function startHead(workplace: Workplace, argv: string[], logFile: string):
     if (Date.now() > deadline) throw new Error(`the head did not start: ${said}`);
     await pause(20);
   }
+}
+
+/** Returns a source file of a checkout. The releases that are compared with have no groups below `server/`. */
+function sourceIn(checkout: string, group: string, file: string): string {
+  const grouped = join(checkout, "server", group, file);
+  return existsSync(grouped) ? grouped : join(checkout, "server", file);
 }

@@ -1,14 +1,14 @@
 import type { Hardware } from "../../common/contract.ts";
-import { BootStore } from "../../server/store/boot-store.ts";
-import { openDatabase } from "../../server/store/database.ts";
-import { LeaseLog } from "../../server/store/leases/lease-log.ts";
-import { NodeStore } from "../../server/store/node-store.ts";
-import { SecretStore } from "../../server/store/secret-store.ts";
-import { silentLog } from "../../server/lib/log.ts";
-import type { Mac } from "../../server/lib/mac.ts";
-import type { BootEvent } from "../../server/model/boot-event.ts";
-import type { WrittenEvent } from "../../server/model/boot-record.ts";
-import type { ClusterNode, Lease } from "../../server/model/node.ts";
+import { BootStore } from "../../server/state/store/boot-store.ts";
+import { openDatabase } from "../../server/state/store/database.ts";
+import { LeaseLog } from "../../server/state/store/leases/lease-log.ts";
+import { NodeStore } from "../../server/state/store/node-store.ts";
+import { SecretStore } from "../../server/state/store/secret-store.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
+import type { Mac } from "../../server/base/lib/mac.ts";
+import type { BootEvent } from "../../server/state/model/boot-event.ts";
+import type { WrittenEvent } from "../../server/state/model/boot-record.ts";
+import type { ClusterNode, Lease } from "../../server/state/model/node.ts";
 
 const nodesAtOnce = 5000;
 

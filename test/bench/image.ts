@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Manifest, versionFiles } from "../../server/image/manifest.ts";
-import { currentTag } from "../../server/model/image-reference.ts";
+import { type Manifest, versionFiles } from "../../server/nodes/image/manifest.ts";
+import { currentTag } from "../../server/state/model/image-reference.ts";
 
 /** An image in the store as if built, with a kernel and an initrd of any bytes. @returns where the initrd is */
 export function writeImage(store: string, { kernel, initrd }: { kernel: Buffer; initrd: Buffer }): string {

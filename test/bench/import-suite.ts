@@ -1,5 +1,5 @@
-import { type Format, formats } from "../../server/import/formats.ts";
-import { writeCluster } from "../../server/inventory/file/write-cluster.ts";
+import { type Format, formats } from "../../server/admin/import/formats.ts";
+import { writeCluster } from "../../server/state/inventory/file/write-cluster.ts";
 import { generatedFile, importTexts } from "../support/importing.ts";
 import { Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";

@@ -1,10 +1,10 @@
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { createImageCatalog } from "../../server/image/versions.ts";
-import { labNetwork, tapName } from "../../server/lab/addresses.ts";
-import type { ImageVersion } from "../../server/model/image.ts";
-import type { NodeResponse } from "../../server/model/responses/nodes.ts";
+import { createImageCatalog } from "../../server/nodes/image/versions.ts";
+import { labNetwork, tapName } from "../../server/testbed/lab/addresses.ts";
+import type { ImageVersion } from "../../server/state/model/image.ts";
+import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { readExchanges } from "./nfs-capture.ts";

@@ -1,4 +1,4 @@
-import { ByteReader } from "../../server/lib/bytes.ts";
+import { ByteReader } from "../../server/base/lib/bytes.ts";
 import type { RpcExchange } from "./nfs-capture.ts";
 
 /** The numbers of the NFSv4 operations with which a client reads files (RFC 8881 section 16.2). */

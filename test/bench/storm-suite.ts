@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { dnsmasqOptions, reservations } from "./dhcp-servers.ts";
-import { versionFiles } from "../../server/image/manifest.ts";
+import { versionFiles } from "../../server/nodes/image/manifest.ts";
 import { imageStore } from "../support/boot-lab.ts";
 import { firstNodeMac, type Head, prepareHead } from "./head.ts";
 import { writeImage } from "./image.ts";

@@ -1,5 +1,5 @@
-import type { SimulationReport } from "../../server/simulate/report.ts";
-import { defaultFileBytes } from "../../server/simulate/synthetic-image.ts";
+import type { SimulationReport } from "../../server/testbed/simulate/report.ts";
+import { defaultFileBytes } from "../../server/testbed/simulate/synthetic-image.ts";
 import { type Head, prepareHead } from "./head.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { probes } from "../../server/lab/kvm-probe.ts";
+import { probes } from "../../server/testbed/lab/kvm-probe.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { labJobs } from "../support/lab-jobs.ts";
 import { jobUser } from "../support/migration-job.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EventResponse } from "../../server/model/responses/events.ts";
+import type { EventResponse } from "../../server/state/model/responses/events.ts";
 import { eventsUntil, startFirmwareMachine } from "../support/firmware-machine.ts";
 import { createHeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";

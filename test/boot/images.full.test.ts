@@ -3,9 +3,9 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { EventsResponse } from "../../server/model/responses/events.ts";
-import type { ImageChangeResponse, ImagesResponse } from "../../server/model/responses/images.ts";
-import type { RenderResponse } from "../../server/model/responses/boots.ts";
+import type { EventsResponse } from "../../server/state/model/responses/events.ts";
+import type { ImageChangeResponse, ImagesResponse } from "../../server/state/model/responses/images.ts";
+import type { RenderResponse } from "../../server/state/model/responses/boots.ts";
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 

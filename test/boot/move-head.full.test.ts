@@ -23,7 +23,7 @@ test(
     await head.run("slurm", "enable", "all", "--root", images.files);
     await hasPartition();
     await head.check();
-    assert.deepEqual(head.unlistedFiles(), [], "add these files to server/store/head-files.ts");
+    assert.deepEqual(head.unlistedFiles(), [], "add these files to server/state/store/head-files.ts");
 
     assert.match(await head.move(), /slurm\/queue: Slurm's queue/);
     await hasPartition();

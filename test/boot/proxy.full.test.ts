@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { EventsResponse } from "../../server/model/responses/events.ts";
-import type { StatusResponse } from "../../server/model/responses/head.ts";
+import type { EventsResponse } from "../../server/state/model/responses/events.ts";
+import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { foreignServer, startDnsmasq } from "../support/foreign-dhcp.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { EventResponse } from "../../server/model/responses/events.ts";
+import type { EventResponse } from "../../server/state/model/responses/events.ts";
 import { imageStore } from "../support/boot-lab.ts";
 import { eventsUntil, startFirmwareMachine } from "../support/firmware-machine.ts";
 import { createHeadProcess } from "../support/head-process.ts";

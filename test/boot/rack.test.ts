@@ -5,9 +5,9 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
-import type { WhyResponse } from "../../server/model/responses/boots.ts";
-import type { EventsResponse } from "../../server/model/responses/events.ts";
-import type { NodesResponse } from "../../server/model/responses/nodes.ts";
+import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
+import type { EventsResponse } from "../../server/state/model/responses/events.ts";
+import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
 import {
   bootLab,
   command,

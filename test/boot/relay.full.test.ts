@@ -3,7 +3,7 @@ import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import type { EventResponse } from "../../server/model/responses/events.ts";
+import type { EventResponse } from "../../server/state/model/responses/events.ts";
 import { eventsUntil, type FirmwareMachine, startFirmwareMachine } from "../support/firmware-machine.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack } from "../support/netns.ts";

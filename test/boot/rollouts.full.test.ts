@@ -3,7 +3,7 @@ import { chmodSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { RolloutResponse } from "../../server/model/responses/rollouts.ts";
+import type { RolloutResponse } from "../../server/state/model/responses/rollouts.ts";
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { assertKexecBoot, currentBoot, waitUntilJoined } from "../support/kexec-boot.ts";
 import { type PrivateStore, privateStore } from "../support/private-store.ts";

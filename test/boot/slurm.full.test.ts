@@ -11,9 +11,9 @@ import {
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { JobStatusResponse } from "../../server/model/responses/jobs.ts";
-import type { SlurmStatusResponse } from "../../server/model/responses/slurm.ts";
-import { inNamespace } from "../../server/system/namespace.ts";
+import type { JobStatusResponse } from "../../server/state/model/responses/jobs.ts";
+import type { SlurmStatusResponse } from "../../server/state/model/responses/slurm.ts";
+import { inNamespace } from "../../server/state/host/namespace.ts";
 import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { mpiPackages, mpiProgram, twoRanks } from "../support/mpi-program.ts";

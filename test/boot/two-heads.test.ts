@@ -3,12 +3,12 @@ import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
-import { memberPaths } from "../../server/lab/paths.ts";
-import type { StatusResponse } from "../../server/model/responses/head.ts";
-import type { HeadsResponse, InvitationsResponse } from "../../server/model/responses/heads.ts";
-import type { NodesResponse } from "../../server/model/responses/nodes.ts";
-import { run } from "../../server/os/processes.ts";
-import { inNamespace } from "../../server/system/namespace.ts";
+import { memberPaths } from "../../server/testbed/lab/paths.ts";
+import type { StatusResponse } from "../../server/state/model/responses/head.ts";
+import type { HeadsResponse, InvitationsResponse } from "../../server/state/model/responses/heads.ts";
+import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
+import { run } from "../../server/base/os/processes.ts";
+import { inNamespace } from "../../server/state/host/namespace.ts";
 import {
   bootLab,
   checkout,
@@ -161,7 +161,7 @@ test(
       await run(["ip", "netns", "delete", outside]);
     }
 
-    const probe = `import("${checkout}/server/ntp/probe.ts").then((ntp) => ntp.servesTime("10.77.0.1", 30000)).then(console.log)`;
+    const probe = `import("${checkout}/server/site/ntp/probe.ts").then((ntp) => ntp.servesTime("10.77.0.1", 30000)).then(console.log)`;
     assert.equal((await run(inNamespace(paths.namespace, [process.execPath, "-e", probe]))).trim(), "true");
 
     const { api } = await readFromHead<StatusResponse>(socket, "/api/v1/status");

@@ -4,7 +4,7 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { execa } from "execa";
-import { renderConfigFile } from "../../server/config/template.ts";
+import { renderConfigFile } from "../../server/state/config/template.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createLibvirtHost, type HostCommand, type LibvirtHost } from "../support/libvirt-host.ts";
 import { until } from "../support/until.ts";

@@ -11,10 +11,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { prepareAccounts, withMount } from "../../server/lab/accounts.ts";
-import type { WhyResponse } from "../../server/model/responses/boots.ts";
-import type { NodesResponse } from "../../server/model/responses/nodes.ts";
-import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
+import { prepareAccounts, withMount } from "../../server/testbed/lab/accounts.ts";
+import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
+import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { createRack, type Rack } from "../support/netns.ts";

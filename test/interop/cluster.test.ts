@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { guestLimit } from "../../agent/placement/choose.ts";
-import { makeAuthority } from "../../server/trust/authority.ts";
+import { makeAuthority } from "../../server/nodes/trust/authority.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { identity } from "../support/mesh-scene.ts";
 import { temporaryDirectory } from "../support/temporary.ts";

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { prepareArchitecture } from "../../server/image/cross-build.ts";
-import { readDefinition } from "../../server/image/definition.ts";
-import { runInside } from "../../server/image/inside.ts";
-import { runMmdebstrap } from "../../server/image/mmdebstrap.ts";
-import { silentLog } from "../../server/lib/log.ts";
-import { architectureNames, hostArchitecture } from "../../server/model/image-architecture.ts";
+import { prepareArchitecture } from "../../server/nodes/image/cross-build.ts";
+import { readDefinition } from "../../server/nodes/image/definition.ts";
+import { runInside } from "../../server/nodes/image/inside.ts";
+import { runMmdebstrap } from "../../server/nodes/image/mmdebstrap.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
+import { architectureNames, hostArchitecture } from "../../server/state/model/image-architecture.ts";
 import { imageDefinitions, pinnedNode } from "../../server/paths.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 

@@ -3,10 +3,10 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { runInside } from "../../server/image/inside.ts";
-import { architectureNames, hostArchitecture } from "../../server/model/image-architecture.ts";
+import { runInside } from "../../server/nodes/image/inside.ts";
+import { architectureNames, hostArchitecture } from "../../server/state/model/image-architecture.ts";
 import { provisionCommand } from "../../server/paths.ts";
-import { crossCompiler } from "../../server/system/cross-compiler.ts";
+import { crossCompiler } from "../../server/state/host/cross-compiler.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 const other = hostArchitecture === "amd64" ? "arm64" : "amd64";

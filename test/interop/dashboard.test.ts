@@ -3,7 +3,7 @@ import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Locator } from "playwright-core";
-import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { command } from "../support/boot-lab.ts";
 import { inspect, launchBrowser, openPage, screenshot } from "../support/browser.ts";
 import { createHeadProcess } from "../support/head-process.ts";

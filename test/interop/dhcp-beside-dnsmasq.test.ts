@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { StatusResponse } from "../../server/model/responses/head.ts";
+import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { createHeadProcess } from "../support/head-process.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { createRack, type Rack } from "../support/netns.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { encode } from "../../server/dhcp/encode.ts";
+import { encode } from "../../server/netboot/dhcp/encode.ts";
 import { DhcpHead } from "../support/dhcp-head.ts";
 import { ask, goldenPacket, ip, ownNetwork } from "../support/dhcp-scene.ts";
 import { type Rack, type RackHost, createRack, withRack } from "../support/netns.ts";

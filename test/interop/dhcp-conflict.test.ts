@@ -52,7 +52,7 @@ test("a machine with an address of the pool that it did not get here is never co
 test("nor after a spell in which nobody was asked for, and others asked for much", async () => {
   await withRack({ clients }, async (rack) => {
     const served = await DhcpHead.start(rack, head);
-    const probe = join(import.meta.dirname, "../../server/net/address-probe.ts");
+    const probe = join(import.meta.dirname, "../../server/base/net/address-probe.ts");
     const questions = `import { openAddressProbe } from ${JSON.stringify(probe)};
       const probe = openAddressProbe("eth0");
       for (let count = 0; count < 2000; count += 1) probe.ask(0x0a4d0063, "arp");`;

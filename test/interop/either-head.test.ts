@@ -4,12 +4,12 @@ import { existsSync, globSync, readFileSync, readlinkSync, statSync, writeFileSy
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { tagVersion } from "../../server/image/finish.ts";
-import { createImageCatalog } from "../../server/image/versions.ts";
-import { openWorkspace, removeWorkspace } from "../../server/image/workspace.ts";
-import { orUndefined } from "../../server/lib/errors.ts";
-import type { BackupResponse } from "../../server/model/responses/head.ts";
-import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
+import { tagVersion } from "../../server/nodes/image/finish.ts";
+import { createImageCatalog } from "../../server/nodes/image/versions.ts";
+import { openWorkspace, removeWorkspace } from "../../server/nodes/image/workspace.ts";
+import { orUndefined } from "../../server/base/lib/errors.ts";
+import type { BackupResponse } from "../../server/state/model/responses/head.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { startCertifiedAgent } from "../support/certified-agent.ts";
 import { clientAddress, createHeadPair, lastLogLines, type PairMachine } from "../support/head-pair.ts";
 import { writeImageVersions } from "../support/image-versions.ts";

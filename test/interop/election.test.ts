@@ -1,10 +1,10 @@
 // The client of etcd and the term, when members of etcd are slow, stale or have lost data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Election } from "../../server/heads/election.ts";
-import type { EtcdClient, Outcome } from "../../server/heads/etcd-client.ts";
-import { keys } from "../../server/heads/keys.ts";
-import { cannotWriteError, type Term } from "../../server/heads/term.ts";
+import { Election } from "../../server/standby/election.ts";
+import type { EtcdClient, Outcome } from "../../server/standby/etcd-client.ts";
+import { keys } from "../../server/standby/keys.ts";
+import { cannotWriteError, type Term } from "../../server/standby/term.ts";
 import { startLoopbackEtcd } from "../support/loopback-etcd.ts";
 import { until } from "../support/until.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { etcdProgram } from "../../server/heads/etcd-program.ts";
+import { etcdProgram } from "../../server/standby/etcd-program.ts";
 import { createMembers } from "../support/etcd-members.ts";
 
 const driver = join(import.meta.dirname, "../support/etcd-alarm-driver.ts");

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { findHaproxy } from "../../server/frontend/haproxy-process.ts";
-import { isRunning, waitForEnd } from "../../server/os/processes.ts";
+import { findHaproxy } from "../../server/workload/balancer/haproxy-process.ts";
+import { isRunning, waitForEnd } from "../../server/base/os/processes.ts";
 import { FrontendRack } from "../support/frontend-rack.ts";
 import { until } from "../support/until.ts";
 

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa, type ResultPromise } from "execa";
-import type { NodeResponse } from "../../server/model/responses/nodes.ts";
+import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { templateDirectory } from "../../server/paths.ts";
 import { FrontendRack, headAddress } from "../support/frontend-rack.ts";
 import { readFromHead } from "../support/head-socket.ts";

@@ -3,8 +3,8 @@ import { mkdirSync, readFileSync, renameSync, statSync, symlinkSync, writeFileSy
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { WhyResponse } from "../../server/model/responses/boots.ts";
-import type { StatusResponse } from "../../server/model/responses/head.ts";
+import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
+import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";

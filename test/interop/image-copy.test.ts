@@ -5,7 +5,7 @@ import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
-import { receiveVersion, sendVersion } from "../../server/heads/mirror/image-copy.ts";
+import { receiveVersion, sendVersion } from "../../server/standby/mirror/image-copy.ts";
 import { writeImageVersions } from "../support/image-versions.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { openWorkspace } from "../../server/image/workspace.ts";
+import { openWorkspace } from "../../server/nodes/image/workspace.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 test("a disk that is full of what a killed build has left has room for the next", async (t) => {

@@ -5,8 +5,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { execa } from "execa";
-import { parseSource, unpack } from "../../server/image/unpack.ts";
-import { AppError } from "../../server/lib/errors.ts";
+import { parseSource, unpack } from "../../server/nodes/image/unpack.ts";
+import { AppError } from "../../server/base/lib/errors.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 type Manifest = { mediaType: string; digest: string };

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { execa } from "execa";
-import { readOrEmpty } from "../../server/os/files.ts";
-import { parseSource, unpack } from "../../server/image/unpack.ts";
+import { readOrEmpty } from "../../server/base/os/files.ts";
+import { parseSource, unpack } from "../../server/nodes/image/unpack.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 import { until } from "../support/until.ts";
 
@@ -135,7 +135,7 @@ test("the architecture is selected from an index, also with Docker's media types
 
 /** Unpacks its first argument into its second, and prints the notes or the error. */
 const program = `
-  const { parseSource, unpack } = await import(${JSON.stringify(import.meta.resolve("../../server/image/unpack.ts"))});
+  const { parseSource, unpack } = await import(${JSON.stringify(import.meta.resolve("../../server/nodes/image/unpack.ts"))});
   const [source, workspace] = process.argv.slice(1);
   const { signal } = new AbortController();
   const notes = unpack({ source: parseSource(source), workspace, root: workspace + "/rootfs", signal });

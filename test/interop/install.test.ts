@@ -5,7 +5,7 @@ import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 import { treeChanges } from "../support/file-tree.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
-import { System } from "../unit/install/system.ts";
+import { System } from "../unit/admin/install/system.ts";
 
 /** The real commands, with groupadd, file owners and a terminal. Needs root. */
 const checkout = resolve(import.meta.dirname, "../..");

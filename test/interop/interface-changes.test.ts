@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { WhyResponse } from "../../server/model/responses/boots.ts";
-import type { StatusResponse } from "../../server/model/responses/head.ts";
+import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
+import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { createHeadProcess } from "../support/head-process.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { createRack } from "../support/netns.ts";

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { probes, verdict } from "../../server/lab/kvm-probe.ts";
+import { probes, verdict } from "../../server/testbed/lab/kvm-probe.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 test("a QEMU that works passes the probe for KVM: tried with its emulator, which every machine has", async (t) => {

@@ -15,9 +15,9 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { orUndefined } from "../../server/lib/errors.ts";
-import type { HeadsResponse } from "../../server/model/responses/heads.ts";
-import { readOrEmpty } from "../../server/os/files.ts";
+import { orUndefined } from "../../server/base/lib/errors.ts";
+import type { HeadsResponse } from "../../server/state/model/responses/heads.ts";
+import { readOrEmpty } from "../../server/base/os/files.ts";
 import { createHeadPair, lastLogLines, type PairMachine } from "../support/head-pair.ts";
 import { writeImageVersions } from "../support/image-versions.ts";
 import { until } from "../support/until.ts";

@@ -9,7 +9,7 @@ import { createRack } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 import { leaseByUdhcpc } from "../support/udhcpc.ts";
 import { until } from "../support/until.ts";
-import { serveApi } from "../unit/api/api-fixture.ts";
+import { serveApi } from "../unit/admin/api/api-fixture.ts";
 
 const shipped = join(import.meta.dirname, "../../packaging/monitoring");
 

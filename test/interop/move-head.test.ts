@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { movingHead } from "../support/moving-head.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
@@ -12,7 +12,7 @@ test("a head moves to an empty machine with only its backup and its images", asy
   const head = await movingHead(t, images);
   await head.check();
   await head.run("backup");
-  assert.deepEqual(head.unlistedFiles(), [], "add these files to server/store/head-files.ts");
+  assert.deepEqual(head.unlistedFiles(), [], "add these files to server/state/store/head-files.ts");
   const handleKey = (): Buffer => readFileSync(join(head.state, "nfs/handle-key"));
   const key = handleKey();
 

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { parse } from "yaml";
-import type { Check } from "../../server/doctor/check.ts";
-import type { ComponentStatus, StatusResponse } from "../../server/model/responses/head.ts";
+import type { Check } from "../../server/admin/doctor/check.ts";
+import type { ComponentStatus, StatusResponse } from "../../server/state/model/responses/head.ts";
 import { pinnedNode, provisionCommand } from "../../server/paths.ts";
-import { processesIn } from "../../server/system/namespace.ts";
+import { processesIn } from "../../server/state/host/namespace.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { createRack, type Rack, type RackHost } from "../support/netns.ts";
@@ -231,7 +231,7 @@ test("an unreachable forwarder delays no local answer, and shows in status", asy
   const script = `
     import dns from "${import.meta.resolve("dns-packet")}";
     import { connect } from "node:net";
-    import { messagesOf } from "${import.meta.resolve("../../server/dns/framing.ts")}";
+    import { messagesOf } from "${import.meta.resolve("../../server/site/dns/framing.ts")}";
     const names = [..."abcde"].map((each) => each + ".example.org").concat("n007.cluster.lan");
     const socket = connect({ port: 53, host: "10.77.0.1", allowHalfOpen: true });
     socket.end(Buffer.concat(names.map((name) => dns.streamEncode({ questions: [{ type: "A", name }] }))));

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, it } from "node:test";
-import type { NfsStatus } from "../../server/nfs/server.ts";
+import type { NfsStatus } from "../../server/netboot/nfs/server.ts";
 import {
   address,
   alive,

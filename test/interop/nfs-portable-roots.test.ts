@@ -3,8 +3,8 @@ import { closeSync, cpSync, mkdirSync, openSync, writeSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { mountPointOf, type RootFile } from "../../server/nfs/root-mounts.ts";
-import type { NfsStatus } from "../../server/nfs/server.ts";
+import { mountPointOf, type RootFile } from "../../server/netboot/nfs/root-mounts.ts";
+import type { NfsStatus } from "../../server/netboot/nfs/server.ts";
 import { directory, Head, until } from "../support/ganesha-scene.ts";
 
 /** Beyond 4 GiB, so that offsets need 64 bits. The files are sparse. */

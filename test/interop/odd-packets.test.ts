@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { decode } from "../../server/dhcp/decode.ts";
+import { decode } from "../../server/netboot/dhcp/decode.ts";
 import { createHeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";
 import { exchange, rawDhcp, type RawHeader, rawOption } from "../support/raw-packets.ts";

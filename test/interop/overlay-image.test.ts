@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { moveTag } from "../../server/image/tags.ts";
-import type { Mac } from "../../server/lib/mac.ts";
-import { hostArchitecture } from "../../server/model/image-architecture.ts";
-import type { ClusterNode } from "../../server/model/node.ts";
+import { moveTag } from "../../server/nodes/image/tags.ts";
+import type { Mac } from "../../server/base/lib/mac.ts";
+import { hostArchitecture } from "../../server/state/model/image-architecture.ts";
+import type { ClusterNode } from "../../server/state/model/node.ts";
 import { writeImageVersions } from "../support/image-versions.ts";
 import { serveHead } from "../support/served-head.ts";
 

@@ -3,9 +3,9 @@ import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
-import { programArchitecture } from "../../server/image/node-binary.ts";
-import { imageArchitectures } from "../../server/model/image-architecture.ts";
-import type { StatusResponse } from "../../server/model/responses/head.ts";
+import { programArchitecture } from "../../server/nodes/image/node-binary.ts";
+import { imageArchitectures } from "../../server/state/model/image-architecture.ts";
+import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { provisionVersion } from "../../server/paths.ts";
 import { eventually } from "../support/boot-lab.ts";
 import { createHeadProcess } from "../support/head-process.ts";

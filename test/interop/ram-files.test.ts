@@ -4,8 +4,8 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { tmpfsStore } from "../../agent/limits/ram-stores.ts";
-import { limitFiles } from "../../server/nodeconfig/limits.ts";
-import { createTemplates } from "../../server/template/engine.ts";
+import { limitFiles } from "../../server/nodes/overlay/files/limits.ts";
+import { createTemplates } from "../../server/base/template/engine.ts";
 
 /** Mounts a tmpfs of 4 MiB. */
 function scene(t: TestContext, inodes = 100) {

@@ -3,10 +3,10 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { replaceFile } from "../../server/os/files.ts";
+import { replaceFile } from "../../server/base/os/files.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
-for (const source of ["server/os/files.ts", "agent/lib/files.ts"]) {
+for (const source of ["server/base/os/files.ts", "agent/lib/files.ts"]) {
   test(`${source}: on a full disk, replaceFile keeps the old file and leaves no other`, async (t) => {
     const script = `
       import { replaceFile } from ${JSON.stringify(join(import.meta.dirname, "../..", source))};

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { RotationResponse } from "../../server/model/responses/rotations.ts";
-import type { Authority, KeptKeys } from "../../server/model/trust.ts";
-import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
+import type { RotationResponse } from "../../server/state/model/responses/rotations.ts";
+import type { Authority, KeptKeys } from "../../server/state/model/trust.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { backedUpSetting } from "../support/backup-settings.ts";
 import { clientAddress, createHeadPair, type PairMachine } from "../support/head-pair.ts";
 import { startReportingNodes } from "../support/reporting-nodes.ts";

@@ -15,11 +15,14 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { encodeMessage } from "../../agent/gossip/message.ts";
 import { headTlsName } from "../../common/head-tls.ts";
-import type { NodeResponse, NodesResponse } from "../../server/model/responses/nodes.ts";
-import type { RotationResponse, RotationStartResponse } from "../../server/model/responses/rotations.ts";
-import type { Authority, KeptKeys } from "../../server/model/trust.ts";
-import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
-import { makeAuthority } from "../../server/trust/authority.ts";
+import type { NodeResponse, NodesResponse } from "../../server/state/model/responses/nodes.ts";
+import type {
+  RotationResponse,
+  RotationStartResponse,
+} from "../../server/state/model/responses/rotations.ts";
+import type { Authority, KeptKeys } from "../../server/state/model/trust.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
+import { makeAuthority } from "../../server/nodes/trust/authority.ts";
 import { backedUpSetting } from "../support/backup-settings.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { readFromHead } from "../support/head-socket.ts";
@@ -27,7 +30,7 @@ import { identity } from "../support/mesh-scene.ts";
 import { createRack, type Rack } from "../support/netns.ts";
 import { imageFiles, layRoot, writeTree } from "../support/node-root.ts";
 import { until } from "../support/until.ts";
-import { readArchive } from "../unit/nodeconfig/read-archive.ts";
+import { readArchive } from "../unit/nodes/overlay/files/read-archive.ts";
 
 // A real head with its agent, and real agents whose roots are directories. n1 has an image without TLS, n2 has one with it, and n3 is
 // never booted. The tests run in order.

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { orUndefined } from "../../server/lib/errors.ts";
-import type { StatusResponse } from "../../server/model/responses/head.ts";
+import { orUndefined } from "../../server/base/lib/errors.ts";
+import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { writeImageVersions } from "../support/image-versions.ts";
 import { createMachines, formPair, type Machine, type Machines } from "../support/pair-machines.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfig } from "../../server/config/load.ts";
-import { listenersOf } from "../../server/head/listeners.ts";
-import { memberPorts } from "../../server/heads/membership.ts";
+import { loadConfig } from "../../server/state/config/load.ts";
+import { listenersOf } from "../../server/wiring/listeners.ts";
+import { memberPorts } from "../../server/standby/membership.ts";
 import { createMachines, formPair } from "../support/pair-machines.ts";
 import { editConfig, occupy } from "../support/standby-faults.ts";
 

@@ -2,7 +2,7 @@ import type { MemberState } from "../../common/contract.ts";
 import { Gossip, type Outgoing, type OwnLoad, type Refusal } from "../../agent/gossip/gossip.ts";
 import { type Peer, type Roster, rosterOf } from "../../agent/gossip/membership.ts";
 import type { LoadTable } from "../../agent/gossip/table.ts";
-import { randomFrom } from "../../server/simulate/random.ts";
+import { randomFrom } from "../../server/testbed/simulate/random.ts";
 import { EventQueue } from "./event-queue.ts";
 
 export type ClusterOptions = {

@@ -2,7 +2,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import type { Placed, PlacementMember } from "../../agent/placement/deps.ts";
 import { Placement } from "../../agent/placement/placement.ts";
 import type { RunningJob } from "../../agent/placement/reserve.ts";
-import { randomFrom } from "../../server/simulate/random.ts";
+import { randomFrom } from "../../server/testbed/simulate/random.ts";
 import { idleLoad, SimulatedCluster } from "./cluster.ts";
 import { EventQueue } from "./event-queue.ts";
 import { SimulatedMachine, type SimulatedMachineOptions, type Work } from "./machine.ts";

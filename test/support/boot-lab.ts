@@ -2,11 +2,11 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from "n
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa, execaSync } from "execa";
-import { labPaths, type LabPaths } from "../../server/lab/paths.ts";
-import type { LabStatus } from "../../server/lab/status.ts";
-import type { WhyResponse } from "../../server/model/responses/boots.ts";
-import type { EventResponse, EventsResponse } from "../../server/model/responses/events.ts";
-import type { NodeResponse, NodesResponse } from "../../server/model/responses/nodes.ts";
+import { labPaths, type LabPaths } from "../../server/testbed/lab/paths.ts";
+import type { LabStatus } from "../../server/testbed/lab/status.ts";
+import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
+import type { EventResponse, EventsResponse } from "../../server/state/model/responses/events.ts";
+import type { NodeResponse, NodesResponse } from "../../server/state/model/responses/nodes.ts";
 import { readFromHead } from "./head-socket.ts";
 import { nodeShell } from "./node-shell.ts";
 

@@ -4,46 +4,50 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { BootAccess } from "../../server/boot/access.ts";
-import { AddressBook } from "../../server/boot/address-book.ts";
-import { Admission, type AdmissionLimits, defaultTurnLimits } from "../../server/boot/admission.ts";
-import { BootScripts } from "../../server/boot/boot-scripts.ts";
-import { bootUrls } from "../../server/boot/boot-urls.ts";
-import { Credentials } from "../../server/boot/credentials.ts";
-import { Exchanges } from "../../server/boot/exchanges.ts";
-import { Overlays } from "../../server/boot/overlays.ts";
-import { defaultCacheTiming, RackCaches } from "../../server/caches/rack-caches.ts";
-import type { RackCache } from "../../server/model/rack-cache.ts";
-import { HeartbeatServer } from "../../server/http/agent/heartbeat-server.ts";
-import { defaultNodeFacingLimits, nodeFacing, type NodeFacingLimits } from "../../server/http/node-app.ts";
+import { BootAccess } from "../../server/netboot/boot/access.ts";
+import { AddressBook } from "../../server/netboot/boot/address-book.ts";
+import { Admission, type AdmissionLimits, defaultTurnLimits } from "../../server/netboot/boot/admission.ts";
+import { BootScripts } from "../../server/netboot/boot/boot-scripts.ts";
+import { bootUrls } from "../../server/netboot/boot/boot-urls.ts";
+import { Credentials } from "../../server/netboot/boot/credentials.ts";
+import { Exchanges } from "../../server/netboot/boot/exchanges.ts";
+import { Overlays } from "../../server/netboot/boot/overlays.ts";
+import { defaultCacheTiming, RackCaches } from "../../server/netboot/caches/rack-caches.ts";
+import type { RackCache } from "../../server/state/model/rack-cache.ts";
+import { HeartbeatServer } from "../../server/admin/node-api/heartbeat-server.ts";
+import {
+  defaultNodeFacingLimits,
+  nodeFacing,
+  type NodeFacingLimits,
+} from "../../server/admin/node-api/node-app.ts";
 import {
   type ConnectionLimits,
   createBoundedServer,
   defaultConnectionLimits,
-} from "../../server/http/server.ts";
-import { BootStore } from "../../server/store/boot-store.ts";
-import { IncidentStore } from "../../server/store/incident-store.ts";
-import { StorageStore } from "../../server/store/storage-store.ts";
-import { TrustStore } from "../../server/store/trust-store.ts";
-import { JobRulesTable } from "../../server/store/job-rules-table.ts";
-import { NodeValuesStore } from "../../server/store/node-values-store.ts";
-import { WipeOrders } from "../../server/store/wipe-orders.ts";
-import { SecretStore } from "../../server/store/secret-store.ts";
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
-import type { Ipv6 } from "../../server/lib/ipv6.ts";
-import { silentLog } from "../../server/lib/log.ts";
-import { Rope } from "../../server/lib/rope.ts";
-import type { ImageCatalog, ImageVersion } from "../../server/model/image.ts";
-import { createTemplates } from "../../server/template/engine.ts";
-import { CrashWatch } from "../../server/tracker/crashes.ts";
-import { IncidentLog } from "../../server/tracker/incidents.ts";
-import { RefusalLog } from "../../server/tracker/refusal-log.ts";
-import { StorageWatch } from "../../server/tracker/storage-watch.ts";
-import { Tracker } from "../../server/tracker/tracker.ts";
-import { headTls } from "../../server/trust/head-tls.ts";
-import { Registry } from "../../server/trust/registry.ts";
-import { FastRebootUseCases } from "../../server/use-cases/fast-reboots.ts";
-import { NodeReportUseCases } from "../../server/use-cases/node-reports.ts";
+} from "../../server/netboot/http/server.ts";
+import { BootStore } from "../../server/state/store/boot-store.ts";
+import { IncidentStore } from "../../server/state/store/incident-store.ts";
+import { StorageStore } from "../../server/state/store/storage-store.ts";
+import { TrustStore } from "../../server/state/store/trust-store.ts";
+import { JobRulesTable } from "../../server/state/store/job-rules-table.ts";
+import { NodeValuesStore } from "../../server/state/store/node-values-store.ts";
+import { WipeOrders } from "../../server/state/store/wipe-orders.ts";
+import { SecretStore } from "../../server/state/store/secret-store.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
+import type { Ipv6 } from "../../server/base/lib/ipv6.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
+import { Rope } from "../../server/base/lib/rope.ts";
+import type { ImageCatalog, ImageVersion } from "../../server/state/model/image.ts";
+import { createTemplates } from "../../server/base/template/engine.ts";
+import { CrashWatch } from "../../server/netboot/tracker/crashes.ts";
+import { IncidentLog } from "../../server/netboot/tracker/incidents.ts";
+import { RefusalLog } from "../../server/netboot/tracker/refusal-log.ts";
+import { StorageWatch } from "../../server/netboot/tracker/storage-watch.ts";
+import { Tracker } from "../../server/netboot/tracker/tracker.ts";
+import { headTls } from "../../server/nodes/trust/head-tls.ts";
+import { Registry } from "../../server/nodes/trust/registry.ts";
+import { FastRebootUseCases } from "../../server/admin/use-cases/fast-reboots.ts";
+import { NodeReportUseCases } from "../../server/admin/use-cases/node-reports.ts";
 import { openInventory } from "./inventory.ts";
 import { temporaryDirectory } from "./temporary.ts";
 

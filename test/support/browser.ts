@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { findProgram } from "../../server/os/processes.ts";
+import { findProgram } from "../../server/base/os/processes.ts";
 
 /** Where tests keep their screenshots. */
 export const screenshotDirectory: string = join(import.meta.dirname, "../../dist/screenshots");

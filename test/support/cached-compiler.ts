@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { nativeProgram } from "../../server/nodeconfig/native-program.ts";
+import { nativeProgram } from "../../server/nodes/overlay/files/native-program.ts";
 
 /** Environment for a process that compiles mexec: its `cc` reuses the result of an earlier test. */
 export const cachedCompilerEnv = {

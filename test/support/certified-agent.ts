@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { readIdentity } from "../../agent/peers/verify.ts";
 import type { CertificateResponse, Membership } from "../../common/membership.ts";
-import { replaceFile } from "../../server/os/files.ts";
+import { replaceFile } from "../../server/base/os/files.ts";
 import type { ClusterFile } from "./cluster-driver.ts";
 import type { Rack, RackHost } from "./netns.ts";
 import { temporaryDirectory } from "./temporary.ts";

@@ -19,7 +19,7 @@ import type { KnownLoad } from "../../common/contract.ts";
 import type { Member, Membership } from "../../common/membership.ts";
 import { AgentSource } from "../../agent/mon/source.ts";
 import { agentEntryPoints } from "../../server/paths.ts";
-import { makeAuthority } from "../../server/trust/authority.ts";
+import { makeAuthority } from "../../server/nodes/trust/authority.ts";
 import type { ClusterFile } from "./cluster-driver.ts";
 import { identity } from "./mesh-scene.ts";
 import { createRack, type ExecResult, type Rack } from "./netns.ts";

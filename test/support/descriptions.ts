@@ -1,11 +1,11 @@
 import { fc } from "./fast-check.ts";
-import { readOptionText } from "../../server/dhcp/option-text.ts";
-import { ipv4FromNumber } from "../../server/lib/ipv4.ts";
-import { parseMac } from "../../server/lib/mac.ts";
-import type { DescribedNode, Description } from "../../server/model/description.ts";
-import { parseClientId, parseRelayPort, parseUuid } from "../../server/model/machine-identity.ts";
-import type { Group } from "../../server/model/node.ts";
-import type { Settings } from "../../server/model/settings/settings.ts";
+import { readOptionText } from "../../server/state/dhcp-options/option-text.ts";
+import { ipv4FromNumber } from "../../server/base/lib/ipv4.ts";
+import { parseMac } from "../../server/base/lib/mac.ts";
+import type { DescribedNode, Description } from "../../server/state/model/description.ts";
+import { parseClientId, parseRelayPort, parseUuid } from "../../server/state/model/machine-identity.ts";
+import type { Group } from "../../server/state/model/node.ts";
+import type { Settings } from "../../server/state/model/settings/settings.ts";
 
 /** Texts that trip up who writes YAML by hand. */
 const awkwardText = fc.oneof(

@@ -1,9 +1,9 @@
-import { systemClock } from "../../server/lib/clock.ts";
-import { silentLog } from "../../server/lib/log.ts";
-import type { DhcpSite } from "../../server/dhcp/site.ts";
-import { createDhcpServer } from "../../server/dhcp/server.ts";
-import type { Lease } from "../../server/model/node.ts";
-import { parseRelayPort } from "../../server/model/machine-identity.ts";
+import { systemClock } from "../../server/base/lib/clock.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
+import type { DhcpSite } from "../../server/netboot/dhcp/site.ts";
+import { createDhcpServer } from "../../server/netboot/dhcp/server.ts";
+import type { Lease } from "../../server/state/model/node.ts";
+import { parseRelayPort } from "../../server/state/model/machine-identity.ts";
 import { directoryOf, nodeOf, siteOf } from "./dhcp-scene.ts";
 
 /**

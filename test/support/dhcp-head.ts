@@ -1,6 +1,6 @@
 import { createInterface } from "node:readline";
 import { join } from "node:path";
-import type { Lease } from "../../server/model/node.ts";
+import type { Lease } from "../../server/state/model/node.ts";
 import type { DhcpHeadArguments, DhcpHeadLine } from "./dhcp-head-driver.ts";
 import type { Rack } from "./netns.ts";
 

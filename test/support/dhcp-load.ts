@@ -1,5 +1,5 @@
-import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../server/lib/ipv4.ts";
-import { type DatagramPort, openDatagramPort } from "../../server/net/datagram-port.ts";
+import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../server/base/lib/ipv4.ts";
+import { type DatagramPort, openDatagramPort } from "../../server/base/net/datagram-port.ts";
 
 /**
  * Many DHCP clients behind one relay agent, which this is: exchanges (DISCOVER, OFFER, REQUEST, ACK) begin at a steady

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { encode } from "../../server/dhcp/encode.ts";
-import { option, optionOf } from "../../server/dhcp/option-table.ts";
-import { messageTypeNames } from "../../server/dhcp/option-values.ts";
-import { type DhcpPacket, noAddress } from "../../server/dhcp/packet.ts";
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
-import { deviceUdpSocket } from "../../server/net/device-socket.ts";
+import { encode } from "../../server/netboot/dhcp/encode.ts";
+import { option, optionOf } from "../../server/state/dhcp-options/option-table.ts";
+import { messageTypeNames } from "../../server/state/dhcp-options/option-values.ts";
+import { type DhcpPacket, noAddress } from "../../server/netboot/dhcp/packet.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
+import { deviceUdpSocket } from "../../server/base/net/device-socket.ts";
 import { ask, ip } from "./dhcp-scene.ts";
 
 /**

@@ -1,21 +1,32 @@
 import { readFileSync } from "node:fs";
-import { type Ipv4, ipv4FromNumber, ipv4ToNumber, parseIpv4, parseSubnet } from "../../server/lib/ipv4.ts";
-import { type Mac, hyphenated, macToBytes, parseMac } from "../../server/lib/mac.ts";
-import type { BootIdentity } from "../../server/model/boot-identity.ts";
-import type { Directory } from "../../server/model/directory.ts";
-import type { Network } from "../../server/model/network.ts";
-import type { ClusterNode, Lease } from "../../server/model/node.ts";
-import { readRequest } from "../../server/dhcp/client.ts";
-import { type Decision, decide } from "../../server/dhcp/decide.ts";
-import { decode } from "../../server/dhcp/decode.ts";
-import { encode, replyLimit } from "../../server/dhcp/encode.ts";
-import { LeaseTable } from "../../server/dhcp/leases.ts";
-import { type OptionRow, option, optionOf, readOption } from "../../server/dhcp/option-table.ts";
-import type { MessageType } from "../../server/dhcp/option-values.ts";
-import { type DhcpPacket, bootRequest, noAddress } from "../../server/dhcp/packet.ts";
-import { UuidSightings } from "../../server/model/uuid-sightings.ts";
-import type { DhcpSite, DhcpView } from "../../server/dhcp/site.ts";
-import { bmcReservation } from "../../server/model/settings/bmc.ts";
+import {
+  type Ipv4,
+  ipv4FromNumber,
+  ipv4ToNumber,
+  parseIpv4,
+  parseSubnet,
+} from "../../server/base/lib/ipv4.ts";
+import { type Mac, hyphenated, macToBytes, parseMac } from "../../server/base/lib/mac.ts";
+import type { BootIdentity } from "../../server/state/model/boot-identity.ts";
+import type { Directory } from "../../server/state/model/directory.ts";
+import type { Network } from "../../server/state/model/network.ts";
+import type { ClusterNode, Lease } from "../../server/state/model/node.ts";
+import { readRequest } from "../../server/netboot/dhcp/client.ts";
+import { type Decision, decide } from "../../server/netboot/dhcp/decide.ts";
+import { decode } from "../../server/netboot/dhcp/decode.ts";
+import { encode, replyLimit } from "../../server/netboot/dhcp/encode.ts";
+import { LeaseTable } from "../../server/netboot/dhcp/leases.ts";
+import {
+  type OptionRow,
+  option,
+  optionOf,
+  readOption,
+} from "../../server/state/dhcp-options/option-table.ts";
+import type { MessageType } from "../../server/state/dhcp-options/option-values.ts";
+import { type DhcpPacket, bootRequest, noAddress } from "../../server/netboot/dhcp/packet.ts";
+import { UuidSightings } from "../../server/state/model/uuid-sightings.ts";
+import type { DhcpSite, DhcpView } from "../../server/netboot/dhcp/site.ts";
+import { bmcReservation } from "../../server/state/model/settings/bmc.ts";
 
 export function ip(text: string): Ipv4 {
   const parsed = parseIpv4(text);

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ResultPromise } from "execa";
-import { prepareAccounts } from "../../server/lab/accounts.ts";
+import { prepareAccounts } from "../../server/testbed/lab/accounts.ts";
 import type { Rack } from "./netns.ts";
 import { until } from "./until.ts";
 

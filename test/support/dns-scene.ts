@@ -1,14 +1,14 @@
 import dnsPacket, { type Packet, type RecordType } from "dns-packet";
-import { LeaseTable } from "../../server/dhcp/leases.ts";
-import { LiveHosts } from "../../server/dns/hosts.ts";
-import type { ResponderDeps } from "../../server/dns/responder.ts";
-import { SiteRecords } from "../../server/dns/site-records.ts";
-import { LiveDirectory } from "../../server/inventory/live-directory.ts";
-import { Counters } from "../../server/lib/counters.ts";
-import { type Ipv4, parseSubnet } from "../../server/lib/ipv4.ts";
-import { type Ipv6, prefixOf } from "../../server/lib/ipv6.ts";
-import type { DnsRecords } from "../../server/model/dns-records.ts";
-import type { ClusterNode } from "../../server/model/node.ts";
+import { LeaseTable } from "../../server/netboot/dhcp/leases.ts";
+import { LiveHosts } from "../../server/site/dns/hosts.ts";
+import type { ResponderDeps } from "../../server/site/dns/responder.ts";
+import { SiteRecords } from "../../server/site/dns/site-records.ts";
+import { LiveDirectory } from "../../server/state/inventory/live-directory.ts";
+import { Counters } from "../../server/base/lib/counters.ts";
+import { type Ipv4, parseSubnet } from "../../server/base/lib/ipv4.ts";
+import { type Ipv6, prefixOf } from "../../server/base/lib/ipv6.ts";
+import type { DnsRecords } from "../../server/state/model/dns-records.ts";
+import type { ClusterNode } from "../../server/state/model/node.ts";
 
 export type DnsScene = {
   deps: ResponderDeps;

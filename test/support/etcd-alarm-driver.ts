@@ -1,12 +1,12 @@
 // Runs in the namespace of an etcd member. It fills etcd until writes fail, maintains it, and prints what happened.
 import { randomBytes } from "node:crypto";
-import { readMemberTls } from "../../server/heads/certificates.ts";
-import { EtcdClient } from "../../server/heads/etcd-client.ts";
-import { maintainEtcd } from "../../server/heads/maintenance.ts";
-import { etcdEndpoints } from "../../server/heads/membership.ts";
-import { requireMembership } from "../../server/heads/witness.ts";
-import { messageOf } from "../../server/lib/errors.ts";
-import { silentLog } from "../../server/lib/log.ts";
+import { readMemberTls } from "../../server/standby/certificates.ts";
+import { EtcdClient } from "../../server/standby/etcd-client.ts";
+import { maintainEtcd } from "../../server/standby/maintenance.ts";
+import { etcdEndpoints } from "../../server/standby/membership.ts";
+import { requireMembership } from "../../server/standby/witness.ts";
+import { messageOf } from "../../server/base/lib/errors.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
 import { until } from "./until.ts";
 
 const [stateDirectory = ""] = process.argv.slice(2);

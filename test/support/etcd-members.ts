@@ -9,10 +9,10 @@ import {
   memberIdOf,
   publicKeyOf,
   writeCredentials,
-} from "../../server/heads/certificates.ts";
-import { etcdProgram } from "../../server/heads/etcd-program.ts";
-import { defaultTakeoverMs, type Membership, writeMembership } from "../../server/heads/membership.ts";
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
+} from "../../server/standby/certificates.ts";
+import { etcdProgram } from "../../server/standby/etcd-program.ts";
+import { defaultTakeoverMs, type Membership, writeMembership } from "../../server/standby/membership.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
 import { type ClientOptions, createRack, type Rack, type RackHost } from "./netns.ts";
 import { temporaryDirectory } from "./temporary.ts";
 

@@ -1,7 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { Tree } from "../../server/image/foreign-tree.ts";
+import { Tree } from "../../server/nodes/image/foreign-tree.ts";
 import { temporaryDirectory } from "./temporary.ts";
 
 export const kernelVersion = "5.14.0-570.el9.x86_64";

@@ -2,8 +2,8 @@ import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
-import { uefiCode, uefiVariables } from "../../server/lab/firmware.ts";
-import type { EventResponse, EventsResponse } from "../../server/model/responses/events.ts";
+import { uefiCode, uefiVariables } from "../../server/testbed/lab/firmware.ts";
+import type { EventResponse, EventsResponse } from "../../server/state/model/responses/events.ts";
 import type { HeadProcess } from "./head-process.ts";
 import { readFromHead } from "./head-socket.ts";
 import type { Rack, RackHost } from "./netns.ts";
@@ -42,7 +42,7 @@ ifconf --configurator dhcp net0 || shell
 chain tftp://\${next-server}/\${filename} || shell
 `;
 
-/** Starts the machine, which runs until it is switched off or the rack ends. See `server/lab/kernel-arguments.ts` for why it lacks cx16. */
+/** Starts the machine, which runs until it is switched off or the rack ends. See `server/testbed/lab/kernel-arguments.ts` for why it lacks cx16. */
 export async function startFirmwareMachine(
   rack: Rack,
   machine: FirmwareMachine,

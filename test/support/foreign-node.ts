@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ImageVersion } from "../../server/model/image.ts";
+import type { ImageVersion } from "../../server/state/model/image.ts";
 import { type BootLab, eventually, expectSuccess } from "./boot-lab.ts";
 import { labJobs } from "./lab-jobs.ts";
 import { jobUser } from "./migration-job.ts";

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
-import { controlMachine } from "../../server/lab/control.ts";
-import { machinePaths } from "../../server/lab/paths.ts";
+import { controlMachine } from "../../server/testbed/lab/control.ts";
+import { machinePaths } from "../../server/testbed/lab/paths.ts";
 import type { BootLab } from "./boot-lab.ts";
 
 /** The x86 instructions `cli`, `hlt`, and a jump back to `hlt`. */

@@ -14,7 +14,7 @@ import { after, before } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
-import type { NfsStatus } from "../../server/nfs/server.ts";
+import type { NfsStatus } from "../../server/netboot/nfs/server.ts";
 
 /**
  * NFS-Ganesha under our supervisor, in a network namespace, asked by libnfs's programs (Debian's libnfs-utils), which

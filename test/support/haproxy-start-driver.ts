@@ -1,5 +1,5 @@
-import { Haproxy, type HaproxyDeps } from "../../server/frontend/haproxy.ts";
-import { silentLog as log } from "../../server/lib/log.ts";
+import { Haproxy, type HaproxyDeps } from "../../server/workload/balancer/haproxy.ts";
+import { silentLog as log } from "../../server/base/lib/log.ts";
 
 // Starts HAProxy as a head does after a reboot, for one service with the check path in the second argument. It prints the
 // check path that HAProxy has loaded and the service's problem, and stops HAProxy. The first argument is the state directory.

@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import type { Config } from "../../server/config/config.ts";
-import { parseConfig } from "../../server/config/load.ts";
+import type { Config } from "../../server/state/config/config.ts";
+import { parseConfig } from "../../server/state/config/load.ts";
 
 /** Returns the configuration of a head whose files all lie in `directory`. `extra` is more YAML. */
 export function configIn(directory: string, extra = ""): Config {

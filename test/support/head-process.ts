@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { type ResultPromise, execa } from "execa";
-import { renderConfigFile, type ConfigValues } from "../../server/config/template.ts";
+import { renderConfigFile, type ConfigValues } from "../../server/state/config/template.ts";
 import type { Rack } from "./netns.ts";
 import { cachedCompilerEnv } from "./cached-compiler.ts";
 

@@ -3,9 +3,9 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa, type ResultPromise } from "execa";
-import { keepAlive } from "../../server/lab/ssh.ts";
-import { lastLines } from "../../server/os/processes.ts";
-import { buildDisk, diskCache, type DiskFile } from "../../server/vagrant/disk.ts";
+import { keepAlive } from "../../server/testbed/lab/ssh.ts";
+import { lastLines } from "../../server/base/os/processes.ts";
+import { buildDisk, diskCache, type DiskFile } from "../../server/testbed/vagrant/disk.ts";
 import { describeTree } from "./file-tree.ts";
 import { createRack, type Rack } from "./netns.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Hardware, NodeReport } from "../../common/contract.ts";
-import type { Core } from "../../server/head/core.ts";
+import type { Core } from "../../server/wiring/core.ts";
 
 type Figures = { gibibytes?: number; cpus?: number; gpus?: number; links?: number };
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import type { ImageArchitecture } from "../../server/model/image-architecture.ts";
+import type { ImageArchitecture } from "../../server/state/model/image-architecture.ts";
 import { writeFiles } from "./apt-repository.ts";
 
 export const osRelease = {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { ColumnChoice, Format } from "../../server/import/formats.ts";
-import { type Imported, importFiles } from "../../server/import/import-files.ts";
-import { writeCluster } from "../../server/inventory/file/write-cluster.ts";
+import type { ColumnChoice, Format } from "../../server/admin/import/formats.ts";
+import { type Imported, importFiles } from "../../server/admin/import/import-files.ts";
+import { writeCluster } from "../../server/state/inventory/file/write-cluster.ts";
 
 type Options = { format?: Format; columns?: ColumnChoice[]; others?: Readonly<Record<string, string>> };
 

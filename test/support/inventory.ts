@@ -5,27 +5,27 @@ import {
   storedErrors,
   updateNodesFromFlags,
   withFlagWording,
-} from "../../server/cli/inventory-flags.ts";
-import type { AddNodesText, GroupText, UpdateNodesText } from "../../server/inventory/request-text.ts";
-import type { Described } from "../../server/inventory/former.ts";
-import { inventoryFaults, type Proposed } from "../../server/inventory/validate/inventory.ts";
-import type { ValidationError } from "../../server/lib/errors.ts";
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
-import type { Mac } from "../../server/lib/mac.ts";
-import { atOnce } from "../../server/lib/steps.ts";
-import type { RemoveGroupRequest, RemoveNodesRequest } from "../../server/model/change-requests.ts";
-import type { RollbackRequest } from "../../server/model/requests.ts";
-import { ClusterUseCases } from "../../server/use-cases/cluster.ts";
-import { GroupUseCases } from "../../server/use-cases/groups.ts";
-import { NodeUseCases } from "../../server/use-cases/nodes.ts";
-import type { UseCases } from "../../server/use-cases/use-cases.ts";
-import { type Author, type HistoryLimits, HistoryStore } from "../../server/store/history-store.ts";
-import { Inventory, type InventoryDeps } from "../../server/inventory/inventory.ts";
-import { type Database, openDatabase } from "../../server/store/database.ts";
-import { LiveDirectory } from "../../server/inventory/live-directory.ts";
-import type { Site } from "../../server/inventory/change.ts";
-import { NodeStore } from "../../server/store/node-store.ts";
-import type { DiscoveredMachine, SshHostKey } from "../../server/model/node.ts";
+} from "../../server/admin/api/inventory-flags.ts";
+import type { AddNodesText, GroupText, UpdateNodesText } from "../../server/state/inventory/request-text.ts";
+import type { Described } from "../../server/state/inventory/former.ts";
+import { inventoryFaults, type Proposed } from "../../server/state/inventory/validate/inventory.ts";
+import type { ValidationError } from "../../server/base/lib/errors.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
+import type { Mac } from "../../server/base/lib/mac.ts";
+import { atOnce } from "../../server/base/lib/steps.ts";
+import type { RemoveGroupRequest, RemoveNodesRequest } from "../../server/state/model/change-requests.ts";
+import type { RollbackRequest } from "../../server/state/model/requests.ts";
+import { ClusterUseCases } from "../../server/admin/use-cases/cluster.ts";
+import { GroupUseCases } from "../../server/admin/use-cases/groups.ts";
+import { NodeUseCases } from "../../server/admin/use-cases/nodes.ts";
+import type { UseCases } from "../../server/admin/use-cases/use-cases.ts";
+import { type Author, type HistoryLimits, HistoryStore } from "../../server/state/store/history-store.ts";
+import { Inventory, type InventoryDeps } from "../../server/state/inventory/inventory.ts";
+import { type Database, openDatabase } from "../../server/state/store/database.ts";
+import { LiveDirectory } from "../../server/state/inventory/live-directory.ts";
+import type { Site } from "../../server/state/inventory/change.ts";
+import { NodeStore } from "../../server/state/store/node-store.ts";
+import type { DiscoveredMachine, SshHostKey } from "../../server/state/model/node.ts";
 
 export const testSite: Site = {
   dhcp: { mode: "server" },

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { renewNfsLease } from "../../agent/session/nfs-lease.ts";
-import { sharedMount } from "../../server/nfs/exports.ts";
+import { sharedMount } from "../../server/netboot/nfs/exports.ts";
 import { kernelNfsServer } from "./kernel-nfs-server.ts";
 
 // Runs in a guest (nfs-guest.ts). The kernel's server has two clients in network namespaces: `holder` has a lock, and `rival` wants it.

@@ -14,8 +14,8 @@ import {
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { messageOf } from "../../server/lib/errors.ts";
-import { rootMount, sharedMount } from "../../server/nfs/exports.ts";
+import { messageOf } from "../../server/base/lib/errors.ts";
+import { rootMount, sharedMount } from "../../server/netboot/nfs/exports.ts";
 import { kernelNfsServer } from "./kernel-nfs-server.ts";
 import {
   changeClientsDuringReads,

@@ -1,8 +1,8 @@
 import path from "node:path";
-import { parseIpv4, parseSubnet } from "../../server/lib/ipv4.ts";
-import { silentLog } from "../../server/lib/log.ts";
-import type { HeadExport } from "../../server/model/mounts.ts";
-import { createNfsServer, type NfsServer, type NfsServerOptions } from "../../server/nfs/server.ts";
+import { parseIpv4, parseSubnet } from "../../server/base/lib/ipv4.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
+import type { HeadExport } from "../../server/state/model/mounts.ts";
+import { createNfsServer, type NfsServer, type NfsServerOptions } from "../../server/netboot/nfs/server.ts";
 import { FakeNodes } from "./nfs-nodes.ts";
 
 export type KernelNfsServer = {

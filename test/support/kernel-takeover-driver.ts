@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { promisify } from "node:util";
-import { PortableRoots } from "../../server/nfs/portable-roots.ts";
-import { mountedRoots, type RootFile } from "../../server/nfs/root-mounts.ts";
+import { PortableRoots } from "../../server/netboot/nfs/portable-roots.ts";
+import { mountedRoots, type RootFile } from "../../server/netboot/nfs/root-mounts.ts";
 import { kernelNfsServer } from "./kernel-nfs-server.ts";
 
 // Runs in a guest (nfs-guest.ts), and plays two heads one after the other. It prints each event, and continues when the test

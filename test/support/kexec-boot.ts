@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { EventResponse } from "../../server/model/responses/events.ts";
+import type { EventResponse } from "../../server/state/model/responses/events.ts";
 import { type BootLab, eventually } from "./boot-lab.ts";
 
 /** Returns the events of a node's latest boot. */

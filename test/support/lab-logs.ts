@@ -1,8 +1,8 @@
 import { globSync } from "node:fs";
 import { stripVTControlCharacters } from "node:util";
-import type { LabPaths } from "../../server/lab/paths.ts";
-import { messageOf } from "../../server/lib/errors.ts";
-import { lastLines } from "../../server/os/processes.ts";
+import type { LabPaths } from "../../server/testbed/lab/paths.ts";
+import { messageOf } from "../../server/base/lib/errors.ts";
+import { lastLines } from "../../server/base/os/processes.ts";
 
 /** Runs a part of a test, and adds the ends of the lab's logs to its error, because `lab down` deletes them. */
 export async function withLabLogs(paths: LabPaths, body: () => Promise<void>): Promise<void> {

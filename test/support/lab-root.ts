@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { StatusResponse } from "../../server/model/responses/head.ts";
+import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { type BootLab, eventually, expectSuccess, imageStore } from "./boot-lab.ts";
 import { readFromHead } from "./head-socket.ts";
 

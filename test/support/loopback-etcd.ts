@@ -10,10 +10,10 @@ import {
   publicKeyOf,
   readMemberTls,
   writeCredentials,
-} from "../../server/heads/certificates.ts";
-import { EtcdClient } from "../../server/heads/etcd-client.ts";
-import { memberFiles } from "../../server/heads/membership.ts";
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
+} from "../../server/standby/certificates.ts";
+import { EtcdClient } from "../../server/standby/etcd-client.ts";
+import { memberFiles } from "../../server/standby/membership.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
 import { temporaryDirectory } from "./temporary.ts";
 import { until } from "./until.ts";
 

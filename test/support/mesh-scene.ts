@@ -4,8 +4,8 @@ import { createServer } from "node:net";
 import { Members } from "../../agent/membership/members.ts";
 import type { CertifiedMember } from "../../common/membership.ts";
 import { Mesh } from "../../agent/peers/mesh.ts";
-import type { Authority } from "../../server/model/trust.ts";
-import { certify } from "../../server/trust/authority.ts";
+import type { Authority } from "../../server/state/model/trust.ts";
+import { certify } from "../../server/nodes/trust/authority.ts";
 import { testMember } from "./peer-pair.ts";
 
 /** A key pair and the authority's certificate for it, PEM. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { Core } from "../../server/head/core.ts";
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
-import type { Mac } from "../../server/lib/mac.ts";
+import type { Core } from "../../server/wiring/core.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
+import type { Mac } from "../../server/base/lib/mac.ts";
 import { hardwareWith } from "./health-scene.ts";
 
 /** A bond name that needs every escape of the text format. */

@@ -1,9 +1,9 @@
 // Runs in a head's namespace, and prints how often its interfaces have changed. Each line of the input is a number of
 // milliseconds for which to hold the moving address, or 0 to release it.
 import { createInterface } from "node:readline";
-import { MovingAddress } from "../../server/heads/address.ts";
-import { watchLinks } from "../../server/net/link-events.ts";
-import { pollSockets } from "../../server/lib/steps.ts";
+import { MovingAddress } from "../../server/standby/address.ts";
+import { watchLinks } from "../../server/base/net/link-events.ts";
+import { pollSockets } from "../../server/base/lib/steps.ts";
 
 const config = {
   interface: "eth0",

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import type { TestContext } from "node:test";
-import { runtimeFiles, stateFileAt, stateFiles } from "../../server/store/head-files.ts";
+import { runtimeFiles, stateFileAt, stateFiles } from "../../server/state/store/head-files.ts";
 import { writeCertificate } from "./certificates.ts";
 import { createHeadProcess } from "./head-process.ts";
 import { createRack, type Rack } from "./netns.ts";

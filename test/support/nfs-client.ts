@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { dlopen } from "node:ffi";
 import { connect, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { encodeNullCall, pathComponents, replyBytes } from "../../server/nfs/rpc.ts";
+import { encodeNullCall, pathComponents, replyBytes } from "../../server/netboot/nfs/rpc.ts";
 import type { FakeNodes } from "./nfs-nodes.ts";
 
 /** The server's address, and the client's if it differs. */

@@ -4,8 +4,8 @@ import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { execa } from "execa";
-import { createImageCatalog } from "../../server/image/versions.ts";
-import { inNamespace } from "../../server/system/namespace.ts";
+import { createImageCatalog } from "../../server/nodes/image/versions.ts";
+import { inNamespace } from "../../server/state/host/namespace.ts";
 
 /** What a guest does, in bash, before it powers off: its files lie in `/`. */
 const initOf = (script: string): string => `#!/bin/bash

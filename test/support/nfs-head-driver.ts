@@ -1,9 +1,9 @@
 import { createInterface } from "node:readline";
-import { AppError, messageOf } from "../../server/lib/errors.ts";
-import { silentLog } from "../../server/lib/log.ts";
-import { PortableRoots } from "../../server/nfs/portable-roots.ts";
-import type { RootFile } from "../../server/nfs/root-mounts.ts";
-import { type NfsServerOptions, createNfsServer } from "../../server/nfs/server.ts";
+import { AppError, messageOf } from "../../server/base/lib/errors.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
+import { PortableRoots } from "../../server/netboot/nfs/portable-roots.ts";
+import type { RootFile } from "../../server/netboot/nfs/root-mounts.ts";
+import { type NfsServerOptions, createNfsServer } from "../../server/netboot/nfs/server.ts";
 import {
   changeClientsDuringReads,
   fileHandle,

@@ -1,5 +1,5 @@
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
-import type { NfsNodes } from "../../server/nfs/clients.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
+import type { NfsNodes } from "../../server/netboot/nfs/clients.ts";
 
 /** An inventory for the NFS server that a test can change. */
 export class FakeNodes implements NfsNodes {

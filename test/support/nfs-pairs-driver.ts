@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { sharedMount } from "../../server/nfs/exports.ts";
+import { sharedMount } from "../../server/netboot/nfs/exports.ts";
 import { kernelNfsServer } from "./kernel-nfs-server.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { readArchive } from "../unit/nodeconfig/read-archive.ts";
+import { readArchive } from "../unit/nodes/overlay/files/read-archive.ts";
 
 /** The files of a small image. */
 export const imageFiles = {

@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import type { LabPaths } from "../../server/lab/paths.ts";
-import { knownHosts, sshArguments } from "../../server/lab/ssh.ts";
-import { inNamespace } from "../../server/system/namespace.ts";
+import type { LabPaths } from "../../server/testbed/lab/paths.ts";
+import { knownHosts, sshArguments } from "../../server/testbed/lab/ssh.ts";
+import { inNamespace } from "../../server/state/host/namespace.ts";
 
 type Host = Parameters<typeof knownHosts>[0][number];
 

@@ -2,10 +2,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import type { TestContext } from "node:test";
-import { type Core, openCore } from "../../server/head/core.ts";
-import { loadConfig } from "../../server/config/load.ts";
-import { AppError } from "../../server/lib/errors.ts";
-import { silentLog } from "../../server/lib/log.ts";
+import { type Core, openCore } from "../../server/wiring/core.ts";
+import { loadConfig } from "../../server/state/config/load.ts";
+import { AppError } from "../../server/base/lib/errors.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
 import { headDirectory } from "../unit/cli/fake-head.ts";
 import { provisionInProcess } from "../unit/cli/in-process.ts";
 

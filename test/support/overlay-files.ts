@@ -1,8 +1,8 @@
-import type { Core } from "../../server/head/core.ts";
-import { hasTlsInitrd } from "../../server/model/image.ts";
-import type { ClusterNode } from "../../server/model/node.ts";
-import type { OverlayFile } from "../../server/nodeconfig/overlay-file.ts";
-import { NodeFiles } from "../../server/overlay/node-files.ts";
+import type { Core } from "../../server/wiring/core.ts";
+import { hasTlsInitrd } from "../../server/state/model/image.ts";
+import type { ClusterNode } from "../../server/state/model/node.ts";
+import type { OverlayFile } from "../../server/nodes/overlay/files/overlay-file.ts";
+import { NodeFiles } from "../../server/nodes/overlay/node-files.ts";
 
 /** Renders a node's overlay with empty programs, which saves the seconds that it takes to build them. */
 export function overlayWithoutPrograms(core: Core, node: ClusterNode): Promise<readonly OverlayFile[]> {

@@ -2,8 +2,8 @@
 import { cpSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa, execaSync } from "execa";
-import { memberPorts } from "../../server/heads/membership.ts";
-import { replaceFile } from "../../server/os/files.ts";
+import { memberPorts } from "../../server/standby/membership.ts";
+import { replaceFile } from "../../server/base/os/files.ts";
 import { pairMachines } from "./etcd-members.ts";
 import type { HeadPair, PairMachine } from "./head-pair.ts";
 import type { Random } from "./seed.ts";

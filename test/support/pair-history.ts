@@ -4,7 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { databaseFile } from "../../server/store/state-files.ts";
+import { databaseFile } from "../../server/state/store/state-files.ts";
 import { clientAddress, createHeadPair, type HeadPair, lastLogLines, type PairMachine } from "./head-pair.ts";
 import { type Fault, faults, prepareForFaults } from "./pair-faults.ts";
 import type { Observed } from "./pair-observer-driver.ts";

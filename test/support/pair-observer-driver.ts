@@ -1,7 +1,7 @@
 // Runs on a client of a pair. It requests leases for ever new clients and sends ARP requests for the moving address.
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
-import { ipv4ToNumber } from "../../server/lib/ipv4.ts";
-import { openAddressProbe } from "../../server/net/address-probe.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
+import { ipv4ToNumber } from "../../server/base/lib/ipv4.ts";
+import { openAddressProbe } from "../../server/base/net/address-probe.ts";
 import { DhcpLoad } from "./dhcp-load.ts";
 
 /** A line of the output: a lease that was acknowledged, or the MAC addresses that responded to one ARP request. */

@@ -1,4 +1,4 @@
-import type { Tracker } from "../../server/tracker/tracker.ts";
+import type { Tracker } from "../../server/netboot/tracker/tracker.ts";
 
 /** Lets time pass as a running head sees it: it looks for silent nodes all the while. */
 export function pass(ms: number, clock: { now: number }, tracker: Tracker): void {

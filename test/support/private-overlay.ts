@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { useHeadTls } from "../../common/head-tls.ts";
-import { readArchive } from "../../server/simulate/overlay-archive.ts";
-import { bootEnvironment } from "../../server/simulate/system.ts";
+import { readArchive } from "../../server/testbed/simulate/overlay-archive.ts";
+import { bootEnvironment } from "../../server/testbed/simulate/system.ts";
 
 /** Returns the archive with a node's root files, as the initrd gets it. That is the loader's own archive if the boot has no TLS. */
 export async function privateOverlay(fromLoader: Uint8Array): Promise<Uint8Array> {

@@ -1,7 +1,7 @@
 import { mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { execa } from "execa";
-import type { ImageVersion } from "../../server/model/image.ts";
+import type { ImageVersion } from "../../server/state/model/image.ts";
 import { command, type CommandResult, expectSuccess, imageStore } from "./boot-lab.ts";
 import { removeOldStores } from "./broken-images.ts";
 

@@ -1,15 +1,15 @@
-import { type DhcpRequest, readRequest } from "../../server/dhcp/client.ts";
-import { decode } from "../../server/dhcp/decode.ts";
-import { encode, replyLimit } from "../../server/dhcp/encode.ts";
-import type { DhcpPacket } from "../../server/dhcp/packet.ts";
+import { type DhcpRequest, readRequest } from "../../server/netboot/dhcp/client.ts";
+import { decode } from "../../server/netboot/dhcp/decode.ts";
+import { encode, replyLimit } from "../../server/netboot/dhcp/encode.ts";
+import type { DhcpPacket } from "../../server/netboot/dhcp/packet.ts";
 import {
   type ProxyDecision,
   type ProxyView,
   decideBootServer,
   decideProxy,
-} from "../../server/dhcp/proxy.ts";
-import type { ClusterNode } from "../../server/model/node.ts";
-import { UuidSightings } from "../../server/model/uuid-sightings.ts";
+} from "../../server/netboot/dhcp/proxy.ts";
+import type { ClusterNode } from "../../server/state/model/node.ts";
+import { UuidSightings } from "../../server/state/model/uuid-sightings.ts";
 import { directoryOf, siteOf } from "./dhcp-scene.ts";
 
 /** A decision with the reply as a client would read it off the wire. */

@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
-import { decode } from "../../server/dhcp/decode.ts";
-import { encode } from "../../server/dhcp/encode.ts";
-import { option, optionOf } from "../../server/dhcp/option-table.ts";
-import { type DhcpPacket, noAddress } from "../../server/dhcp/packet.ts";
-import type { Ipv4 } from "../../server/lib/ipv4.ts";
-import { deviceUdpSocket } from "../../server/net/device-socket.ts";
+import { decode } from "../../server/netboot/dhcp/decode.ts";
+import { encode } from "../../server/netboot/dhcp/encode.ts";
+import { option, optionOf } from "../../server/state/dhcp-options/option-table.ts";
+import { type DhcpPacket, noAddress } from "../../server/netboot/dhcp/packet.ts";
+import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
+import { deviceUdpSocket } from "../../server/base/net/device-socket.ts";
 import { type Ask, ask, read } from "./dhcp-scene.ts";
 
 /**

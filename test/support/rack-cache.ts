@@ -2,7 +2,7 @@ import { appendFileSync, chmodSync, globSync, readFileSync, statSync, writeFileS
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { execa } from "execa";
-import type { ComponentStatus, StatusResponse } from "../../server/model/responses/head.ts";
+import type { ComponentStatus, StatusResponse } from "../../server/state/model/responses/head.ts";
 import { type CommandResult, expectSuccess } from "./boot-lab.ts";
 import { readFromHead } from "./head-socket.ts";
 import { temporaryDirectory } from "./temporary.ts";

@@ -3,9 +3,9 @@ import { execFile } from "node:child_process";
 import path from "node:path";
 import { promisify } from "node:util";
 import { rootDamage } from "../../agent/problems/root-damage.ts";
-import { rootFileMount } from "../../server/nfs/exports.ts";
-import { PortableRoots } from "../../server/nfs/portable-roots.ts";
-import { mountedRoots, type RootFile } from "../../server/nfs/root-mounts.ts";
+import { rootFileMount } from "../../server/netboot/nfs/exports.ts";
+import { PortableRoots } from "../../server/netboot/nfs/portable-roots.ts";
+import { mountedRoots, type RootFile } from "../../server/netboot/nfs/root-mounts.ts";
 import { kernelNfsServer } from "./kernel-nfs-server.ts";
 
 // Runs in a guest (nfs-guest.ts). The initrd's own script opens /rootfs.squashfs from the kernel's NFS server, and the server is then

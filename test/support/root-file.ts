@@ -1,8 +1,8 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { execa } from "execa";
-import { appendHashTree } from "../../server/image/verity.ts";
-import type { RootVerity } from "../../server/model/root-verity.ts";
+import { appendHashTree } from "../../server/nodes/image/verity.ts";
+import type { RootVerity } from "../../server/state/model/root-verity.ts";
 
 /** Creates an uncompressed root file with the files a to d. Each has 1 MB, and ends with a line such as `end of a`. */
 export async function smallRootFile(file: string): Promise<RootVerity> {

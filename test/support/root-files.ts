@@ -1,7 +1,7 @@
 import { createCipheriv } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { appendHashTree } from "../../server/image/verity.ts";
+import { appendHashTree } from "../../server/nodes/image/verity.ts";
 
 export type TestRootFile = { content: Buffer; rootHash: string; dataBytes: number; bytes: number };
 

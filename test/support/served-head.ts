@@ -2,12 +2,12 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { createApi } from "../../server/api/server.ts";
+import { createApi } from "../../server/admin/api/server.ts";
 import { describeError } from "../../server/cli/output/problem.ts";
-import { loadConfig } from "../../server/config/load.ts";
-import { type Core, openCore } from "../../server/head/core.ts";
-import { silentLog } from "../../server/lib/log.ts";
-import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
+import { loadConfig } from "../../server/state/config/load.ts";
+import { type Core, openCore } from "../../server/wiring/core.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { provisionInProcess } from "../unit/cli/in-process.ts";
 import { temporaryDirectory } from "./temporary.ts";
 

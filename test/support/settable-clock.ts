@@ -1,6 +1,6 @@
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { systemClock, watchClock } from "../../server/lib/clock.ts";
+import { systemClock, watchClock } from "../../server/base/lib/clock.ts";
 
 /**
  * Stops the system clock and the monotonic clock, and watches them as a head does. Call it before the objects under test are created.

@@ -1,5 +1,5 @@
 import { fc } from "./fast-check.ts";
-import type { Settings } from "../../server/model/settings/settings.ts";
+import type { Settings } from "../../server/state/model/settings/settings.ts";
 
 const some = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> => fc.option(value, { nil: undefined });
 

@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { once } from "node:events";
-import { replaceFile } from "../../server/os/files.ts";
+import { replaceFile } from "../../server/base/os/files.ts";
 import type { Machine, Machines } from "./pair-machines.ts";
 
 export type Scene = { machines: Machines; active: Machine; standby: Machine };

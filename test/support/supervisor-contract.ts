@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
 import { execa } from "execa";
-import { endProcesses, identify, run } from "../../server/os/processes.ts";
-import type { SupervisorStatus } from "../../server/os/supervisor.ts";
-import { processesIn, removeNamespace } from "../../server/system/namespace.ts";
+import { endProcesses, identify, run } from "../../server/base/os/processes.ts";
+import type { SupervisorStatus } from "../../server/base/os/supervisor.ts";
+import { processesIn, removeNamespace } from "../../server/state/host/namespace.ts";
 import { temporaryDirectory } from "./temporary.ts";
 import { until } from "./until.ts";
 

@@ -1,7 +1,7 @@
-import { openConfined } from "../../server/boot/confined-file.ts";
-import type { Ip } from "../../server/lib/ipv6.ts";
-import { silentLog } from "../../server/lib/log.ts";
-import { createTftpServer } from "../../server/tftp/server.ts";
+import { openConfined } from "../../server/netboot/boot/confined-file.ts";
+import type { Ip } from "../../server/base/lib/ipv6.ts";
+import { silentLog } from "../../server/base/lib/log.ts";
+import { createTftpServer } from "../../server/netboot/tftp/server.ts";
 
 /**
  * A head that is nothing but its TFTP server, to be run in a namespace: device, address and root directory are the

@@ -1,4 +1,4 @@
-import type { Effect, Event, Machine, Walk, WalkFirmware } from "../../server/simulate/effects.ts";
+import type { Effect, Event, Machine, Walk, WalkFirmware } from "../../server/testbed/simulate/effects.ts";
 import { mac } from "./dhcp-scene.ts";
 
 /** A machine as a test wants it. */

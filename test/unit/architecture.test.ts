@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 
@@ -36,9 +36,30 @@ function isIn(file: string, paths: readonly string[]): boolean {
   return paths.some((path) => file === path || file.startsWith(`${path}/`));
 }
 
-/** Returns the module of a file: `common`, a folder directly below `server` or `agent`, or a file directly in them. */
+/** The groups of `server/`, each with its modules. A module imports only what stands before it, in its own group or an earlier one. */
+const groups: Readonly<Record<string, readonly string[]>> = {
+  "paths.ts": [],
+  base: ["lib", "os", "net", "template"],
+  state: ["model", "dhcp-options", "config", "host", "store", "inventory"],
+  netboot: ["dhcp", "dhcp6", "tftp", "nfs", "boot", "tracker", "http", "caches"],
+  site: ["dns", "nat", "ntp", "logs"],
+  nodes: ["image", "accounts", "trust", "tpm", "overlay", "power", "health", "recovery"],
+  workload: ["slurm", "balancer", "local-agent"],
+  standby: [],
+  testbed: ["lab", "simulate", "vagrant"],
+  admin: ["import", "install", "doctor", "use-cases", "schedules", "node-api", "api", "dashboard"],
+  wiring: [],
+  cli: [],
+};
+
+const serverModules = Object.entries(groups).flatMap(([group, modules]) =>
+  modules.length === 0 ? server(group) : modules.map((name) => `server/${group}/${name}`),
+);
+
+/** Returns the module of a file: `common`, one of `serverModules`, or a folder or file directly below `agent`. */
 function moduleOf(file: string): string {
-  return file.startsWith("common/") ? "common" : file.split("/").slice(0, 2).join("/");
+  if (file.startsWith("common/")) return "common";
+  return serverModules.find((each) => isIn(file, [each])) ?? file.split("/").slice(0, 2).join("/");
 }
 
 function server(...names: string[]): string[] {
@@ -49,35 +70,22 @@ function agent(...names: string[]): string[] {
   return names.map((name) => `agent/${name}`);
 }
 
-/** The text form of DHCP options, which the configuration and the inventory parse and print. */
-const dhcpOptionText = "dhcp/option-text.ts";
+const unversioned = "server/admin/api/unversioned";
 
-const unversioned = "server/api/unversioned";
+/** These modules import none of the others. What one needs from another is passed as an argument. */
+const protocols = server(
+  ...["dhcp", "dhcp6", "tftp", "nfs", "boot", "tracker"].map((name) => `netboot/${name}`),
+  ...["dns", "nat", "ntp", "logs"].map((name) => `site/${name}`),
+);
 
-const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust", "tpm"];
-const networkServers = ["dns", "nat", "ntp", "logs"];
-const belowUseCases = [
-  "power",
-  "slurm",
-  "model",
-  "config",
-  "template",
-  "net",
-  "system",
-  "store",
-  "inventory",
-  "accounts",
-  "frontend",
-  "caches",
-  "health",
-  "recovery",
-  "head-agent",
-  "heads",
-  "overlay",
-  ...protocols,
-  ...networkServers,
-];
-const belowHead = [...belowUseCases, "use-cases", "api", "http", "web"];
+/** The files of the agent that the head may import. */
+const agentClients = agent(
+  "local/client.ts",
+  "local/job-list.ts",
+  "mon/sample.ts",
+  "membership/head-role.ts",
+);
+
 const agentModules = [
   "probes",
   "gossip",
@@ -90,108 +98,12 @@ const agentModules = [
   "shared",
 ];
 
-/**
- * What each module may import, besides itself and `common`. Server modules may also import `server/lib`, `server/os` and
- * `server/paths.ts`, and agent modules `agent/lib`. Imports point inward, and protocol modules do not import one another.
- */
+/** What each module may import, besides itself and `common`. Agent modules may also import `agent/lib`. */
 const allowedImports: Readonly<Record<string, readonly string[]>> = {
   common: [],
-
-  "server/lib": [],
-  "server/os": [],
-  "server/paths.ts": [],
-  "server/model": [],
-  "server/net": [],
-  "server/template": [],
-  "server/config": server("model", dhcpOptionText),
-  "server/system": server("model", "config", "net"),
-
-  "server/store": server("model"),
-  "server/inventory": server("model", "store", dhcpOptionText),
-  "server/import": server("model", "inventory", dhcpOptionText),
-  "server/dhcp": server("model", "config", "net"),
-  "server/dhcp6": server("model", "net"),
-  "server/tftp": server("net"),
-  "server/dns": server("model", "net"),
-  "server/nat": [],
-  "server/ntp": [],
-  "server/logs": server("model", "net"),
-  "server/nfs": server("config", "net", "model/image.ts"),
-  "server/frontend": server("model", "config", "net"),
-  "server/caches": server("model", "config", "template"),
-  "server/health": server("model"),
-  "server/recovery": [...server("model", "config", "net"), ...agent("local/client.ts", "mon/sample.ts")],
-  "server/boot": server("model", "template"),
-  "server/image": server("model", "system/cross-compiler.ts"),
-  "server/nodeconfig": server("model", "template", "system/cross-compiler.ts"),
-  "server/tracker": server("model"),
-  "server/trust": server("model"),
-  "server/tpm": server("model"),
-  "server/slurm": server("model", "config", "image", "nodeconfig/file-sources.ts"),
-  "server/accounts": server("model", "config", "system"),
-  "server/overlay": server(
-    "model",
-    "config",
-    "template",
-    "accounts",
-    "nodeconfig",
-    "boot/boot-plan.ts",
-    "boot/recovery-arguments.ts",
-    "dhcp/option-settings.ts",
-    "nfs/exports.ts",
+  ...Object.fromEntries(
+    serverModules.map((name, index) => [name, [...serverModules.slice(0, index), ...agentClients]]),
   ),
-  "server/power": server("model", "config", "system"),
-
-  "server/heads": server(
-    "model",
-    "config",
-    "net",
-    "system",
-    "store",
-    "image",
-    "trust/authority.ts",
-    "http/problem.ts",
-  ),
-
-  "server/head-agent": [
-    ...server("model", "config", "frontend/load-link.ts", "trust/registry.ts"),
-    "agent/membership/head-role.ts",
-  ],
-
-  "server/use-cases": [...server(...belowUseCases), ...agent("local/job-list.ts")],
-  "server/schedules": server("model", "config", "system", "store", "image", "use-cases"),
-  "server/http": server(
-    "model",
-    "net",
-    "store",
-    "boot",
-    "tracker",
-    "trust",
-    "tpm",
-    "overlay/live-updates.ts",
-    "use-cases",
-  ),
-  "server/api": server("model", "config", "system", "net", "store", "inventory", "use-cases", "http"),
-  "server/web": server("model", "store", "inventory", "use-cases", "http", "api"),
-
-  "server/doctor": server("model", "config", "net", "system", ...networkServers),
-  "server/install": server(
-    "model",
-    "system",
-    "nat",
-    "config",
-    "store/head-files.ts",
-    "image/workspace.ts",
-    "nfs/kernel.ts",
-    "nfs/root-mounts.ts",
-  ),
-  "server/lab": server("model", "config", "net", "system", "heads", "store/database.ts"),
-  "server/vagrant": server("model", "config", "system", "image", "lab"),
-  "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),
-
-  "server/head": server("lab/paths.ts", "lab/power-driver.ts", "schedules", ...belowHead),
-  "server/main.ts": server("model", "config", "head", "heads"),
-  "server/cli": ["server"],
 
   "agent/lib": [],
   "agent/config.ts": [],
@@ -225,10 +137,10 @@ const ioPackages =
 /** Folders of pure logic, each with the only files in it that may import an I/O module. */
 const ioFiles: Readonly<Record<string, readonly string[]>> = {
   common: ["head-tls.ts"],
-  "server/lib": [],
-  "server/model": [],
-  "server/config": ["export-directory.ts", "head-name.ts", "load.ts", "machine.ts"],
-  "server/store": [
+  "server/base/lib": [],
+  "server/state/model": [],
+  "server/state/config": ["export-directory.ts", "head-name.ts", "load.ts", "machine.ts"],
+  "server/state/store": [
     "backups",
     "token-store.ts",
     "database.ts",
@@ -243,17 +155,18 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "sqlite-dialect.ts",
     "leases",
   ],
-  "server/inventory": ["file/read-aside.ts", "file/read-thread.ts"],
-  "server/import": [],
-  "server/dhcp": [],
-  "server/dhcp6": ["server.ts"],
-  "server/dns": ["forwarder.ts", "server.ts", "system-resolvers.ts"],
-  "server/tracker": [],
-  "server/health": [],
-  "server/recovery": ["signs-of-life.ts"],
-  "server/tpm": [],
-  "server/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts", "secure-boot.ts"],
-  "server/simulate": [
+  "server/state/inventory": ["file/read-aside.ts", "file/read-thread.ts"],
+  "server/admin/import": [],
+  "server/state/dhcp-options": [],
+  "server/netboot/dhcp": [],
+  "server/netboot/dhcp6": ["server.ts"],
+  "server/site/dns": ["forwarder.ts", "server.ts", "system-resolvers.ts"],
+  "server/netboot/tracker": [],
+  "server/nodes/health": [],
+  "server/nodes/recovery": ["signs-of-life.ts"],
+  "server/nodes/tpm": [],
+  "server/netboot/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts", "secure-boot.ts"],
+  "server/testbed/simulate": [
     "addresses.ts",
     "process-cost.ts",
     "simulate.ts",
@@ -291,7 +204,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
 
 /** The command line, and the files that are the entry point of a process. */
 const entryPoints = [
-  ...server("cli", "main.ts", "simulate/walker.ts"),
+  ...server("cli", "wiring/main.ts", "testbed/simulate/walker.ts"),
   ...agent("main.ts", "head-main.ts", "storage/main.ts", "mon/main.ts"),
 ];
 
@@ -335,14 +248,8 @@ test("every module has an import rule, and every rule has a module", () => {
 test("imports point inward", () => {
   const violations = sources.flatMap(({ file, imports }) => {
     const own = moduleOf(file);
-    const shared = file.startsWith("server/")
-      ? server("lib", "os", "paths.ts")
-      : file.startsWith("agent/")
-        ? agent("lib")
-        : [];
-    // The unversioned routes take and report flags, which the command line owns.
-    const flags = isIn(file, [unversioned]) ? server("cli/inventory-flags.ts") : [];
-    const allowed = [own, "common", ...shared, ...flags, ...(allowedImports[own] ?? [])];
+    const shared = file.startsWith("agent/") ? agent("lib") : [];
+    const allowed = [own, "common", ...shared, ...(allowedImports[own] ?? [])];
     return imports.filter((target) => !isIn(target, allowed)).map((target) => `${file} imports ${target}`);
   });
   assert.deepEqual(violations, []);
@@ -361,22 +268,19 @@ test("there are no import cycles, including type-only and dynamic imports", () =
   assert.deepEqual(findCycles(sources), []);
 });
 
-test("the text form of DHCP options does not depend on the DHCP server", () => {
-  const files = server(
-    dhcpOptionText,
-    "dhcp/option-table.ts",
-    "dhcp/option-values.ts",
-    "dhcp/domain-names.ts",
-  );
-  const allowed = [...files, ...server("lib", "model")];
+test("the protocol modules do not import one another", () => {
   const violations = sources
-    .filter(({ file }) => files.includes(file))
-    .flatMap(({ file, imports, packages }) =>
-      [...imports, ...packages]
-        .filter((name) => !isIn(name, allowed))
-        .map((name) => `${file} imports ${name}`),
+    .filter(({ file }) => isIn(file, protocols))
+    .flatMap(({ file, imports }) =>
+      imports
+        .filter((target) => isIn(target, protocols) && moduleOf(target) !== moduleOf(file))
+        .map((target) => `${file} imports ${target}`),
     );
   assert.deepEqual(violations, []);
+});
+
+test("server/ holds only the groups", () => {
+  assert.deepEqual(readdirSync(join(root, "server")).toSorted(), Object.keys(groups).toSorted());
 });
 
 test("the agent and common import no npm package", () => {
@@ -394,7 +298,7 @@ test("in folders of pure logic, only the listed files do I/O", () => {
     const allowed = ioFiles[folder]?.map((name) => `${folder}/${name}`);
     if (allowed === undefined || isIn(file, allowed)) return [];
     return [...packages, ...imports]
-      .filter((name) => ioPackages.test(name) || isIn(name, ["server/os", "agent/lib/files.ts"]))
+      .filter((name) => ioPackages.test(name) || isIn(name, ["server/base/os", "agent/lib/files.ts"]))
       .map((name) => `${file} imports ${name}`);
   });
   assert.deepEqual(violations, []);
@@ -412,7 +316,9 @@ test("only entry points read the environment or exit the process", () => {
 
 test("the use cases and the layers below them name no command-line flag", () => {
   const violations = sources
-    .filter(({ file }) => isIn(file, server("inventory", "import", "model", "store", "use-cases")))
+    .filter(({ file }) =>
+      isIn(file, server("state/inventory", "admin/import", "state/model", "state/store", "admin/use-cases")),
+    )
     .flatMap(({ file, code }) =>
       (code.match(/(?<![\w-])--[a-z][a-z-]*/g) ?? []).map((flag) => `${file}: ${flag}`),
     );
@@ -422,8 +328,8 @@ test("the use cases and the layers below them name no command-line flag", () => 
 test("the command line imports only the types of responses, so that it starts without building their schemas", () => {
   const violations = sources.filter(
     ({ file, code }) =>
-      isIn(file, server("cli", "model", "config")) &&
-      !isIn(file, server("model/responses")) &&
+      isIn(file, server("cli", "state/model", "state/config")) &&
+      !isIn(file, server("state/model/responses")) &&
       /^import (?!type )[^;]*\/responses\/[^;]*;/m.test(code),
   );
   assert.deepEqual(
@@ -437,7 +343,7 @@ test("only the head's wiring imports the unversioned routes, and no other code n
   const importing = others.filter(({ imports }) => imports.some((target) => isIn(target, [unversioned])));
   assert.deepEqual(
     importing.map(({ file }) => moduleOf(file)),
-    ["server/head"],
+    ["server/wiring"],
   );
   const naming = others.filter(({ code }) => /["'` ]\/api\/(?!v1)/.test(code));
   assert.deepEqual(
@@ -459,7 +365,7 @@ test("only server/paths.ts locates installed files", () => {
 test("the shared mechanisms that CONTRIBUTING.md lists are not written again", () => {
   const copies = [
     { pattern: /\brename(?:Sync)?\(`[^`]*\.new`/, use: "replaceFile" },
-    { pattern: /\brename(?:Sync)?\([^\n]*\.1`/, use: "rotateLog", home: "server/os/files.ts" },
+    { pattern: /\brename(?:Sync)?\([^\n]*\.1`/, use: "rotateLog", home: "server/base/os/files.ts" },
     {
       pattern: /([\w.#]+) = \1\s*\.then\(|= \w+\.catch\(\(\) => undefined\);/,
       use: "pLimit(1) or serial()",
@@ -467,8 +373,8 @@ test("the shared mechanisms that CONTRIBUTING.md lists are not written again", (
     },
     {
       pattern: /import \{[^}]*\bexeca(?:Sync)?\b[^}]*\} from "execa"|import\("execa"\)/,
-      use: "server/os/execa.ts",
-      home: "server/os/execa.ts",
+      use: "server/base/os/execa.ts",
+      home: "server/base/os/execa.ts",
     },
     { pattern: /instanceof Error \? \w+\.message : String\(/, use: "messageOf", home: "common/errors.ts" },
   ];
@@ -484,7 +390,7 @@ test("there are no barrel files, catch-all files or deeply nested folders", () =
   const violations = sources.flatMap(({ file, code }) => [
     ...(/^export \* from/m.test(code) ? [`${file} is a barrel`] : []),
     ...(/^(?:utils?|helpers|misc|common)\.ts$/.test(basename(file)) ? [`${file} is a catch-all`] : []),
-    ...(dirname(file).split("/").length > 4 ? [`${file} is nested too deeply`] : []),
+    ...(dirname(file).split("/").length > 5 ? [`${file} is nested too deeply`] : []),
   ]);
   assert.deepEqual(violations, []);
 });

@@ -24,37 +24,37 @@ const calculation = new RegExp(
 
 /** The files that may calculate with the wall clock, by reason. */
 const allowed = {
-  "They implement the clocks.": ["server/lib/clock.ts"],
+  "They implement the clocks.": ["server/base/lib/clock.ts"],
   "They show an age, or store the time for people.": [
     "agent/membership/cluster-member.ts",
     "server/cli/commands/nodes/show-node.ts",
-    "server/lab/machine.ts",
-    "server/web/pages/node.ts",
+    "server/testbed/lab/machine.ts",
+    "server/admin/dashboard/pages/node.ts",
   ],
   "They follow the calendar.": [
     "agent/health/agent-checks.ts",
-    "server/schedules/cron.ts",
-    "server/use-cases/heads.ts",
-    "server/use-cases/logins.ts",
+    "server/admin/schedules/cron.ts",
+    "server/admin/use-cases/heads.ts",
+    "server/admin/use-cases/logins.ts",
   ],
   "They compare with the clock of another machine.": [
     "agent/migration/supervisor.ts",
-    "server/heads/admission.ts",
-    "server/heads/machine.ts",
+    "server/standby/admission.ts",
+    "server/standby/machine.ts",
   ],
   "They compare with a time that the kernel has put on a file or a packet.": [
     "agent/gossip/socket.ts",
-    "server/boot/confined-file.ts",
-    "server/image/edit/edit-tree.ts",
-    "server/image/edit/shell.ts",
-    "server/image/versions.ts",
-    "server/store/backups/leftovers.ts",
+    "server/netboot/boot/confined-file.ts",
+    "server/nodes/image/edit/edit-tree.ts",
+    "server/nodes/image/edit/shell.ts",
+    "server/nodes/image/versions.ts",
+    "server/state/store/backups/leftovers.ts",
   ],
   "They compare with times that onClockStep moves.": [
-    "server/trust/registry.ts",
-    "server/use-cases/diagnose.ts",
-    "server/use-cases/image-uses.ts",
-    "server/use-cases/metrics/head-metrics.ts",
+    "server/nodes/trust/registry.ts",
+    "server/admin/use-cases/diagnose.ts",
+    "server/admin/use-cases/image-uses.ts",
+    "server/admin/use-cases/metrics/head-metrics.ts",
   ],
 };
 

@@ -4,7 +4,7 @@
  *     mexec --watchdog start              returns when the devices are armed, or at once if the daemon already runs
  *     mexec --watchdog release SECONDS    stops feeding the software watchdog, which then resets the machine after SECONDS
  *
- * `start` does nothing without the kernel argument provision.watchdog=MODE:SECONDS, which only a node has (server/boot/recovery-arguments.ts).
+ * `start` does nothing without the kernel argument provision.watchdog=MODE:SECONDS, which only a node has (server/netboot/boot/recovery-arguments.ts).
  * The daemon writes its process ID to /run/provision/watchdog, followed by a line for each device: the feeder's process ID (0 if there
  * is none), the timeout in seconds, and the device's name or the reason why it is not used. agent/probes/watchdogs.ts reads that file.
  */

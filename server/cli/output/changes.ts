@@ -1,6 +1,6 @@
 import { escapeControls } from "../../../common/escape-controls.ts";
 import { foldNames } from "../../../common/fold-names.ts";
-import type { ChangeResponse } from "../../model/responses/changes.ts";
+import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import type { Run } from "../run.ts";
 
 /** Maximum number of changes that are printed as text. --json prints them all. */

@@ -1,5 +1,5 @@
-import { assertNever } from "../../lib/assert.ts";
-import type { Phase } from "../../model/phase.ts";
+import { assertNever } from "../../base/lib/assert.ts";
+import type { Phase } from "../../state/model/phase.ts";
 import type { Style } from "./terminal.ts";
 
 /** One colour for each kind of phase, the same in every listing. */

@@ -1,6 +1,13 @@
 import { escapeControls, escapeControlsInLines } from "../../../common/escape-controls.ts";
-import { AppError, errnoOf, exitStatusOf, limitErrors, messageOf, toErrorDetail } from "../../lib/errors.ts";
-import { clipped } from "../../lib/limits.ts";
+import {
+  AppError,
+  errnoOf,
+  exitStatusOf,
+  limitErrors,
+  messageOf,
+  toErrorDetail,
+} from "../../base/lib/errors.ts";
+import { clipped } from "../../base/lib/limits.ts";
 
 /** Exit status after Ctrl-C: 128 and the signal's number, as shells have it. */
 export const interruptedStatus = 130;

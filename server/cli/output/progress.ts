@@ -1,4 +1,4 @@
-import type { Clock } from "../../lib/clock.ts";
+import type { Clock } from "../../base/lib/clock.ts";
 import { formatDuration } from "../../../common/time.ts";
 import type { Terminal } from "./terminal.ts";
 

@@ -1,7 +1,7 @@
-import { ownSettings } from "../../model/settings/own.ts";
-import { shapeAt } from "../../model/settings/path.ts";
-import { settingText } from "../../model/settings/text.ts";
-import type { Settings } from "../../model/settings/settings.ts";
+import { ownSettings } from "../../state/model/settings/own.ts";
+import { shapeAt } from "../../state/model/settings/path.ts";
+import { settingText } from "../../state/model/settings/text.ts";
+import type { Settings } from "../../state/model/settings/settings.ts";
 
 /** Formats the settings of a node or group, one per line, in the syntax of `--setting`: `bonds.bond0.mode=active-backup`. */
 export function settingLines(settings: Settings | undefined): string {

@@ -4,7 +4,7 @@ import { stripTypeScriptTypes } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import type { ServiceResponse } from "../../../server/model/responses/services.ts";
+import type { ServiceResponse } from "../../../server/state/model/responses/services.ts";
 import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import { readFromHead } from "../../support/head-socket.ts";
 import { startLoad } from "../../support/open-load.ts";

@@ -14,10 +14,10 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { claimOffset, madeOffset } from "../../../agent/storage/claim.ts";
-import { diskFile } from "../../../server/lab/paths.ts";
-import type { EventResponse } from "../../../server/model/responses/events.ts";
-import type { StatusResponse } from "../../../server/model/responses/head.ts";
-import type { NodeResponse, NodesResponse } from "../../../server/model/responses/nodes.ts";
+import { diskFile } from "../../../server/testbed/lab/paths.ts";
+import type { EventResponse } from "../../../server/state/model/responses/events.ts";
+import type { StatusResponse } from "../../../server/state/model/responses/head.ts";
+import type { NodeResponse, NodesResponse } from "../../../server/state/model/responses/nodes.ts";
 import {
   bootLab,
   checkout,

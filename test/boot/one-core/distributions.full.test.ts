@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, beforeEach, test } from "node:test";
 import { execa } from "execa";
-import { Tree } from "../../../server/image/foreign-tree.ts";
+import { Tree } from "../../../server/nodes/image/foreign-tree.ts";
 import { writeFiles } from "../../support/apt-repository.ts";
 import { type BootLab, bootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import {

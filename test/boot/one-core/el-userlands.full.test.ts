@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa, type ResultPromise } from "execa";
-import { writeSyntheticImage } from "../../../server/simulate/synthetic-image.ts";
+import { writeSyntheticImage } from "../../../server/testbed/simulate/synthetic-image.ts";
 import { imageStore } from "../../support/boot-lab.ts";
 import { type CondaPackage, unpackCondaPackage } from "../../support/conda-forge.ts";
 import { createHeadProcess, type HeadProcess } from "../../support/head-process.ts";

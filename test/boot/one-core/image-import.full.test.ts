@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { ImageVersion } from "../../../server/model/image.ts";
+import type { ImageVersion } from "../../../server/state/model/image.ts";
 import { command, expectSuccess, imageStore, type CommandResult } from "../../support/boot-lab.ts";
 import { removeOldStores } from "../../support/broken-images.ts";
 import { foreignTree } from "../../support/foreign-trees.ts";

@@ -4,11 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { Tree } from "../../../server/image/foreign-tree.ts";
-import { assembleInitrd, driverListPlace, initrdScriptPlace } from "../../../server/image/initrd/initrd.ts";
-import { onlyKernel } from "../../../server/image/initrd/kernel.ts";
-import { readModuleIndex, withDependencies } from "../../../server/image/initrd/module-index.ts";
-import { silentLog } from "../../../server/lib/log.ts";
+import { Tree } from "../../../server/nodes/image/foreign-tree.ts";
+import {
+  assembleInitrd,
+  driverListPlace,
+  initrdScriptPlace,
+} from "../../../server/nodes/image/initrd/initrd.ts";
+import { onlyKernel } from "../../../server/nodes/image/initrd/kernel.ts";
+import { readModuleIndex, withDependencies } from "../../../server/nodes/image/initrd/module-index.ts";
+import { silentLog } from "../../../server/base/lib/log.ts";
 import { eventually, imageStore } from "../../support/boot-lab.ts";
 import { debianImage, imageProgram } from "../../support/image-programs.ts";
 import { splitInitrd } from "../../support/initrd.ts";

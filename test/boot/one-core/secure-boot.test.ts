@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { EventResponse } from "../../../server/model/responses/events.ts";
+import type { EventResponse } from "../../../server/state/model/responses/events.ts";
 import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";

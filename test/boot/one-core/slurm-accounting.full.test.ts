@@ -13,7 +13,7 @@ import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { readOrEmpty, replaceFile } from "../../../server/os/files.ts";
+import { readOrEmpty, replaceFile } from "../../../server/base/os/files.ts";
 import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
 import { until } from "../../support/until.ts";
 

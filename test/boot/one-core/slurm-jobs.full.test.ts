@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { readIfExists } from "../../../server/os/files.ts";
+import { readIfExists } from "../../../server/base/os/files.ts";
 import { documentedCommands, mpiWalkThrough } from "../../support/documented-commands.ts";
 import { mpiProgram, twoRanks } from "../../support/mpi-program.ts";
 import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { GpuReport } from "../../../common/gpus.ts";
-import { readIfExists } from "../../../server/os/files.ts";
+import { readIfExists } from "../../../server/base/os/files.ts";
 import { loginUnitScript } from "../../support/slurm-logins.ts";
 import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
 import { until } from "../../support/until.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lostAfterMs, reportIntervalMs } from "../../../common/contract.ts";
-import type { StatusResponse } from "../../../server/model/responses/head.ts";
+import type { StatusResponse } from "../../../server/state/model/responses/head.ts";
 import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import { readFromHead } from "../../support/head-socket.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { execa } from "execa";
-import type { LogEntryResponse } from "../../../server/model/responses/logs.ts";
+import type { LogEntryResponse } from "../../../server/state/model/responses/logs.ts";
 import { pinnedNode } from "../../../server/paths.ts";
 import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import { readFromHead } from "../../support/head-socket.ts";

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import { readRequest } from "../../../server/dhcp/client.ts";
-import { decode } from "../../../server/dhcp/decode.ts";
-import { encode } from "../../../server/dhcp/encode.ts";
-import { option, type OptionRow, readOption } from "../../../server/dhcp/option-table.ts";
-import { printPacket } from "../../../server/dhcp/print.ts";
-import { DecodeError } from "../../../server/lib/errors.ts";
+import { readRequest } from "../../../server/netboot/dhcp/client.ts";
+import { decode } from "../../../server/netboot/dhcp/decode.ts";
+import { encode } from "../../../server/netboot/dhcp/encode.ts";
+import { option, type OptionRow, readOption } from "../../../server/state/dhcp-options/option-table.ts";
+import { printPacket } from "../../../server/netboot/dhcp/print.ts";
+import { DecodeError } from "../../../server/base/lib/errors.ts";
 import { goldenPacket, nodeOf, Scene } from "../../support/dhcp-scene.ts";
 import { ProxyScene } from "../../support/proxy-scene.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
-const goldenDirectory = new URL("../../unit/dhcp/golden/", import.meta.url);
+const goldenDirectory = new URL("../../unit/netboot/dhcp/golden/", import.meta.url);
 const packets = readdirSync(goldenDirectory)
   .filter((file) => file.endsWith(".hex"))
   .map((file) => new Uint8Array(goldenPacket(file.replace(".hex", ""))));
@@ -34,7 +34,7 @@ export const dhcpCodec: FuzzTarget = {
   seeds: packets,
   words,
   longest: 1500,
-  rooms: ["/server/dhcp/", "/server/lib/"],
+  rooms: ["/server/netboot/dhcp/", "/server/state/dhcp-options/", "/server/base/lib/"],
   run: (bytes) => {
     const packet = decoded(() => decode(bytes));
     if (packet === undefined) return;
@@ -60,7 +60,7 @@ export const dhcpOptions: FuzzTarget = {
   seeds: rows.map((_row, at) => Uint8Array.of(at, 10, 77, 0, 1)),
   words,
   longest: 300,
-  rooms: ["/server/dhcp/option"],
+  rooms: ["/server/netboot/dhcp/option", "/server/state/dhcp-options/"],
   run: (bytes) => {
     const row = rows[(bytes[0] ?? 0) % rows.length];
     assert.ok(row);
@@ -82,7 +82,7 @@ export const dhcpDecisions: FuzzTarget = (() => {
     seeds: packets,
     words,
     longest: 1500,
-    rooms: ["/server/dhcp/"],
+    rooms: ["/server/netboot/dhcp/", "/server/state/dhcp-options/"],
     run: (bytes) => {
       sent += 1;
       if (sent % 4096 === 1) {

@@ -1,16 +1,24 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
-import { readRequest6 } from "../../../server/dhcp6/client.ts";
-import { decode6, encode6 } from "../../../server/dhcp6/codec.ts";
-import { decide6 } from "../../../server/dhcp6/decide.ts";
-import { optionCodes } from "../../../server/dhcp6/packet.ts";
-import { throughRelays } from "../../../server/dhcp6/relay.ts";
-import { decodeSolicitation } from "../../../server/dhcp6/router-discovery.ts";
-import { DecodeError } from "../../../server/lib/errors.ts";
-import type { Ipv6 } from "../../../server/lib/ipv6.ts";
-import type { Uuid } from "../../../server/model/machine-identity.ts";
+import { readRequest6 } from "../../../server/netboot/dhcp6/client.ts";
+import { decode6, encode6 } from "../../../server/netboot/dhcp6/codec.ts";
+import { decide6 } from "../../../server/netboot/dhcp6/decide.ts";
+import { optionCodes } from "../../../server/netboot/dhcp6/packet.ts";
+import { throughRelays } from "../../../server/netboot/dhcp6/relay.ts";
+import { decodeSolicitation } from "../../../server/netboot/dhcp6/router-discovery.ts";
+import { DecodeError } from "../../../server/base/lib/errors.ts";
+import type { Ipv6 } from "../../../server/base/lib/ipv6.ts";
+import type { Uuid } from "../../../server/state/model/machine-identity.ts";
 import { nodeOf } from "../../support/dhcp-scene.ts";
-import { clientMac, firmware, ipxe, message6, Scene6, solicit, toHead } from "../../unit/dhcp6/scene.ts";
+import {
+  clientMac,
+  firmware,
+  ipxe,
+  message6,
+  Scene6,
+  solicit,
+  toHead,
+} from "../../unit/netboot/dhcp6/scene.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const source = "fe80::5054:ff:fe12:3456" as Ipv6;
@@ -30,8 +38,8 @@ const named = {
   ],
 };
 
-/** What firmware has sent (test/unit/dhcp6/golden). */
-const golden = new URL("../../unit/dhcp6/golden/", import.meta.url);
+/** What firmware has sent (test/unit/netboot/dhcp6/golden). */
+const golden = new URL("../../unit/netboot/dhcp6/golden/", import.meta.url);
 const captured = readdirSync(golden)
   .filter((name) => name.endsWith(".hex"))
   .map((name) => Buffer.from(readFileSync(new URL(name, golden), "utf8").replaceAll(/\s/g, ""), "hex"));
@@ -71,7 +79,7 @@ export const dhcp6Decisions: FuzzTarget = (() => {
       [3],
     ].map((word) => Uint8Array.from(word)),
     longest: 1500,
-    rooms: ["/server/dhcp6/", "/server/lib/", "/server/model/identify"],
+    rooms: ["/server/netboot/dhcp6/", "/server/base/lib/", "/server/state/model/identify"],
     run: (bytes) => {
       allowed(() => {
         const request = readRequest6(decode6(bytes), source);
@@ -90,7 +98,7 @@ export const routerSolicitation: FuzzTarget = {
   seeds: [Uint8Array.from([133, 0, 0, 0, 0, 0, 0, 0, 1, 1, 0x52, 0x54, 0, 0x12, 0x34, 0x56])],
   words: [Uint8Array.of(1, 1), Uint8Array.of(0, 0), Uint8Array.of(14, 1)],
   longest: 300,
-  rooms: ["/server/dhcp6/router", "/server/lib/"],
+  rooms: ["/server/netboot/dhcp6/router", "/server/base/lib/"],
   run: (bytes) => {
     allowed(() => decodeSolicitation(bytes));
   },

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { claimedNodeId, decodeDatagram, encodeDatagram } from "../../../common/heartbeat.ts";
 import { KeyedDigest } from "../../../common/keyed-digest.ts";
-import { heartbeatSchema } from "../../../server/model/node-reports.ts";
+import { heartbeatSchema } from "../../../server/state/model/node-reports.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const secret = "0".repeat(64);

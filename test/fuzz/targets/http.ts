@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { BootFailure } from "../../../server/simulate/effects.ts";
-import { parseScript } from "../../../server/simulate/ipxe-script.ts";
-import { readArchive } from "../../../server/simulate/overlay-archive.ts";
-import { readBootTarget } from "../../../server/http/boot/boot-target.ts";
-import { select } from "../../../server/http/boot/selection.ts";
-import { newcArchive } from "../../../server/lib/cpio.ts";
+import { BootFailure } from "../../../server/testbed/simulate/effects.ts";
+import { parseScript } from "../../../server/testbed/simulate/ipxe-script.ts";
+import { readArchive } from "../../../server/testbed/simulate/overlay-archive.ts";
+import { readBootTarget } from "../../../server/netboot/http/boot/boot-target.ts";
+import { select } from "../../../server/netboot/http/boot/selection.ts";
+import { newcArchive } from "../../../server/base/lib/cpio.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "latin1"));
@@ -46,7 +46,7 @@ export const httpRequest: FuzzTarget = {
     "99999999999",
   ].map(bytesOf),
   longest: 400,
-  rooms: ["/server/http/"],
+  rooms: ["/server/netboot/http/"],
   run: (bytes) => {
     const [target = "", ...lines] = textOf(bytes).split("\n");
     readBootTarget(target);
@@ -81,7 +81,7 @@ export const simulatedNode: FuzzTarget = {
     bytesOf,
   ),
   longest: 800,
-  rooms: ["/server/simulate/ipxe-script", "/server/simulate/overlay"],
+  rooms: ["/server/testbed/simulate/ipxe-script", "/server/testbed/simulate/overlay"],
   run: (bytes) => {
     for (const read of [() => parseScript(textOf(bytes)), () => readArchive(bytes)]) {
       try {

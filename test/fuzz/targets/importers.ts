@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { type Format, formats } from "../../../server/import/formats.ts";
-import { readCluster } from "../../../server/inventory/file/read-cluster.ts";
-import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";
-import { decodeText } from "../../../server/lib/decode-text.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { type Format, formats } from "../../../server/admin/import/formats.ts";
+import { readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
+import { writeCluster } from "../../../server/state/inventory/file/write-cluster.ts";
+import { decodeText } from "../../../server/base/lib/decode-text.ts";
+import { AppError } from "../../../server/base/lib/errors.ts";
 import { generatedFile, importTexts } from "../../support/importing.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
@@ -71,7 +71,7 @@ export const importerTargets: readonly FuzzTarget[] = (Object.keys(formats) as F
   seeds: [Buffer.from(generatedFile(format, 2))],
   words: [...words[format], '"', "\n", ",", "{", "}", "all"].map((word) => Buffer.from(word)),
   longest: 500,
-  rooms: ["/server/import/"],
+  rooms: ["/server/admin/import/"],
   run: (bytes) => {
     try {
       const text = decodeText(bytes, "input", { exact: false });

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { crc32 } from "node:zlib";
-import { AppError } from "../../../server/lib/errors.ts";
-import { parseIpv4 } from "../../../server/lib/ipv4.ts";
+import { AppError } from "../../../server/base/lib/errors.ts";
+import { parseIpv4 } from "../../../server/base/lib/ipv4.ts";
 import {
   type LeaseFile,
   leaseFileHeader,
   LeaseParser,
   lineOf,
-} from "../../../server/store/leases/lease-lines.ts";
+} from "../../../server/state/store/leases/lease-lines.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const lease =
@@ -46,7 +46,7 @@ export const leaseLog: FuzzTarget = {
     Buffer.from(word),
   ),
   longest: 1000,
-  rooms: ["/server/store/leases/lease-lines", "/server/lib/"],
+  rooms: ["/server/state/store/leases/lease-lines", "/server/base/lib/"],
   run: (input) => {
     const bytes = withChecksums(input);
     const whole = parse(bytes, bytes.length);

@@ -7,13 +7,13 @@ import {
   nodeReportSchema,
   phaseReportSchema,
   wipeRequestSchema,
-} from "../../../server/model/node-reports.ts";
-import { checked } from "../../../server/http/checked.ts";
-import { AppError } from "../../../server/lib/errors.ts";
-import { bondChanges, linkTroubles } from "../../../server/tracker/bond-changes.ts";
-import { networkFallbackText } from "../../../server/tracker/event-text.ts";
-import { storageChanges } from "../../../server/tracker/storage-changes.ts";
-import { isMemberKey } from "../../../server/trust/authority.ts";
+} from "../../../server/state/model/node-reports.ts";
+import { checked } from "../../../server/netboot/http/checked.ts";
+import { AppError } from "../../../server/base/lib/errors.ts";
+import { bondChanges, linkTroubles } from "../../../server/netboot/tracker/bond-changes.ts";
+import { networkFallbackText } from "../../../server/netboot/tracker/event-text.ts";
+import { storageChanges } from "../../../server/netboot/tracker/storage-changes.ts";
+import { isMemberKey } from "../../../server/nodes/trust/authority.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
@@ -82,7 +82,12 @@ export const nodeReport: FuzzTarget = {
     '"failed"',
   ].map(bytesOf),
   longest: 1000,
-  rooms: ["/server/http/", "/server/tracker/", "/server/trust/"],
+  rooms: [
+    "/server/admin/node-api/",
+    "/server/netboot/http/",
+    "/server/netboot/tracker/",
+    "/server/nodes/trust/",
+  ],
   run: (bytes) => {
     let body: unknown;
     try {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readArpReply, readEchoReply } from "../../../server/net/address-probe.ts";
+import { readArpReply, readEchoReply } from "../../../server/base/net/address-probe.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 /** What comes back when the head asks whether anybody has an address. */
@@ -11,7 +11,7 @@ export const probeAnswer: FuzzTarget = {
   ].map((hex) => Buffer.from(hex, "hex")),
   words: [Uint8Array.of(0, 2), Uint8Array.of(0x4f)],
   longest: 100,
-  rooms: ["/server/net/address-probe", "/server/lib/"],
+  rooms: ["/server/base/net/address-probe", "/server/base/lib/"],
   run: (bytes) => {
     for (const read of [readArpReply, readEchoReply])
       if (read(Buffer.from(bytes)) !== undefined) assert.ok(bytes.length >= 28, "neither is ever shorter");

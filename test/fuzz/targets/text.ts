@@ -1,19 +1,24 @@
 import assert from "node:assert/strict";
 import { foldNames } from "../../../common/fold-names.ts";
-import { readGrubConfig, readOwnPath, readPxelinuxConfig } from "../../../server/boot/boot-urls.ts";
-import { checkConfig } from "../../../server/config/schema.ts";
-import { AppError, DecodeError } from "../../../server/lib/errors.ts";
-import { optionText, readOptionText } from "../../../server/dhcp/option-text.ts";
+import { readGrubConfig, readOwnPath, readPxelinuxConfig } from "../../../server/netboot/boot/boot-urls.ts";
+import { checkConfig } from "../../../server/state/config/schema.ts";
+import { AppError, DecodeError } from "../../../server/base/lib/errors.ts";
+import { optionText, readOptionText } from "../../../server/state/dhcp-options/option-text.ts";
 import {
   clientIdText,
   parseClientId,
   parseRelayPort,
   parseUuid,
   relayPortText,
-} from "../../../server/model/machine-identity.ts";
-import { expandNewNames, expandRange } from "../../../server/model/node-range.ts";
-import type { DhcpOption } from "../../../server/model/node.ts";
-import { decodeNullReply, decodeWalkReply, encodeNullCall, replyBytes } from "../../../server/nfs/rpc.ts";
+} from "../../../server/state/model/machine-identity.ts";
+import { expandNewNames, expandRange } from "../../../server/state/model/node-range.ts";
+import type { DhcpOption } from "../../../server/state/model/node.ts";
+import {
+  decodeNullReply,
+  decodeWalkReply,
+  encodeNullCall,
+  replyBytes,
+} from "../../../server/netboot/nfs/rpc.ts";
 import { parse } from "yaml";
 import type { FuzzTarget } from "../fuzzer.ts";
 
@@ -35,7 +40,7 @@ export const nodeRange: FuzzTarget = {
   ),
   words: ["[", "]", "-", ",", "!", "&", "@odd", "all", "n001", "999999999"].map(bytesOf),
   longest: 80,
-  rooms: ["/server/model/"],
+  rooms: ["/server/state/model/"],
   run: (bytes) => {
     const found = allowed(() => expandRange(textOf(bytes), lookup));
     if (found !== undefined) {
@@ -60,7 +65,7 @@ export const bootPath: FuzzTarget = {
   ].map(bytesOf),
   words: ["boot/", "/loader/", "../", "%2e", "\\", "~n001", "script.ipxe"].map(bytesOf),
   longest: 200,
-  rooms: ["/server/boot/", "/server/lib/"],
+  rooms: ["/server/netboot/boot/", "/server/base/lib/"],
   run: (bytes) => {
     const config = readPxelinuxConfig(textOf(bytes)) ?? readGrubConfig(textOf(bytes));
     if (config?.machine !== undefined) assert.match(config.machine.mac, /^[0-9a-f]{2}(?::[0-9a-f]{2}){5}$/);
@@ -81,7 +86,7 @@ export const configuration: FuzzTarget = {
     bytesOf,
   ),
   longest: 400,
-  rooms: ["/server/config/", "/server/lib/"],
+  rooms: ["/server/state/config/", "/server/base/lib/"],
   run: (bytes) => {
     let input: unknown;
     try {
@@ -109,7 +114,7 @@ export const nodeSettings: FuzzTarget = {
   ].map(bytesOf),
   words: ["hex:", "text:", "ip:", "=", ",", "/", "255", "router=", "mtu=", "10.0.1.1"].map(bytesOf),
   longest: 200,
-  rooms: ["/server/dhcp/option", "/server/dhcp/domain", "/server/model/machine"],
+  rooms: ["/server/netboot/dhcp/option", "/server/state/dhcp-options/", "/server/state/model/machine"],
   run: (bytes) => {
     const text = textOf(bytes);
     const read = readOptionText(text);
@@ -137,7 +142,7 @@ export const rpcReply: FuzzTarget = {
   ],
   words: [Uint8Array.of(0, 0, 0, 1), Uint8Array.of(255, 255, 255, 255), Uint8Array.of(0, 0, 0, 7)],
   longest: 300,
-  rooms: ["/server/nfs/", "/server/lib/"],
+  rooms: ["/server/netboot/nfs/", "/server/base/lib/"],
   run: (bytes) => {
     allowed(() => replyBytes(bytes));
     allowed(() => decodeNullReply(bytes, 7));

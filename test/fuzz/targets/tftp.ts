@@ -1,21 +1,21 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
-import { decode, encode } from "../../../server/tftp/codec.ts";
-import { negotiate } from "../../../server/tftp/negotiate.ts";
-import { defaultPatience } from "../../../server/tftp/round-trip.ts";
+import { decode, encode } from "../../../server/netboot/tftp/codec.ts";
+import { negotiate } from "../../../server/netboot/tftp/negotiate.ts";
+import { defaultPatience } from "../../../server/netboot/tftp/round-trip.ts";
 import {
   begin,
   blockCount,
   step,
   type Transfer,
   type TransferAction,
-} from "../../../server/tftp/transfer.ts";
-import type { TftpPacket } from "../../../server/tftp/packet.ts";
-import { DecodeError } from "../../../server/lib/errors.ts";
-import { goldenPacket } from "../../unit/tftp/golden-packets.ts";
+} from "../../../server/netboot/tftp/transfer.ts";
+import type { TftpPacket } from "../../../server/netboot/tftp/packet.ts";
+import { DecodeError } from "../../../server/base/lib/errors.ts";
+import { goldenPacket } from "../../unit/netboot/tftp/golden-packets.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
-const golden = readdirSync(new URL("../../unit/tftp/golden/", import.meta.url))
+const golden = readdirSync(new URL("../../unit/netboot/tftp/golden/", import.meta.url))
   .filter((file) => file.endsWith(".hex"))
   .map((file) => new Uint8Array(goldenPacket(file.replace(".hex", ""))));
 const words = [
@@ -42,7 +42,7 @@ export const tftpCodec: FuzzTarget = {
   ],
   words,
   longest: 1500,
-  rooms: ["/server/tftp/", "/server/lib/"],
+  rooms: ["/server/netboot/tftp/", "/server/base/lib/"],
   run: (bytes) => {
     const packet = decoded(bytes);
     if (packet === undefined) return;
@@ -73,7 +73,7 @@ export const tftpTransfer: FuzzTarget = {
     Uint8Array.of(4, 0),
   ],
   longest: 400,
-  rooms: ["/server/tftp/"],
+  rooms: ["/server/netboot/tftp/"],
   run: (bytes) => {
     const windowBlocks = 1 + ((bytes[0] ?? 0) % 16);
     const plan = {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { unlessMalformed } from "../../../server/lib/errors.ts";
-import { fingerprintPattern } from "../../../server/model/settings/tpm-fingerprint.ts";
-import { decodeEvidence } from "../../../server/tpm/evidence.ts";
-import { makeCredential } from "../../../server/tpm/make-credential.ts";
-import { parseTicket } from "../../../server/tpm/ticket.ts";
+import { unlessMalformed } from "../../../server/base/lib/errors.ts";
+import { fingerprintPattern } from "../../../server/state/model/settings/tpm-fingerprint.ts";
+import { decodeEvidence } from "../../../server/nodes/tpm/evidence.ts";
+import { makeCredential } from "../../../server/nodes/tpm/make-credential.ts";
+import { parseTicket } from "../../../server/nodes/tpm/ticket.ts";
 import { recordedEvidence } from "../../support/tpm-evidence.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
@@ -20,7 +20,7 @@ export const tpmEvidence: FuzzTarget = {
     (hex) => new Uint8Array(Buffer.from(hex, "hex")),
   ),
   longest: 1200,
-  rooms: ["/server/tpm/"],
+  rooms: ["/server/nodes/tpm/"],
   run: (bytes) => {
     const ticket = parseTicket(Buffer.from(bytes).toString());
     if (ticket.kind === "unusable") assert.match(ticket.reason, /^[ -~]{0,200}$/);

@@ -18,7 +18,7 @@ import { recordedProblems } from "../../../agent/problems/recorded.ts";
 import { FailedUnits, missingUnits } from "../../../agent/problems/units.ts";
 import { type Run, runProgram } from "../../../agent/storage/command.ts";
 import { problemText } from "../../../common/contract.ts";
-import { problemsSchema } from "../../../server/model/node-reports.ts";
+import { problemsSchema } from "../../../server/state/model/node-reports.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 function systemdRoot(t: TestContext): string {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { test } from "node:test";
-import { readCluster } from "../../../server/inventory/file/read-cluster.ts";
-import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";
-import { contentBytes, contentOf } from "../../../server/model/settings/file-content.ts";
+import { readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
+import { writeCluster } from "../../../server/state/inventory/file/write-cluster.ts";
+import { contentBytes, contentOf } from "../../../server/state/model/settings/file-content.ts";
 import { fc } from "../../support/fast-check.ts";
 import { type OfflineHead, offlineHead } from "../../support/offline-head.ts";
 

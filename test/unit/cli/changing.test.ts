@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError } from "../../../server/base/lib/errors.ts";
 import { fakeHead, provision, Unchecked } from "./fake-head.ts";
 import { changed } from "./fixtures.ts";
 import { provisionInProcess } from "./in-process.ts";

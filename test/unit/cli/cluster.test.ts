@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, it } from "node:test";
-import type { PlanResponse } from "../../../server/model/responses/changes.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import type { PlanResponse } from "../../../server/state/model/responses/changes.ts";
+import { AppError } from "../../../server/base/lib/errors.ts";
 import { fakeHead, headDirectory, provision } from "./fake-head.ts";
 import { provisionInProcess } from "./in-process.ts";
 

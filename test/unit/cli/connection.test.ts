@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 import { DatabaseSync } from "node:sqlite";
 import { execa } from "execa";
 import { chooseConfigFile } from "../../../server/cli/config-file.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError } from "../../../server/base/lib/errors.ts";
 import { fakeHead, headDirectory, page, provision, Stream, Unchecked } from "./fake-head.ts";
 import { event, upNode } from "./fixtures.ts";
 

@@ -3,12 +3,12 @@ import dgram from "node:dgram";
 import { once } from "node:events";
 import { describe, it, type TestContext } from "node:test";
 import { dhcpQuestion } from "../../../server/cli/commands/setup/dhcp-question.ts";
-import { decode } from "../../../server/dhcp/decode.ts";
-import { encode } from "../../../server/dhcp/encode.ts";
-import { option } from "../../../server/dhcp/option-table.ts";
-import { otherDhcpServers } from "../../../server/doctor/other-servers.ts";
-import type { Ipv4 } from "../../../server/lib/ipv4.ts";
-import type { Mac } from "../../../server/lib/mac.ts";
+import { decode } from "../../../server/netboot/dhcp/decode.ts";
+import { encode } from "../../../server/netboot/dhcp/encode.ts";
+import { option } from "../../../server/state/dhcp-options/option-table.ts";
+import { otherDhcpServers } from "../../../server/admin/doctor/other-servers.ts";
+import type { Ipv4 } from "../../../server/base/lib/ipv4.ts";
+import type { Mac } from "../../../server/base/lib/mac.ts";
 
 const mac = "52:54:00:00:00:01" as Mac;
 const local = "127.0.0.1" as Ipv4;

@@ -6,12 +6,12 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { TestContext } from "node:test";
 import express from "express";
-import { sendProblemDetails } from "../../../server/api/problem-details.ts";
-import { requestFields } from "../../../server/api/request-fields.ts";
-import { parseRouteKey } from "../../../server/api/route-key.ts";
-import type { Route } from "../../../server/api/route.ts";
-import { routes } from "../../../server/api/routes.ts";
-import { AppError, formatError, httpStatusOf, messageOf } from "../../../server/lib/errors.ts";
+import { sendProblemDetails } from "../../../server/admin/api/problem-details.ts";
+import { requestFields } from "../../../server/admin/api/request-fields.ts";
+import { parseRouteKey } from "../../../server/admin/api/route-key.ts";
+import type { Route } from "../../../server/admin/api/route.ts";
+import { routes } from "../../../server/admin/api/routes.ts";
+import { AppError, formatError, httpStatusOf, messageOf } from "../../../server/base/lib/errors.ts";
 import { cachedCompilerEnv } from "../../support/cached-compiler.ts";
 
 /**

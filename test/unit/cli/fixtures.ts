@@ -1,12 +1,12 @@
-import type { WhyResponse, RenderResponse } from "../../../server/model/responses/boots.ts";
-import type { EventResponse } from "../../../server/model/responses/events.ts";
-import type { StatusResponse } from "../../../server/model/responses/head.ts";
-import type { ImageResponse } from "../../../server/model/responses/images.ts";
-import type { LeaseResponse } from "../../../server/model/responses/leases.ts";
-import type { NodeResponse } from "../../../server/model/responses/nodes.ts";
-import type { ChangeResult } from "../../../server/model/responses/changes.ts";
-import type { Ipv4 } from "../../../server/lib/ipv4.ts";
-import type { Mac } from "../../../server/lib/mac.ts";
+import type { WhyResponse, RenderResponse } from "../../../server/state/model/responses/boots.ts";
+import type { EventResponse } from "../../../server/state/model/responses/events.ts";
+import type { StatusResponse } from "../../../server/state/model/responses/head.ts";
+import type { ImageResponse } from "../../../server/state/model/responses/images.ts";
+import type { LeaseResponse } from "../../../server/state/model/responses/leases.ts";
+import type { NodeResponse } from "../../../server/state/model/responses/nodes.ts";
+import type { ChangeResult } from "../../../server/state/model/responses/changes.ts";
+import type { Ipv4 } from "../../../server/base/lib/ipv4.ts";
+import type { Mac } from "../../../server/base/lib/mac.ts";
 
 export const upNode: NodeResponse = {
   name: "n001",

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { provision } from "./fake-head.ts";
 
-const fixtures = resolve(import.meta.dirname, "../import/fixtures");
+const fixtures = resolve(import.meta.dirname, "../admin/import/fixtures");
 
 describe("provision import", () => {
   it("prints a cluster file, and names on standard error what it does not say", async () => {

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { loadConfig } from "../../../server/config/load.ts";
-import type { MachineNetwork } from "../../../server/config/machine.ts";
+import { loadConfig } from "../../../server/state/config/load.ts";
+import type { MachineNetwork } from "../../../server/state/config/machine.ts";
 import { flagOfKey, valuesOf } from "../../../server/cli/commands/setup/init-values.ts";
 import { flagsOf, proposals, proposalsOf } from "../../../server/cli/commands/setup/proposal.ts";
-import { openDatabase } from "../../../server/store/database.ts";
-import { AppError, errorLocation } from "../../../server/lib/errors.ts";
+import { openDatabase } from "../../../server/state/store/database.ts";
+import { AppError, errorLocation } from "../../../server/base/lib/errors.ts";
 import { headDirectory, provision } from "./fake-head.ts";
 
 function machine(interfaces: Readonly<Record<string, readonly string[]>>): MachineNetwork {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import type { ChangeResponse } from "../../../server/model/responses/changes.ts";
-import type { JobStatusResponse } from "../../../server/model/responses/jobs.ts";
+import type { ChangeResponse } from "../../../server/state/model/responses/changes.ts";
+import type { JobStatusResponse } from "../../../server/state/model/responses/jobs.ts";
 import { fakeHead, page, provision } from "./fake-head.ts";
 import { status as headStatus } from "./fixtures.ts";
 

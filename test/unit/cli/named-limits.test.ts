@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { describeError } from "../../../server/cli/output/problem.ts";
-import { parseConfig } from "../../../server/config/load.ts";
-import { readSettings } from "../../../server/model/settings/settings.ts";
+import { parseConfig } from "../../../server/state/config/load.ts";
+import { readSettings } from "../../../server/state/model/settings/settings.ts";
 import { headDirectory, provision } from "./fake-head.ts";
 
 const letters = (count: number): string => "a".repeat(count);

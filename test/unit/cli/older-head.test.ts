@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError } from "../../../server/base/lib/errors.ts";
 import { fakeHead, provision, Unchecked } from "./fake-head.ts";
 
 const restart =

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { formatBytes } from "../../../common/sizes.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError } from "../../../server/base/lib/errors.ts";
 import { formatAge, formatDuration } from "../../../common/time.ts";
 import { describeError, exitStatusOfError } from "../../../server/cli/output/problem.ts";
 import { createProgressReport } from "../../../server/cli/output/progress.ts";

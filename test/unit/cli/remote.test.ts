@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { TokenResponse } from "../../../server/model/responses/tokens.ts";
+import type { TokenResponse } from "../../../server/state/model/responses/tokens.ts";
 import { serveHead } from "../../support/served-head.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
-import { serveOverTcp } from "../api/network-fixture.ts";
+import { serveOverTcp } from "../admin/api/network-fixture.ts";
 import { provisionInProcess } from "./in-process.ts";
 
 test("add-token prints only the secret, and list-tokens and remove-token manage it", async (t) => {

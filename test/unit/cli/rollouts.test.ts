@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import type { RolloutResponse } from "../../../server/model/responses/rollouts.ts";
+import type { RolloutResponse } from "../../../server/state/model/responses/rollouts.ts";
 import { fakeHead, page, provision, Unchecked } from "./fake-head.ts";
 import { status as headStatus } from "./fixtures.ts";
 

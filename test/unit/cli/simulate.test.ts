@@ -5,8 +5,8 @@ import {
   describeSimulation,
 } from "../../../server/cli/commands/simulate/simulate-report.ts";
 import { createTerminal } from "../../../server/cli/output/terminal.ts";
-import { reportOf } from "../../../server/simulate/report.ts";
-import type { WalkOutcome } from "../../../server/simulate/spec.ts";
+import { reportOf } from "../../../server/testbed/simulate/report.ts";
+import type { WalkOutcome } from "../../../server/testbed/simulate/spec.ts";
 import { headDirectory, provision } from "./fake-head.ts";
 
 const wrong: readonly (readonly [string, RegExp])[] = [

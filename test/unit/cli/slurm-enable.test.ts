@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { hostArchitecture } from "../../../server/model/image-architecture.ts";
+import { hostArchitecture } from "../../../server/state/model/image-architecture.ts";
 import { osRelease, storeImage } from "../../support/image-trees.ts";
 import { headDirectory, provision } from "./fake-head.ts";
 

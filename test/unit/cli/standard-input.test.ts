@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { PlanResponse } from "../../../server/model/responses/changes.ts";
+import type { PlanResponse } from "../../../server/state/model/responses/changes.ts";
 import { fakeHead } from "./fake-head.ts";
 
 const main = join(import.meta.dirname, "../../../server/cli/main.ts");

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { loadConfig } from "../../../server/config/load.ts";
-import { openCore } from "../../../server/head/core.ts";
-import { silentLog } from "../../../server/lib/log.ts";
+import { loadConfig } from "../../../server/state/config/load.ts";
+import { openCore } from "../../../server/wiring/core.ts";
+import { silentLog } from "../../../server/base/lib/log.ts";
 import { type OfflineHead, offlineHead } from "../../support/offline-head.ts";
 
 /** Returns a head with the nodes n1 to n4, whose configuration has been edited since they were added. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { limits } from "../../../server/lib/limits.ts";
+import { limits } from "../../../server/base/lib/limits.ts";
 
 /** The start of each limit's row in docs/limits.md. */
 const rows: Record<keyof typeof limits, string> = {

@@ -44,7 +44,7 @@ test("the checks find broken links, anchors and paths", () => {
   const text = `# A \`title\`: here
 
 [1](#a-title-here) [2](#other) [3](../README.md) [4](absent.md) [5](limits.md#dhcp) [6](limits.md#absent) [7](https://example.org)
-\`server/main.ts\`, \`server/absent.ts\`, \`images/NAME/image.yaml\`, \`/srv/images/other\`
+\`server/wiring/main.ts\`, \`server/absent.ts\`, \`images/NAME/image.yaml\`, \`/srv/images/other\`
 
     ./scripts/absent --flag
 `;

@@ -10,7 +10,7 @@ import { type Outcome, runJobs } from "../../runner/schedule.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 const files = [
-  "test/unit/dhcp/codec.test.ts",
+  "test/unit/netboot/dhcp/codec.test.ts",
   "test/interop/dhcp-clients.test.ts",
   "test/boot/rack.test.ts",
   "test/boot/proxy.full.test.ts",

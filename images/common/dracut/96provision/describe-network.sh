@@ -161,7 +161,7 @@ fi
 
 if ! boot_port=$(provision_name_of "$boot_mac"); then
     echo "provision: no NIC with MAC address $boot_mac found; its driver may be slow, or missing from the initrd"
-    # The head recognizes this message (server/tracker/event-text.ts).
+    # The head recognizes this message (server/netboot/tracker/event-text.ts).
     echo "the boot NIC did not appear within 10 s, so this boot uses it without its network settings" >"$RUN/provision/network-fallback"
     exit 1
 fi

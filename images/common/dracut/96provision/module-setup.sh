@@ -1,6 +1,6 @@
 #!/bin/bash
 # The dracut module for the initrd of all Provision nodes. It is numbered after 95nfs, because it removes that module's NFSv3 programs.
-# It installs no kernel modules: the head adds those of each image (server/image/initrd/initrd.ts).
+# It installs no kernel modules: the head adds those of each image (server/nodes/image/initrd/initrd.ts).
 
 check() {
     return 255 # only when asked for

@@ -1,12 +1,12 @@
 #!/bin/bash
-# Proves to the head that this machine has the node's TPM (server/tpm). fetch-overlay.sh sources this file after provision-head.sh, and
+# Proves to the head that this machine has the node's TPM (server/nodes/tpm). fetch-overlay.sh sources this file after provision-head.sh, and
 # calls identity_claim in a subshell. /provision/tpm.env sets PROVISION_TPM (never, optional or required) and PROVISION_TPM_KEYS.
 
 tpm_device=${TPM_DEVICE:-/dev/tpmrm0}
 # All TPM commands of a boot share this limit. Some chips need a minute to derive an RSA key.
 tpm_limit=${TPM_SECONDS:-120}
 
-# Prints the ticket for the overlay request as a JSON string (server/tpm/ticket.ts). The head decides whether a machine without a usable
+# Prints the ticket for the overlay request as a JSON string (server/nodes/tpm/ticket.ts). The head decides whether a machine without a usable
 # TPM may boot. Fails, with the reason on standard error, if the head has not accepted the TPM in time. After status 75, the head was
 # unavailable, and the caller may try again.
 identity_claim() {

@@ -1,5 +1,5 @@
 import { accessSync, constants } from "node:fs";
-import { AppError, errnoOf, messageOf } from "../../../lib/errors.ts";
+import { AppError, errnoOf, messageOf } from "../../../base/lib/errors.ts";
 
 /** @throws AppError if a path exists but this user may not read it, or may not change it if `toWrite` is set */
 export function checkAccess(path: string, toWrite = false): void {

@@ -3,9 +3,9 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
-import { AppError } from "../../../lib/errors.ts";
-import type { Backup } from "../../../store/backups/inspect.ts";
-import { backupDirectory } from "../../../store/state-files.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { Backup } from "../../../state/store/backups/inspect.ts";
+import { backupDirectory } from "../../../state/store/state-files.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 import type { CliContext } from "../../run.ts";
@@ -28,7 +28,7 @@ export function addListBackups(program: Command, context: CliContext): void {
     "directory or file (default: the backup directory of the head)",
   );
   act(command, text, "reads", context, async (run, source?: string) => {
-    const { backupFiles, inspectBackup } = await import("../../../store/backups/inspect.ts");
+    const { backupFiles, inspectBackup } = await import("../../../state/store/backups/inspect.ts");
     const path = resolve(source ?? backupDirectory(run.config().stateDirectory));
     checkAccess(path);
     const stat = statSync(path, { throwIfNoEntry: false });

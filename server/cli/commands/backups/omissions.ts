@@ -1,4 +1,4 @@
-import type { Omission } from "../../../store/head-files.ts";
+import type { Omission } from "../../../state/store/head-files.ts";
 
 /** Returns the lines that list what a backup does not contain. */
 export function omissionLines(omitted: readonly Omission[]): string[] {

@@ -1,29 +1,29 @@
 import { chmodSync, existsSync, mkdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import type { Config } from "../../../config/config.ts";
-import { markInitialized, parseConfig } from "../../../config/load.ts";
-import { openCore } from "../../../head/core.ts";
-import { hasVote, readMembership } from "../../../heads/membership.ts";
-import { markAsSource } from "../../../heads/source-marker.ts";
-import { decodeText } from "../../../lib/decode-text.ts";
-import { AppError, messageOf } from "../../../lib/errors.ts";
-import { silentLog } from "../../../lib/log.ts";
-import type { HttpService } from "../../../model/http-service.ts";
-import { restoreDump } from "../../../store/backups/accounting-dump.ts";
-import { ancestorsOf } from "../../../store/backups/collect.ts";
-import { readHeadFiles } from "../../../store/backups/contents.ts";
-import { type Backup, backupFiles, inspectBackup } from "../../../store/backups/inspect.ts";
-import { restoreBackup, type Restored, unusableBackup } from "../../../store/backups/restore.ts";
+import type { Config } from "../../../state/config/config.ts";
+import { markInitialized, parseConfig } from "../../../state/config/load.ts";
+import { openCore } from "../../../wiring/core.ts";
+import { hasVote, readMembership } from "../../../standby/membership.ts";
+import { markAsSource } from "../../../standby/source-marker.ts";
+import { decodeText } from "../../../base/lib/decode-text.ts";
+import { AppError, messageOf } from "../../../base/lib/errors.ts";
+import { silentLog } from "../../../base/lib/log.ts";
+import type { HttpService } from "../../../state/model/http-service.ts";
+import { restoreDump } from "../../../state/store/backups/accounting-dump.ts";
+import { ancestorsOf } from "../../../state/store/backups/collect.ts";
+import { readHeadFiles } from "../../../state/store/backups/contents.ts";
+import { type Backup, backupFiles, inspectBackup } from "../../../state/store/backups/inspect.ts";
+import { restoreBackup, type Restored, unusableBackup } from "../../../state/store/backups/restore.ts";
 import {
   createMissing,
   type FilePlan,
   planFiles,
   restoreModes,
   setAside,
-} from "../../../store/backups/restore-files.ts";
-import { type Omission, sitePlaces } from "../../../store/head-files.ts";
-import { backupDirectory } from "../../../store/state-files.ts";
+} from "../../../state/store/backups/restore-files.ts";
+import { type Omission, sitePlaces } from "../../../state/store/head-files.ts";
+import { backupDirectory } from "../../../state/store/state-files.ts";
 import { headListens } from "../../client.ts";
 import type { Run } from "../../run.ts";
 import { checkAccess } from "./backup-access.ts";

@@ -1,5 +1,5 @@
-import type { GroupResponse, NodeResponse } from "../../../model/responses/nodes.ts";
-import { hostKeyOption } from "../../../model/ssh-options.ts";
+import type { GroupResponse, NodeResponse } from "../../../state/model/responses/nodes.ts";
+import { hostKeyOption } from "../../../state/model/ssh-options.ts";
 
 type Node = Pick<NodeResponse, "name" | "ip" | "macs" | "groups" | "effectiveImage" | "sshHostKey">;
 type Group = Pick<GroupResponse, "name" | "groups">;

@@ -1,9 +1,9 @@
-import type { PlannedChange, PlanResponse } from "../../../model/responses/changes.ts";
+import type { PlannedChange, PlanResponse } from "../../../state/model/responses/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { reportPlan } from "./plan-report.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run } from "../../run.ts";
-import { withFlagWording } from "../../inventory-flags.ts";
+import { withFlagWording } from "../../../admin/api/inventory-flags.ts";
 import { ask } from "../../prompt.ts";
 
 export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean };

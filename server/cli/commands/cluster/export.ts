@@ -59,8 +59,8 @@ async function exportForAnsible(run: Run<{ secrets?: boolean }>, file = "-"): Pr
 }
 
 async function asTable(cluster: string): Promise<string> {
-  const { checkFaults, readCluster } = await import("../../../inventory/file/read-cluster.ts");
-  const { writeTable } = await import("../../../import/write-table.ts");
+  const { checkFaults, readCluster } = await import("../../../state/inventory/file/read-cluster.ts");
+  const { writeTable } = await import("../../../admin/import/write-table.ts");
   const { description, faults } = readCluster(cluster, "the inventory");
   checkFaults("the inventory", faults);
   return writeTable(description);

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
-import { AppError } from "../../../lib/errors.ts";
-import type { ActionResponse, HistoryEntryResponse } from "../../../model/responses/changes.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { ActionResponse, HistoryEntryResponse } from "../../../state/model/responses/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";

@@ -1,10 +1,10 @@
 import { accessSync, constants, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { Workbook } from "../../../import/import-files.ts";
-import { type FileSystem, isBackupName, type Source } from "../../../import/includes.ts";
-import { decodeText } from "../../../lib/decode-text.ts";
-import { AppError } from "../../../lib/errors.ts";
-import { exceedsLimit, limits } from "../../../lib/limits.ts";
+import type { Workbook } from "../../../admin/import/import-files.ts";
+import { type FileSystem, isBackupName, type Source } from "../../../admin/import/includes.ts";
+import { decodeText } from "../../../base/lib/decode-text.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
 import { usageError } from "../../output/problem.ts";
 import { inputName, readInputFile } from "../../text-file.ts";
 
@@ -38,7 +38,7 @@ export async function readInputs(
         `the total size of the files ${exceedsLimit(limits.inputFileBytes, "bytes")}`,
       );
     if (bytes.toString("latin1", 0, 4) === "PK\u0003\u0004") {
-      const { readWorkbook } = await import("../../../import/workbook.ts");
+      const { readWorkbook } = await import("../../../admin/import/workbook.ts");
       inputs.push({ name, sheets: await readWorkbook(bytes, name, sheet) });
     } else inputs.push({ name, path: resolve(file), text: decodeText(bytes, name, { exact: false }) });
   }

@@ -1,5 +1,5 @@
-import type { Imported } from "../../../import/import-files.ts";
-import type { Note, NoteKind } from "../../../import/report.ts";
+import type { Imported } from "../../../admin/import/import-files.ts";
+import type { Note, NoteKind } from "../../../admin/import/report.ts";
 
 export type ImportCounts = Record<
   "nodes" | "groups" | "withoutMac" | "withoutAddress" | "unreadAddresses" | NoteKind,

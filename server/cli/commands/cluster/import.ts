@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type ColumnChoice, columnFields, type Format, formats } from "../../../import/formats.ts";
-import { AppError } from "../../../lib/errors.ts";
+import { type ColumnChoice, columnFields, type Format, formats } from "../../../admin/import/formats.ts";
+import { AppError } from "../../../base/lib/errors.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { inputName, writeTextFile } from "../../text-file.ts";
@@ -84,9 +84,9 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const { from, column, sheet, output, strict = false, verbose = false, json = false } = run.options;
   // Loaded here, so that other commands start without the importers.
   const { localFiles, readInputs, subdirectoriesOf } = await import("./import-inputs.ts");
-  const { importFiles } = await import("../../../import/import-files.ts");
-  const { writeCluster } = await import("../../../inventory/file/write-cluster.ts");
-  const { secretPathsOf } = await import("../../../model/settings/secret-files.ts");
+  const { importFiles } = await import("../../../admin/import/import-files.ts");
+  const { writeCluster } = await import("../../../state/inventory/file/write-cluster.ts");
+  const { secretPathsOf } = await import("../../../state/model/settings/secret-files.ts");
   const imported = importFiles(await readInputs(files, sheet), {
     format: from,
     columns: column,

@@ -1,5 +1,5 @@
 import { foldNames } from "../../../../common/fold-names.ts";
-import type { PlanResponse, PlannedChange, ValueChange } from "../../../model/responses/changes.ts";
+import type { PlanResponse, PlannedChange, ValueChange } from "../../../state/model/responses/changes.ts";
 import type { Run } from "../../run.ts";
 import type { Style } from "../../output/terminal.ts";
 import { foldChanges } from "./plan-sequences.ts";

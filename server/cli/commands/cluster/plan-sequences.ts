@@ -1,7 +1,7 @@
-import { ipv4ToNumber, parseIpv4 } from "../../../lib/ipv4.ts";
-import { nextMac, parseMac } from "../../../lib/mac.ts";
-import { nextRelayPort, parseRelayPort } from "../../../model/machine-identity.ts";
-import type { PlannedChange } from "../../../model/responses/changes.ts";
+import { ipv4ToNumber, parseIpv4 } from "../../../base/lib/ipv4.ts";
+import { nextMac, parseMac } from "../../../base/lib/mac.ts";
+import { nextRelayPort, parseRelayPort } from "../../../state/model/machine-identity.ts";
+import type { PlannedChange } from "../../../state/model/responses/changes.ts";
 
 type CountsUp = (value: unknown, next: unknown) => boolean;
 

@@ -3,7 +3,7 @@ import { act, type CommandText, define } from "../../define.ts";
 import { reportPlan } from "./plan-report.ts";
 import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
-import { withFlagWording } from "../../inventory-flags.ts";
+import { withFlagWording } from "../../../admin/api/inventory-flags.ts";
 
 const text: CommandText = {
   summary: "show what a cluster file would change",

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { AppError } from "../../../lib/errors.ts";
-import type { HandoverResponse, RemovalResponse } from "../../../model/responses/heads.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { HandoverResponse, RemovalResponse } from "../../../state/model/responses/heads.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { localCommandError } from "../../head-choice.ts";
 import { usageError } from "../../output/problem.ts";

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { formatTime } from "../../../../common/time.ts";
-import type { Ipv4 } from "../../../lib/ipv4.ts";
-import { renameFields } from "../../../lib/rename-fields.ts";
-import type { HeadsResponse, InvitationsResponse } from "../../../model/responses/heads.ts";
+import type { Ipv4 } from "../../../base/lib/ipv4.ts";
+import { renameFields } from "../../../base/lib/rename-fields.ts";
+import type { HeadsResponse, InvitationsResponse } from "../../../state/model/responses/heads.ts";
 import { act, type CommandText, define, seconds, wholeNumber } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { addressFlag, installEtcd, waitForMembers } from "./members.ts";

@@ -2,11 +2,11 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { text as readText } from "node:stream/consumers";
 import type { Command } from "commander";
-import { defaultConfigFile } from "../../../config/load.ts";
-import { AppError, orUndefined } from "../../../lib/errors.ts";
-import type { Ipv4 } from "../../../lib/ipv4.ts";
-import { renameFields } from "../../../lib/rename-fields.ts";
-import type { HeadsResponse } from "../../../model/responses/heads.ts";
+import { defaultConfigFile } from "../../../state/config/load.ts";
+import { AppError, orUndefined } from "../../../base/lib/errors.ts";
+import type { Ipv4 } from "../../../base/lib/ipv4.ts";
+import { renameFields } from "../../../base/lib/rename-fields.ts";
+import type { HeadsResponse } from "../../../state/model/responses/heads.ts";
 import { headListens } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { localCommandError } from "../../head-choice.ts";
@@ -66,8 +66,8 @@ export function addHeadJoin(head: Command, context: CliContext): void {
     .option("--replace", "overwrite this machine's configuration; its database is renamed and kept")
     .option("--no-start", "do not enable and start the service");
   act<Options>(command, text, "changes", context, async (run, given: string) => {
-    const { planJoin } = await import("../../../heads/join.ts");
-    const { parseInvitation } = await import("../../../heads/invitation.ts");
+    const { planJoin } = await import("../../../standby/join.ts");
+    const { parseInvitation } = await import("../../../standby/invitation.ts");
     const {
       witness = false,
       name,
@@ -100,7 +100,7 @@ export function addHeadJoin(head: Command, context: CliContext): void {
     await installEtcd(run);
     await plan.commit();
     if (json !== true) run.terminal.out(`joined as ${member}`);
-    const { enableAndRestartUnit } = await import("../../../install/unit.ts");
+    const { enableAndRestartUnit } = await import("../../../admin/install/unit.ts");
     const started = run.options.start && configFile === defaultConfigFile && (await enableAndRestartUnit());
     const heads = started
       ? await waitForMembers(

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
-import { readWitnessDirectory } from "../../../config/load.ts";
-import type { HeadsResponse, MemberResponse } from "../../../model/responses/heads.ts";
+import { readWitnessDirectory } from "../../../state/config/load.ts";
+import type { HeadsResponse, MemberResponse } from "../../../state/model/responses/heads.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";

@@ -1,9 +1,9 @@
 // The subcommands of `provision head` share these functions.
 import { setTimeout as sleep } from "node:timers/promises";
 import { InvalidArgumentError } from "commander";
-import { AppError, messageOf } from "../../../lib/errors.ts";
-import { type Ipv4, parseIpv4 } from "../../../lib/ipv4.ts";
-import type { HeadsResponse } from "../../../model/responses/heads.ts";
+import { AppError, messageOf } from "../../../base/lib/errors.ts";
+import { type Ipv4, parseIpv4 } from "../../../base/lib/ipv4.ts";
+import type { HeadsResponse } from "../../../state/model/responses/heads.ts";
 import type { Run } from "../../run.ts";
 
 /** A head that starts with a large inventory on a busy machine needs a good part of this. */
@@ -48,14 +48,14 @@ async function readRunning(run: Run): Promise<HeadsResponse> {
 
 /** Asks the heads over the members' channel, as a machine without a local socket must. */
 export async function readFromHeads(stateDirectory: string): Promise<HeadsResponse> {
-  const { askHeads } = await import("../../../heads/witness.ts");
+  const { askHeads } = await import("../../../standby/witness.ts");
   return askHeads(stateDirectory);
 }
 
 /** Installs etcd on Debian. Elsewhere, the next step names the missing program. */
 export async function installEtcd(run: Run): Promise<void> {
-  const { findProgram } = await import("../../../os/processes.ts");
-  const { installDebianPackages, readDistribution } = await import("../../../system/system-packages.ts");
+  const { findProgram } = await import("../../../base/os/processes.ts");
+  const { installDebianPackages, readDistribution } = await import("../../../state/host/system-packages.ts");
   const isMissing = findProgram("etcd", run.context.env["PATH"] ?? "") === undefined;
   if (isMissing && readDistribution().isSupported) await installDebianPackages(["etcd-server"]);
 }

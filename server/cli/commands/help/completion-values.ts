@@ -1,6 +1,6 @@
 import type { Command, Option } from "commander";
-import { settableOptionNames } from "../../../dhcp/option-text.ts";
-import { loaderKinds } from "../../../model/arch.ts";
+import { settableOptionNames } from "../../../state/dhcp-options/option-text.ts";
+import { loaderKinds } from "../../../state/model/arch.ts";
 import { helpTopics } from "../../help-topics.ts";
 
 /** Completions for an argument or a flag's value, by its name in the help: a kind of name, or a list of words. */

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { CliContext } from "../../run.ts";
 import { helpTopics } from "../../help-topics.ts";
 import { usageError } from "../../output/problem.ts";
-import { nearestName } from "../../../model/nearest-name.ts";
+import { nearestName } from "../../../state/model/nearest-name.ts";
 
 /** `provision help [COMMAND|TOPIC]`. Our own, since commander's knows no topics. */
 export function addHelp(program: Command, { streams }: CliContext): void {

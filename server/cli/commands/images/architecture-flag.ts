@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from "commander";
-import { type ImageArchitecture, parseArchitecture } from "../../../model/image-architecture.ts";
+import { type ImageArchitecture, parseArchitecture } from "../../../state/model/image-architecture.ts";
 
 export type ArchitectureOption = { architecture?: ImageArchitecture };
 

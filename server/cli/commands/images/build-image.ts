@@ -1,11 +1,11 @@
 import { basename, dirname, resolve } from "node:path";
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { BuildResult } from "../../../image/build.ts";
-import { baseError, resolveBase } from "../../../image/edit/container-reference.ts";
-import type { BuildRequest } from "../../../image/recipe.ts";
-import { isPackageName, packageFileFormat } from "../../../image/edit/package-names.ts";
-import { AppError } from "../../../lib/errors.ts";
+import type { BuildResult } from "../../../nodes/image/build.ts";
+import { baseError, resolveBase } from "../../../nodes/image/edit/container-reference.ts";
+import type { BuildRequest } from "../../../nodes/image/recipe.ts";
+import { isPackageName, packageFileFormat } from "../../../nodes/image/edit/package-names.ts";
+import { AppError } from "../../../base/lib/errors.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { formatDuration } from "../../../../common/time.ts";
 import { siteDefinitionsOf } from "./image-store.ts";
@@ -120,7 +120,7 @@ function requestOf({ options }: Run<Options>, name: string): BuildRequest {
 type Settings = NodeImageSettings & { siteDirectory: string; force: boolean };
 
 async function build(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
-  const { buildRequested } = await import("../../../image/build-recipe.ts");
+  const { buildRequested } = await import("../../../nodes/image/build-recipe.ts");
   const startedAtMs = performance.now();
   const notes: string[] = [];
   try {
@@ -137,7 +137,7 @@ async function build(run: Run<Options>, request: BuildRequest, settings: Setting
 type Outcome = Partial<BuildResult> & { durationMs?: number };
 
 async function plan(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
-  const { findRequested } = await import("../../../image/build-recipe.ts");
+  const { findRequested } = await import("../../../nodes/image/build-recipe.ts");
   const version = await findRequested(request, {
     ...settings,
     onNote: (note) => run.terminal.err(`provision: note: ${note}`),

@@ -1,5 +1,5 @@
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { ImageChangeResponse } from "../../../model/responses/images.ts";
+import type { ImageChangeResponse } from "../../../state/model/responses/images.ts";
 import type { Run } from "../../run.ts";
 
 /** Prints the changes to the image store, one per line, and the space freed. Handles --dry-run and --json. */

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { defaultConfigFile } from "../../../config/load.ts";
-import { siteDefinitions } from "../../../image/find-definition.ts";
+import { defaultConfigFile } from "../../../state/config/load.ts";
+import { siteDefinitions } from "../../../nodes/image/find-definition.ts";
 import { chooseConfigFile } from "../../config-file.ts";
 import type { Run } from "../../run.ts";
 

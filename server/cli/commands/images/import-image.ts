@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import { AppError } from "../../../lib/errors.ts";
-import { isImageName } from "../../../model/image-reference.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import { isImageName } from "../../../state/model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
 import { createVersion } from "./new-version.ts";
@@ -56,14 +56,14 @@ export function addImportImage(program: Command, context: CliContext): void {
     }
     const settings = nodeImageSettings(run, run.options.definition);
     if (run.options.dryRun === true) {
-      const { parseSource } = await import("../../../image/unpack.ts");
+      const { parseSource } = await import("../../../nodes/image/unpack.ts");
       const parsed = parseSource(source);
       const shown = parsed.kind === "oci" ? { ...parsed, tag: parsed.tag ?? "latest" } : parsed;
       if (run.options.json === true) run.json({ dryRun: true, source: shown });
       else run.terminal.out(`would import ${name} from ${source} (${parsed.kind})`);
       return;
     }
-    const { importImage } = await import("../../../image/import.ts");
+    const { importImage } = await import("../../../nodes/image/import.ts");
     const notes: string[] = [];
     const onNote = (note: string) => notes.push(note);
     const printNotes = (): void => notes.forEach((note) => run.terminal.err(`provision: note: ${note}`));

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { ImageResponse } from "../../../model/responses/images.ts";
-import type { ImageUsers } from "../../../model/image.ts";
+import type { ImageResponse } from "../../../state/model/responses/images.ts";
+import type { ImageUsers } from "../../../state/model/image.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";
 import type { CliContext } from "../../run.ts";

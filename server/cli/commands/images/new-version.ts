@@ -1,7 +1,7 @@
-import { monotonicClock } from "../../../lib/clock.ts";
-import { messageOf } from "../../../lib/errors.ts";
-import type { Log } from "../../../lib/log.ts";
-import type { ImageVersion } from "../../../model/image.ts";
+import { monotonicClock } from "../../../base/lib/clock.ts";
+import { messageOf } from "../../../base/lib/errors.ts";
+import type { Log } from "../../../base/lib/log.ts";
+import type { ImageVersion } from "../../../state/model/image.ts";
 import { recordAction } from "../../local-action.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import type { Run } from "../../run.ts";

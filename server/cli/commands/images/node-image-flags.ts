@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { findDefinition, noSuchDefinition } from "../../../image/find-definition.ts";
-import { hostArchitecture, type ImageArchitecture } from "../../../model/image-architecture.ts";
-import { currentTag, isTagName } from "../../../model/image-reference.ts";
+import { findDefinition, noSuchDefinition } from "../../../nodes/image/find-definition.ts";
+import { hostArchitecture, type ImageArchitecture } from "../../../state/model/image-architecture.ts";
+import { currentTag, isTagName } from "../../../state/model/image-reference.ts";
 import { imageDefinitions, pinnedNode } from "../../../paths.ts";
 import { architectureFlag } from "./architecture-flag.ts";
 import { imageStoreOf } from "./image-store.ts";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import { AppError } from "../../../lib/errors.ts";
-import { imageNameOf } from "../../../model/image-reference.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import { imageNameOf } from "../../../state/model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import {
   addNodeImageFlags,
@@ -53,7 +53,7 @@ export function addShellImage(program: Command, context: CliContext): void {
     const { yes = false, dryRun = false, json = false } = run.options;
     const { terminal } = run;
     const { store } = flagSettings(run);
-    const { createImageCatalog } = await import("../../../image/versions.ts");
+    const { createImageCatalog } = await import("../../../nodes/image/versions.ts");
     const image = createImageCatalog(store).find(reference, run.options.architecture);
     if (image === undefined) {
       const which = run.options.architecture === undefined ? "" : ` for ${run.options.architecture}`;
@@ -61,8 +61,8 @@ export function addShellImage(program: Command, context: CliContext): void {
         hint: "provision list-images",
       });
     }
-    const { Tree } = await import("../../../image/foreign-tree.ts");
-    const { systemdOf } = await import("../../../image/adapt/tree-check.ts");
+    const { Tree } = await import("../../../nodes/image/foreign-tree.ts");
+    const { systemdOf } = await import("../../../nodes/image/adapt/tree-check.ts");
     const detected = systemdOf(new Tree(image.root)) === undefined ? "busybox" : "debian-13";
     const settings = nodeImageSettings(run, run.options.definition ?? detected);
     const full = `${image.name}@${image.version}`;
@@ -74,7 +74,7 @@ export function addShellImage(program: Command, context: CliContext): void {
     if (!terminal.interactive && !yes) {
       throw usageError("", "cannot ask whether to save the changes: not running in a terminal", "--yes");
     }
-    const { shellImage } = await import("../../../image/edit/shell.ts");
+    const { shellImage } = await import("../../../nodes/image/edit/shell.ts");
     const options = {
       ...settings,
       image,

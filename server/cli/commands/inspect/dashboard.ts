@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
-import { limits } from "../../../lib/limits.ts";
-import { type Role, roles } from "../../../model/access.ts";
+import { limits } from "../../../base/lib/limits.ts";
+import { type Role, roles } from "../../../state/model/access.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
-import { AppError } from "../../../lib/errors.ts";
-import type { EventResponse } from "../../../model/responses/events.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { EventResponse } from "../../../state/model/responses/events.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
 import type { Run, CliContext } from "../../run.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { LeaseResponse } from "../../../model/responses/leases.ts";
+import type { LeaseResponse } from "../../../state/model/responses/leases.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";
 import type { CliContext } from "../../run.ts";

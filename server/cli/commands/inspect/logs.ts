@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { escapeControls, escapeControlsInLines } from "../../../../common/escape-controls.ts";
 import { formatTime } from "../../../../common/time.ts";
-import { AppError } from "../../../lib/errors.ts";
-import { type PriorityName, priorityNames } from "../../../model/node-log.ts";
-import type { LogEntryResponse } from "../../../model/responses/logs.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import { type PriorityName, priorityNames } from "../../../state/model/node-log.ts";
+import type { LogEntryResponse } from "../../../state/model/responses/logs.ts";
 import { HeadClient, headListens } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { Terminal } from "../../output/terminal.ts";

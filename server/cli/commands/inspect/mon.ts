@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { AppError, messageOf } from "../../../lib/errors.ts";
+import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { agentEntryPoints, pinnedNode, prebuiltAgentProgram } from "../../../paths.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { RenderResponse, RenderedFile } from "../../../model/responses/boots.ts";
+import type { RenderResponse, RenderedFile } from "../../../state/model/responses/boots.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import type { Terminal } from "../../output/terminal.ts";

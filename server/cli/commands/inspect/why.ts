@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { WhyResponse, WhyStep } from "../../../model/responses/boots.ts";
+import type { WhyResponse, WhyStep } from "../../../state/model/responses/boots.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatDuration, formatTime } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { AppError } from "../../../lib/errors.ts";
-import { slurmJobsText } from "../../../model/job-rules.ts";
-import type { JobStatusResponse } from "../../../model/responses/jobs.ts";
-import { pause } from "../../../os/timers.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import { slurmJobsText } from "../../../state/model/job-rules.ts";
+import type { JobStatusResponse } from "../../../state/model/responses/jobs.ts";
+import { pause } from "../../../base/os/timers.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
 import { wholeNumber } from "../../define.ts";

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { AppError } from "../../../lib/errors.ts";
-import type { ChangeResponse } from "../../../model/responses/changes.ts";
-import { connectionsText, jobsOf } from "../../../model/job-rules.ts";
-import type { JobStatusResponse, NodeJobsResponse } from "../../../model/responses/jobs.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
+import { connectionsText, jobsOf } from "../../../state/model/job-rules.ts";
+import type { JobStatusResponse, NodeJobsResponse } from "../../../state/model/responses/jobs.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addDrainOptions, type DrainOptions, followJobStatus, slurmLeftText } from "./drain-wait.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { JobRulesChange } from "../../../model/requests.ts";
+import type { JobRulesChange } from "../../../state/model/requests.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText } from "../../define.ts";
 import type { CliContext } from "../../run.ts";

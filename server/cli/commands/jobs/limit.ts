@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { mostGuestJobs } from "../../../model/job-rules.ts";
+import { mostGuestJobs } from "../../../state/model/job-rules.ts";
 import { type CommandText, define } from "../../define.ts";
 import { actOnJobRules } from "./job-rule-command.ts";
 import { usageError } from "../../output/problem.ts";

@@ -1,6 +1,6 @@
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
-import { AppError } from "../../../lib/errors.ts";
+import { AppError } from "../../../base/lib/errors.ts";
 import { commandDirectory } from "../../../paths.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { recordAction } from "../../local-action.ts";
@@ -34,7 +34,7 @@ export function addMigrate(program: Command, context: CliContext): void {
     .argument("[node]", "node to move it to");
   act(command, text, "changes", context, async (run, job = "", node?: string) => {
     const { json, dryRun } = run.options;
-    const { execa } = await import("../../../os/execa.ts");
+    const { execa } = await import("../../../base/os/execa.ts");
     const socket = context.env["PROVISION_AGENT_SOCKET"] || join(dirname(run.config().socket), "agent.sock");
     const flags = [...(json === true ? ["--json"] : []), ...(dryRun === true ? ["--dry-run"] : [])];
     const argv = ["--migrate", ...flags, "--", job, ...(node === undefined ? [] : [node])];

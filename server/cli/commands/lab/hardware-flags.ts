@@ -1,17 +1,17 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { type Firmware, firmwares, type Platform } from "../../../lab/firmware.ts";
-import { type OnboardModel, onboardModels } from "../../../lab/hardware.ts";
+import { type Firmware, firmwares, type Platform } from "../../../testbed/lab/firmware.ts";
+import { type OnboardModel, onboardModels } from "../../../testbed/lab/hardware.ts";
 import {
   parseDisks,
   parseOnboard,
   type WantedDisk,
   type WantedHardware,
-} from "../../../lab/wanted-hardware.ts";
+} from "../../../testbed/lab/wanted-hardware.ts";
 import {
   type ImageArchitecture,
   imageArchitectures,
   parseArchitecture,
-} from "../../../model/image-architecture.ts";
+} from "../../../state/model/image-architecture.ts";
 import { wholeNumber } from "../../define.ts";
 
 /** Hardware flags of `lab up` and `lab add`. */

@@ -1,15 +1,15 @@
 import { foldNames } from "../../../../common/fold-names.ts";
-import { checkFaults, readCluster } from "../../../inventory/file/read-cluster.ts";
-import { maxMachines } from "../../../lab/addresses.ts";
-import { chooseMachines } from "../../../lab/chosen-machines.ts";
-import { describedHardware } from "../../../lab/described-hardware.ts";
-import { type Firmware, platformOf, type WantedPlatforms } from "../../../lab/firmware.ts";
-import { type LabAddresses, labAddresses } from "../../../lab/lab-subnet.ts";
-import type { WantedMachine } from "../../../lab/machines.ts";
-import type { DescribedNode, Description } from "../../../model/description.ts";
-import { mergedSettings } from "../../../model/settings/effective.ts";
-import { type Lineage, lineagesOf } from "../../../model/lineage.ts";
-import { expandRange } from "../../../model/node-range.ts";
+import { checkFaults, readCluster } from "../../../state/inventory/file/read-cluster.ts";
+import { maxMachines } from "../../../testbed/lab/addresses.ts";
+import { chooseMachines } from "../../../testbed/lab/chosen-machines.ts";
+import { describedHardware } from "../../../testbed/lab/described-hardware.ts";
+import { type Firmware, platformOf, type WantedPlatforms } from "../../../testbed/lab/firmware.ts";
+import { type LabAddresses, labAddresses } from "../../../testbed/lab/lab-subnet.ts";
+import type { WantedMachine } from "../../../testbed/lab/machines.ts";
+import type { DescribedNode, Description } from "../../../state/model/description.ts";
+import { mergedSettings } from "../../../state/model/settings/effective.ts";
+import { type Lineage, lineagesOf } from "../../../state/model/lineage.ts";
+import { expandRange } from "../../../state/model/node-range.ts";
 
 /** What the command line says beside the file. */
 export type ClusterLabOptions = WantedPlatforms & {

@@ -1,9 +1,9 @@
 import { type Command, Option } from "commander";
 import { existsSync } from "node:fs";
-import { defaultConfigFile } from "../../../config/load.ts";
-import { createImageCatalog } from "../../../image/versions.ts";
-import type { LabContext } from "../../../lab/lab.ts";
-import { renameFields } from "../../../lib/rename-fields.ts";
+import { defaultConfigFile } from "../../../state/config/load.ts";
+import { createImageCatalog } from "../../../nodes/image/versions.ts";
+import type { LabContext } from "../../../testbed/lab/lab.ts";
+import { renameFields } from "../../../base/lib/rename-fields.ts";
 import { act, type CommandKind, type CommandText } from "../../define.ts";
 import { sandboxHead } from "../../sandbox-head.ts";
 import { createLabReport } from "./lab-report.ts";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import type { CableAction } from "../../../lab/cables.ts";
-import { portName } from "../../../lab/hardware.ts";
+import type { CableAction } from "../../../testbed/lab/cables.ts";
+import { portName } from "../../../testbed/lab/hardware.ts";
 import { type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import { cpuCount, memorySize } from "./hardware-flags.ts";
@@ -47,7 +47,7 @@ function addCable(lab: Command, action: CableAction, cli: CliContext): Command {
     .argument("<port>", "NIC, such as onboard/1")
     .addOption(labName());
   actOnLab<LabOptions>(command, text, "other", cli, async (run, machine = "", word = "") => {
-    const { labCable } = await import("../../../lab/cables.ts");
+    const { labCable } = await import("../../../testbed/lab/cables.ts");
     const port = await labCable(run.options.name, machine, word, action);
     run.terminal.out(
       `${machine}: ${portName(port)} (${port.mac}) is ${port.cut ? "disconnected" : "connected"}`,
@@ -73,7 +73,7 @@ function addBootPort(lab: Command, cli: CliContext): void {
     .argument("<port...>", "NICs in boot order")
     .addOption(labName());
   actOnLab<LabOptions>(command, bootPortText, "other", cli, async (run, machine = "", ...words) => {
-    const { labBootPort } = await import("../../../lab/cables.ts");
+    const { labBootPort } = await import("../../../testbed/lab/cables.ts");
     const { bootPorts } = await labBootPort(run.options.name, machine, words);
     run.terminal.out(`${machine} will boot from ${bootPorts.join(", then ")} at the next power-on`);
   });
@@ -98,7 +98,7 @@ function addPullDisk(lab: Command, cli: CliContext): void {
     .argument("<disk>", "disk, such as disk1")
     .addOption(labName());
   actOnLab<LabOptions>(command, pullText, "other", cli, async (run, machine = "", word = "") => {
-    const { labPullDisk } = await import("../../../lab/disks.ts");
+    const { labPullDisk } = await import("../../../testbed/lab/disks.ts");
     const disk = await labPullDisk(run.options.name, machine, word);
     run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) removed`);
   });
@@ -127,7 +127,7 @@ function addInsertDisk(lab: Command, cli: CliContext): void {
     "other",
     cli,
     async (run, machine = "", word = "") => {
-      const { labInsertDisk } = await import("../../../lab/disks.ts");
+      const { labInsertDisk } = await import("../../../testbed/lab/disks.ts");
       const { name, blank } = run.options;
       const disk = await labInsertDisk(name, machine, word, blank === true);
       run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) inserted`);
@@ -156,7 +156,7 @@ function addResize(lab: Command, cli: CliContext): void {
     async (run, machine = "") => {
       const { name, memory, cpus } = run.options;
       if ((memory ?? cpus) === undefined) throw usageError("--memory", "specify --memory, --cpus or both");
-      const { labResize } = await import("../../../lab/machines.ts");
+      const { labResize } = await import("../../../testbed/lab/machines.ts");
       const size = await labResize(name, machine, {
         ...(memory && { memoryMiB: memory }),
         ...(cpus && { cpus }),
@@ -185,7 +185,7 @@ function addGpus(lab: Command, cli: CliContext): void {
     .addOption(labName());
   actOnLab<LabOptions>(command, gpusText, "other", cli, async (run, node = "", count = "") => {
     if (!/^[0-8]$/.test(count)) throw usageError("count", `${count}: expected a number from 0 to 8`);
-    const { labGpus } = await import("../../../lab/gpus.ts");
+    const { labGpus } = await import("../../../testbed/lab/gpus.ts");
     await labGpus(run.options.name, node, Number(count), labContext(run).connectHead);
     run.terminal.out(`${node} has ${count} stand-in GPU${count === "1" ? "" : "s"}`);
   });

@@ -1,12 +1,12 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type Firmware, firmwares, platformOf } from "../../../lab/firmware.ts";
-import type { Mac } from "../../../lib/mac.ts";
-import { readMac } from "../../../lib/read-address.ts";
-import type { ImageArchitecture } from "../../../model/image-architecture.ts";
+import { type Firmware, firmwares, platformOf } from "../../../testbed/lab/firmware.ts";
+import type { Mac } from "../../../base/lib/mac.ts";
+import { readMac } from "../../../base/lib/read-address.ts";
+import type { ImageArchitecture } from "../../../state/model/image-architecture.ts";
 import { type CommandText, define } from "../../define.ts";
 import { addHardwareFlags, type HardwareOptions, oneArchitecture, wantedHardware } from "./hardware-flags.ts";
 import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
-import { labMembers } from "../../../lab/paths.ts";
+import { labMembers } from "../../../testbed/lab/paths.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
 import { addLabHardwareCommands } from "./lab-hardware.ts";
@@ -32,7 +32,7 @@ function addConsole(lab: Command, cli: CliContext): void {
     .argument("<machine>", "machine name, as shown by lab status")
     .addOption(labName());
   actOnLab<LabOptions>(command, consoleText, "other", cli, async (run, machine = "") => {
-    const { labConsole } = await import("../../../lab/console.ts");
+    const { labConsole } = await import("../../../testbed/lab/console.ts");
     run.terminal.err(`attaching to the console of ${machine}; press Ctrl-] to detach`);
     const { stdin, stdout } = process;
     await labConsole(run.options.name, machine, { stdin, stdout }, cli.interrupt());
@@ -67,7 +67,7 @@ function addSsh(lab: Command, cli: CliContext): void {
     "other",
     cli,
     async (run, node = "", ...words) => {
-      const { labSsh } = await import("../../../lab/ssh.ts");
+      const { labSsh } = await import("../../../testbed/lab/ssh.ts");
       return labSsh(run.options.name, node, words, labContext(run).connectHead, run.options.user);
     },
   );
@@ -88,7 +88,7 @@ function addPower(lab: Command, cli: CliContext): void {
     .argument("<action>", "on, off or reset")
     .addOption(labName());
   actOnLab<LabOptions>(command, powerText, "other", cli, async (run, machine = "", word = "") => {
-    const { labPower, powerActions } = await import("../../../lab/machines.ts");
+    const { labPower, powerActions } = await import("../../../testbed/lab/machines.ts");
     const action = powerActions.find((known) => known === word);
     if (action === undefined) throw usageError("action", `${word}: expected ${powerActions.join(", ")}`);
     await labPower(run.options.name, machine, action);
@@ -133,7 +133,7 @@ function addAdd(lab: Command, cli: CliContext): void {
     .addOption(new Option("--stranger", "alias of --unknown").implies({ unknown: true }))
     .addOption(labName());
   actOnLab<AddOptions>(command, addText, "other", cli, async (run, machine) => {
-    const { labAdd } = await import("../../../lab/machines.ts");
+    const { labAdd } = await import("../../../testbed/lab/machines.ts");
     const { name, architecture, firmware, mac, unknown } = run.options;
     const lists = { architecture: architecture && [architecture], firmware: firmware && [firmware] };
     const wanted = {
@@ -179,7 +179,7 @@ function addHead(lab: Command, cli: CliContext): void {
       throw usageError("action", `${action}: expected kill, crash or start`);
     const member = labMembers.find((name) => name === given);
     if (given !== member) throw usageError("member", `${given}: expected pc1, pc2 or witness`);
-    const { labHead } = await import("../../../lab/lab.ts");
+    const { labHead } = await import("../../../testbed/lab/lab.ts");
     const names = await labHead(run.options.name, { action, member }, labContext(run));
     for (const name of names.length === 0 ? ["the head"] : names)
       run.terminal.out(`${name} ${headResults[action]}`);

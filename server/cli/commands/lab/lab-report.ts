@@ -1,8 +1,8 @@
-import type { Platform } from "../../../lab/firmware.ts";
-import { describeHardware } from "../../../lab/hardware.ts";
-import type { LabNode, LabStatus, MachineState } from "../../../lab/status.ts";
-import { stepsDone } from "../../../lab/status.ts";
-import { bootSteps } from "../../../model/phase.ts";
+import type { Platform } from "../../../testbed/lab/firmware.ts";
+import { describeHardware } from "../../../testbed/lab/hardware.ts";
+import type { LabNode, LabStatus, MachineState } from "../../../testbed/lab/status.ts";
+import { stepsDone } from "../../../testbed/lab/status.ts";
+import { bootSteps } from "../../../state/model/phase.ts";
 import { formatDuration } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
 import { type Column, renderTable } from "../../output/table.ts";

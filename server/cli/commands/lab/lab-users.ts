@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { LabUserChange } from "../../../lab/users.ts";
+import type { LabUserChange } from "../../../testbed/lab/users.ts";
 import { type CommandText, define } from "../../define.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
@@ -41,7 +41,7 @@ const execText: CommandText = {
 export function addLabUserCommands(lab: Command, cli: CliContext): void {
   const add = define(lab, "add-user", addText).argument("<user>", "user name").addOption(labName());
   actOnLab<LabOptions>(add, addText, "reads", cli, async (run, user = "") => {
-    const { labAddUser } = await import("../../../lab/users.ts");
+    const { labAddUser } = await import("../../../testbed/lab/users.ts");
     const change = await labAddUser(run.options.name, user, labContext(run));
     return report(
       run,
@@ -52,7 +52,7 @@ export function addLabUserCommands(lab: Command, cli: CliContext): void {
 
   const remove = define(lab, "remove-user", removeText).argument("<user>", "user name").addOption(labName());
   actOnLab<LabOptions>(remove, removeText, "reads", cli, async (run, user = "") => {
-    const { labRemoveUser } = await import("../../../lab/users.ts");
+    const { labRemoveUser } = await import("../../../testbed/lab/users.ts");
     return report(run, await labRemoveUser(run.options.name, user, labContext(run)), `removed ${user}`);
   });
 
@@ -60,7 +60,7 @@ export function addLabUserCommands(lab: Command, cli: CliContext): void {
     .argument("<command...>", "command to run; put -- before it")
     .addOption(labName());
   actOnLab<LabOptions>(exec, execText, "other", cli, async (run, ...argv) => {
-    const { labExec } = await import("../../../lab/users.ts");
+    const { labExec } = await import("../../../testbed/lab/users.ts");
     return labExec(run.options.name, argv);
   });
 }

@@ -1,8 +1,8 @@
 import { availableParallelism } from "node:os";
 import { type Command, Option } from "commander";
-import { platformOf, type WantedPlatforms } from "../../../lab/firmware.ts";
-import { maxMachines } from "../../../lab/addresses.ts";
-import type { LabUpOptions } from "../../../lab/lab.ts";
+import { platformOf, type WantedPlatforms } from "../../../testbed/lab/firmware.ts";
+import { maxMachines } from "../../../testbed/lab/addresses.ts";
+import type { LabUpOptions } from "../../../testbed/lab/lab.ts";
 import { usageError } from "../../output/problem.ts";
 import { type CommandText, define, wholeNumber } from "../../define.ts";
 import {
@@ -138,7 +138,7 @@ function addUp(lab: Command, cli: CliContext): void {
     .addOption(labName());
   actOnLab<UpOptions>(command, upText, "other", cli, async (run, file) => {
     cli.finishUnread();
-    const { labUp } = await import("../../../lab/lab.ts");
+    const { labUp } = await import("../../../testbed/lab/lab.ts");
     const { options } = run;
     const wanted = file === undefined ? await plainLab(options) : await labOfFile(run, file);
     const status = await labUp(
@@ -165,8 +165,8 @@ function patienceSeconds(machines: number, processors: number): number {
 type Wanted = Pick<LabUpOptions, "machines" | "addresses" | "describeNodes">;
 
 async function plainLab(options: UpOptions): Promise<Wanted> {
-  const { plainMachine } = await import("../../../lab/machines.ts");
-  const { labAddresses } = await import("../../../lab/lab-subnet.ts");
+  const { plainMachine } = await import("../../../testbed/lab/machines.ts");
+  const { labAddresses } = await import("../../../testbed/lab/lab-subnet.ts");
   const { nodes = "2" } = options;
   if (!/^\d+$/.test(nodes) || Number(nodes) > maxMachines) {
     throw usageError(
@@ -186,7 +186,7 @@ async function labOfFile({ options, terminal }: Run<UpOptions>, file: string): P
       throw usageError(flag, "cannot be used with a cluster file, which specifies the hardware");
   }
   const { planClusterLab } = await import("./lab-cluster.ts");
-  const { availableMiB } = await import("../../../lab/checks.ts");
+  const { availableMiB } = await import("../../../testbed/lab/checks.ts");
   const text = await readTextFile(file);
   const { nodes, architecture, firmware, memory, cpus, tpm } = options;
   const plan = planClusterLab(text, file, {
@@ -224,7 +224,7 @@ STATE is the node's phase, as in list-nodes, or one of: off (the machine is powe
 function addStatus(lab: Command, cli: CliContext): void {
   const command = define(lab, "status", statusText).addOption(labName());
   actOnLab<LabOptions>(command, statusText, "reads", cli, async (run) => {
-    const { labStatus } = await import("../../../lab/lab.ts");
+    const { labStatus } = await import("../../../testbed/lab/lab.ts");
     const status = await labStatus(run.options.name, labContext(run).connectHead);
     if (run.options.json === true) run.json(status);
     else run.terminal.out(describeLab(status, run.terminal));
@@ -243,7 +243,7 @@ const downText: CommandText = {
 function addDown(lab: Command, cli: CliContext): void {
   const command = define(lab, "down", downText).addOption(labName());
   actOnLab<LabOptions>(command, downText, "other", cli, async (run: Run<LabOptions>) => {
-    const { labDown } = await import("../../../lab/lab.ts");
+    const { labDown } = await import("../../../testbed/lab/lab.ts");
     const removed = await labDown(run.options.name);
     run.terminal.out(removed ? "lab removed" : "no lab to remove");
   });

@@ -1,11 +1,11 @@
 import { type Command, InvalidArgumentError } from "commander";
-import type { AddNodesText } from "../../../inventory/request-text.ts";
-import { readMac } from "../../../lib/read-address.ts";
-import { loaderKinds } from "../../../model/arch.ts";
+import type { AddNodesText } from "../../../state/inventory/request-text.ts";
+import { readMac } from "../../../base/lib/read-address.ts";
+import { loaderKinds } from "../../../state/model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { addNodesFromFlags } from "../../inventory-flags.ts";
+import { addNodesFromFlags } from "../../../admin/api/inventory-flags.ts";
 import { addFieldFlags, type FieldFlag, settingFlag, withFiles } from "./field-flags.ts";
 
 const text: CommandText = {

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { renameFields } from "../../../lib/rename-fields.ts";
+import { renameFields } from "../../../base/lib/rename-fields.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { reportChange } from "../../output/changes.ts";
 import type { CliContext } from "../../run.ts";

@@ -1,8 +1,8 @@
 import { fstatSync, read, readFileSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { promisify } from "node:util";
-import { AppError } from "../../../lib/errors.ts";
-import { exceedsLimit, limits } from "../../../lib/limits.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
 
 /** The standard input of `provision exec`, of which every node gets a complete copy. */
 export type ExecInput = {

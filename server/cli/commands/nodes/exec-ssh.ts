@@ -2,11 +2,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Readable, Writable } from "node:stream";
 import { type NodeOutput, OutputCollector } from "../../../../common/fold-outputs.ts";
-import { messageOf } from "../../../lib/errors.ts";
-import { limits } from "../../../lib/limits.ts";
-import type { NodeResponse } from "../../../model/responses/nodes.ts";
-import { hostKeyOption } from "../../../model/ssh-options.ts";
-import { signalGroup } from "../../../os/processes.ts";
+import { messageOf } from "../../../base/lib/errors.ts";
+import { limits } from "../../../base/lib/limits.ts";
+import type { NodeResponse } from "../../../state/model/responses/nodes.ts";
+import { hostKeyOption } from "../../../state/model/ssh-options.ts";
+import { signalGroup } from "../../../base/os/processes.ts";
 import type { ExecInput } from "./exec-input.ts";
 
 export type ExecResult = {

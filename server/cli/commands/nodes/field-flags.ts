@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
-import type { GroupText } from "../../../inventory/request-text.ts";
+import type { GroupText } from "../../../state/inventory/request-text.ts";
 import { collect } from "../../define.ts";
-import { flagNames } from "../../inventory-flags.ts";
+import { flagNames } from "../../../admin/api/inventory-flags.ts";
 import { usageError } from "../../output/problem.ts";
 import type { SharedOptions } from "../../run.ts";
 import { withFile } from "./setting-files.ts";

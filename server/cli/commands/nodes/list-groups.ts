@@ -3,9 +3,9 @@ import { foldNames } from "../../../../common/fold-names.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
-import { lineagesOf } from "../../../model/lineage.ts";
+import { lineagesOf } from "../../../state/model/lineage.ts";
 import { briefNodes } from "../../head-lists.ts";
-import type { GroupResponse } from "../../../model/responses/nodes.ts";
+import type { GroupResponse } from "../../../state/model/responses/nodes.ts";
 
 const text: CommandText = {
   summary: "list groups with their members and values",

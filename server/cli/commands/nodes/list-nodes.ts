@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import { updatesText } from "../../../model/node-updates.ts";
-import type { BriefNodeResponse } from "../../../model/responses/nodes.ts";
+import { updatesText } from "../../../state/model/node-updates.ts";
+import type { BriefNodeResponse } from "../../../state/model/responses/nodes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";

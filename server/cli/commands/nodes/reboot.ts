@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { ChangeResponse } from "../../../model/responses/changes.ts";
-import { batchSyntax, parseBatch } from "../../../model/rollout.ts";
+import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
+import { batchSyntax, parseBatch } from "../../../state/model/rollout.ts";
 import { reportChange } from "../../output/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";

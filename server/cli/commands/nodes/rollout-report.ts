@@ -1,7 +1,7 @@
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { connectionsText, fallbackText, rebootText, slurmJobsText } from "../../../model/job-rules.ts";
-import type { RolloutFailure, RolloutResponse } from "../../../model/responses/rollouts.ts";
+import { connectionsText, fallbackText, rebootText, slurmJobsText } from "../../../state/model/job-rules.ts";
+import type { RolloutFailure, RolloutResponse } from "../../../state/model/responses/rollouts.ts";
 import type { HeadClient } from "../../client.ts";
 import { followOnHead } from "../../follow.ts";
 import type { Terminal } from "../../output/terminal.ts";

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
-import type { UpdateNodesText } from "../../../inventory/request-text.ts";
-import { loaderKinds } from "../../../model/arch.ts";
+import type { UpdateNodesText } from "../../../state/inventory/request-text.ts";
+import { loaderKinds } from "../../../state/model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { updateNodesFromFlags } from "../../inventory-flags.ts";
+import { updateNodesFromFlags } from "../../../admin/api/inventory-flags.ts";
 import {
   addFieldFlags,
   type FieldFlag,

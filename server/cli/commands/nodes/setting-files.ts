@@ -1,8 +1,8 @@
 import { closeSync, openSync, readSync } from "node:fs";
-import { decodeText } from "../../../lib/decode-text.ts";
-import { AppError, messageOf } from "../../../lib/errors.ts";
-import { maxContentLength } from "../../../model/settings/file-content.ts";
-import { bmcSecrets } from "../../../model/settings/hidden.ts";
+import { decodeText } from "../../../base/lib/decode-text.ts";
+import { AppError, messageOf } from "../../../base/lib/errors.ts";
+import { maxContentLength } from "../../../state/model/settings/file-content.ts";
+import { bmcSecrets } from "../../../state/model/settings/hidden.ts";
 
 /** Reads a secret of a BMC from its file. Other users of the machine can read a command line, and shells save it. */
 function withBmcSecret(setting: string, field: string): string {

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { AppError } from "../../../lib/errors.ts";
-import type { GroupResponse } from "../../../model/responses/nodes.ts";
-import { lineagesOf } from "../../../model/lineage.ts";
-import { nearestName } from "../../../model/nearest-name.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { GroupResponse } from "../../../state/model/responses/nodes.ts";
+import { lineagesOf } from "../../../state/model/lineage.ts";
+import { nearestName } from "../../../state/model/nearest-name.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { settingLines } from "../../output/setting-lines.ts";
 import type { CliContext } from "../../run.ts";

@@ -7,12 +7,12 @@ import type {
   NodeResponse,
   OriginResponse,
   NodeOriginsResponse,
-} from "../../../model/responses/nodes.ts";
-import { failuresText } from "../../../model/health.ts";
-import { jobsWord } from "../../../model/job-rules.ts";
-import type { NodeJobsResponse } from "../../../model/responses/jobs.ts";
-import { updatesText } from "../../../model/node-updates.ts";
-import { arrayText, rootLines } from "../../../model/storage-word.ts";
+} from "../../../state/model/responses/nodes.ts";
+import { failuresText } from "../../../state/model/health.ts";
+import { jobsWord } from "../../../state/model/job-rules.ts";
+import type { NodeJobsResponse } from "../../../state/model/responses/jobs.ts";
+import { updatesText } from "../../../state/model/node-updates.ts";
+import { arrayText, rootLines } from "../../../state/model/storage-word.ts";
 import {
   type DiskReport,
   type Hardware,
@@ -24,8 +24,8 @@ import { act, type CommandText, define } from "../../define.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
 import type { Run, CliContext } from "../../run.ts";
-import { identityText } from "../../../model/node-identity.ts";
-import type { IdentityResponse } from "../../../model/responses/identities.ts";
+import { identityText } from "../../../state/model/node-identity.ts";
+import type { IdentityResponse } from "../../../state/model/responses/identities.ts";
 import { oneLine, settingLines } from "../../output/setting-lines.ts";
 import { renderFields, renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";

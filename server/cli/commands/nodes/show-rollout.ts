@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { formatTime } from "../../../../common/time.ts";
-import { AppError } from "../../../lib/errors.ts";
-import type { RolloutResponse } from "../../../model/responses/rollouts.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { RolloutResponse } from "../../../state/model/responses/rollouts.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { RouteRequest } from "../../../api/routes.ts";
-import type { WipeDisksResponse } from "../../../model/responses/jobs.ts";
+import type { RouteRequest } from "../../../admin/api/routes.ts";
+import type { WipeDisksResponse } from "../../../state/model/responses/jobs.ts";
 import { ask } from "../../prompt.ts";
 import { act, collect, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run, CliContext } from "../../run.ts";
-import { renameFields } from "../../../lib/rename-fields.ts";
+import { renameFields } from "../../../base/lib/rename-fields.ts";
 
 const text: CommandText = {
   summary: "wipe the disks of a node at its next boot",

@@ -1,8 +1,8 @@
 import { on } from "node:events";
 import { stripVTControlCharacters } from "node:util";
 import { type Command, Option } from "commander";
-import { type ConsoleStreams, splitAtEscape } from "../../../lab/console.ts";
-import { AppError } from "../../../lib/errors.ts";
+import { type ConsoleStreams, splitAtEscape } from "../../../testbed/lab/console.ts";
+import { AppError } from "../../../base/lib/errors.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { type CliContext, Run } from "../../run.ts";

@@ -1,8 +1,8 @@
 import pLimit from "p-limit";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { messageOf } from "../../../lib/errors.ts";
-import type { PowerChange } from "../../../model/power.ts";
-import type { PowerResponse, PowerResult } from "../../../model/responses/power.ts";
+import { messageOf } from "../../../base/lib/errors.ts";
+import type { PowerChange } from "../../../state/model/power.ts";
+import type { PowerResponse, PowerResult } from "../../../state/model/responses/power.ts";
 import { renderTable } from "../../output/table.ts";
 import type { Run } from "../../run.ts";
 

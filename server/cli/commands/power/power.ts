@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { limits } from "../../../lib/limits.ts";
-import { type PowerChange, powerChanges, startsMachine } from "../../../model/power.ts";
+import { limits } from "../../../base/lib/limits.ts";
+import { type PowerChange, powerChanges, startsMachine } from "../../../state/model/power.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";

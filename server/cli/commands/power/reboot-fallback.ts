@@ -1,4 +1,4 @@
-import type { ChangeResponse } from "../../../model/responses/changes.ts";
+import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
 import { askEach } from "./power-run.ts";

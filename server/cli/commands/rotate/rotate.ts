@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
-import { renameFields } from "../../../lib/rename-fields.ts";
-import type { RotationResponse } from "../../../model/responses/rotations.ts";
-import { type RotatedSecret, rotatedSecrets } from "../../../model/rotation.ts";
+import { renameFields } from "../../../base/lib/rename-fields.ts";
+import type { RotationResponse } from "../../../state/model/responses/rotations.ts";
+import { type RotatedSecret, rotatedSecrets } from "../../../state/model/rotation.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { followOnHead } from "../../follow.ts";

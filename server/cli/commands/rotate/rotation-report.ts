@@ -1,12 +1,12 @@
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { formatTime } from "../../../../common/time.ts";
-import { namesText } from "../../../model/names-text.ts";
+import { namesText } from "../../../state/model/names-text.ts";
 import type {
   NodesBehind,
   RotationResponse,
   RotationStartResponse,
-} from "../../../model/responses/rotations.ts";
-import { secretNames } from "../../../model/rotation.ts";
+} from "../../../state/model/responses/rotations.ts";
+import { secretNames } from "../../../state/model/rotation.ts";
 
 const isAwaited = ({ reason }: NodesBehind): boolean => reason === "pending" || reason === "reboot-needed";
 

@@ -1,6 +1,10 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
-import type { BackendResponse, BackendState, ServiceResponse } from "../../../model/responses/services.ts";
+import type {
+  BackendResponse,
+  BackendState,
+  ServiceResponse,
+} from "../../../state/model/responses/services.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";

@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import type { RouteRequest } from "../../../api/routes.ts";
-import { renameFields } from "../../../lib/rename-fields.ts";
-import type { ChangeResponse } from "../../../model/responses/changes.ts";
+import type { RouteRequest } from "../../../admin/api/routes.ts";
+import { renameFields } from "../../../base/lib/rename-fields.ts";
+import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
 import type { Run } from "../../run.ts";
 import { wholeNumber } from "../../define.ts";
 

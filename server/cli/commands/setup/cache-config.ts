@@ -1,14 +1,14 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { parseSize } from "../../../../common/sizes.ts";
-import type { Config } from "../../../config/config.ts";
-import { AppError } from "../../../lib/errors.ts";
+import type { Config } from "../../../state/config/config.ts";
+import { AppError } from "../../../base/lib/errors.ts";
 import {
   cacheName,
   cachesOf,
   defaultCacheDirectory,
   parseRackCache,
   type RackCache,
-} from "../../../model/rack-cache.ts";
+} from "../../../state/model/rack-cache.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
@@ -44,7 +44,7 @@ export function addCacheConfig(program: Command, context: CliContext): void {
     const config = run.config();
     const cache = chosenCache(config, wanted);
     const { directory = defaultCacheDirectory, maxSize: maxBytes = defaultMaxBytes } = run.options;
-    const { nginxConfig } = await import("../../../caches/nginx-config.ts");
+    const { nginxConfig } = await import("../../../netboot/caches/nginx-config.ts");
     const nginx = nginxConfig(config, cache, { directory, maxBytes });
     if (run.options.json === true) run.json({ cache: cacheName(cache), nginx });
     else run.terminal.out(nginx.trimEnd());

@@ -1,7 +1,7 @@
-import type { DhcpQuestion } from "../../../doctor/other-servers.ts";
-import { decode } from "../../../dhcp/decode.ts";
-import { encode } from "../../../dhcp/encode.ts";
-import { option } from "../../../dhcp/option-table.ts";
+import type { DhcpQuestion } from "../../../admin/doctor/other-servers.ts";
+import { decode } from "../../../netboot/dhcp/decode.ts";
+import { encode } from "../../../netboot/dhcp/encode.ts";
+import { option } from "../../../state/dhcp-options/option-table.ts";
 import {
   bootReply,
   bootRequest,
@@ -9,9 +9,9 @@ import {
   type DhcpPacket,
   ethernet,
   noAddress,
-} from "../../../dhcp/packet.ts";
-import { DecodeError } from "../../../lib/errors.ts";
-import type { Mac } from "../../../lib/mac.ts";
+} from "../../../netboot/dhcp/packet.ts";
+import { DecodeError } from "../../../base/lib/errors.ts";
+import type { Mac } from "../../../base/lib/mac.ts";
 
 /** A DISCOVER of this port, and how to read the offers to it. */
 export function dhcpQuestion(mac: Mac, xid: number): DhcpQuestion {

@@ -1,9 +1,9 @@
 import { randomInt } from "node:crypto";
 import { networkInterfaces } from "node:os";
-import { type DhcpSearch, otherDhcpServers } from "../../../doctor/other-servers.ts";
-import { AppError } from "../../../lib/errors.ts";
-import type { Ipv4 } from "../../../lib/ipv4.ts";
-import type { Mac } from "../../../lib/mac.ts";
+import { type DhcpSearch, otherDhcpServers } from "../../../admin/doctor/other-servers.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { Ipv4 } from "../../../base/lib/ipv4.ts";
+import type { Mac } from "../../../base/lib/mac.ts";
 import { dhcpQuestion } from "./dhcp-question.ts";
 
 const broadcast = "255.255.255.255" as Ipv4;

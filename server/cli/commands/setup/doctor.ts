@@ -1,33 +1,33 @@
 import type { Command } from "commander";
-import type { Config } from "../../../config/config.ts";
-import { readWitnessDirectory } from "../../../config/load.ts";
-import { accountChecks } from "../../../doctor/account-checks.ts";
-import { apiChecks } from "../../../doctor/api-checks.ts";
-import { architectureChecks } from "../../../doctor/architecture-checks.ts";
-import { cacheChecks } from "../../../doctor/cache-checks.ts";
-import { type Check, fail } from "../../../doctor/check.ts";
-import { secureBootFault } from "../../../boot/secure-boot.ts";
-import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
-import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
-import { heartbeatChecks } from "../../../doctor/heartbeat-check.ts";
-import { nfsLeaseWarnings } from "../../../doctor/nfs-checks.ts";
-import { recoveryWarnings } from "../../../doctor/recovery-checks.ts";
-import { healthWarnings } from "../../../doctor/health-checks.ts";
-import { identityChecks } from "../../../doctor/identity-checks.ts";
-import { machineChecks } from "../../../doctor/machine-checks.ts";
-import { failoverChecks, memberChecks } from "../../../doctor/pair-checks.ts";
-import { serverChecks } from "../../../doctor/server-checks.ts";
-import { timeZoneChecks } from "../../../doctor/time-zone-check.ts";
-import { tlsChecks } from "../../../doctor/tls-checks.ts";
-import { readMembership } from "../../../heads/membership.ts";
-import { AppError, formatError, orUndefined } from "../../../lib/errors.ts";
-import type { Ipv4 } from "../../../lib/ipv4.ts";
-import type { HeadsResponse } from "../../../model/responses/heads.ts";
-import type { IdentitySummary } from "../../../model/responses/identities.ts";
-import type { PlainNodeResponse } from "../../../model/responses/plain-nodes.ts";
-import { chooseBackend } from "../../../nfs/choice.ts";
-import { kernelListensOn } from "../../../nfs/kernel.ts";
-import { findServers, withSystemDirectories } from "../../../nfs/servers-found.ts";
+import type { Config } from "../../../state/config/config.ts";
+import { readWitnessDirectory } from "../../../state/config/load.ts";
+import { accountChecks } from "../../../admin/doctor/account-checks.ts";
+import { apiChecks } from "../../../admin/doctor/api-checks.ts";
+import { architectureChecks } from "../../../admin/doctor/architecture-checks.ts";
+import { cacheChecks } from "../../../admin/doctor/cache-checks.ts";
+import { type Check, fail } from "../../../admin/doctor/check.ts";
+import { secureBootFault } from "../../../netboot/boot/secure-boot.ts";
+import { readHeadFacts, readMachineFacts } from "../../../admin/doctor/facts.ts";
+import { type HeadFacts, headChecks } from "../../../admin/doctor/head-checks.ts";
+import { heartbeatChecks } from "../../../admin/doctor/heartbeat-check.ts";
+import { nfsLeaseWarnings } from "../../../admin/doctor/nfs-checks.ts";
+import { recoveryWarnings } from "../../../admin/doctor/recovery-checks.ts";
+import { healthWarnings } from "../../../admin/doctor/health-checks.ts";
+import { identityChecks } from "../../../admin/doctor/identity-checks.ts";
+import { machineChecks } from "../../../admin/doctor/machine-checks.ts";
+import { failoverChecks, memberChecks } from "../../../admin/doctor/pair-checks.ts";
+import { serverChecks } from "../../../admin/doctor/server-checks.ts";
+import { timeZoneChecks } from "../../../admin/doctor/time-zone-check.ts";
+import { tlsChecks } from "../../../admin/doctor/tls-checks.ts";
+import { readMembership } from "../../../standby/membership.ts";
+import { AppError, formatError, orUndefined } from "../../../base/lib/errors.ts";
+import type { Ipv4 } from "../../../base/lib/ipv4.ts";
+import type { HeadsResponse } from "../../../state/model/responses/heads.ts";
+import type { IdentitySummary } from "../../../state/model/responses/identities.ts";
+import type { PlainNodeResponse } from "../../../state/model/responses/plain-nodes.ts";
+import { chooseBackend } from "../../../netboot/nfs/choice.ts";
+import { kernelListensOn } from "../../../netboot/nfs/kernel.ts";
+import { findServers, withSystemDirectories } from "../../../netboot/nfs/servers-found.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { isOneOfTwo } from "../../head.ts";
 import { readFromHeads } from "../head/members.ts";
@@ -90,8 +90,8 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
   // A head that is not active has only its own address.
   const local =
     own === undefined || own.name === heads?.active ? config : { ...config, address: own.address as Ipv4 };
-  const { missingEmulationPackages } = await import("../../../image/emulation.ts");
-  const { missingCrossPackages } = await import("../../../system/cross-compiler.ts");
+  const { missingEmulationPackages } = await import("../../../nodes/image/emulation.ts");
+  const { missingCrossPackages } = await import("../../../state/host/cross-compiler.ts");
   const isRunning = "status" in store && (store.status.running || store.status.starting === true);
   // A running head would record the probe as a machine that tries to boot.
   const others =
@@ -142,7 +142,7 @@ async function nfsOf(config: Config, searchPath: string): Promise<HeadFacts["nfs
 
 /** Runs a program for findServers. A non-zero exit status is not an error. */
 async function runProgram({ file, args }: { file: string; args: readonly string[] }) {
-  const { execa } = await import("../../../os/execa.ts");
+  const { execa } = await import("../../../base/os/execa.ts");
   const { exitCode, all } = await execa(file, args, { reject: false, all: true, stdin: "ignore" });
   return { exitCode: exitCode ?? 127, output: all };
 }

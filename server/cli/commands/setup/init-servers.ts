@@ -1,5 +1,5 @@
-import type { Config } from "../../../config/config.ts";
-import { type ServerName, serverNames, reasonToStayOff } from "../../../doctor/server-obstacles.ts";
+import type { Config } from "../../../state/config/config.ts";
+import { type ServerName, serverNames, reasonToStayOff } from "../../../admin/doctor/server-obstacles.ts";
 
 export type ServerChoice = {
   switches: Record<ServerName, boolean>;

@@ -1,7 +1,7 @@
-import type { ConfigValues } from "../../../config/template.ts";
-import { AppError } from "../../../lib/errors.ts";
-import { parseIpv4, parseSubnet } from "../../../lib/ipv4.ts";
-import { authorizedKeyError, authorizedKeyLines } from "../../../lib/ssh-keys.ts";
+import type { ConfigValues } from "../../../state/config/template.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import { parseIpv4, parseSubnet } from "../../../base/lib/ipv4.ts";
+import { authorizedKeyError, authorizedKeyLines } from "../../../base/lib/ssh-keys.ts";
 import { poolOf, type Proposal } from "./proposal.ts";
 
 /** Flags of `provision init`, as commander names them. */

@@ -1,14 +1,14 @@
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import { checkExportedDirectories } from "../../../config/export-directory.ts";
-import { markInitialized, parseConfig } from "../../../config/load.ts";
-import { checkMachine, readMachineNetwork } from "../../../config/machine.ts";
-import { type ConfigValues, renderConfigFile } from "../../../config/template.ts";
-import type { Config } from "../../../config/config.ts";
-import { serverNames } from "../../../doctor/server-obstacles.ts";
-import { AppError, errorLocation } from "../../../lib/errors.ts";
-import { replaceFile } from "../../../os/files.ts";
+import { checkExportedDirectories } from "../../../state/config/export-directory.ts";
+import { markInitialized, parseConfig } from "../../../state/config/load.ts";
+import { checkMachine, readMachineNetwork } from "../../../state/config/machine.ts";
+import { type ConfigValues, renderConfigFile } from "../../../state/config/template.ts";
+import type { Config } from "../../../state/config/config.ts";
+import { serverNames } from "../../../admin/doctor/server-obstacles.ts";
+import { AppError, errorLocation } from "../../../base/lib/errors.ts";
+import { replaceFile } from "../../../base/os/files.ts";
 import { ask } from "../../prompt.ts";
 import { act, collectList, type CommandText, define, wholeNumber } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
@@ -271,7 +271,7 @@ async function write(
     chmodSync(config.sharedDirectory, 0o1777);
   mkdirSync(config.stateDirectory, { recursive: true, mode: 0o755 });
   // If a head is running or the database is lost, the previous configuration stays.
-  const { openCore } = await import("../../../head/core.ts");
+  const { openCore } = await import("../../../wiring/core.ts");
   const core = await openCore(config, { log: run.log(), purpose: "init" });
   await core.close();
   replaceFile(config.file, content);

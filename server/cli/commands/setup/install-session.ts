@@ -1,9 +1,9 @@
 import { realpathSync, statSync } from "node:fs";
 import { type Command, Option } from "commander";
-import { withSession } from "../../../install/changes.ts";
-import type { Action, Conflict, Session } from "../../../install/session.ts";
-import { SystemRoot } from "../../../install/system-root.ts";
-import { AppError, errnoOf, messageOf } from "../../../lib/errors.ts";
+import { withSession } from "../../../admin/install/changes.ts";
+import type { Action, Conflict, Session } from "../../../admin/install/session.ts";
+import { SystemRoot } from "../../../admin/install/system-root.ts";
+import { AppError, errnoOf, messageOf } from "../../../base/lib/errors.ts";
 import { usageError } from "../../output/problem.ts";
 import { ask } from "../../prompt.ts";
 import type { Run } from "../../run.ts";

@@ -1,4 +1,4 @@
-import type { MachineNetwork } from "../../../config/machine.ts";
+import type { MachineNetwork } from "../../../state/config/machine.ts";
 import {
   formatIpv4Range,
   type Ipv4,
@@ -9,7 +9,7 @@ import {
   parseIpv4,
   rangeContains,
   type Subnet,
-} from "../../../lib/ipv4.ts";
+} from "../../../base/lib/ipv4.ts";
 
 /** Network values derived from an interface's address, in the syntax of the configuration file. */
 export type Proposal = { interface: string; address: string; subnet: string; pool?: string };

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { readWitnessDirectory } from "../../../config/load.ts";
+import { readWitnessDirectory } from "../../../state/config/load.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
@@ -40,7 +40,7 @@ export function addServe(program: Command, context: CliContext): void {
       60,
     );
   act<{ proxy?: boolean; interfaceTimeout: number }>(command, text, "other", context, async (run) => {
-    const { serve } = await import("../../../main.ts");
+    const { serve } = await import("../../../wiring/main.ts");
     const isWitness = readWitnessDirectory(run.configFile()) !== undefined;
     return serve(isWitness ? run.configFile() : run.config().file, {
       proxy: run.options.proxy === true,

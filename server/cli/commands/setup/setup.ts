@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import { AppError } from "../../../lib/errors.ts";
-import { readRequirements, type Requirement } from "../../../system/requirements.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import { readRequirements, type Requirement } from "../../../state/host/requirements.ts";
 import {
   installDebianPackages,
   missingRequirements,
   readDistribution,
-} from "../../../system/system-packages.ts";
+} from "../../../state/host/system-packages.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { renderTable } from "../../output/table.ts";
 import type { CliContext, Run } from "../../run.ts";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
-import type { ComponentStatus, StatusResponse } from "../../../model/responses/head.ts";
+import type { ComponentStatus, StatusResponse } from "../../../state/model/responses/head.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
 import type { CliContext } from "../../run.ts";

@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError } from "commander";
-import type { Config } from "../../../config/config.ts";
-import { createImageCatalog } from "../../../image/versions.ts";
-import { parseMac } from "../../../lib/mac.ts";
-import { type WalkFirmware, walkFirmwares } from "../../../simulate/effects.ts";
-import type { SimulateContext, SimulateOptions } from "../../../simulate/simulate.ts";
-import type { WalkSpec } from "../../../simulate/spec.ts";
+import type { Config } from "../../../state/config/config.ts";
+import { createImageCatalog } from "../../../nodes/image/versions.ts";
+import { parseMac } from "../../../base/lib/mac.ts";
+import { type WalkFirmware, walkFirmwares } from "../../../testbed/simulate/effects.ts";
+import type { SimulateContext, SimulateOptions } from "../../../testbed/simulate/simulate.ts";
+import type { WalkSpec } from "../../../testbed/simulate/spec.ts";
 import { sandboxHead } from "../../sandbox-head.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
@@ -110,7 +110,7 @@ export function addSimulate(program: Command, context: CliContext): void {
     context.finishUnread();
     const config = configOf(run);
     const options = optionsOf(run.options, range);
-    const { simulate } = await import("../../../simulate/simulate.ts");
+    const { simulate } = await import("../../../testbed/simulate/simulate.ts");
     const display = createSimulationDisplay(run.terminal, run.options.json === true);
     const simulation = await simulate(options, contextOf(run, config, display));
     display.end();

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { foldNames } from "../../../../common/fold-names.ts";
-import type { SlurmStatusResponse } from "../../../model/responses/slurm.ts";
-import { describeOptions } from "../../../model/slurm.ts";
+import type { SlurmStatusResponse } from "../../../state/model/responses/slurm.ts";
+import { describeOptions } from "../../../state/model/slurm.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 

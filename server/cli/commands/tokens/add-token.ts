@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { formatTime } from "../../../../common/time.ts";
-import { renameFields } from "../../../lib/rename-fields.ts";
-import { type Role, roles } from "../../../model/access.ts";
+import { renameFields } from "../../../base/lib/rename-fields.ts";
+import { type Role, roles } from "../../../state/model/access.ts";
 import { act, type CommandText, define, seconds } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 

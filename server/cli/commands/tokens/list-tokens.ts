@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { formatAge } from "../../../../common/time.ts";
-import type { TokenResponse } from "../../../model/responses/tokens.ts";
+import type { TokenResponse } from "../../../state/model/responses/tokens.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 import type { CliContext } from "../../run.ts";

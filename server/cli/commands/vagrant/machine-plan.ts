@@ -1,14 +1,14 @@
 import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
-import { parseClusterYaml } from "../../../inventory/file/cluster-schema.ts";
-import { checkFaults, readCluster } from "../../../inventory/file/read-cluster.ts";
-import { maxMachines } from "../../../lab/addresses.ts";
-import type { Firmware } from "../../../lab/firmware.ts";
-import { hasVirtualization } from "../../../lab/kvm-probe.ts";
-import type { Accelerator } from "../../../lab/qemu.ts";
-import type { Description } from "../../../model/description.ts";
-import { headMemoryMiB, type VagrantMachines, vagrantMachines } from "../../../vagrant/machines.ts";
-import { withNodeCount } from "../../../vagrant/more-nodes.ts";
+import { parseClusterYaml } from "../../../state/inventory/file/cluster-schema.ts";
+import { checkFaults, readCluster } from "../../../state/inventory/file/read-cluster.ts";
+import { maxMachines } from "../../../testbed/lab/addresses.ts";
+import type { Firmware } from "../../../testbed/lab/firmware.ts";
+import { hasVirtualization } from "../../../testbed/lab/kvm-probe.ts";
+import type { Accelerator } from "../../../testbed/lab/qemu.ts";
+import type { Description } from "../../../state/model/description.ts";
+import { headMemoryMiB, type VagrantMachines, vagrantMachines } from "../../../testbed/vagrant/machines.ts";
+import { withNodeCount } from "../../../testbed/vagrant/more-nodes.ts";
 import { usageError } from "../../output/problem.ts";
 import { planClusterLab } from "../lab/lab-cluster.ts";
 

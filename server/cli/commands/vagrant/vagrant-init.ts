@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { AppError } from "../../../lib/errors.ts";
+import { AppError } from "../../../base/lib/errors.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
@@ -34,7 +34,7 @@ export function addVagrantInit(vagrant: Command, context: CliContext): void {
     .option("--directory <directory>", "directory of the project (default: the current directory)")
     .option("--force", "overwrite existing files");
   act<Options>(command, text, "changes", context, async (run, file: string | undefined) => {
-    const { projectFiles, writeProject } = await import("../../../vagrant/project.ts");
+    const { projectFiles, writeProject } = await import("../../../testbed/vagrant/project.ts");
     const { planMachines } = await import("./machine-plan.ts");
     const { directory = ".", force = false, dryRun = false } = run.options;
     const cluster = file === undefined ? undefined : { file, text: await readTextFile(file) };

@@ -1,12 +1,12 @@
 import { type Command, Option } from "commander";
 import { formatDiskSize } from "../../../../common/sizes.ts";
-import type { VagrantMachines } from "../../../vagrant/machines.ts";
+import type { VagrantMachines } from "../../../testbed/vagrant/machines.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
-import { firmwaresOf } from "../../../lab/firmware.ts";
+import { firmwaresOf } from "../../../testbed/lab/firmware.ts";
 import { addSizeFlags, firmwareList } from "../lab/hardware-flags.ts";
 import type { MachineFlags } from "./machine-plan.ts";
 

@@ -4,7 +4,7 @@ import { fc } from "../../../support/fast-check.ts";
 import type { LoadEntry } from "../../../../common/contract.ts";
 import { entryAgeMs, entryBytes, entryId } from "../../../../agent/gossip/entry.ts";
 import { compareVersions, LoadTable } from "../../../../agent/gossip/table.ts";
-import { randomFrom } from "../../../../server/simulate/random.ts";
+import { randomFrom } from "../../../../server/testbed/simulate/random.ts";
 import { someEntry, wireEntries } from "../../../support/gossip-entries.ts";
 
 const all = (): boolean => true;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { followHead } from "../../../../agent/membership/head-role.ts";
 import { Members } from "../../../../agent/membership/members.ts";
 import type { Membership } from "../../../../common/membership.ts";
-import { makeAuthority } from "../../../../server/trust/authority.ts";
+import { makeAuthority } from "../../../../server/nodes/trust/authority.ts";
 import { identity } from "../../../support/mesh-scene.ts";
 
 const membership: Membership = {

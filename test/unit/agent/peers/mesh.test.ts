@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { connect } from "node:tls";
 import type { Channel } from "../../../../agent/peers/channel.ts";
 import type { Mesh } from "../../../../agent/peers/mesh.ts";
-import { makeAuthority } from "../../../../server/trust/authority.ts";
+import { makeAuthority } from "../../../../server/nodes/trust/authority.ts";
 import { freePort, identity, loopbackMember, meshOf } from "../../../support/mesh-scene.ts";
 
 const authority = makeAuthority();

@@ -5,8 +5,8 @@ import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { test, type TestContext } from "node:test";
 import type { Channel } from "../../../../agent/peers/channel.ts";
 import { Link } from "../../../../agent/peers/link.ts";
-import type { Authority } from "../../../../server/model/trust.ts";
-import { makeAuthority, successorOf } from "../../../../server/trust/authority.ts";
+import type { Authority } from "../../../../server/state/model/trust.ts";
+import { makeAuthority, successorOf } from "../../../../server/nodes/trust/authority.ts";
 import { freePort, identity, loopbackMember, meshOf } from "../../../support/mesh-scene.ts";
 
 const old = makeAuthority();

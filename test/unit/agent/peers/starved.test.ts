@@ -6,7 +6,7 @@ import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises"
 import { connect as connectTls } from "node:tls";
 import { Duplex } from "node:stream";
 import { connectHead } from "../../../../agent/session/head-client.ts";
-import { makeAuthority } from "../../../../server/trust/authority.ts";
+import { makeAuthority } from "../../../../server/nodes/trust/authority.ts";
 import { freePort, loopbackMember, meshOf } from "../../../support/mesh-scene.ts";
 
 const authority = makeAuthority();

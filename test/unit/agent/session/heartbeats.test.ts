@@ -11,8 +11,8 @@ import { connectHeartbeats } from "../../../../agent/session/heartbeat-client.ts
 import { lostAfterMs, type NodeProblem, type NodeReport } from "../../../../common/contract.ts";
 import { encodeDatagram, type Heartbeat } from "../../../../common/heartbeat.ts";
 import { KeyedDigest } from "../../../../common/keyed-digest.ts";
-import type { Mac } from "../../../../server/lib/mac.ts";
-import { changedRules } from "../../../../server/model/job-rules.ts";
+import type { Mac } from "../../../../server/base/lib/mac.ts";
+import { changedRules } from "../../../../server/state/model/job-rules.ts";
 import { openBootRack } from "../../../support/boot-rack.ts";
 import { idleMachine, runSimulatedAgent } from "../../../support/simulated-agent.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { StorageConfig } from "../../../../common/contract.ts";
-import { storageReportSchema } from "../../../../server/model/node-reports.ts";
+import { storageReportSchema } from "../../../../server/state/model/node-reports.ts";
 import { statusOf } from "../../../../agent/storage/report.ts";
 import { runStorage } from "../../../../agent/storage/runner.ts";
 import type { Step } from "../../../../agent/storage/steps.ts";

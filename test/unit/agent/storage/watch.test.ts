@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { storageReportSchema } from "../../../../server/model/node-reports.ts";
+import { storageReportSchema } from "../../../../server/state/model/node-reports.ts";
 import { runWanted, unfinishedReport } from "../../../../agent/storage/watch.ts";
 
 const seen = { left: "sda:1", now: "sda:1", elapsedMs: 0 };

@@ -3,7 +3,7 @@ import { lchownSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync
 import { join } from "node:path";
 import { test } from "node:test";
 import { accountsFile } from "../../../../common/accounts.ts";
-import type { Contribution } from "../../../../server/nodeconfig/file-sources.ts";
+import type { Contribution } from "../../../../server/nodes/overlay/files/file-sources.ts";
 import { imageFiles, writeTree } from "../../../support/node-root.ts";
 import { until } from "../../../support/until.ts";
 import { updateScene } from "./scene.ts";

@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { downloadUpdate, newTlsState } from "../../../../agent/updates/download.ts";
 import { updatesProtocol } from "../../../../common/updates.ts";
-import type { ClusterNode } from "../../../../server/model/node.ts";
-import { makeAuthority } from "../../../../server/trust/authority.ts";
+import type { ClusterNode } from "../../../../server/state/model/node.ts";
+import { makeAuthority } from "../../../../server/nodes/trust/authority.ts";
 import { updateScene } from "./scene.ts";
 
 const nothing = { have: [] };

@@ -1,0 +1,180 @@
+import { inTextNotation } from "../../state/inventory/per-node.ts";
+import { ErrorList, type Report } from "../../state/inventory/validate/report.ts";
+import { AppError, type ValidationError } from "../../base/lib/errors.ts";
+import type { AddNodesRequest, GroupRequest, UpdateNodesRequest } from "../../state/model/change-requests.ts";
+import type { ChangeResponse, ChangeResult } from "../../state/model/responses/changes.ts";
+import { inventoryReason, rejection, summarizeErrors } from "../../state/model/inventory-errors.ts";
+import { pathText } from "../../state/model/settings/path.ts";
+import {
+  type AddNodesText,
+  type GroupText,
+  parseAddNodes,
+  parseGroup,
+  parseUpdateNodes,
+  type UpdateNodesText,
+} from "../../state/inventory/request-text.ts";
+
+// Converts the flags of the node and group commands to requests, and the errors of those requests back to flags. The
+// unversioned routes, whose requests and errors are in terms of flags, import this file too.
+
+/** Calls a use case, directly or through the API. */
+type Send<Request> = (request: Request) => Promise<ChangeResult>;
+
+export function addNodesFromFlags(flags: AddNodesText, send: Send<AddNodesRequest>): Promise<ChangeResponse> {
+  return submit((report) => parseAddNodes(flags, report), send, rejection.addNodes(flags.range));
+}
+
+export function updateNodesFromFlags(
+  flags: UpdateNodesText,
+  send: Send<UpdateNodesRequest>,
+): Promise<ChangeResponse> {
+  return submit((report) => parseUpdateNodes(flags, report), send, rejection.updateNodes(flags.range));
+}
+
+export function saveGroupFromFlags(flags: GroupText, send: Send<GroupRequest>): Promise<ChangeResponse> {
+  return submit((report) => parseGroup(flags, report), send, rejection.group(flags.name));
+}
+
+/** Converts the outcome of a node or group use case to the response and errors that the commands print. */
+export async function flagResponse(result: Promise<ChangeResult>): Promise<ChangeResponse> {
+  const { dryRun, changed, unchanged, failed, lines } = await mapErrors(result, flagErrors);
+  return {
+    dryRun,
+    changed,
+    unchanged,
+    failed: failed.map(({ name, ...failure }) => ({ name, message: flagMessage(failure) })),
+    lines,
+  };
+}
+
+/** Converts the errors of a plan, an apply or a rollback. Those of a cluster file already have their position in the file. */
+export function withFlagWording<T>(result: Promise<T>): Promise<T> {
+  return mapErrors(result, (errors) =>
+    errors.map((error) => {
+      const [kind, name = "", ...field] = error.path;
+      const isOwned =
+        error.source === undefined && (kind === "node" || kind === "group" || kind === "service");
+      const path = isOwned ? [kind === "node" ? name : `${kind} ${name}`, ...field] : error.path;
+      return { ...error, path, message: flagMessage(error) };
+    }),
+  );
+}
+
+/** Converts errors in stored nodes and groups for display. */
+export function storedErrors(errors: readonly ValidationError[]): ValidationError[] {
+  return summarizeErrors(errors).map((error) => ({ path: error.path, message: flagMessage(error) }));
+}
+
+function submit<Request extends { dryRun?: boolean }>(
+  parse: (report: Report) => Request,
+  send: Send<Request>,
+  rejected: string,
+): Promise<ChangeResponse> {
+  const syntax = new ErrorList();
+  const request = parse(syntax.report);
+  const errors = syntax.list();
+  return flagResponse(
+    errors.length === 0 ? send(request) : rejectWithAll(errors, send({ ...request, dryRun: true }), rejected),
+  );
+}
+
+/** Throws the syntax errors together with the errors that a dry run finds in the rest of the request. */
+async function rejectWithAll(
+  syntax: readonly ValidationError[],
+  dryRun: Promise<unknown>,
+  rejected: string,
+): Promise<never> {
+  const found = await dryRun.then(
+    () => [],
+    (error: unknown) => {
+      if (error instanceof AppError && error.reason?.code === "invalid-values") return error.faults;
+      // An incomplete request may lack what the templates need.
+      if (error instanceof AppError && error.reason?.code === "template-errors") return [];
+      throw error;
+    },
+  );
+  const unparsed = new Set(syntax.map(({ path }) => path.join()));
+  const faults = [...syntax, ...found.filter(({ path }) => !unparsed.has(path.join()))];
+  throw new AppError("invalid", rejected, { faults });
+}
+
+async function mapErrors<T>(
+  result: Promise<T>,
+  convert: (errors: readonly ValidationError[]) => ValidationError[],
+): Promise<T> {
+  try {
+    return await result;
+  } catch (error) {
+    if (!(error instanceof AppError)) throw error;
+    const hint = flagHint(error);
+    const faults = convert(error.faults);
+    throw new AppError(error.code, error.message, {
+      faults,
+      reason: error.reason,
+      ...(hint === undefined ? {} : { hint }),
+      cause: error,
+    });
+  }
+}
+
+/** The flag for each field of a request, in the order in which errors are listed. */
+export const flagNames: ReadonlyMap<string, string> = new Map([
+  ["macs", "--mac"],
+  ["addMacs", "--add-mac"],
+  ["fromDiscovered", "--from-discovered"],
+  ["ip", "--ip"],
+  ["uuid", "--uuid"],
+  ["relayPort", "--relay-port"],
+  ["clientIds", "--client-id"],
+  ["options", "--option"],
+  ["image", "--image"],
+  ["loader", "--loader"],
+  ["groups", "--group"],
+  ["kernelArguments", "--kernel-argument"],
+  ["unset", "--unset"],
+  ["settings", "--setting"],
+  ["rename", "--rename"],
+]);
+
+const fieldOrder = [...flagNames.keys()];
+
+/** Replaces field paths with flags. Invalid values come first, then conflicts with other nodes, then errors in effective settings. */
+function flagErrors(errors: readonly ValidationError[]): ValidationError[] {
+  const ranked = errors.map(flagError).toSorted((one, other) => one.rank - other.rank);
+  return storedErrors(ranked.map(({ error }) => error));
+}
+
+function flagError(error: ValidationError): { error: ValidationError; rank: number } {
+  const [kind, name, ...inNode] = error.path;
+  const [field = "", ...rest] = kind === "node" ? inNode : error.path;
+  const flag = kind === "node" && field === "settings" ? undefined : flagNames.get(field);
+  const last = fieldOrder.length;
+  if (flag === undefined) return { error, rank: last };
+  const place = field === "settings" && rest.length > 0 ? `${flag} ${pathText(rest)}` : flag;
+  const reason = kind === "node" ? inventoryReason(error) : undefined;
+  // The flag does not identify the node, so the message of a conflict has to.
+  if (reason?.code === "already-used" || reason?.code === "listed-twice") {
+    const conflict =
+      reason.code === "already-used" ? `is already used by ${reason.owner}` : "is listed twice";
+    return { error: { path: [place], message: `${reason.value} of ${name} ${conflict}` }, rank: last };
+  }
+  return { error: { path: [place], message: inTextNotation(error) }, rank: fieldOrder.indexOf(field) };
+}
+
+/** Names the flag in advice that the use cases give in general terms. */
+function flagMessage(error: Pick<ValidationError, "message" | "reason">): string {
+  const reason = inventoryReason(error);
+  if (reason?.code === "node-is-up") return "is up: shut it down first, or use --force";
+  if (reason?.code !== "foreign-mac") return error.message;
+  const affected = reason.affected === undefined ? "" : ` (${reason.affected})`;
+  return `${reason.mac} is not one of the node's MAC addresses; add it with --add-mac${affected}`;
+}
+
+function flagHint(error: AppError): string | undefined {
+  const reason = inventoryReason(error);
+  if (reason?.code === "node-is-up") return "shut them down first, or use --force";
+  if (reason?.code === "nothing-to-set") return "provision set-node --help";
+  if (reason?.code === "group-has-members") return `provision set-node @${reason.group} --group …`;
+  if (reason?.code === "group-has-children") return `provision set-group ${reason.child} --group …`;
+  return error.hint;
+}

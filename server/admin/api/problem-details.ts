@@ -1,0 +1,23 @@
+import { STATUS_CODES } from "node:http";
+import type { Response } from "express";
+import { type AppError, httpStatusOf, limitErrors } from "../../base/lib/errors.ts";
+import type { ProblemDetails } from "../../state/model/responses/problems.ts";
+
+export const problemContentType = "application/problem+json";
+
+/** Sends an error of the versioned API as problem details (RFC 9457). */
+export function sendProblemDetails(response: Response, error: AppError): void {
+  const { code, message, hint, faults } = error;
+  const status = httpStatusOf[code];
+  const problem: ProblemDetails = {
+    type: "about:blank",
+    title: STATUS_CODES[status] ?? "",
+    status,
+    detail: message,
+    code,
+    ...(hint === undefined ? {} : { hint }),
+    ...(error.reason === undefined ? {} : { reason: error.reason }),
+    errors: limitErrors(faults),
+  };
+  response.type(problemContentType).json(problem);
+}

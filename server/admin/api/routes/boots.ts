@@ -1,0 +1,49 @@
+import { z } from "zod";
+import { beforeFilter, rangeFilterSchema } from "../request-schemas.ts";
+import { defaultPageItems, eventRoute, jsonRoute, pageLimit, pageRoute, type RouteTable } from "../route.ts";
+import { whySchema } from "../../../state/model/responses/boots.ts";
+import { eventSchema } from "../../../state/model/responses/events.ts";
+import { discoveredMachineSchema, leaseSchema } from "../../../state/model/responses/leases.ts";
+import { withoutQuotations } from "../../use-cases/redaction.ts";
+import { cursorPage, cursorPageSchema } from "../cursor-page.ts";
+
+export const bootRoutes = {
+  "GET /api/v1/leases": pageRoute({
+    summary: "List DHCP leases",
+    role: "viewer",
+    item: leaseSchema,
+    items: (_, { leases }) => leases.list(),
+  }),
+  "GET /api/v1/discovered": pageRoute({
+    summary: "List machines that tried to boot and are not in the inventory",
+    role: "viewer",
+    item: discoveredMachineSchema,
+    items: (_, { discovery }) => discovery.list(),
+  }),
+  "GET /api/v1/events": jsonRoute({
+    summary: "List boot events, newest first",
+    role: "viewer",
+    request: rangeFilterSchema.extend({ limit: pageLimit, before: beforeFilter }),
+    response: cursorPageSchema(eventSchema),
+    handler: async ({ limit = defaultPageItems, range, before }, { events }) => {
+      const found = await events.recent(limit + 1, range, before);
+      return cursorPage(found.toReversed(), limit, ({ sequence }) => sequence);
+    },
+  }),
+  "GET /api/v1/events/stream": eventRoute({
+    summary: "Follow boot events",
+    role: "viewer",
+    request: rangeFilterSchema,
+    response: eventSchema,
+    handler: ({ range }, { events }) => events.feed(range),
+    replay: ({ range }, { events }, afterSequence) => events.after(afterSequence, range),
+  }),
+  "GET /api/v1/why/:subject": jsonRoute({
+    summary: "Explain where the boot of a node or machine stands",
+    role: "viewer",
+    request: z.strictObject({ subject: z.string().describe("A node name or a MAC address.") }),
+    response: whySchema,
+    handler: async ({ subject }, { diagnose, caller }) =>
+      withoutQuotations(await diagnose.why(subject), caller),
+  }),
+} satisfies RouteTable;

@@ -1,0 +1,76 @@
+import { z } from "zod";
+import { clusterFile } from "../../use-cases/cluster.ts";
+import { beforeFilter } from "../request-schemas.ts";
+import {
+  actionReportSchema,
+  applySchema,
+  planRequestSchema,
+  rollbackSchema,
+} from "../../../state/model/requests.ts";
+import { defaultPageItems, jsonRoute, pageLimit, type RouteTable } from "../route.ts";
+import {
+  actionSchema,
+  clusterSchema,
+  historyEntrySchema,
+  planSchema,
+} from "../../../state/model/responses/changes.ts";
+import { cursorPage, cursorPageSchema } from "../cursor-page.ts";
+
+export const clusterRoutes = {
+  "GET /api/v1/cluster": jsonRoute({
+    summary: "Export the inventory as a cluster file",
+    role: "admin",
+    request: z.strictObject({
+      secrets: z.boolean().exactOptional().describe("Include secret values, machine IDs and SSH host keys."),
+    }),
+    response: clusterSchema,
+    handler: async ({ secrets = false }, { cluster }) => ({ text: await cluster.export({ secrets }) }),
+  }),
+  "POST /api/v1/cluster/plan": jsonRoute({
+    summary: "Show what applying a cluster file would change",
+    // A plan shows whether a guessed secret equals the stored one.
+    role: "admin",
+    request: planRequestSchema,
+    response: planSchema,
+    handler: (request, { cluster }) => cluster.plan(clusterFile(request)),
+  }),
+  "POST /api/v1/cluster/apply": jsonRoute({
+    summary: "Apply a cluster file",
+    role: "admin",
+    request: applySchema,
+    response: planSchema,
+    handler: ({ text, file, merge = false, ...options }, { cluster, author }) =>
+      cluster.apply(clusterFile({ text, file, merge }), options, author),
+  }),
+  "POST /api/v1/cluster/rollback": jsonRoute({
+    summary: "Restore the inventory to its state after an earlier change",
+    role: "admin",
+    request: rollbackSchema,
+    response: planSchema,
+    handler: (request, { cluster, author }) => cluster.rollback(request, author),
+  }),
+  "GET /api/v1/history": jsonRoute({
+    summary: "List changes to the inventory and who made them, newest first",
+    role: "viewer",
+    request: z.strictObject({ limit: pageLimit, before: beforeFilter }),
+    response: cursorPageSchema(historyEntrySchema),
+    handler: async ({ limit = defaultPageItems, before }, { cluster, caller }) =>
+      cursorPage(await cluster.history(limit + 1, { before, caller }), limit, ({ number }) => number),
+  }),
+  "GET /api/v1/history/actions": jsonRoute({
+    summary: "List actions on nodes and images and who requested them, newest first",
+    role: "viewer",
+    request: z.strictObject({ limit: pageLimit, before: beforeFilter }),
+    response: cursorPageSchema(actionSchema),
+    handler: async ({ limit = defaultPageItems, before }, { actions }) =>
+      cursorPage(await actions.list(limit + 1, before), limit, ({ sequence }) => sequence),
+  }),
+  "POST /api/v1/history/actions": jsonRoute({
+    summary: "Record an action that a command has run on the head by itself, such as an image build",
+    role: "admin",
+    localOnly: true,
+    request: actionReportSchema,
+    response: z.strictObject({}),
+    handler: (report, { actions, author }) => actions.record(report, author).then(() => ({})),
+  }),
+} satisfies RouteTable;

@@ -1,0 +1,69 @@
+import { z } from "zod";
+import { powerRequestSchema } from "../../../state/model/requests.ts";
+import { consoleOutputSchema, powerSchema } from "../../../state/model/responses/power.ts";
+import { nameSchema } from "../request-schemas.ts";
+import { jsonRoute, type RouteTable } from "../route.ts";
+
+const { range } = powerRequestSchema.shape;
+const position = z.int().min(0);
+
+export const powerRoutes = {
+  "GET /api/v1/power": jsonRoute({
+    summary: "Ask the BMCs of nodes for their power state",
+    role: "viewer",
+    request: z.strictObject({ range }),
+    response: powerSchema,
+    handler: (request, { power, signal }) => power.status(request.range, { signal }),
+  }),
+  "POST /api/v1/power": jsonRoute({
+    summary: "Power nodes on or off, power-cycle them, shut them down or reset them",
+    role: "operator",
+    slow: true,
+    request: powerRequestSchema,
+    response: powerSchema,
+    handler: (request, { actions, author, signal }) => actions.changePower(request, author, signal),
+  }),
+  "POST /api/v1/power/certificates": jsonRoute({
+    summary: "Accept the current certificates of the nodes' Redfish services, and return the power states",
+    role: "admin",
+    request: z.strictObject({ range }),
+    response: powerSchema,
+    handler: (request, { power, signal }) => power.status(request.range, { acceptCertificate: true, signal }),
+  }),
+  // A console can have a root shell, and shows what was typed into it.
+  "POST /api/v1/nodes/:name/console": jsonRoute({
+    summary: "Connect to a node's serial console",
+    role: "admin",
+    request: nameSchema.extend({
+      force: z.boolean().exactOptional().describe("Disconnects another client of the BMC's console."),
+    }),
+    response: z.strictObject({ next: position.describe("The value of `after` for the first read.") }),
+    handler: ({ name, force = false }, { consoles }) => consoles.open(name, force),
+  }),
+  "GET /api/v1/nodes/:name/console": jsonRoute({
+    summary: "Read from an open console, waiting up to 10 seconds for output",
+    role: "admin",
+    interactive: true,
+    request: nameSchema.extend({ after: position }),
+    response: consoleOutputSchema,
+    handler: ({ name, after }, { consoles, signal }) => consoles.read(name, after, signal),
+  }),
+  "POST /api/v1/nodes/:name/console/input": jsonRoute({
+    summary: "Type into an open console",
+    role: "admin",
+    interactive: true,
+    request: nameSchema.extend({ data: z.base64().max(128 * 1024) }),
+    response: z.strictObject({}),
+    handler: ({ name, data }, { consoles }) => {
+      consoles.write(name, Buffer.from(data, "base64"));
+      return {};
+    },
+  }),
+  "GET /api/v1/nodes/:name/console/log": jsonRoute({
+    summary: "Get the recorded output of a node's console",
+    role: "admin",
+    request: nameSchema,
+    response: z.strictObject({ text: z.string() }),
+    handler: ({ name }, { consoles }) => ({ text: consoles.log(name).toString() }),
+  }),
+} satisfies RouteTable;

@@ -1,0 +1,167 @@
+import express, { type Express, type Request, type RequestHandler, type Response, Router } from "express";
+import { withoutIdleLimit } from "../../netboot/http/idle-limit.ts";
+import { errorHandler, problemHandler } from "../../netboot/http/problem.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import { pacer } from "../../base/lib/steps.ts";
+import { type Caller, requireRole } from "../../state/model/access.ts";
+import type { UseCases } from "../use-cases/use-cases.ts";
+import { localCaller, printableHeader } from "./authentication.ts";
+import { lastEventId, streamEvents } from "./event-stream.ts";
+import { readJsonBody } from "./json-body.ts";
+import { sendJson } from "./list-stream.ts";
+import { openApiDocument } from "./openapi.ts";
+import { sendProblemDetails } from "./problem-details.ts";
+import { requestFields } from "./request-fields.ts";
+import { apiPrefix, type Method, type ParsedRouteKey, parseRouteKey } from "./route-key.ts";
+import type { AdapterRoute, AdapterRoutes, RouteContext } from "./route.ts";
+import { routes } from "./routes.ts";
+
+/** How requests reach the API, and how their callers are identified. */
+export type Transport =
+  | { kind: "socket" }
+  | {
+      kind: "tcp";
+      /** Runs first for every request, also for unknown paths. */
+      guard: RequestHandler;
+      /** Applies the caller's rate limit. */
+      throttle: RequestHandler;
+      /** @throws AppError("unauthenticated") */
+      identify: (request: Request) => Caller;
+    };
+
+type ApiDeps = { useCases: UseCases; log: Log; transport: Transport; openApi: RouteContext["openApi"] };
+
+/**
+ * Creates the express application for the route table and the routes of `adapter`. Without a transport it trusts every
+ * caller, as suits the local socket.
+ */
+export function createApi(
+  useCases: UseCases,
+  log: Log,
+  adapter: AdapterRoutes = {},
+  transport: Transport = { kind: "socket" },
+): Express {
+  let document: Record<string, unknown> | undefined;
+  const app = express();
+  app.disable("x-powered-by");
+  if (transport.kind === "tcp") app.use(transport.guard);
+  const deps = { useCases, log, transport, openApi: () => (document ??= openApiDocument(routes)) };
+  app.use(createRouter(deps, { ...routes, ...adapter }));
+  app.use((request) => {
+    throw new AppError("not-found", `there is no ${request.method} ${request.path}`, {
+      reason: { code: "unknown-route" },
+    });
+  });
+  app.use([apiPrefix, "/metrics"], errorHandler(log, sendProblemDetails));
+  app.use(problemHandler(log));
+  return app;
+}
+
+function createRouter(deps: ApiDeps, table: AdapterRoutes): Router {
+  const { transport } = deps;
+  // Strict, so that an empty name in `/nodes/NAME` cannot address the whole collection.
+  const [router, versioned] = [Router(), Router({ strict: true })];
+  for (const [text, route] of Object.entries(table)) {
+    const key = parseRouteKey(text);
+    const method = key.method.toLowerCase() as Lowercase<Method>;
+    const before = transport.kind === "tcp" && route.interactive !== true ? [transport.throttle] : [];
+    (key.isVersioned ? versioned : router)[method](key.path, ...before, async (request, response) => {
+      await handle(deps, key, route, request, response);
+    });
+  }
+  return router.use(versioned);
+}
+
+async function handle(
+  { useCases, log, transport, openApi }: ApiDeps,
+  key: ParsedRouteKey,
+  route: AdapterRoute,
+  request: Request,
+  response: Response,
+): Promise<void> {
+  const closed = new AbortController();
+  response.once("close", () => closed.abort());
+  const caller = transport.kind === "socket" ? await localCaller(request) : transport.identify(request);
+  if (key.method !== "GET" && route.interactive !== true) logWhenDone(log, caller, request, response);
+  requireRole(caller, route.role, `${key.method} ${key.path}`);
+  if (route.localOnly === true && transport.kind !== "socket")
+    throw new AppError("forbidden", `${key.method} ${key.path} is available only on the head's local socket`);
+  await readJsonBody(request, response);
+  // The body can arrive long after the headers.
+  if (transport.kind === "tcp") transport.identify(request);
+  const fields = key.isVersioned ? requestFields(key, request, route.request) : route.readFields?.(request);
+  const command = printableHeader(request, "x-provision-command") ?? (key.isVersioned ? "api" : "unknown");
+  const { promise: ended, reject: end } = Promise.withResolvers<never>();
+  if (transport.kind === "tcp" && route.mayEndCaller !== true && !closed.signal.aborted) {
+    const unsubscribe = useCases.tokens.onEnd(() => {
+      try {
+        transport.identify(request);
+      } catch (error) {
+        end(error);
+        closed.abort();
+        if (response.headersSent && !response.writableEnded) response.destroy();
+      }
+    });
+    response.once("close", unsubscribe);
+    ended.catch(() => undefined);
+  }
+  const context = {
+    ...useCases,
+    caller,
+    author: { user: caller.name, command },
+    signal: closed.signal,
+    openApi,
+  };
+
+  const whileAllowed = <Value>(work: Value | Promise<Value>): Promise<Value> => Promise.race([ended, work]);
+
+  switch (route.kind) {
+    case "json": {
+      const pause = pacer();
+      const run = () => route.handler(fields, context);
+      const value = await whileAllowed(route.slow === true ? withoutIdleLimit(response, run) : run());
+      await whileAllowed(pause());
+      // A token can expire up to a second before the head announces it.
+      if (transport.kind === "tcp" && route.mayEndCaller !== true) transport.identify(request);
+      return sendJson(response, value);
+    }
+    case "text": {
+      const text = await whileAllowed(route.handler(fields, context));
+      return void response.setHeader("content-type", route.contentType).end(text);
+    }
+    case "events": {
+      const after = route.replay === undefined ? undefined : lastEventId(request);
+      return streamEvents(response, {
+        feed: await whileAllowed(route.handler(fields, context)),
+        missed: after === undefined ? undefined : route.replay?.(fields, context, after),
+        isAllowed: () => isStillAuthenticated(transport, request),
+      });
+    }
+  }
+}
+
+/** Logs a request that can change something, whether or not it succeeds. */
+function logWhenDone(log: Log, caller: Caller, request: Request, response: Response): void {
+  const facts = {
+    caller: caller.name,
+    address: request.ip,
+    method: request.method,
+    url: request.originalUrl,
+  };
+  response.once("close", () =>
+    log.info(
+      { ...facts, status: response.headersSent ? response.statusCode : "disconnected" },
+      "API request",
+    ),
+  );
+}
+
+function isStillAuthenticated(transport: Transport, request: Request): boolean {
+  try {
+    if (transport.kind === "tcp") transport.identify(request);
+    return true;
+  } catch {
+    return false;
+  }
+}

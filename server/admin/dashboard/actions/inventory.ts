@@ -1,0 +1,216 @@
+import {
+  type GroupText,
+  parseAddNodes,
+  parseGroup,
+  parseUpdateNodes,
+} from "../../../state/inventory/request-text.ts";
+import { linesKept } from "../../../state/inventory/change.ts";
+import { linesOf } from "../../../state/inventory/plan-response.ts";
+import { ErrorList, type Report } from "../../../state/inventory/validate/report.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import { namesText } from "../../../state/model/names-text.ts";
+import type { UseCases } from "../../use-cases/use-cases.ts";
+import { countText, type Values } from "../text.ts";
+import type { Action, Field } from "./action.ts";
+
+const groups: Field = {
+  name: "groups",
+  label: "Groups",
+  help: "Separate groups with commas. The first group that sets a value wins.",
+  choices: async ({ queries }) => queries.groups().map(({ name }) => name),
+};
+
+const image: Field = {
+  name: "image",
+  label: "Image",
+  help: "NAME, NAME:TAG or NAME@VERSION. Without one, the image is inherited.",
+  choices: async ({ images }) => [
+    ...new Set(
+      images
+        .list()
+        .flatMap(({ name, version, tags }) => [
+          ...tags.map((tag) => (tag === "current" ? name : `${name}:${tag}`)),
+          `${name}@${version}`,
+        ]),
+    ),
+  ],
+};
+
+const editFields: readonly Field[] = [
+  groups,
+  image,
+  { name: "kernelArguments", label: "Kernel arguments", help: "One per line.", lines: true },
+  {
+    name: "settings",
+    label: "Settings to set",
+    help: "One PATH=VALUE per line. Other settings are kept.",
+    example: "root=ram",
+    lines: true,
+  },
+  { name: "unset", label: "Settings to remove", help: "One PATH per line.", lines: true },
+];
+
+function split(text: string, separator: string): string[] {
+  return text.split(separator).flatMap((item) => item.trim() || []);
+}
+
+/** Returns the fields that the user has changed, in the text form that the commands use. */
+function edits(values: Values): Omit<GroupText, "name"> {
+  const isChanged = (name: string): boolean => values(name) !== values(`was.${name}`);
+  const lines = (name: string): object => (isChanged(name) ? { [name]: split(values(name), "\n") } : {});
+  return {
+    ...(isChanged("groups") ? { groups: split(values("groups"), ",") } : {}),
+    ...(isChanged("image") ? { image: values("image") } : {}),
+    ...lines("kernelArguments"),
+    ...lines("settings"),
+    ...lines("unset"),
+  };
+}
+
+/** @throws AppError("invalid") if the user has changed no field */
+function requiredEdits(values: Values): Omit<GroupText, "name"> {
+  const changed = edits(values);
+  if (Object.keys(changed).length === 0) throw new AppError("invalid", "no field was changed");
+  return changed;
+}
+
+function parsed<Request>(parse: (report: Report) => Request): Request {
+  const errors = new ErrorList();
+  const request = parse(errors.report);
+  errors.throwIfAny("the form has errors");
+  return request;
+}
+
+type Editable = { groups?: readonly string[]; image?: string; kernelArguments: readonly string[] };
+
+function textsOf(item: Editable | undefined): Record<string, string> {
+  return {
+    groups: item?.groups?.join(", ") ?? "",
+    image: item?.image ?? "",
+    kernelArguments: item?.kernelArguments.join("\n") ?? "",
+  };
+}
+
+/** The form of several nodes starts empty, and an empty field keeps each node's value. */
+async function currentOfNodes(values: Values, { queries }: UseCases): Promise<Record<string, string>> {
+  const nodes = queries.nodes(values("range"));
+  return textsOf(nodes.length === 1 ? (await nodes.slice(0, 1))[0] : undefined);
+}
+
+const address = (values: Values): { ip?: string } => (values("ip") === "" ? {} : { ip: values("ip") });
+
+const ip: Field = {
+  name: "ip",
+  label: "IP address",
+  help: "Default: the lowest free address outside the pool.",
+};
+
+const bootNote =
+  "A running node needs a reboot to apply a new image, kernel arguments, network or disk settings.";
+
+export const inventoryActions: Readonly<Record<string, Action>> = {
+  adopt: {
+    route: "POST /api/v1/nodes",
+    verb: "Adopt",
+    subject: "mac",
+    isPlannedInline: true,
+    fields: [{ name: "name", label: "Node name", example: "n001" }, ip, groups, image],
+    run: (values, { useCases, author, dryRun }) => {
+      const flags = { range: values("name"), fromDiscovered: [values("mac")], ...address(values) };
+      const request = parsed((report) => parseAddNodes({ ...flags, ...edits(values), dryRun }, report));
+      return useCases.nodes.add(request, author);
+    },
+  },
+  "add-node": {
+    route: "POST /api/v1/nodes",
+    verb: "Add",
+    subject: "",
+    title: () => "Add nodes",
+    fields: [
+      { name: "names", label: "Names", help: "One name or a range.", example: "n[001-016]" },
+      {
+        name: "macs",
+        label: "MAC address",
+        help: "For a range, end the first address with + to count up.",
+        example: "52:54:00:00:00:01+",
+      },
+      ip,
+      groups,
+      image,
+    ],
+    run: (values, { useCases, author, dryRun }) => {
+      const macs = values("macs") === "" ? {} : { macs: [values("macs")] };
+      const flags = { range: values("names"), ...macs, ...address(values), ...edits(values), dryRun };
+      return useCases.nodes.add(
+        parsed((report) => parseAddNodes(flags, report)),
+        author,
+      );
+    },
+  },
+  "set-node": {
+    route: "PATCH /api/v1/nodes",
+    verb: "Save",
+    subject: "range",
+    title: (values) => `Edit ${values("range")}`,
+    fields: editFields,
+    current: currentOfNodes,
+    run: async (values, { useCases, author, dryRun }) => {
+      const flags = { range: values("range"), ...requiredEdits(values), dryRun };
+      const request = parsed((report) => parseUpdateNodes(flags, report));
+      return { ...(await useCases.nodes.update(request, author)), notes: [bootNote] };
+    },
+  },
+  "set-group": {
+    route: "PATCH /api/v1/groups/:name",
+    verb: "Save",
+    subject: "group",
+    title: (values) => `Edit group ${values("group")}`,
+    fields: editFields.with(0, { ...groups, label: "Parent groups" }),
+    current: async (values, { queries }) =>
+      textsOf(queries.groups().find(({ name }) => name === values("group"))),
+    run: async (values, { useCases, author, dryRun }) => {
+      const flags = { name: values("group"), ...requiredEdits(values), dryRun };
+      const request = parsed((report) => parseGroup(flags, report));
+      const { changes } = await useCases.groups.update(request, author);
+      const members = useCases.rack.namesIn(`@${flags.name}`);
+      const notes = members.length === 0 ? [] : [`Inherited by ${namesText(members)}.`, bootNote];
+      return { lines: linesOf({ groups: changes, nodes: [] }), failed: [], notes };
+    },
+  },
+  "remove-node": {
+    route: "DELETE /api/v1/nodes",
+    verb: "Remove",
+    subject: "range",
+    isDestructive: true,
+    options: [{ name: "force", label: "Also remove nodes that are up" }],
+    run: (values, { useCases, author, dryRun }) =>
+      useCases.nodes.remove({ range: values("range"), force: values("force") !== "", dryRun }, author),
+  },
+  rollback: {
+    route: "POST /api/v1/cluster/rollback",
+    verb: "Roll back",
+    subject: "to",
+    title: (values) => `Undo change ${Number(values("to")) + 1} and all later ones`,
+    isDestructive: true,
+    options: [{ name: "force", label: "Also remove nodes that are up" }],
+    run: async (values, { useCases, author, dryRun, hash }) => {
+      if (!/^\d{1,9}$/.test(values("to"))) throw new AppError("invalid", "expected the number of a change");
+      const request = { to: Number(values("to")), force: values("force") !== "", dryRun };
+      const plan = await useCases.cluster.rollback(
+        { ...request, ...(hash === undefined ? {} : { plan: hash }) },
+        author,
+      );
+      const reboots = plan.reboots.filter(({ up }) => up).map(({ node }) => node);
+      const unlisted = plan.nodes.length - linesKept;
+      const isBlocked = plan.protected.length > 0 && !request.force;
+      return {
+        hash: plan.hash,
+        lines: [...linesOf(plan), ...(unlisted > 0 ? [`… and ${countText(unlisted, "more node")}`] : [])],
+        failed: isBlocked
+          ? plan.protected.map((name) => ({ name, message: "is up and would be removed" }))
+          : [],
+        notes: reboots.length === 0 ? [] : [`Reboot required: ${namesText(reboots)}.`],
+      };
+    },
+  },
+};

@@ -1,0 +1,185 @@
+import type { RequestListener } from "node:http";
+import express, { type Request, type RequestHandler, Router } from "express";
+import { ipKeyGenerator } from "express-rate-limit";
+import { limiter } from "../api/network-app.ts";
+import { errorHandler } from "../../netboot/http/problem.ts";
+import { withoutIdleLimit } from "../../netboot/http/idle-limit.ts";
+import { AppError, httpStatusOf } from "../../base/lib/errors.ts";
+import { clipped, limits } from "../../base/lib/limits.ts";
+import type { Log } from "../../base/lib/log.ts";
+import { type Caller, hasRole, requireRole } from "../../state/model/access.ts";
+import type { Login } from "../use-cases/logins.ts";
+import { withoutQuotations } from "../use-cases/redaction.ts";
+import type { UseCases } from "../use-cases/use-cases.ts";
+import { actions, roleFor } from "./actions/action-table.ts";
+import { runStep, steps } from "./actions/dialog.ts";
+import { serveAssets } from "./assets.ts";
+import { dropSlowReaders, securityHeaders } from "./guards.ts";
+import { LivePages, sendReload } from "./live-pages.ts";
+import { pages } from "./pages/page-table.ts";
+import type { Page, PageView } from "./pages/page.ts";
+import { sendError, sendPage, sendTemplate } from "./responses.ts";
+import { requireCsrfToken, requireSameOrigin, type Session, Sessions } from "./sessions.ts";
+import { renderRegions } from "./templates.ts";
+import { type Values, valuesOf } from "./text.ts";
+
+type Deps = { useCases: UseCases; log: Log; sessions: Sessions; live: LivePages };
+
+/** Creates the dashboard. Only its assets and the login are available without a session. */
+export function createDashboard(
+  useCases: UseCases,
+  log: Log,
+  { sessions = new Sessions(), live = new LivePages(log) }: Partial<Pick<Deps, "sessions" | "live">> = {},
+): RequestListener {
+  const deps = { useCases, log, sessions, live };
+  // The open pages of a token that has ended reload, and then show the login.
+  useCases.tokens.onEnd(() => live.refresh());
+  const app = express();
+  app.use(dropSlowReaders, securityHeaders, serveAssets);
+  app.use(
+    limiter(
+      limits.requestsPerMinute,
+      "requests",
+      (request) => sessions.of(request)?.id ?? addressKey(request),
+    ),
+  );
+  app.use(loginRoutes(deps), pageRoutes(deps), actionRoutes(deps));
+  app.use((request) => {
+    requireSession(request, sessions);
+    throw new AppError("not-found", `there is no page ${clipped(request.path, 200)}`);
+  });
+  app.use(
+    errorHandler(log, (response, error) =>
+      sendError(response.req, response, error, sessions.of(response.req)),
+    ),
+  );
+  return app;
+}
+
+function addressKey(request: Request): string {
+  return ipKeyGenerator(request.ip ?? "");
+}
+
+/** @throws AppError("unauthenticated") */
+function requireSession(request: Request, sessions: Sessions): Session {
+  const session = sessions.of(request);
+  if (session === undefined) throw new AppError("unauthenticated", "you are not logged in");
+  return session;
+}
+
+function loginRoutes({ useCases: { logins }, sessions, log }: Deps): Router {
+  const router = Router();
+  const failures = limiter(limits.failedLoginsPerMinute, "failed logins", addressKey);
+  router.get("/login", (request, response) => {
+    const code = valuesOf(request.query)("code");
+    if (code === "" && sessions.of(request) !== undefined) return response.redirect(303, "/");
+    sendPage(response, { template: "login", title: "Log in", data: { code } });
+  });
+  router.post(
+    "/login",
+    express.urlencoded({ limit: "20kb", parameterLimit: limits.formFields }),
+    (request, response, next) => {
+      requireSameOrigin(request);
+      const values = valuesOf(request.body);
+      let login: Login;
+      try {
+        login = values("code") === "" ? logins.withToken(values("token")) : logins.withCode(values("code"));
+      } catch (error) {
+        // Only failures count, so that they cannot lock out a user at the same address.
+        return void failures(request, response, (limited?: unknown) => next(limited ?? error));
+      }
+      sessions.start(login, request, response);
+      log.info(
+        { caller: login.caller.name, role: login.caller.role, address: request.ip },
+        "dashboard login",
+      );
+      // A path that starts with two slashes, or with a backslash after one, would lead to another host.
+      response.redirect(303, /^\/[a-z?][!-~]*$/.test(values("next")) ? values("next") : "/");
+    },
+  );
+  return router;
+}
+
+function pageRoutes({ useCases, sessions, live }: Deps): Router {
+  const router = Router();
+  for (const page of pages) {
+    router.get(page.path, async (request, response) => {
+      const session = requireSession(request, sessions);
+      requireRole(session.caller, page.role, "this page");
+      const view = await viewOf(page, valuesOf(request.query, request.params), session.caller, useCases);
+      // The session may have ended while the page was waiting, for example for a BMC.
+      requireSession(request, sessions);
+      sendPage(response, view, { session, section: page.section });
+    });
+    router.get(`/live${page.path}`, async (request, response) => {
+      const session = sessions.of(request);
+      if (session === undefined) return sendReload(response);
+      const { caller } = session;
+      requireRole(caller, page.role, "this page");
+      const values = valuesOf(request.query, request.params);
+      await live.subscribe(response, {
+        key: `${caller.role} ${request.originalUrl}`,
+        render: async () => {
+          const { template, data } = await viewOf(page, values, caller, useCases);
+          return renderRegions(template, data);
+        },
+        rounds: page.isSlow === true ? 5 : 1,
+        owner: session,
+        isAllowed: () => sessions.use(session),
+      });
+    });
+  }
+  return router;
+}
+
+/** Templates hide the buttons of actions that are not in `can`. */
+async function viewOf(page: Page, values: Values, { role }: Caller, useCases: UseCases): Promise<PageView> {
+  const caller = { name: role, role };
+  const can = Object.fromEntries(
+    [...actions].map(([name, action]) => [name, hasRole(caller, roleFor(action))]),
+  );
+  const view = withoutQuotations(await page.view({ useCases, values, caller, can }), caller);
+  return { ...view, data: { ...view.data, can } };
+}
+
+function actionRoutes({ useCases, sessions, live, log }: Deps): Router {
+  const router = Router();
+  const guard: RequestHandler = (request, _response, next) => {
+    const session = requireSession(request, sessions);
+    requireSameOrigin(request);
+    requireCsrfToken(request, session);
+    next();
+  };
+  router.post("/logout", guard, (request, response) => {
+    sessions.end(requireSession(request, sessions), request, response);
+    response.set("hx-redirect", "/login").end();
+    live.refresh();
+  });
+  const form = express.urlencoded({ limit: limits.formBytes, parameterLimit: limits.formFields });
+  for (const [name, action] of actions) {
+    for (const step of steps) {
+      router.post(`/actions/${name}/${step}`, guard, form, async (request, response) => {
+        const { caller } = requireSession(request, sessions);
+        requireRole(caller, roleFor(action), name);
+        const values = valuesOf(request.query, request.body);
+        const author = { user: caller.name, command: `dashboard ${name}` };
+        const closed = new AbortController();
+        response.once("close", () => closed.abort());
+        const abortIfEnded = (): void => (sessions.of(request) === undefined ? closed.abort() : undefined);
+        response.once("close", useCases.tokens.onEnd(abortIfEnded));
+        const { template, data, error } = await withoutIdleLimit(response, () =>
+          runStep(step, { name, action, values, useCases, author, signal: closed.signal }),
+        );
+        requireSession(request, sessions);
+        if (error !== undefined) response.status(httpStatusOf[error.code]);
+        if (template === "notice") response.set({ "hx-retarget": "#notices", "hx-reswap": "beforeend" });
+        sendTemplate(response, template, data);
+        if (step !== "apply" || error !== undefined) return;
+        const subject = clipped(values(action.subject), 200);
+        log.info({ caller: caller.name, address: request.ip, action: name, subject }, "dashboard action");
+        live.refresh();
+      });
+    }
+  }
+  return router;
+}

@@ -1,0 +1,51 @@
+import { newestFirst } from "../../../state/model/image.ts";
+import { clipped } from "../../../base/lib/limits.ts";
+import { imageArchitectures } from "../../../state/model/image-architecture.ts";
+import { namesText } from "../../../state/model/names-text.ts";
+import type { ImageResponse } from "../../../state/model/responses/images.ts";
+import type { Page } from "./page.ts";
+
+export const imagesPage: Page = {
+  path: "/images",
+  role: "viewer",
+  section: "Images",
+  isSlow: true,
+  view: async ({ useCases }) => {
+    const byName = Map.groupBy(useCases.images.list(), ({ name }) => name);
+    const images = [...byName].map(([name, versions]) => ({
+      name,
+      rollbacks: rollbacksOf(name, versions),
+      versions: versions.toSorted(newestFirst).map(versionRow),
+    }));
+    return {
+      template: "images",
+      title: "Images",
+      data: { images, unreadable: useCases.images.unreadable() },
+    };
+  },
+};
+
+/** Returns a button for each architecture that has more than one version. It names the architecture if the image has several. */
+function rollbacksOf(
+  name: string,
+  versions: readonly ImageResponse[],
+): { name: string; architecture: string; suffix: string }[] {
+  const groups = Map.groupBy(versions, ({ architecture }) => architecture);
+  return imageArchitectures
+    .filter((architecture) => (groups.get(architecture)?.length ?? 0) > 1)
+    .map((architecture) => ({ name, architecture, suffix: groups.size > 1 ? ` ${architecture}` : "" }));
+}
+
+function versionRow({ users, ...image }: ImageResponse): object {
+  const chosenBy = [
+    ...(users.site ? ["site default"] : []),
+    ...users.groups.map((group) => `@${group}`),
+    ...(users.nodes.length > 0 ? [namesText(users.nodes)] : []),
+  ];
+  return {
+    ...image,
+    reference: `${image.name}@${image.version}`,
+    chosenBy: clipped(chosenBy.join(", "), 120),
+    running: users.running.length,
+  };
+}

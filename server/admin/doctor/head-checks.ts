@@ -1,0 +1,324 @@
+import type { Config } from "../../state/config/config.ts";
+import {
+  debianLoaderDirectories,
+  grub,
+  loaderImage,
+  placesOfLoader,
+  pxelinux,
+  shim,
+} from "../../state/model/arch.ts";
+import { addressCommand, type MachineNetwork, machineFaults } from "../../state/config/machine.ts";
+import { type AppError, type ErrorDetail, formatError, messageOf } from "../../base/lib/errors.ts";
+import type { ComponentStatus, StatusResponse, StoredProblem } from "../../state/model/responses/head.ts";
+import type { HeadFault } from "../../state/model/head-fault.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import { rivalAmong } from "../../base/net/port-rivals.ts";
+import type { UdpListener } from "../../base/net/udp-listeners.ts";
+import { type Check, fail, ok, warn } from "./check.ts";
+import { kernelArgumentChecks } from "./kernel-argument-checks.ts";
+import { exportChecks, nfsAccessChecks } from "./nfs-checks.ts";
+import type { DhcpSearch } from "./other-servers.ts";
+
+/** A TCP or UDP port that the head listens on. `problem` is set if it could not be bound. */
+export type PortFact = { server: string; port: number; problem?: AppError };
+
+/** Facts about the machine that depend on the configuration. */
+export type HeadFacts = {
+  network: MachineNetwork;
+  /** Which NFS server would be used, or why none. `hasPort`: it is the machine's own, and has its port without the head. */
+  nfs: { backend: string; hasPort?: boolean } | { problem: AppError };
+  secureBootFault?: (image: ImageVersion) => HeadFault | undefined;
+  fileExists: (path: string) => boolean;
+  /** Free bytes where a directory is or would be; undefined: unknown. */
+  freeBytes: (directory: string) => number | undefined;
+  ports: readonly PortFact[];
+  /** The sockets on the DHCP port, which the head shares with the servers of other interfaces. */
+  dhcpListeners?: readonly UdpListener[];
+  /** DHCP servers that answered on the nodes' network; undefined: they were not to be asked. */
+  otherServers?: DhcpSearch;
+  /** What the head, or the store where no head runs, says of itself. */
+  store:
+    | {
+        status: StatusResponse;
+        images: readonly ImageVersion[];
+        faults: readonly ErrorDetail[];
+        problems?: readonly StoredProblem[];
+        hasOldSlurmLimits?: boolean;
+      }
+    | { problem: unknown };
+};
+
+const gibi = 1024 ** 3;
+
+/** An image version and the build of the next one take about this much. */
+const storeBytes = 4 * gibi;
+const stateBytes = gibi / 4;
+
+/** Checks that the head can run with this configuration and that nodes can boot from it. */
+export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
+  return [
+    configurationCheck(config),
+    interfaceCheck(config, facts),
+    ...loaderChecks(config, facts),
+    ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
+    nfsCheck(facts),
+    ...exportChecks(config),
+    ...nfsAccessChecks(config, nfsComponentOf(facts)),
+    ...portChecks(config, facts),
+    ...otherServersCheck(config, facts),
+    spaceCheck("image store space", config.imageStore, storeBytes, facts),
+    spaceCheck("state space", config.stateDirectory, stateBytes, facts),
+    ...storeChecks(config, facts),
+  ];
+}
+
+/** The check has no `fix`, because each warning names its line and its remedy. */
+function configurationCheck({ file, warnings = [] }: Config): Check {
+  if (warnings.length === 0) return ok("configuration", file);
+  return { name: "configuration", state: "warn", detail: warnings.map(formatError).join("\n") };
+}
+
+function interfaceCheck(config: Config, { network }: HeadFacts): Check {
+  const { interface: device, address } = config;
+  const faults = machineFaults(config, network);
+  const [fault] = faults;
+  if (fault !== undefined) return fail("interface", fault.message, addressCommand(config, faults));
+  const flags = network.flags[device] ?? [];
+  if (!flags.includes("UP")) return fail("interface", `${device} is down`, `ip link set ${device} up`);
+  if (!flags.includes("NO-CARRIER")) return ok("interface", `${device} is up and has ${address}`);
+  return warn("interface", `${device} has ${address}, but no link`, "check the cable and the switch port");
+}
+
+const debianPackage = "apt-get install ipxe";
+const loaders = [
+  { file: "undionly.kpxe", firmware: "BIOS", state: fail, fix: debianPackage },
+  { file: "snponly.efi", firmware: "UEFI x64", state: fail, fix: debianPackage },
+  {
+    file: "ipxe-arm64.efi",
+    firmware: "UEFI arm64",
+    state: warn,
+    fix: `provision build-image ${loaderImage.name} --architecture arm64`,
+  },
+] as const;
+
+/** What a loader besides iPXE takes. */
+const otherLoaders = {
+  grub: {
+    name: "loader GRUB",
+    firmware: "UEFI x64",
+    files: [grub.x64],
+    fix: "apt-get install grub-efi-amd64-bin",
+  },
+  pxelinux: {
+    name: "loader PXELINUX",
+    firmware: "BIOS",
+    files: Object.values(pxelinux),
+    fix: "apt-get install pxelinux syslinux-common",
+  },
+  shim: {
+    name: "loader shim",
+    firmware: "UEFI x64",
+    files: [shim.x64, shim.x64Grub],
+    fix: "apt-get install shim-signed grub-efi-amd64-signed",
+  },
+} as const;
+
+function loaderChecks(config: Config, { fileExists, store, secureBootFault }: HeadFacts): readonly Check[] {
+  const kinds = "status" in store ? store.status.loaders : [config.loader];
+  const others = kinds.flatMap((kind) => {
+    if (kind === "ipxe") return [];
+    const { name, firmware, files, fix } = otherLoaders[kind];
+    const directories = [config.loaderDirectory, ...debianLoaderDirectories];
+    const missing = files.filter((file) =>
+      placesOfLoader(file, directories).every((place) => !fileExists(`${place.directory}/${place.file}`)),
+    );
+    if (missing.length === 0) return [];
+    return [
+      fail(
+        name,
+        `${missing.join(" and ")} ${missing.length === 1 ? "is" : "are"} missing: machines with ${firmware} firmware cannot boot`,
+        fix,
+      ),
+    ];
+  });
+  const images = "images" in store ? store.images : [];
+  const untrusted = images
+    .filter(({ current }) => current && kinds.includes("shim"))
+    .flatMap((image) => secureBootFault?.(image) ?? [])
+    .map(({ message, fix }) => warn("secure boot", message, fix));
+  const fromImage = images
+    .filter(
+      ({ name, architecture, current }) => name === loaderImage.name && architecture === "arm64" && current,
+    )
+    .map(({ root }) => `${root}/${loaderImage.directory}`);
+  return [...others, ...untrusted, ...ipxeChecks([config.loaderDirectory, ...fromImage], fileExists)];
+}
+
+function ipxeChecks(directories: readonly string[], fileExists: HeadFacts["fileExists"]): readonly Check[] {
+  return loaders.map(({ file, firmware, state, fix }) => {
+    const paths = directories.map((directory) => `${directory}/${file}`);
+    const path = paths.find((each) => fileExists(each));
+    if (path !== undefined) return ok(`loader ${firmware}`, path);
+    const detail = `${paths[0]} is missing: machines with ${firmware} firmware cannot boot`;
+    return state(`loader ${firmware}`, detail, fix);
+  });
+}
+
+const nfsNames: Readonly<Record<string, string>> = {
+  kernel: "Linux kernel NFS server",
+  ganesha: "NFS-Ganesha",
+  none: "not managed by Provision (nfs.backend: none)",
+};
+
+function nfsComponentOf({ store }: HeadFacts): ComponentStatus | undefined {
+  return "status" in store ? store.status.parts.find(({ name }) => name === "nfs") : undefined;
+}
+
+function nfsCheck(facts: HeadFacts): Check {
+  const { nfs } = facts;
+  // With `auto`, a running head may have kept Ganesha for its nodes although the kernel server is available.
+  const [inUse = ""] = nfsComponentOf(facts)?.detail.split(" ") ?? [];
+  if ("backend" in nfs) return ok("nfs server", nfsNames[inUse] ?? nfsNames[nfs.backend] ?? nfs.backend);
+  return fail(
+    "nfs server",
+    nfs.problem.message,
+    nfs.problem.hint ?? "apt-get install nfs-ganesha nfs-ganesha-vfs",
+  );
+}
+
+function portChecks(config: Config, { ports, nfs, store, dhcpListeners = [] }: HeadFacts): readonly Check[] {
+  const head = "status" in store && hasProcess(store.status) ? store.status : undefined;
+  return ports.map(({ server, port, problem }) => {
+    const name = `port ${port}`;
+    const listeners = port === config.ports.dhcp ? dhcpListeners : [];
+    const rival = rivalAmong(listeners, { device: config.interface, port }, head?.pid);
+    if (rival !== undefined && (problem === undefined || head !== undefined)) {
+      const fix = `configure that server to ignore ${config.interface}`;
+      return (rival.isCertain ? fail : warn)(name, rival.message, fix);
+    }
+    if (problem === undefined) return ok(name, `available for ${server}`);
+    const component = head?.parts.find((candidate) => candidate.name === server);
+    // A server keeps its port while the interface is down.
+    if (component?.state === "running" || problem.message.endsWith(`(process ${head?.pid})`))
+      return ok(name, `in use by the head for ${server}`);
+    if (server === "nfs" && "backend" in nfs && nfs.hasPort === true) {
+      return ok(name, "in use by the head's NFS server");
+    }
+    if (problem.message.startsWith("not allowed")) {
+      return warn(name, `not checked: ${problem.message}`, "sudo provision doctor");
+    }
+    return fail(
+      name,
+      problem.message,
+      problem.hint ?? `stop the process that uses the port, or change "ports" in ${config.file}`,
+    );
+  });
+}
+
+function otherServersCheck(config: Config, { otherServers }: HeadFacts): readonly Check[] {
+  if (otherServers === undefined) return [];
+  const name = "other DHCP servers";
+  if ("problem" in otherServers) {
+    const detail = `cannot probe on ${config.interface}: ${otherServers.problem.message}`;
+    return [warn(name, detail, "fix this problem, then run: sudo provision doctor --probe")];
+  }
+  const { servers } = otherServers;
+  if (config.dhcp.mode === "proxy") return [addressGiverCheck(name, config.interface, servers)];
+  if (servers.length === 0) return [ok(name, `none found on ${config.interface}`)];
+  const detail = `another DHCP server (${servers.join(", ")}) assigns addresses on ${config.interface}; nodes may accept its offers instead of the head's`;
+  return [
+    fail(
+      name,
+      detail,
+      "disable the other server, move the nodes to a separate network, or set dhcp.mode: proxy",
+    ),
+  ];
+}
+
+/** Beside another server, that one is needed: without it no machine gets an address. */
+function addressGiverCheck(name: string, device: string, servers: readonly string[]): Check {
+  if (servers.length > 0) return ok(name, `addresses on ${device} are assigned by ${servers.join(", ")}`);
+  const detail = `none found on ${device}, and the head assigns no addresses (dhcp.mode: proxy)`;
+  return warn(name, detail, "start the other DHCP server, or set dhcp.mode: server and configure a pool");
+}
+
+function spaceCheck(name: string, directory: string, needed: number, { freeBytes }: HeadFacts): Check {
+  const free = freeBytes(directory);
+  if (free === undefined)
+    return warn(name, `cannot determine the free space in ${directory}`, `ls -ld ${directory}`);
+  const amount = (bytes: number): string => `${(bytes / gibi).toFixed(1)} GiB`;
+  if (free >= needed) return ok(name, `${amount(free)} free in ${directory}`);
+  const detail = `only ${amount(free)} free in ${directory}; at least ${amount(needed)} is recommended`;
+  return warn(name, detail, "free up disk space, or configure another directory");
+}
+
+function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
+  if ("problem" in store) {
+    const hint = (store.problem as Partial<AppError>).hint ?? "provision init";
+    return [fail("database", messageOf(store.problem), hint)];
+  }
+  const { status, images, faults, problems = [] } = store;
+  const database = hasProcess(status)
+    ? ok("database", `in use by the head, process ${status.pid}`)
+    : ok("database", `opened successfully in ${config.stateDirectory}`);
+  // The rack caches and the standby have checks of their own, because nodes boot without them.
+  const idle = status.parts.filter(
+    ({ name, state }) =>
+      state !== "running" &&
+      !["caches", "heads"].includes(name) &&
+      !problems.some(({ subject }) => subject === name),
+  );
+  return [
+    ...(problems.some(({ subject }) => subject === "database") ? [] : [database]),
+    ...problems.map(({ subject, message, hint }) =>
+      (subject === "database" ? fail : warn)(subject, message, hint),
+    ),
+    hasProcess(status)
+      ? ok("head", `${status.running ? "running" : "starting"}, process ${status.pid}`)
+      : warn("head", "not running", "provision serve"),
+    ...idle.map(({ name, state, detail }) =>
+      fail(`head: ${name}`, `${state}: ${detail}`, "provision status"),
+    ),
+    imageCheck(config.image, images),
+    settingsCheck(config, faults),
+    ...(store.hasOldSlurmLimits === true ? [oldSlurmLimits] : []),
+  ];
+}
+
+const oldSlurmLimits = warn(
+  "Slurm's limits",
+  "Provision does not keep jobs to the memory and the GPUs that they request",
+  "provision slurm enable --enforce-limits, or --no-enforce-limits to keep this",
+);
+
+function hasProcess({ running, starting }: StatusResponse): boolean {
+  return running || starting === true;
+}
+
+/** Maximum number of errors listed; a long list usually has a single cause. */
+const mostFaults = 20;
+
+function settingsCheck(config: Config, faults: readonly ErrorDetail[]): Check {
+  const name = "settings";
+  if (faults.length === 0) return ok(name, "node and group settings are consistent with the configuration");
+  const lines = faults.slice(0, mostFaults).map(({ place, message }) => `${place}: ${message}`);
+  const more = faults.length > mostFaults ? [`and ${faults.length - mostFaults} more`] : [];
+  const detail = ["node and group settings conflict with the configuration:", ...lines, ...more].join("\n");
+  return fail(name, detail, `correct these values with set-node or set-group, or edit ${config.file}`);
+}
+
+function imageCheck(wanted: string, images: readonly ImageVersion[]): Check {
+  const found = images.find(
+    ({ name, version, tags, current }) =>
+      wanted === `${name}@${version}` ||
+      (wanted === name && current) ||
+      tags.some((tag) => wanted === `${name}:${tag}`),
+  );
+  return found === undefined
+    ? fail(
+        "image",
+        `the default image ${wanted} has not been built, so nodes cannot boot it`,
+        `provision build-image ${wanted.split(/[@:]/)[0]}`,
+      )
+    : ok("image", `${found.name}@${found.version}`);
+}

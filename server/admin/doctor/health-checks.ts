@@ -1,0 +1,26 @@
+import { namesText } from "../../state/model/names-text.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { StatusResponse } from "../../state/model/responses/head.ts";
+import { type Check, warn } from "./check.ts";
+
+/** Warns about the nodes' health checks. `status` is undefined if the database cannot be read. */
+export function healthWarnings(
+  { health, file }: Pick<Config, "health" | "file">,
+  status: Pick<StatusResponse, "parts" | "unhealthy"> | undefined,
+): Check[] {
+  const checks: Check[] = [];
+  const alarms = status?.parts.find(({ name }) => name === "health");
+  if (alarms !== undefined) {
+    const fix = "provision why NODE; look for a common cause, such as a file server or the check itself";
+    checks.push(warn("health alarm", alarms.detail.split("; ").slice(1).join("\n"), fix));
+  }
+  if (status?.unhealthy !== undefined) {
+    const detail = `drained for a failed health check: ${namesText(status.unhealthy)}`;
+    checks.push(warn("unhealthy nodes", detail, `provision why ${status.unhealthy[0]}`));
+  }
+  if (!health.drain) {
+    const fix = `set health.drain to true in ${file}, then restart the head`;
+    checks.push(warn("health checks", "a node that fails a built-in check still takes work", fix));
+  }
+  return checks;
+}

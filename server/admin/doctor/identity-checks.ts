@@ -1,0 +1,34 @@
+import type { IdentitySummary } from "../../state/model/responses/identities.ts";
+import { type Check, ok, warn } from "./check.ts";
+
+const name = "node identity";
+
+/** Reports how the nodes are identified. `summary` is undefined if the head could not be asked. */
+export function identityChecks(summary: IdentitySummary | undefined): Check[] {
+  if (summary === undefined) return [];
+  const { tpm, address, none, unapproved, failed, refused, shared } = summary;
+  const methods = [
+    ...(tpm.count === 0 ? [] : [`by TPM: ${tpm.names}`]),
+    ...(address.count === 0 ? [] : [`by address only: ${address.names}`]),
+    ...(none.count === 0 ? [] : [`TPM required, but not enrolled yet: ${none.names}`]),
+  ];
+  if (methods.length === 0) return [];
+  const checks = [ok(name, methods.join("\n"))];
+  if (unapproved.count > 0) {
+    const fix = `provision enrol-tpm '${unapproved.names.replace(/ and \d+ more$/, "")}' --dry-run`;
+    checks.push(warn(name, `TPMs that wait for approval: ${unapproved.names}`, fix));
+  }
+  if (failed.count > 0)
+    checks.push(warn(name, `nodes that cannot use their TPM: ${failed.names}`, "provision why NODE"));
+  if (refused.count > 0)
+    checks.push(warn(name, `machines were refused as these nodes: ${refused.names}`, "provision why NODE"));
+  if (shared !== undefined)
+    checks.push(
+      warn(
+        name,
+        `nodes that share a TPM key, and can get each other's secrets: ${shared.names}`,
+        "provision why NODE",
+      ),
+    );
+  return checks;
+}

@@ -1,0 +1,54 @@
+import type { Config } from "../../state/config/config.ts";
+import { exportObstacle } from "../../state/config/export-directory.ts";
+import { maxNfsLeaseSeconds } from "../../state/config/exports.ts";
+import type { ComponentStatus } from "../../state/model/responses/head.ts";
+import { type Check, fail, ok, warn } from "./check.ts";
+
+/** Warns if NFS gives access to more than the nodes need. `component` is the NFS server's status, if the head is running. */
+export function nfsAccessChecks({ nfs, file }: Config, component: ComponentStatus | undefined): Check[] {
+  const checks: Check[] = [];
+  if (nfs.backend !== "none" && nfs.clients === "subnet") {
+    checks.push(
+      warn(
+        "nfs clients",
+        "every host in the configured subnets can read the images and any user's files in the shared directory",
+        `set nfs.clients to nodes in ${file}, then restart the head`,
+      ),
+    );
+  }
+  if (component?.counters?.["unconfined"] === 1) {
+    checks.push(
+      warn(
+        "nfs confinement",
+        "NFS-Ganesha does not sign its file handles, so a client can reach files of the head outside the exports",
+        "shut down all nodes, then restart the head; if the warning remains, see the head's log",
+      ),
+    );
+  }
+  return checks;
+}
+
+/** Recommends the long lease, which a configuration from an earlier release does not have. */
+export function nfsLeaseWarnings({ nfs, file }: Pick<Config, "nfs" | "file">): Check[] {
+  if (nfs.backend === "none" || nfs.leaseSeconds !== undefined) return [];
+  const fix = `set nfs.leaseSeconds to ${maxNfsLeaseSeconds} in ${file}, then restart the head and reboot the nodes`;
+  return [
+    warn(
+      "nfs lease",
+      "a node can lose its file locks in a short network outage, such as a switch reboot",
+      fix,
+    ),
+  ];
+}
+
+/** Checks that each directory under `exports` can be exported. */
+export function exportChecks({ exports }: Config): Check[] {
+  return exports.map((each) => {
+    const name = `export ${each.path}`;
+    if (each.source !== undefined) return ok(name, `nodes mount it from ${each.source}`);
+    const obstacle = exportObstacle(each);
+    if (obstacle !== undefined) return fail(name, obstacle.message, `${obstacle.fix}, then restart the head`);
+    const access = each.access === "rw" ? "read-write" : "read-only";
+    return ok(name, each.mountPoint === undefined ? access : `${access}, mounted at ${each.mountPoint}`);
+  });
+}

@@ -1,0 +1,54 @@
+import { globSync } from "node:fs";
+import type { Config } from "../../state/config/config.ts";
+import type { HeadsResponse } from "../../state/model/responses/heads.ts";
+import { readOrEmpty } from "../../base/os/files.ts";
+import { findServerProgram, serverPrograms } from "../../state/host/server-programs.ts";
+import { type Check, fail, ok, warn } from "./check.ts";
+
+const networkFiles = [
+  "/etc/network/interfaces",
+  "/etc/network/interfaces.d/*",
+  "/etc/systemd/network/*.network",
+  "/etc/NetworkManager/system-connections/*",
+  "/etc/netplan/*.yaml",
+];
+
+/** Reports whether a failover would work, and what the members have found. A single head has no such checks. */
+export function failoverChecks({ members, active, canFailOver, problems }: HeadsResponse): Check[] {
+  if (members.length === 0) return [];
+  return [
+    ...(canFailOver ? [ok("failover", `${active} is active, and the standby would take over`)] : []),
+    // The cluster works as long as one head is active.
+    ...problems.map(({ message, hint = "provision head status", blocks }) =>
+      (blocks && active === undefined ? fail : warn)("failover", message, hint),
+    ),
+  ];
+}
+
+/** Checks what only this machine knows about its fitness as one of two heads. */
+export function memberChecks(config: Config, ownAddress: string, searchPath: string): Check[] {
+  const missing = (["nat", "ntp"] as const)
+    .filter((server) => config.networkServices[server] && findServerProgram(server, searchPath) === undefined)
+    .map((server) => serverPrograms[server]);
+  return [
+    ...globSync(networkFiles)
+      .filter((file) => assignsAddress(readOrEmpty(file), config.address))
+      .map((file) =>
+        warn(
+          "moving address",
+          `${file} assigns ${config.address}, so this machine takes it from the active head when it boots`,
+          `replace it there with ${ownAddress}`,
+        ),
+      ),
+    ...missing.map(({ program, debianPackage }) =>
+      fail("failover", `${program} is not installed on this head`, `apt-get install ${debianPackage}`),
+    ),
+  ];
+}
+
+/** Returns true if a file of ifupdown, systemd-networkd, NetworkManager or Netplan gives an interface this address. */
+export function assignsAddress(text: string, address: string): boolean {
+  const literal = address.replaceAll(".", "\\.");
+  const pattern = new RegExp(`^\\s*address\\s+${literal}\\s*$|^[^#]*(?<![\\d.])${literal}/\\d`);
+  return text.split("\n").some((line) => pattern.test(line));
+}

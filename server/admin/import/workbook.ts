@@ -1,0 +1,102 @@
+import { strFromU8, strToU8, type Unzipped, unzipSync, zipSync } from "fflate";
+import readExcelFile from "read-excel-file/universal";
+import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { exceedsLimit, limits } from "../../base/lib/limits.ts";
+import type { Table } from "./table-cells.ts";
+
+/** Reads the sheets of an .xlsx workbook as text. With `sheet`, reads only the sheet with that name. @throws AppError("invalid") */
+export async function readWorkbook(bytes: Uint8Array, file: string, sheet?: string): Promise<Table[]> {
+  const sheets = await parse(bytes, file);
+  const chosen = sheets.filter(
+    (each) => sheet === undefined || each.sheet.toLowerCase() === sheet.toLowerCase(),
+  );
+  if (chosen.length === 0 && sheet !== undefined) {
+    const names = sheets.map((each) => each.sheet).join(", ");
+    throw new AppError("invalid", `${file} has no sheet ${JSON.stringify(sheet)}; its sheets are: ${names}`);
+  }
+  return chosen.map(({ sheet: name, data }) => ({
+    name: sheets.length === 1 ? file : `${file}[${name}]`,
+    rows: data.map((cells, index) => ({ line: index + 1, cells: cells.map(cellText) })),
+  }));
+}
+
+function cellText(value: unknown): string {
+  if (value instanceof Date) return value.toJSON() ?? "";
+  return typeof value === "string" || typeof value === "boolean" ? String(value) : "";
+}
+
+async function parse(bytes: Uint8Array, file: string): Promise<{ sheet: string; data: unknown[][] }[]> {
+  try {
+    const parts = unpack(bytes, file);
+    if (!Object.hasOwn(parts, "xl/workbook.xml"))
+      throw new AppError("invalid", `${file} is not an .xlsx workbook; save it as .xlsx or CSV`);
+    let cells = 0;
+    for (const [name, content] of Object.entries(parts)) {
+      const xml = strFromU8(content);
+      if (!/<(?:\w+:)?sheetData\b/.test(xml)) continue;
+      const sheet = normalizeSheet(xml);
+      cells += sheet.cells;
+      if (cells > limits.workbookCells)
+        throw new AppError("invalid", `${file} ${exceedsLimit(limits.workbookCells, "cells")}`);
+      parts[name] = strToU8(sheet.xml);
+    }
+    // Numbers stay text, so that a MAC address of twelve digits keeps them all.
+    return await readExcelFile(new Blob([zipSync(parts, { level: 0 })]), { parseNumber: (text) => text });
+  } catch (error) {
+    if (error instanceof AppError) throw error;
+    throw new AppError("invalid", `${file} is not a readable .xlsx workbook: ${messageOf(error)}`, {
+      cause: error,
+    });
+  }
+}
+
+/** The workbook reader has no size limit. fflate unpacks no more than the declared sizes, which are checked here. */
+function unpack(bytes: Uint8Array, file: string): Unzipped {
+  let total = 0;
+  return unzipSync(bytes, {
+    filter: ({ name, size, originalSize }) => {
+      if (!/\.(?:xml|rels)$/.test(name)) return false;
+      total += Math.max(size, originalSize);
+      if (total > limits.workbookBytes)
+        throw new AppError(
+          "invalid",
+          `the unpacked size of ${file} ${exceedsLimit(limits.workbookBytes, "bytes")}`,
+        );
+      return true;
+    },
+  });
+}
+
+/**
+ * Prepares a sheet for the workbook reader, and measures the area that the reader will fill. The reader requires the position of
+ * each cell, which is optional in the format, and would turn error values such as #N/A into empty cells.
+ */
+function normalizeSheet(xml: string): { xml: string; cells: number } {
+  let [row, column, rows, filledRows, columns] = [0, 0, 0, 0, 1];
+  const normalized = xml.replaceAll(
+    /<((?:\w+:)?(row|c))(\s[^<>]*?)?(\/?)>/g,
+    (tag, name: string, kind: string, attributes: string = "", empty: string) => {
+      const [, letters = "", number] = /\sr\s*=\s*["']([A-Z]*)(\d+)["']/.exec(attributes) ?? [];
+      if (kind === "row") {
+        [row, column] = [number === undefined ? row + 1 : Number(number), 0];
+        rows = Math.max(rows, row);
+        return number === undefined ? `<${name} r="${row}"${attributes}${empty}>` : tag;
+      }
+      column =
+        number === undefined
+          ? column + 1
+          : letters.split("").reduce((sum, letter) => sum * 26 + letter.charCodeAt(0) - 64, 0);
+      rows = Math.max(rows, Number(number ?? 0));
+      // Formatted but empty cells may extend to the end of the sheet.
+      if (empty === "") [filledRows, columns] = [rows, Math.max(columns, column)];
+      const position = number === undefined ? ` r="${columnLetters(column)}${row}"` : "";
+      return `<${name}${position}${attributes.replace(/(?<=\st=)["']e["']/, '"str"')}${empty}>`;
+    },
+  );
+  return { xml: normalized, cells: filledRows * columns + rows };
+}
+
+function columnLetters(column: number): string {
+  const letter = String.fromCharCode(65 + ((column - 1) % 26));
+  return column > 26 ? columnLetters(Math.floor((column - 1) / 26)) + letter : letter;
+}

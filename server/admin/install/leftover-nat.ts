@@ -1,0 +1,14 @@
+import { readTable, removeNat } from "../../site/nat/kernel.ts";
+import { natTable } from "../../site/nat/ruleset.ts";
+import { findServerProgram } from "../../state/host/server-programs.ts";
+import type { Session } from "./session.ts";
+
+/** Removes the NAT table and the forwarding settings that a crashed head has left in the kernel. */
+export async function removeLeftoverNat(session: Session): Promise<void> {
+  const nft = session.root.isThisMachine ? findServerProgram("nat", "") : undefined;
+  // Reading fails in a dry run without root, and on a kernel without nftables.
+  const table = nft === undefined ? undefined : await readTable(nft).catch(() => undefined);
+  if (nft === undefined || table === undefined) return;
+  if (!session.dryRun) await removeNat(nft, table.enabled);
+  session.report({ action: "remove", type: "table", name: natTable });
+}

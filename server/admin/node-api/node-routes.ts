@@ -1,0 +1,242 @@
+import { createHash } from "node:crypto";
+import { json, Router, type Request } from "express";
+import { type PhaseReport, rebootHeader } from "../../../common/contract.ts";
+import { heartbeatsHeader } from "../../../common/heartbeat.ts";
+import { membersHeader } from "../../../common/membership.ts";
+import { updatesHeader } from "../../../common/updates.ts";
+import type { BootAccess } from "../../netboot/boot/access.ts";
+import type { Credentials, Proof } from "../../netboot/boot/credentials.ts";
+import type { Exchanges } from "../../netboot/boot/exchanges.ts";
+import type { InitrdCaller, Overlays } from "../../netboot/boot/overlays.ts";
+import type { Clock } from "../../base/lib/clock.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { Identities } from "../../nodes/tpm/identities.ts";
+import type { RefusalLog } from "../../netboot/tracker/refusal-log.ts";
+import type { Registry } from "../../nodes/trust/registry.ts";
+import type { NodeReportUseCases } from "../use-cases/node-reports.ts";
+import { sendBytes } from "../../netboot/http/boot/boot-response.ts";
+import { memoryFile } from "../../netboot/http/boot/open-file.ts";
+import type { Transfers } from "../../netboot/http/boot/transfers.ts";
+import { checked } from "../../netboot/http/checked.ts";
+import { clientAddress, isEncrypted } from "../../netboot/http/client-address.ts";
+import {
+  certificateRequestSchema,
+  credentialRequestSchema,
+  incidentBatchSchema,
+  nextBootRequestSchema,
+  nodeReportSchema,
+  overlayRequestSchema,
+  phaseReportSchema,
+  tpmChallengeRequestSchema,
+  wipeRequestSchema,
+} from "../../state/model/node-reports.ts";
+import type { HeartbeatServer } from "./heartbeat-server.ts";
+
+export type NodeRouteDeps = {
+  directory: Directory;
+  credentials: Credentials;
+  access: BootAccess;
+  exchanges: Pick<Exchanges, "plainObstacle" | "recordTls">;
+  overlays: Pick<Overlays, "forInitrd">;
+  identities: Pick<Identities, "challenge">;
+  transfers: Transfers;
+  refusals: RefusalLog;
+  registry: Registry;
+  nodeReports: NodeReportUseCases;
+  heartbeats: Pick<HeartbeatServer, "offerFor">;
+  clock: Clock;
+  log: Log;
+};
+
+/** Returns the routes on which nodes report to the head (common/contract.ts). Every request is authenticated. */
+export function nodeRoutes(deps: NodeRouteDeps): Router {
+  const router = Router({ caseSensitive: true });
+  const body = json({ limit: "256kb" });
+
+  router.post("/node/:id/phase", body, (request, response) => {
+    const { node, proof } = senderOf(deps, request);
+    if (proof === "nothing")
+      throw refusal(deps, request, node, "a phase report with an invalid token or credential");
+    const report = checked(phaseReportSchema, request.body);
+    if (proof === "boot-id") requireInitrdPhase(report);
+    const reboot = deps.nodeReports.phase(node, report);
+    if (reboot !== undefined) response.set(rebootHeader, reboot);
+    response.status(204).end();
+  });
+
+  router.post("/node/:id/tpm-challenge", json({ limit: "2kb" }), (request, response) => {
+    const { node, ...caller } = initrdOf(deps, request);
+    const evidence = Buffer.from(checked(tpmChallengeRequestSchema, request.body).evidence, "base64");
+    response.type("text").send(`${deps.identities.challenge(node, caller, evidence)}\n`);
+  });
+
+  router.post("/node/:id/overlay", json({ limit: "16kb" }), async (request, response) => {
+    const { node, ...caller } = initrdOf(deps, request);
+    const { report, identity } = checked(overlayRequestSchema, request.body);
+    if (report !== undefined) deps.nodeReports.phase(node, requireInitrdPhase(report));
+    const archive = await deps.overlays.forInitrd(node, { ...caller, identity });
+    const sending = { transfers: deps.transfers, nowMs: deps.clock.nowMs(), onSent: () => undefined };
+    sendBytes(request, response, memoryFile(archive), sending);
+  });
+
+  router.post("/node/:id/credential", body, async (request, response) => {
+    const { node, bearer, proof } = senderOf(deps, request);
+    const { credentialDigest } = checked(credentialRequestSchema, request.body);
+    if (
+      !(await deps.nodeReports.exchangeToken(node, bearer, proof, credentialDigest, clientAddress(request)))
+    )
+      throw refusal(deps, request, node, "a boot token that is invalid or already used");
+    // A database that was restored from a backup may have missed the node's boot.
+    if (isEncrypted(request)) await deps.exchanges.recordTls(node);
+    response.status(204).end();
+  });
+
+  router.post("/node/:id/report", body, async (request, response) => {
+    const { node } = memberOf(deps, request);
+    const report = checked(nodeReportSchema, request.body);
+    const { membersVersion, filesVersion, reboot } = await deps.nodeReports.report(
+      node,
+      report,
+      clientAddress(request),
+    );
+    response.set(membersHeader, membersVersion);
+    const offer = deps.heartbeats.offerFor(node.id);
+    if (offer !== undefined) response.set(heartbeatsHeader, offer);
+    if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
+    if (reboot !== undefined) response.set(rebootHeader, reboot);
+    response.status(204).end();
+  });
+
+  router.post("/node/:id/incidents", body, async (request, response) => {
+    const { node } = memberOf(deps, request);
+    const isStored = await deps.nodeReports.incidents(node, checked(incidentBatchSchema, request.body));
+    response.status(isStored ? 204 : 429).end();
+  });
+
+  router.post("/node/:id/next-boot", body, async (request, response) => {
+    const { node } = memberOf(deps, request);
+    deps.access.requireAddress(node, { address: clientAddress(request) }, "script");
+    response.json(await deps.nodeReports.nextBoot(node, checked(nextBootRequestSchema, request.body)));
+  });
+
+  router.post("/node/:id/certificate", body, async (request, response) => {
+    const { node, bearer } = memberOf(deps, request);
+    const sent = checked(certificateRequestSchema, request.body);
+    const credentialDigest = createHash("sha256").update(bearer).digest("hex");
+    const asked = { ...sent, credentialDigest, nowMs: deps.clock.nowMs() };
+    const certified = await deps.registry.certify(node, asked);
+    const limitError = certified === undefined ? deps.registry.limitError(node.id) : undefined;
+    if (limitError !== undefined) throw new AppError("conflict", limitError);
+    if (certified === undefined)
+      throw refusal(
+        deps,
+        request,
+        node,
+        "a certificate request with an invalid key, or with a second key for the same credential",
+      );
+    response.json(certified);
+  });
+
+  router.get("/node/:id/members", async (request, response) => {
+    memberOf(deps, request);
+    response.json(await deps.registry.membership(deps.clock.nowMs()));
+  });
+
+  router.post("/node/:id/wipe", body, async (request, response) => {
+    const { node, proof, bearer } = senderOf(deps, request);
+    const ofThisBoot = proof === "boot-token" || proof === "spent-token";
+    const asked = checked(wipeRequestSchema, request.body);
+    if (!ofThisBoot || !(await deps.nodeReports.beginWipe(node, { ...asked, token: bearer })))
+      throw refusal(
+        deps,
+        request,
+        node,
+        "a wipe request that is already used or does not belong to the node's current boot",
+      );
+    response.status(204).end();
+  });
+  return router;
+}
+
+/** Maximum number of characters of an untrusted value in the log. */
+const maxLoggedLength = 64;
+
+/** Authenticates a request. @throws AppError "forbidden" for an unknown node, or a boot token from another client */
+function senderOf(
+  deps: NodeRouteDeps,
+  request: Request,
+): { node: ClusterNode; bearer: string; proof: Proof } {
+  const address = clientAddress(request);
+  const id = String(request.params["id"]);
+  const bearer = /^Bearer ([\x21-\x7e]{1,200})$/.exec(request.get("authorization") ?? "")?.[1];
+  // An agent that an older head configured sends its node's name, which may also be the ID of another node.
+  const nodes = [deps.directory.byId(Number(id)), deps.directory.byName(id)].filter(
+    (node) => node !== undefined,
+  );
+  const [first] = nodes;
+  // Both cases get the same response, so an unauthenticated client cannot discover which nodes exist.
+  if (first === undefined || bearer === undefined) {
+    const asked = {
+      id: id.slice(0, maxLoggedLength),
+      path: request.path.slice(-maxLoggedLength),
+      ip: address,
+    };
+    deps.refusals.warn(
+      asked,
+      first === undefined
+        ? "rejected a request for an unknown node"
+        : "rejected a request without a credential",
+    );
+    throw new AppError("forbidden", "not a member of this cluster");
+  }
+  const senders = nodes.map((node) => ({ node, bearer, proof: deps.credentials.prove(node, bearer) }));
+  const sender = senders.find(({ proof }) => proof !== "nothing");
+  if (sender === undefined || (sender.proof === "boot-id" && !isEncrypted(request)))
+    return { node: first, bearer, proof: "nothing" };
+  if (!isEncrypted(request))
+    deps.access.refusePlain(
+      sender.node,
+      { address },
+      "credential",
+      deps.exchanges.plainObstacle(sender.node),
+    );
+  if (sender.proof !== "credential") {
+    deps.access.requireAddress(sender.node, { address }, "credential");
+    if (sender.proof !== "spent-token") deps.access.requireSilence(sender.node, { address }, "credential");
+    deps.access.confirm(sender.node, address);
+  }
+  return sender;
+}
+
+/** Authenticates a request that needs the credential of the node's current boot. */
+function memberOf(deps: NodeRouteDeps, request: Request): { node: ClusterNode; bearer: string } {
+  const sender = senderOf(deps, request);
+  if (sender.proof === "credential") return sender;
+  throw refusal(deps, request, sender.node, "a credential that does not match the node's current boot");
+}
+
+/** Checks a request of a node's initrd: it uses TLS, has the ID of the current boot and the node's address, and the node is silent. */
+function initrdOf(deps: NodeRouteDeps, request: Request): InitrdCaller & { node: ClusterNode } {
+  const { node, bearer, proof } = senderOf(deps, request);
+  const address = clientAddress(request);
+  if (proof === "boot-id") return { node, bootId: bearer, address };
+  const error = refusal(deps, request, node, "a request without TLS, or for a boot that is not current");
+  // The initrd shows the message on the console. Other clients must not learn which nodes exist.
+  if (!deps.access.isNode(node, { address })) throw error;
+  throw new AppError("forbidden", "this boot has ended or was superseded by a newer one");
+}
+
+/** A boot ID is public, so it cannot mark a node as up or down. */
+function requireInitrdPhase(report: PhaseReport): PhaseReport {
+  if (["starting", "root", "failed"].includes(report.phase)) return report;
+  throw new AppError("forbidden", `the phase ${report.phase} needs the boot token or the credential`);
+}
+
+function refusal(deps: NodeRouteDeps, request: Request, node: ClusterNode, what: string): AppError {
+  const address = clientAddress(request);
+  deps.refusals.record(node, { step: "credential", address, message: `${address} sent ${what}` });
+  return new AppError("forbidden", "not a member of this cluster");
+}

@@ -1,0 +1,106 @@
+import { AppError, messageOf } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import type { Component } from "../../state/host/components.ts";
+import type { BackupUseCases } from "../use-cases/backups.ts";
+import { type CronSchedule, scheduleCron } from "./cron.ts";
+import type { UseCaseDeps } from "../use-cases/deps.ts";
+import type { UseCases } from "../use-cases/use-cases.ts";
+
+type Deps = Pick<UseCaseDeps, "database" | "leaseLog"> & { backups: BackupUseCases };
+
+/** Interval at which the head checks its files. */
+const checkEveryMs = 1000;
+
+/** Delay of the first backup, so that it does not compete with nodes that reconnect after a start. */
+const firstBackupMs = 60_000;
+
+/** Delay before a failed backup is repeated. */
+const retryMs = 15 * 60_000;
+
+/**
+ * Watches the database and the lease log, which the core opens before the components start. If the database file is lost, its
+ * content can still be read through the open descriptor, and is saved as a backup.
+ */
+export function databaseComponent({ database, leaseLog, backups }: Deps, log: Log): Component {
+  let timer: NodeJS.Timeout | undefined;
+  let logged: string | undefined;
+  let rescue: Promise<void> | undefined;
+  let rescued = "";
+  const problem = (): AppError | undefined => database.health.problem() ?? leaseLog.problem();
+  const save = async (): Promise<void> => {
+    try {
+      const { file } = await backups.create("automatic");
+      rescued = `; its content was saved to ${file}`;
+      log.warn({ file }, "saved the content of the lost database as a backup");
+    } catch (error) {
+      log.error({ error: messageOf(error) }, "cannot save the content of the lost database");
+    }
+  };
+  const check = (): void => {
+    leaseLog.checkFile();
+    const found = problem();
+    if (found !== undefined && found.message !== logged) log.error({ hint: found.hint }, found.message);
+    logged = found?.message;
+    if (database.health.lostFile() !== undefined) rescue ??= save();
+  };
+  return {
+    name: "database",
+    start: async () => {
+      timer = setInterval(check, checkEveryMs);
+    },
+    stop: async () => {
+      clearInterval(timer);
+      check();
+      await rescue;
+    },
+    status: () => {
+      const found = problem();
+      return found === undefined ? { detail: database.file } : degraded(found, rescued);
+    },
+  };
+}
+
+/** Backs up the database once after the start and then every night, and ends API tokens when they expire. */
+export function backupComponent(
+  { backups, tokens }: Pick<UseCases, "backups" | "tokens">,
+  log: Log,
+): Component {
+  let sweeping: NodeJS.Timeout | undefined;
+  let nightly: CronSchedule | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  const backUp = async (): Promise<void> => {
+    clearTimeout(timer);
+    try {
+      await backups.create("automatic");
+    } catch (error) {
+      log.error({ error: messageOf(error) }, "the database could not be backed up");
+      if (nightly !== undefined) timer = setTimeout(() => void backUp(), retryMs);
+    }
+  };
+  return {
+    name: "schedules",
+    start: async () => {
+      timer = setTimeout(() => void backUp(), firstBackupMs);
+      sweeping = setInterval(() => void tokens.sweep(), checkEveryMs);
+      nightly = scheduleCron("17 3 * * *", backUp);
+    },
+    // Closing the database waits for a backup in progress.
+    stop: async () => {
+      clearTimeout(timer);
+      clearInterval(sweeping);
+      nightly?.destroy();
+      nightly = undefined;
+    },
+    status: () => {
+      if (backups.failure === undefined) return { detail: "nightly backup of the database" };
+      const message = `the last backup failed: ${messageOf(backups.failure)}`;
+      return degraded(
+        new AppError("environment", message, { hint: "fix the cause, then run provision backup" }),
+      );
+    },
+  };
+}
+
+function degraded({ message, hint }: AppError, addition = ""): { state: "degraded"; detail: string } {
+  return { state: "degraded", detail: `${message}${addition}${hint === undefined ? "" : `; try: ${hint}`}` };
+}

@@ -1,0 +1,157 @@
+import type { Frontend } from "../../workload/balancer/frontend.ts";
+import type { InventoryView } from "../../state/inventory/change.ts";
+import { readClusterAside } from "../../state/inventory/file/read-aside.ts";
+import { writeClusterInSteps } from "../../state/inventory/file/write-cluster.ts";
+import { type Described, describeFormer } from "../../state/inventory/former.ts";
+import type { Inventory } from "../../state/inventory/inventory.ts";
+import {
+  checkPlan,
+  isEmptyPlan,
+  linesOf,
+  planResponse,
+  planHash,
+  touchedNodes,
+  withLiveUpdates,
+} from "../../state/inventory/plan-response.ts";
+import { planTarget, type Target } from "../../state/inventory/target.ts";
+import { sizeErrors } from "../../state/inventory/validate/size.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { ValidationError } from "../../base/lib/errors.ts";
+import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import { type Caller, hasRole } from "../../state/model/access.ts";
+import type { PlanRequest, RollbackRequest } from "../../state/model/requests.ts";
+import type { HistoryEntryResponse, PlanResponse } from "../../state/model/responses/changes.ts";
+import type { Author, HistoryStore } from "../../state/store/history-store.ts";
+import { historyWithoutFileContents } from "./redaction.ts";
+
+/** `plan` is the hash of the plan to apply. Without it, the current plan is applied. */
+type ApplyOptions = Omit<RollbackRequest, "to">;
+
+type Deps = {
+  inventory: Inventory;
+  history: HistoryStore;
+  frontend: Pick<Frontend, "check" | "sync">;
+  config?: Config;
+};
+
+type Plan = { target: Target; answer: PlanResponse };
+
+/** Returns the desired state that a cluster file describes. The file is parsed when it is needed, in a worker thread. */
+export function clusterFile({ text, file, merge = false }: PlanRequest): Described {
+  if (!merge) return { text, read: () => readClusterAside(text, file) };
+  return {
+    // The prefix gives a merge its own plan hash.
+    text: `merge\0${text}`,
+    read: async () => {
+      const read = await readClusterAside(text, file);
+      return { ...read, description: { ...read.description, merge } };
+    },
+  };
+}
+
+/** Works on the inventory as a whole: export, plan, apply, history and rollback. */
+export class ClusterUseCases {
+  readonly #inventory: Inventory;
+  readonly #history: HistoryStore;
+  readonly #liveUpdates: boolean;
+  readonly #frontend: Deps["frontend"];
+  /** The latest plan, until the inventory changes. */
+  #cached: Plan | undefined;
+
+  constructor({ inventory, history, frontend, config }: Deps) {
+    this.#frontend = frontend;
+    this.#inventory = inventory;
+    this.#history = history;
+    this.#liveUpdates = config?.liveUpdates ?? false;
+    inventory.onCommit(() => {
+      this.#cached = undefined;
+    });
+  }
+
+  /** Returns the inventory as a cluster file. */
+  async export(options: { secrets: boolean }): Promise<string> {
+    return inSlices(
+      writeClusterInSteps(await this.#inventory.exclusive(() => this.#inventory.describe()), options),
+    );
+  }
+
+  /** Validates the stored nodes and groups against the current configuration and templates. */
+  check(): Promise<readonly ValidationError[]> {
+    return this.#inventory.faults();
+  }
+
+  /** Returns the changes that would lead to the desired state. @throws AppError("invalid") */
+  plan(desired: Described): Promise<PlanResponse> {
+    return this.#inventory.exclusive(async (view) => (await this.#plan(desired, view)).answer);
+  }
+
+  /** Changes the inventory to the desired state in one transaction. @throws AppError */
+  apply(desired: Described, options: ApplyOptions, author: Author): Promise<PlanResponse> {
+    return this.#inventory.exclusive((view) => this.#apply(desired, options, view, author));
+  }
+
+  /** Returns the latest changes with a number below `before`, newest first. Hides what `caller` may not see. */
+  async history(
+    limit: number,
+    { before, caller }: { before?: number | undefined; caller?: Caller } = {},
+  ): Promise<HistoryEntryResponse[]> {
+    const entries = await this.#history.list(limit, before);
+    return caller === undefined || hasRole(caller, "admin")
+      ? entries
+      : mapInSlices(entries, historyWithoutFileContents);
+  }
+
+  /** Restores the state after change `to`. @throws AppError */
+  rollback({ to, ...options }: RollbackRequest, author: Author): Promise<PlanResponse> {
+    return this.#inventory.exclusive(async (view) => {
+      const stores = { directory: view.directory, history: this.#history };
+      const desired = await describeFormer(to, this.#inventory.changeNumber, stores);
+      return this.#apply(desired, options, view, author);
+    });
+  }
+
+  async #plan({ text, read }: Described, view: InventoryView): Promise<Plan> {
+    const { changeNumber, isUp, newTemplateErrors } = this.#inventory;
+    const { description, warnings = [], check } = await read();
+    const tooLarge = await inSlices(sizeErrors(description, view.directory));
+    if (tooLarge.length > 0) await check(tooLarge);
+    const { target, faults } = await inSlices(planTarget(description, view));
+    await check([...faults, ...(await this.#frontend.check(target.checkedServices))]);
+    const answer = await inSlices(
+      planResponse(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
+    );
+    if (warnings.length > 0) answer.warnings = warnings;
+    await check(await newTemplateErrors(touchedNodes(target, answer), target.directory));
+    await check(await this.#inventory.rootErrors(target));
+    await this.#inventory.checkServers(target);
+    const plan = { target, answer: this.#liveUpdates ? withLiveUpdates(answer) : answer };
+    // Ports and certificates can change without a change to the inventory, so they are checked again.
+    this.#cached = target.savedServices.length === 0 ? plan : undefined;
+    return plan;
+  }
+
+  /** Returns the cached plan if it is for this text. Nodes may have come up or gone down since it was made. */
+  #cachedPlan(text: string): Plan | undefined {
+    if (this.#cached?.answer.hash !== planHash(this.#inventory.changeNumber, text)) return undefined;
+    const { target, answer } = this.#cached;
+    const up = target.removed.filter(this.#inventory.isUp).map(({ name }) => name);
+    return { target, answer: { ...answer, protected: up } };
+  }
+
+  async #apply(
+    desired: Described,
+    options: ApplyOptions,
+    view: InventoryView,
+    author: Author,
+  ): Promise<PlanResponse> {
+    const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired.text);
+    const { target, answer } = cached ?? (await this.#plan(desired, view));
+    // The site's slurm.conf may have changed since the plan was made.
+    if (cached !== undefined) await this.#inventory.checkServers(target);
+    checkPlan(answer, options);
+    if (options.dryRun === true || isEmptyPlan(answer)) return answer;
+    await this.#inventory.commit(target, linesOf(answer), author);
+    if (answer.services !== undefined) await this.#frontend.sync();
+    return { ...answer, applied: true, number: this.#inventory.changeNumber };
+  }
+}

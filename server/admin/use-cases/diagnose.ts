@@ -1,0 +1,235 @@
+import { architectureFault } from "../../netboot/boot/architecture-fault.ts";
+import { diskFaults, rebuildCommand } from "../../netboot/boot/head-faults.ts";
+import { loaderDirectories } from "../../netboot/boot/loader-directories.ts";
+import { secureBootFault } from "../../netboot/boot/secure-boot.ts";
+import { RootFileChecks } from "../../nodes/image/root-check.ts";
+import { findUnreadable } from "../../nodes/image/versions.ts";
+import { monotonicClock, systemClock } from "../../base/lib/clock.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import { type Mac, parseMac } from "../../base/lib/mac.ts";
+import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
+import type { WhyResponse } from "../../state/model/responses/boots.ts";
+import { loaderKindFor } from "../../state/model/arch.ts";
+import type { BootEvent } from "../../state/model/boot-event.ts";
+import type { Contact } from "../../state/model/contact.ts";
+import type { HeadFault } from "../../state/model/head-fault.ts";
+import { fallbackText } from "../../state/model/job-rules.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { bootsLocally } from "../../state/model/settings/local-boot.ts";
+import { rootNotes, storageFindings } from "../../state/model/storage-word.ts";
+import { withRecoveryFindings } from "../../nodes/recovery/report.ts";
+import { isAccessRefusal, withAccessFindings } from "../../netboot/tracker/access-findings.ts";
+import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
+import { withCacheFindings } from "../../netboot/tracker/cache-findings.ts";
+import { diagnose } from "../../netboot/tracker/diagnosis.ts";
+import { withHealthFindings } from "../../netboot/tracker/health-findings.ts";
+import { withIdentityFindings } from "../../netboot/tracker/identity-findings.ts";
+import { withIncidentFindings } from "../../netboot/tracker/incident-findings.ts";
+import { withNodeFindings } from "../../netboot/tracker/node-findings.ts";
+import { withUpdateFindings } from "../../netboot/tracker/update-findings.ts";
+import type { UseCaseDeps } from "./deps.ts";
+import type { PowerLookup, PowerUseCases } from "./power.ts";
+
+type Deps = Pick<
+  UseCaseDeps,
+  | "config"
+  | "catalog"
+  | "caches"
+  | "directory"
+  | "tracker"
+  | "jobRules"
+  | "healthDrains"
+  | "recoveryHistory"
+  | "identities"
+  | "incidents"
+  | "bootStore"
+  | "bootScripts"
+  | "storage"
+  | "loaderFor"
+  | "running"
+  | "liveUpdates"
+  | "registry"
+  | "crossPrograms"
+>;
+
+/** A healthy node is up well within this time after its initrd has started. */
+const slowStartMs = 120_000;
+
+/** Explains how far a boot got and why it stopped. */
+export class DiagnoseUseCases {
+  readonly #deps: Deps;
+  readonly #power: PowerUseCases;
+  readonly #rootChecks = new RootFileChecks();
+
+  constructor(deps: Deps, power: PowerUseCases) {
+    this.#deps = deps;
+    this.#power = power;
+  }
+
+  /**
+   * Diagnoses the last boot of a node or an unknown machine. `subject` is a node name or a MAC address.
+   * `powerOf` replaces the request to the BMC.
+   * @throws AppError("not-found") if it is neither
+   */
+  async why(subject: string, powerOf?: PowerLookup): Promise<WhyResponse> {
+    const deps = this.#deps;
+    const running = deps.running();
+    const { directory, tracker } = deps;
+    const mac = parseMac(subject);
+    const node = directory.byName(subject) ?? (mac === undefined ? undefined : directory.byMac(mac));
+    if (node === undefined && mac === undefined) {
+      throw new AppError("not-found", `${subject} is neither the name of a node nor a MAC address`, {
+        hint: "provision list-nodes",
+      });
+    }
+    await tracker.flush();
+    const boot = node === undefined ? tracker.lastBootOf(mac ?? ("" as never)) : tracker.lastBootOf(node);
+    const events = boot === undefined ? [] : await deps.bootStore.eventsOfBoot(boot.id);
+    const state = node === undefined ? undefined : tracker.stateOf(node);
+    const before = node === undefined ? undefined : deps.bootScripts.placeOf(node);
+    const machine = tracker.discovered().find((seen) => seen.mac === mac);
+    // Incidents and the head's decisions about a silent node are no progress of its boot.
+    const timeline = events
+      .map((recorded) => tracker.onPresentClock(recorded))
+      .filter(({ kind }) => kind !== "recovery" && kind !== "incident");
+    const diagnosis = diagnose({
+      subject: node?.name ?? mac ?? subject,
+      phase: state?.phase ?? (mac === undefined ? "new" : tracker.phaseOfMachine(mac)),
+      phaseSinceMs: state?.phaseSinceMs ?? 0,
+      ...(node === undefined ? {} : { node, linkTroubles: linkTroubles(tracker.statusOf(node)) }),
+      ...(machine === undefined ? {} : { machine }),
+      ...(state?.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),
+      ...(before === undefined ? {} : { before }),
+      ...(node === undefined ? {} : { rules: deps.jobRules.of(node.id) }),
+      events: timeline.filter((event) => !isAccessRefusal(event)),
+      contacts: this.#contactsOf(node, mac),
+      bootsLocally: node !== undefined && bootsLocally(node, directory),
+      headFaults: [...this.#faultsFor(node, timeline), ...(await this.#rootDamage(node))],
+      unknownMachines: tracker.discovered(),
+      headRuns: running !== undefined,
+      nowMs: systemClock.nowMs(),
+    });
+    const withAccess = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
+    if (node === undefined) return withAccess;
+    const answer = withIdentityFindings(withAccess, {
+      identity: deps.identities.of(node),
+      rules: deps.identities.rulesOf(node),
+      refused: deps.identities.refusalsOf(node),
+      sharers: await deps.identities.sharersOf(node, directory.nodes()),
+      bootStartedAtMs: timeline[0]?.atMs ?? 0,
+      nowMs: systemClock.nowMs(),
+    });
+    const storage = deps.storage.stateOf(node.id);
+    const findings = [
+      ...answer.findings,
+      ...(storage === undefined ? [] : [...storageFindings(storage), ...rootNotes(storage)]),
+    ];
+    const fallback = deps.jobRules.fallbackOf(node.id);
+    if (fallback !== undefined) findings.push(fallbackText(fallback));
+    const plan = deps.bootScripts.planOf(node);
+    findings.push(...(await this.#mexecFindings(plan.image?.architecture)));
+    const limitError = deps.registry.limitError(node.id);
+    if (limitError !== undefined) findings.push(limitError);
+    const updates = await deps.liveUpdates.stateOf(node, plan);
+    const cacheProblems = running === undefined ? [] : deps.caches.problemsOf(node);
+    const withCaches = withCacheFindings({ ...answer, findings }, timeline, cacheProblems);
+    const withPower = await this.#power.withPowerState(withCaches, node, powerOf);
+    const { problems, wait } = tracker.statusOf(node);
+    const withProblems = withNodeFindings(withUpdateFindings(withPower, updates), {
+      ip: node.ip,
+      problems,
+      wait,
+      nowMs: systemClock.nowMs(),
+    });
+    const { unhealthy } = deps.jobRules.of(node.id);
+    const withIncidents = withIncidentFindings(withProblems, await deps.incidents.of(node), {
+      bootId: boot?.id,
+      nowMs: systemClock.nowMs(),
+    });
+    const withRecovery = withRecoveryFindings(
+      withIncidents,
+      deps.recoveryHistory.of(node),
+      running?.powerCycles?.standingOf(node),
+    );
+    return withHealthFindings(withRecovery, unhealthy, deps.healthDrains.alarmsOf(node.id));
+  }
+
+  async #mexecFindings(architecture: ImageArchitecture = hostArchitecture): Promise<string[]> {
+    if (architecture === hostArchitecture) return [];
+    const { error } = await this.#deps.crossPrograms.of(architecture);
+    if (error === undefined) return [];
+    const fix = error.hint === undefined ? "" : `; ${error.hint}, then reboot the node`;
+    return [`it cannot run jobs: ${error.message}${fix}`];
+  }
+
+  /** Checks the head's copy of the root file that a node has booted. That reads the whole file, so it is done only for a node in trouble. */
+  async #rootDamage(node: ClusterNode | undefined): Promise<HeadFault[]> {
+    if (node === undefined) return [];
+    const { tracker, catalog } = this.#deps;
+    const nowMs = systemClock.nowMs();
+    const { phase, phaseSinceMs } = tracker.stateOf(node);
+    const isSlow = (phase === "starting" || phase === "root") && nowMs - phaseSinceMs > slowStartMs;
+    if (!isSlow && phase !== "failed" && phase !== "lost") return [];
+    const image = catalog.find(tracker.bootFactsOf(node).image ?? "");
+    const damage = image && (await this.#rootChecks.damageOf(image, monotonicClock.nowMs()));
+    if (image === undefined || damage === undefined) return [];
+    const message = `the root file ${image.squashfs} is damaged on the head: ${damage}`;
+    return [{ stops: "root", message, fix: rebuildCommand(image) }];
+  }
+
+  #faultsFor(node: ClusterNode | undefined, events: readonly BootEvent[]): HeadFault[] {
+    const { running, bootScripts, config, directory, loaderFor } = this.#deps;
+    const ofServers = running()?.faults() ?? [];
+    if (node === undefined) return [...ofServers];
+    if (bootsLocally(node, directory)) return ofServers.filter(({ stops }) => stops === "offered");
+    const plan = bootScripts.planOf(node);
+    const request = events.findLast((event) => event.kind === "offered" && event.client !== "system");
+    const firmware = request?.kind === "offered" ? request.firmware : undefined;
+    const mismatch = architectureFault(node, plan, firmware);
+    // The damaged version of another architecture does not concern this machine.
+    const hasImage = plan.image !== undefined && mismatch === undefined;
+    const places = loaderDirectories(config, this.#deps.catalog);
+    const loader = loaderKindFor(firmware, loaderFor(node));
+    // GRUB fetches the initrd only after it has accepted the kernel.
+    const mayRejectKernel =
+      loader === "shim" &&
+      (firmware ?? "uefi-x64") === "uefi-x64" &&
+      !events.some(({ kind }) => kind === "initrd");
+    const untrusted = mayRejectKernel && plan.image ? secureBootFault(plan.image, places) : undefined;
+    return [
+      ...(mismatch === undefined ? [] : [mismatch]),
+      ...ofServers,
+      ...(hasImage ? [] : unreadableImageFaults(this.#deps, node)),
+      ...diskFaults(plan, places, loader),
+      ...(untrusted === undefined ? [] : [untrusted]),
+    ];
+  }
+
+  #contactsOf(node: ClusterNode | undefined, mac: Mac | undefined): Contact[] {
+    const { tracker, running } = this.#deps;
+    const macs = node?.macs ?? (mac === undefined ? [] : [mac]);
+    const leases = (running()?.leases() ?? []).filter(
+      (lease) =>
+        lease.state !== "declined" &&
+        (macs.includes(lease.mac) || (lease.ip === node?.ip && lease.hostname === node.name)),
+    );
+    const contacts = tracker.contacts.of(node?.id, [...macs, ...leases.map((lease) => lease.mac)]);
+    if (contacts.some(({ protocol }) => protocol === "DHCP")) return contacts;
+    // Contacts are lost when the head restarts, but a lease proves a request.
+    const proven = leases.map(({ mac: holder, ip, startedAtMs }): Contact => ({
+      protocol: "DHCP",
+      atMs: startedAtMs,
+      mac: holder,
+      address: ip,
+      request: "REQUEST",
+      outcome: "answered",
+      detail: "ACK",
+    }));
+    return [...proven.slice(-1), ...contacts];
+  }
+}
+
+function unreadableImageFaults({ catalog, bootScripts }: Deps, node: ClusterNode): HeadFault[] {
+  const found = findUnreadable(catalog, bootScripts.planOf(node).reference);
+  return found === undefined ? [] : [{ stops: "script", message: found.message, fix: found.hint }];
+}

@@ -1,0 +1,100 @@
+import { randomBytes } from "node:crypto";
+import type { DiskContent, DiskIdentity } from "../../../common/contract.ts";
+import { systemClock } from "../../base/lib/clock.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import type { WipeDisksRequest } from "../../state/model/requests.ts";
+import type { WipeDisksResponse } from "../../state/model/responses/jobs.ts";
+import type { StorageChange } from "../../state/model/boot-event.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { nodeNamed } from "../../state/model/node-lookup.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<UseCaseDeps, "directory" | "tracker" | "storage" | "wipeOrders">;
+
+/** Schedules a node's disks to be wiped at its next boot. */
+export class DiskWipeUseCases {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Schedules a wipe, or cancels the pending one. @throws AppError, and nothing is changed */
+  async request(request: WipeDisksRequest): Promise<WipeDisksResponse> {
+    const deps = this.#deps;
+    const { directory, wipeOrders } = deps;
+    const node = nodeNamed(request.node, directory);
+    const dryRun = request.dryRun === true;
+    if (request.cancel === true) {
+      const disks = wipeOrders.pending(node.id)?.disks ?? [];
+      if (disks.length === 0) throw new AppError("not-found", `no disk wipe is pending on ${node.name}`);
+      if (!dryRun && (await wipeOrders.cancel(node.id)))
+        record(deps, node, { change: "wipe-cancelled", message: "the pending disk wipe was cancelled" });
+      return { node: node.name, dryRun, cancelled: true, disks: [] };
+    }
+    const disks = chosenDisks(await knownDisks(deps, node), request.disks ?? [], node.name);
+    if (!dryRun) {
+      const id = randomBytes(8).toString("hex");
+      const identities = disks.map(({ bytes, serial, path }): DiskIdentity => ({
+        bytes,
+        ...(serial === undefined ? {} : { serial }),
+        ...(path === undefined ? {} : { path }),
+      }));
+      await wipeOrders.order(node.id, { id, disks: identities, nowMs: systemClock.nowMs() });
+      const names = disks
+        .map(({ name, serial }) => (serial === undefined ? name : `${name} (${serial})`))
+        .join(", ");
+      record(deps, node, { change: "wipe-ordered", message: `disks to be wiped at the next boot: ${names}` });
+    }
+    return { node: node.name, dryRun, cancelled: false, disks };
+  }
+}
+
+/** Returns the disks from the node's latest storage report, or else from its hardware report. */
+async function knownDisks({ storage, tracker }: Deps, node: ClusterNode): Promise<readonly DiskContent[]> {
+  const report = await storage.reportOf(node.id);
+  if (report !== undefined && report.disks.length > 0) return report.disks;
+  const hardware = (await tracker.hardwareOf([node.id])).get(node.id);
+  return (hardware?.disks ?? []).map(({ name, bytes, serial, path }) => ({
+    name,
+    bytes,
+    ...(serial === undefined ? {} : { serial }),
+    ...(path === undefined ? {} : { path }),
+    content: "not inspected: no arrays or file systems are configured for this node",
+  }));
+}
+
+function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], node: string): DiskContent[] {
+  if (known.length === 0)
+    throw new AppError("not-found", `${node} has not reported any disks`, {
+      hint: "boot the node first; it reports its disks once it is up",
+    });
+  const chosen = known.filter(
+    ({ name, serial, path }) =>
+      wanted.length === 0 || wanted.some((word) => [name, serial, path, `/dev/${name}`].includes(word)),
+  );
+  const faults = [
+    ...wanted
+      .filter(
+        (word) =>
+          !chosen.some(({ name, serial, path }) => [name, serial, path, `/dev/${name}`].includes(word)),
+      )
+      .map((word) => ({ path: ["disks"], message: `${node} has no disk ${word}` })),
+    // A name like sda is another disk's after the next boot.
+    ...chosen
+      .filter(({ serial, path }) => serial === undefined && path === undefined)
+      .map(({ name }) => ({
+        path: [name],
+        message:
+          "has neither a serial number nor a /dev/disk/by-path name, so it cannot be identified reliably after a reboot",
+      })),
+  ];
+  if (faults.length > 0) throw new AppError("invalid", "no disk wipe was scheduled", { faults });
+  return chosen;
+}
+
+function record({ tracker }: Deps, node: ClusterNode, change: StorageChange): void {
+  const subject = tracker.subjectOf(node);
+  if (subject !== undefined)
+    tracker.record({ kind: "storage", ...subject, atMs: systemClock.nowMs(), ...change });
+}

@@ -1,0 +1,107 @@
+import { foldNames } from "../../../common/fold-names.ts";
+import { groupText } from "../../state/inventory/change-text.ts";
+import type { InventoryView } from "../../state/inventory/change.ts";
+import { allFiles, diffGroup } from "../../state/inventory/diff.ts";
+import { editGroup } from "../../state/inventory/edit.ts";
+import type { Inventory } from "../../state/inventory/inventory.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import type { GroupRequest, RemoveGroupRequest } from "../../state/model/change-requests.ts";
+import type { ChangeResult, PlannedChange } from "../../state/model/responses/changes.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { namesText } from "../../state/model/names-text.ts";
+import { type Group, nameError } from "../../state/model/node.ts";
+import type { Author } from "../../state/store/history-store.ts";
+
+/** Adds, updates and removes groups. A change is validated for every node that inherits from the group. Errors are as in `NodeUseCases`. */
+export class GroupUseCases {
+  readonly #inventory: Inventory;
+
+  constructor({ inventory }: { inventory: Inventory }) {
+    this.#inventory = inventory;
+  }
+
+  add(request: GroupRequest, author: Author): Promise<ChangeResult> {
+    const { name } = request;
+    return this.#inventory.exclusive((view) => {
+      const message = nameError("group", name);
+      if (message !== undefined)
+        throw new AppError("invalid", "cannot add the group", { faults: [{ path: ["name"], message }] });
+      if (view.directory.group(name) !== undefined)
+        throw new AppError("conflict", `the group ${name} already exists`, {
+          hint: `provision set-group ${name}`,
+        });
+      return this.#save(undefined, request, view, author);
+    });
+  }
+
+  update(request: GroupRequest, author: Author): Promise<ChangeResult> {
+    return this.#inventory.exclusive((view) => {
+      const before = existingGroup(request.name, view.directory, `provision add-group ${request.name}`);
+      return this.#save(before, request, view, author);
+    });
+  }
+
+  remove({ name, dryRun = false }: RemoveGroupRequest, author: Author): Promise<ChangeResult> {
+    return this.#inventory.exclusive(async ({ directory }) => {
+      const group = existingGroup(name, directory, "provision list-groups");
+      checkUnused(name, directory);
+      const lines = [`group ${name}: removed`];
+      if (!dryRun) await this.#inventory.commit({ removedGroups: [group] }, lines, author);
+      return groupResult(diffGroup(group, undefined, allFiles), lines, dryRun);
+    });
+  }
+
+  async #save(
+    before: Group | undefined,
+    request: GroupRequest,
+    view: InventoryView,
+    author: Author,
+  ): Promise<ChangeResult> {
+    const { dryRun = false } = request;
+    const after = await editGroup(before, request, view);
+    const change = { savedGroups: [{ before, after }] };
+    await this.#inventory.checkTemplates(change);
+    await this.#inventory.checkRoots(change);
+    await this.#inventory.checkServers(change);
+    const text = groupText(after);
+    const lines = [
+      `group ${after.name}: ${before === undefined ? "added" : "set"}${text === "" ? "" : `, ${text}`}`,
+    ];
+    if (!dryRun) await this.#inventory.commit(change, lines, author);
+    return groupResult(diffGroup(before, after, allFiles), lines, dryRun);
+  }
+}
+
+function groupResult(diff: PlannedChange, lines: readonly string[], dryRun: boolean): ChangeResult {
+  return { dryRun, changed: [diff.name], unchanged: [], failed: [], lines, changes: [diff] };
+}
+
+/** @throws AppError("not-found") with the hint */
+export function existingGroup(name: string, directory: Directory, hint: string): Group {
+  const group = directory.group(name);
+  if (group !== undefined) return group;
+  throw new AppError("not-found", `there is no group ${name}`, { hint });
+}
+
+/** @throws AppError("conflict") if a node or another group is in the group */
+function checkUnused(name: string, directory: Directory): void {
+  const members = directory.nodes().flatMap((node) => (node.groups.includes(name) ? [node.name] : []));
+  if (members.length > 0) {
+    const hint = `change the groups of the nodes @${name}`;
+    throw new AppError("conflict", `the group ${name} still has members: ${namesText(members)}`, {
+      hint,
+      reason: { code: "group-has-members", group: name },
+    });
+  }
+  const children = directory
+    .groups()
+    .flatMap((group) => (group.groups?.includes(name) === true ? [group.name] : []));
+  const [child] = children;
+  if (child !== undefined) {
+    const hint = `change the parents of the group ${child}`;
+    throw new AppError("conflict", `the group ${name} is still a parent of ${foldNames(children, "@")}`, {
+      hint,
+      reason: { code: "group-has-children", child },
+    });
+  }
+}

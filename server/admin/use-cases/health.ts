@@ -1,0 +1,41 @@
+import { nodesOfRange } from "../../state/model/node-lookup.ts";
+import type { AcceptHardwareRequest } from "../../state/model/requests.ts";
+import type { ChangeResponse } from "../../state/model/responses/changes.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<UseCaseDeps, "directory" | "nodeChecks" | "healthDrains">;
+
+/** The administrator's actions on health checks. */
+export class HealthUseCases {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Makes the hardware that each node reported last the expected one. @throws AppError if the range is invalid */
+  async acceptHardware({ range, dryRun = false }: AcceptHardwareRequest): Promise<ChangeResponse> {
+    const { directory, nodeChecks, healthDrains } = this.#deps;
+    const all = await mapInSlices(nodesOfRange(range, directory), (node) => ({
+      node,
+      changes: nodeChecks.changesOf(node),
+    }));
+    const { changed = [], unchanged = [] } = Object.groupBy(all, ({ changes }) =>
+      changes.length > 0 ? "changed" : "unchanged",
+    );
+    if (!dryRun && changed.length > 0) {
+      await nodeChecks.accept(changed.map(({ node }) => node));
+      await healthDrains.update();
+    }
+    return {
+      dryRun,
+      changed: changed.map(({ node }) => node.name),
+      unchanged: unchanged.map(({ node }) => node.name),
+      failed: [],
+      lines: changed.flatMap(({ node, changes }) =>
+        changes.map(({ subject, message }) => `${node.name}: ${subject}: ${message}`),
+      ),
+    };
+  }
+}

@@ -1,0 +1,126 @@
+import type { InventoryView } from "../../state/inventory/change.ts";
+import { diffService, isEmptyDiff } from "../../state/inventory/diff.ts";
+import { linesOf } from "../../state/inventory/plan-response.ts";
+import { planServices } from "../../state/inventory/service-change.ts";
+import { ErrorList } from "../../state/inventory/validate/report.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import { clipped } from "../../base/lib/limits.ts";
+import type { RemoveServiceRequest, ServiceRequest } from "../../state/model/change-requests.ts";
+import type { ChangeResult, PlannedChange } from "../../state/model/responses/changes.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { DescribedService, HttpService } from "../../state/model/http-service.ts";
+import type { ServiceResponse } from "../../state/model/responses/services.ts";
+import type { Author } from "../../state/store/history-store.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<UseCaseDeps, "inventory" | "frontend">;
+
+/** Lists, adds, updates and removes HTTP services. An invalid request changes nothing; error paths are fields of the request. */
+export class HttpServiceUseCases {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Returns every service with the state, weight and request rate of its backends. Cheap enough to poll. */
+  list(): Promise<ServiceResponse[]> {
+    return this.#deps.frontend.list();
+  }
+
+  /** @throws AppError("not-found") */
+  async get(name: string): Promise<ServiceResponse> {
+    const service = (await this.list()).find((each) => each.name === name);
+    if (service === undefined) throw notFound(name);
+    return service;
+  }
+
+  add(request: ServiceRequest, author: Author): Promise<ChangeResult> {
+    const { name } = request;
+    return this.#deps.inventory.exclusive((view) => {
+      if (view.directory.service(name) !== undefined)
+        throw new AppError("conflict", `the service ${name} already exists`, {
+          hint: `provision set-service ${name}`,
+        });
+      return this.#save(undefined, request, view, author);
+    });
+  }
+
+  update(request: ServiceRequest, author: Author): Promise<ChangeResult> {
+    return this.#deps.inventory.exclusive((view) =>
+      this.#save(existingService(request.name, view.directory), request, view, author),
+    );
+  }
+
+  remove({ name, dryRun = false }: RemoveServiceRequest, author: Author): Promise<ChangeResult> {
+    const { inventory, frontend } = this.#deps;
+    return inventory.exclusive(async ({ directory }) => {
+      const service = existingService(name, directory);
+      const result = resultOf(diffService(service, undefined), dryRun);
+      if (dryRun) return result;
+      await inventory.commit({ removedServices: [service] }, result.lines, author);
+      await frontend.sync();
+      return result;
+    });
+  }
+
+  async #save(
+    before: HttpService | undefined,
+    { dryRun = false, ...fields }: ServiceRequest,
+    { directory }: InventoryView,
+    author: Author,
+  ): Promise<ChangeResult> {
+    const { inventory, frontend } = this.#deps;
+    const { name } = fields;
+    const errors = new ErrorList();
+    const { savedServices, checkedServices } = planServices(
+      { services: [edited(before, fields)], merge: true },
+      { stored: directory, proposed: directory },
+      (path, message) => errors.report(path.slice(2), message),
+    );
+    for (const { path, message } of await frontend.check(checkedServices))
+      errors.report(path.slice(2), message);
+    errors.throwIfAny(`cannot ${before === undefined ? "add" : "set"} the service ${clipped(name, 63)}`);
+    const result = resultOf(diffService(before, savedServices[0]?.after ?? before), dryRun);
+    if (dryRun || savedServices.length === 0) return result;
+    await inventory.commit({ savedServices }, result.lines, author);
+    await frontend.sync();
+    const { problem } = await this.get(name);
+    if (problem === undefined) return result;
+    return {
+      ...result,
+      failed: [{ name, message: `saved, but ${problem}`, reason: { code: "not-served" } }],
+    };
+  }
+}
+
+/** Applies a request. Removing the certificate also removes its key. */
+function edited(before: HttpService | undefined, fields: Omit<ServiceRequest, "dryRun">): DescribedService {
+  const all = { ...before, ...(fields.certificate === null ? { key: null } : {}), ...fields };
+  // An explicit undefined overrides the stored value in a merge.
+  const entries = Object.entries(all).map(([field, value]) => [field, value ?? undefined]);
+  return Object.fromEntries(entries) as DescribedService;
+}
+
+function resultOf(diff: PlannedChange, dryRun: boolean): ChangeResult {
+  if (isEmptyDiff(diff))
+    return { dryRun, changed: [], unchanged: [diff.name], failed: [], lines: [], changes: [] };
+  const values = diff.values.map(({ path, after }) => `${path} ${String(after)}`);
+  const lines =
+    diff.change === "added"
+      ? [`service ${diff.name}: added, ${values.join(", ")}`]
+      : linesOf({ groups: [], nodes: [], services: [diff] });
+  return { dryRun, changed: [diff.name], unchanged: [], failed: [], lines, changes: [diff] };
+}
+
+function existingService(name: string, directory: Directory): HttpService {
+  const service = directory.service(name);
+  if (service === undefined) throw notFound(name);
+  return service;
+}
+
+function notFound(name: string): AppError {
+  return new AppError("not-found", `there is no service ${clipped(name, 63)}`, {
+    hint: "provision list-services",
+  });
+}

@@ -1,0 +1,107 @@
+import { type ImageUses, usersText } from "../../nodes/image/library.ts";
+import { systemClock } from "../../base/lib/clock.ts";
+import { loaderImage } from "../../state/model/arch.ts";
+import { hostArchitecture } from "../../state/model/image-architecture.ts";
+import { cachedFind, type ImageUsers, type ImageVersion } from "../../state/model/image.ts";
+import { parseReference, currentTag } from "../../state/model/image-reference.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { needsItsImage } from "../../state/model/root-readers.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+export type ImageUseDeps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "tracker" | "catalog" | "bootScripts"
+> & {
+  jobRules: Pick<UseCaseDeps["jobRules"], "of">;
+  slurm: Pick<UseCaseDeps["slurm"], "isMember">;
+};
+
+/** Who uses which image: what the site, groups and nodes name, and what the record of boots says that nodes have booted. */
+export function imageUses(deps: ImageUseDeps, nowMs = systemClock.nowMs()): ImageUses {
+  const { config, directory, tracker, catalog } = deps;
+  const named = new Map<string, ImageUsers>();
+  const note = (reference: string | undefined, add: (users: ImageUsers) => Partial<ImageUsers>): void => {
+    if (reference === undefined) return;
+    const key = canonical(reference);
+    const users = named.get(key) ?? nobody;
+    named.set(key, { ...users, ...add(users) });
+  };
+  note(config.image, () => ({ site: true }));
+  for (const { name, image } of directory.groups()) {
+    note(image, ({ groups }) => ({ groups: [...groups, name] }));
+  }
+  const nodes = directory.nodes();
+  const bySetting = Map.groupBy(
+    nodes.filter(({ image }) => image !== undefined),
+    ({ image }) => image,
+  );
+  for (const [image, some] of bySetting) note(image, () => ({ nodes: some.map(({ name }) => name) }));
+  const readers = nodes
+    .filter((node) => needsItsImage(tracker.stateOf(node), nowMs))
+    .flatMap((node) => bootedImages(deps, node).map((image) => ({ name: node.name, image })));
+  const running = Map.groupBy(readers, ({ image }) => image);
+  const find = cachedFind(catalog);
+  return {
+    ofReference: (reference, architecture) => {
+      if (architecture === undefined) return named.get(canonical(reference)) ?? nobody;
+      const planOf = deps.bootScripts.planner();
+      const booting = nodes.filter((node) => {
+        const plan = planOf(node);
+        const isNamed = canonical(plan.reference) === canonical(reference);
+        // The head serves the arm64 loaders from one image, and runs Slurm's controller from its own architecture of the nodes' image.
+        const hasLoaders = architecture === "arm64" && canonical(reference) === canonical(loaderImage.name);
+        if (plan.architecture === architecture) return isNamed || hasLoaders;
+        return isNamed && architecture === hostArchitecture && deps.slurm.isMember(node);
+      });
+      return { ...nobody, nodes: booting.map(({ name }) => name) };
+    },
+    ofVersion: (image) => {
+      const users = [...named].flatMap(([reference, each]) =>
+        isSame(find(reference, image.architecture), image) ? [each] : [],
+      );
+      return {
+        site: users.some(({ site }) => site),
+        groups: users.flatMap(({ groups }) => groups),
+        nodes: users.flatMap(({ nodes: some }) => some),
+        running: (running.get(`${image.name}@${image.version}`) ?? []).map(({ name }) => name),
+      };
+    },
+  };
+}
+
+/** Returns the version of a node's last boot. A node that is loading its next kernel with kexec also still runs the previous one. */
+function bootedImages({ tracker, jobRules }: ImageUseDeps, node: ClusterNode): (string | undefined)[] {
+  const previous = jobRules.of(node.id).rebooting?.kexec?.previousImage;
+  return [...new Set([tracker.bootFactsOf(node).image, previous])];
+}
+
+/**
+ * Returns the versions with a root file that nodes run or may boot next, the oldest first. Nodes that are `down` count too, because a
+ * node reports that when its shutdown begins, and reads its root until the end.
+ */
+export function neededRootFiles(deps: ImageUseDeps): ImageVersion[] {
+  let uses: ImageUses | undefined;
+  let booted: Set<string | undefined> | undefined;
+  const isUsed = (image: ImageVersion): boolean => {
+    booted ??= new Set(deps.directory.nodes().flatMap((node) => bootedImages(deps, node)));
+    if (booted.has(`${image.name}@${image.version}`)) return true;
+    return usersText((uses ??= imageUses(deps)).ofVersion(image)).length > 0;
+  };
+  return deps.catalog
+    .list()
+    .filter((image) => image.verity !== undefined && (image.tags.length > 0 || isUsed(image)))
+    .sort((left, right) => left.builtAtMs - right.builtAtMs);
+}
+
+const nobody: ImageUsers = { site: false, groups: [], nodes: [], running: [] };
+
+/** A bare name is its current version's. */
+function canonical(reference: string): string {
+  const { name, version, tag } = parseReference(reference) ?? {};
+  if (name === undefined) return reference;
+  return version === undefined ? `${name}:${tag ?? currentTag}` : reference;
+}
+
+function isSame(left: ImageVersion | undefined, right: ImageVersion): boolean {
+  return left !== undefined && left.name === right.name && left.version === right.version;
+}

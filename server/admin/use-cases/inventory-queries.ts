@@ -1,0 +1,148 @@
+import type { StorageReport } from "../../../common/contract.ts";
+import { type LazyList, lazyList } from "../../base/lib/lazy-list.ts";
+import { type Caller, hasRole } from "../../state/model/access.ts";
+import type {
+  BriefNodeResponse,
+  GroupResponse,
+  NodeResponse,
+  NodeOriginsResponse,
+} from "../../state/model/responses/nodes.ts";
+import { inherited } from "../../state/model/inherited.ts";
+import { nodeNamed, nodesOfRange } from "../../state/model/node-lookup.ts";
+import type { NodeUpdates } from "../../state/model/node-updates.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { UseCaseDeps } from "./deps.ts";
+import { existingGroup } from "./groups.ts";
+import { jobsOfNode } from "./job-rules.ts";
+import { briefNodeResponse, groupResponse, nodeResponse } from "./node-responses.ts";
+import { nodeOrigins } from "./origins.ts";
+import { nodeWithoutQuotations, originsWithoutFileContents, withoutFileContents } from "./redaction.ts";
+
+type Deps = Pick<
+  UseCaseDeps,
+  | "config"
+  | "directory"
+  | "tracker"
+  | "bootScripts"
+  | "storage"
+  | "wipeOrders"
+  | "jobRules"
+  | "identities"
+  | "frontend"
+  | "slurm"
+  | "liveUpdates"
+>;
+
+/** Lists nodes and groups, without their secrets. A method that takes a range throws AppError if it is invalid. */
+export class InventoryQueryUseCases {
+  readonly #deps: Deps;
+  readonly #caller: Pick<Caller, "role">;
+  readonly #hidesFiles: boolean;
+
+  constructor(deps: Deps, caller: Pick<Caller, "role"> = { role: "admin" }) {
+    this.#deps = deps;
+    this.#caller = caller;
+    this.#hidesFiles = !hasRole(caller, "admin");
+  }
+
+  /** Returns the same queries, limited to what the caller's role may see. */
+  for(caller: Pick<Caller, "role">): InventoryQueryUseCases {
+    return new InventoryQueryUseCases(this.#deps, caller);
+  }
+
+  /** Returns the range of exactly one node, so that text such as `all` cannot select others. @throws AppError("not-found") */
+  rangeOf(name: string): string {
+    return nodeNamed(name, this.#deps.directory).name;
+  }
+
+  /** @throws AppError("not-found") */
+  async node(name: string): Promise<NodeResponse> {
+    const [node] = await nodeResponses(this.#deps, [nodeNamed(name, this.#deps.directory)]);
+    return this.#visibleNode(node as NodeResponse);
+  }
+
+  /** Returns the nodes in the range (default: all) with their settings, state and hardware. */
+  nodes(range?: string): LazyList<NodeResponse> {
+    return lazyList(this.#select(range), async (nodes) =>
+      (await nodeResponses(this.#deps, nodes)).map((node) => this.#visibleNode(node)),
+    );
+  }
+
+  /** Like `nodes`, with only the fields that a table shows. */
+  briefNodes(range?: string): LazyList<BriefNodeResponse> {
+    return lazyList(this.#select(range), async (nodes) =>
+      (await nodeResponses(this.#deps, nodes)).map((node) => briefNodeResponse(this.#visibleNode(node))),
+    );
+  }
+
+  /** Returns each node's effective values and the level that sets each one. */
+  origins(range = "all"): LazyList<NodeOriginsResponse> {
+    return lazyList(this.#select(range), (nodes) => nodes.map((node) => this.#origins(node)));
+  }
+
+  /** @throws AppError("not-found") */
+  originsOf(name: string): NodeOriginsResponse {
+    return this.#origins(nodeNamed(name, this.#deps.directory));
+  }
+
+  groups(): GroupResponse[] {
+    const { directory } = this.#deps;
+    return directory.groups().map((group) => this.#visible(groupResponse(group, directory.lineage)));
+  }
+
+  /** @throws AppError("not-found") */
+  group(name: string): GroupResponse {
+    const { directory } = this.#deps;
+    return this.#visible(
+      groupResponse(existingGroup(name, directory, "provision list-groups"), directory.lineage),
+    );
+  }
+
+  #visibleNode(node: NodeResponse): NodeResponse {
+    return this.#hidesFiles ? nodeWithoutQuotations(withoutFileContents(node), this.#caller) : node;
+  }
+
+  #visible<Owner extends NodeResponse | GroupResponse>(owner: Owner): Owner {
+    return this.#hidesFiles ? withoutFileContents(owner) : owner;
+  }
+
+  #origins(node: ClusterNode): NodeOriginsResponse {
+    const origins = nodeOrigins(this.#deps, node);
+    return this.#hidesFiles ? originsWithoutFileContents(origins) : origins;
+  }
+
+  #select(range: string | undefined): readonly ClusterNode[] {
+    const { directory } = this.#deps;
+    return range === undefined ? directory.nodes() : nodesOfRange(range, directory);
+  }
+}
+
+/** Looks up each image only once, because the catalog reads the disk. */
+async function nodeResponses(deps: Deps, nodes: readonly ClusterNode[]): Promise<NodeResponse[]> {
+  const { config, directory, tracker } = deps;
+  const hardware = await tracker.hardwareOf(nodes.map((node) => node.id));
+  const reports = new Map<number, StorageReport>();
+  for (const { id } of nodes) {
+    const report = await deps.storage.reportOf(id);
+    if (report !== undefined) reports.set(id, report);
+  }
+  const planOf = deps.bootScripts.planner();
+  const updates = new Map<number, NodeUpdates | undefined>();
+  for (const node of nodes.filter((each) => deps.liveUpdates.tracks(each)))
+    updates.set(node.id, await deps.liveUpdates.stateOf(node, planOf(node)));
+  return nodes.map((node) =>
+    nodeResponse(node, {
+      updates: updates.get(node.id),
+      storage: reports.get(node.id),
+      toBeWiped: deps.wipeOrders.pending(node.id)?.disks.map(({ serial, path }) => serial ?? path ?? "?"),
+      jobs: jobsOfNode(deps, node),
+      identity: deps.identities.of(node),
+      state: tracker.stateOf(node),
+      status: tracker.statusOf(node),
+      hardware: hardware.get(node.id),
+      plan: planOf(node),
+      loader: inherited("loader", node, directory, config),
+      lineage: directory.lineage(node.groups),
+    }),
+  );
+}

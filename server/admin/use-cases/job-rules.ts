@@ -1,0 +1,124 @@
+import { systemClock } from "../../base/lib/clock.ts";
+import { pacer, mapInSlices } from "../../base/lib/steps.ts";
+import type { ChangeResponse } from "../../state/model/responses/changes.ts";
+import {
+  changedRules,
+  changeText,
+  checkChange,
+  isRebootOverdue,
+  nodeJobs,
+  withConnections,
+  withSlurmJobs,
+} from "../../state/model/job-rules.ts";
+import { unhealthyText } from "../../state/model/health.ts";
+import { crashCheck } from "../../state/model/recovery.ts";
+import type { JobRulesRequest } from "../../state/model/requests.ts";
+import type { JobStatusResponse, NodeJobsResponse } from "../../state/model/responses/jobs.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { nodesOfRange } from "../../state/model/node-lookup.ts";
+import { isMountWait } from "../../netboot/tracker/node-findings.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<
+  UseCaseDeps,
+  "directory" | "tracker" | "jobRules" | "frontend" | "slurm" | "running" | "recoveryHistory" | "healthDrains"
+>;
+
+/** Controls which nodes accept remote jobs, and orders reboots. */
+export class JobRuleUseCases {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Applies one change to every node in the range and stores it before resolving. `by` is the administrator's name.
+   * @throws AppError, and nothing is changed
+   */
+  async change({ range, change, dryRun = false }: JobRulesRequest, by: string): Promise<ChangeResponse> {
+    const { directory, tracker, jobRules } = this.#deps;
+    checkChange(change);
+    const pause = pacer();
+    const selected = nodesOfRange(range, directory);
+    await pause();
+    // An order for a node that is away would lie in wait for it.
+    const { nodes = [], away = [] } = Object.groupBy(selected, (node) => {
+      const isOrdered = jobRules.of(node.id).rebooting !== undefined;
+      const isReachable =
+        tracker.stateOf(node).phase === "up" || isMountWait(tracker.statusOf(node).wait, systemClock.nowMs());
+      return change.kind !== "reboot" || isOrdered || isReachable ? "nodes" : "away";
+    });
+    const said = { atMs: systemClock.nowMs(), by };
+    const ids = nodes.map(({ id }) => id);
+    await pause();
+    const ruled = await jobRules.change(ids, (rules) => changedRules(rules, change, said), { dryRun });
+    const changed =
+      change.kind === "undrain" ? ruled.union(await this.#endCrashDrains(nodes, dryRun)) : ruled;
+    if (!dryRun) for (const node of nodes) if (changed.has(node.id)) tracker.forgetJobs(node);
+    await pause();
+    const names = (wanted: boolean): string[] =>
+      nodes.filter(({ id }) => changed.has(id) === wanted).map(({ name }) => name);
+    const text = changeText(change);
+    const stillUnhealthy = (change.kind === "undrain" ? nodes : []).flatMap(({ id, name }) => {
+      const unhealthy = jobRules.of(id).unhealthy?.filter(({ check }) => check !== crashCheck) ?? [];
+      return unhealthy.length === 0 ? [] : `${name}: ${unhealthyText(unhealthy)}`;
+    });
+    return {
+      dryRun,
+      changed: names(true),
+      unchanged: names(false),
+      failed: away.map(({ name }) => ({
+        name,
+        message: "is not up, so it cannot receive the reboot request; power-cycle it instead",
+      })),
+      lines: [...(await mapInSlices(names(true), (name) => `${name}: ${text}`)), ...stillUnhealthy],
+    };
+  }
+
+  /** Returns the rules and job counts of the nodes in the range. */
+  list(range = "all"): JobStatusResponse {
+    const deps = this.#deps;
+    const nodes = nodesOfRange(range, deps.directory);
+    return {
+      running: deps.running() !== undefined,
+      nodes: nodes.map((node) => {
+        const { phase, bootId } = deps.tracker.stateOf(node);
+        const fallback = deps.jobRules.fallbackOf(node.id);
+        return {
+          name: node.name,
+          phase,
+          ...(bootId === undefined ? {} : { bootId }),
+          ...(fallback === undefined ? {} : { fallback }),
+          ...jobsOfNode(deps, node),
+        };
+      }),
+    };
+  }
+
+  /** Returns the IDs of the nodes that were drained for their crashes. */
+  async #endCrashDrains(nodes: readonly ClusterNode[], dryRun: boolean): Promise<Set<number>> {
+    const { recoveryHistory, healthDrains } = this.#deps;
+    const crashing = nodes.filter((node) => recoveryHistory.crashProblemOf(node) !== undefined);
+    if (!dryRun && crashing.length > 0) {
+      await recoveryHistory.forgetCrashes(crashing);
+      await healthDrains.update();
+    }
+    return new Set(crashing.map(({ id }) => id));
+  }
+}
+
+export function jobsOfNode(
+  { tracker, jobRules, frontend, slurm }: Pick<Deps, "tracker" | "jobRules" | "frontend" | "slurm">,
+  node: ClusterNode,
+): NodeJobsResponse {
+  const rules = jobRules.of(node.id);
+  const state = tracker.stateOf(node);
+  const { phase } = state;
+  const jobs = withConnections(
+    nodeJobs(rules, phase, tracker.statusOf(node).jobs),
+    frontend.connectionsOf(node.id),
+  );
+  if (isRebootOverdue(rules, state, systemClock.nowMs())) return { ...jobs, overdue: true };
+  return withSlurmJobs(jobs, phase === "up" ? slurm.jobsOn(node, rules) : undefined);
+}

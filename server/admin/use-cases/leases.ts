@@ -1,0 +1,38 @@
+import { systemClock } from "../../base/lib/clock.ts";
+import { type LazyList, lazyList } from "../../base/lib/lazy-list.ts";
+import type { LeaseResponse } from "../../state/model/responses/leases.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { Lease } from "../../state/model/node.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<UseCaseDeps, "directory" | "leaseLog" | "running">;
+
+/** Lists DHCP leases. */
+export class LeaseUseCases {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the leases of the running DHCP server, or the stored ones when no head is running. */
+  async list(): Promise<LazyList<LeaseResponse>> {
+    const { directory, leaseLog, running } = this.#deps;
+    const leases = running()?.leases() ?? (await leaseLog.loadLeases());
+    return lazyList(leases, (some) => leaseResponses(some, directory, systemClock.nowMs()));
+  }
+}
+
+function leaseResponses(leases: readonly Lease[], directory: Directory, nowMs: number): LeaseResponse[] {
+  return leases.map((lease) => {
+    const { knownBy: _, ...shown } = lease;
+    // Of a machine that is known by something else than its port, the address tells.
+    const node = directory.byMac(lease.mac) ?? directory.byIp(lease.ip);
+    return {
+      ...shown,
+      ...(node === undefined ? {} : { node: node.name }),
+      origin: node?.ip === lease.ip ? "reserved" : "pool",
+      expired: lease.expiresAtMs <= nowMs,
+    };
+  });
+}

@@ -1,0 +1,188 @@
+import type { ArrayReport, BondReport, Load, NodeProblem } from "../../../../common/contract.ts";
+import { gpuName, type GpuReport } from "../../../../common/gpus.ts";
+import type { NodeJobsResponse } from "../../../state/model/responses/jobs.ts";
+import type { ClusterNode } from "../../../state/model/node.ts";
+import { bootSteps, type Phase } from "../../../state/model/phase.ts";
+import { bondTrouble } from "../../../netboot/tracker/bond-changes.ts";
+import type { UseCaseDeps } from "../deps.ts";
+import { jobsOfNode } from "../job-rules.ts";
+import type { Family, Sample } from "./family.ts";
+
+/** The state of one node at the time of a scrape. */
+export type NodeSnapshot = {
+  name: string;
+  phase: Phase;
+  load: Load | undefined;
+  bonds: readonly BondReport[];
+  arrays: readonly ArrayReport[];
+  missingNics: number;
+  gpus: readonly GpuReport[];
+  problems: readonly NodeProblem[];
+  jobs: NodeJobsResponse;
+};
+
+export function nodeSnapshot(
+  deps: Pick<UseCaseDeps, "tracker" | "storage" | "jobRules" | "nodeChecks" | "frontend" | "slurm">,
+  node: ClusterNode,
+): NodeSnapshot {
+  const { tracker, storage } = deps;
+  const { phase } = tracker.stateOf(node);
+  const { load, bonds, missingPorts, problems } = tracker.statusOf(node);
+  return {
+    name: node.name,
+    phase,
+    load: phase === "up" ? load : undefined,
+    bonds,
+    arrays: storage.stateOf(node.id)?.arrays ?? [],
+    missingNics: missingPorts.length,
+    gpus: deps.nodeChecks.hardwareOf(node.id)?.reported.gpus ?? [],
+    problems,
+    jobs: jobsOfNode(deps, node),
+  };
+}
+
+const phases: readonly Phase[] = ["new", ...bootSteps, "lost", "down", "failed", "local"];
+
+function isDegradedBond(bond: BondReport): boolean {
+  return bondTrouble(bond) !== undefined;
+}
+
+function isDegradedArray({ state }: ArrayReport): boolean {
+  return ["degraded", "rebuilding", "failed", "absent"].includes(state);
+}
+
+function sum(nodes: readonly NodeSnapshot[], valueOf: (node: NodeSnapshot) => number): Sample[] {
+  return [[nodes.reduce((total, node) => total + valueOf(node), 0)]];
+}
+
+/** Counts the GPUs first, because a large cluster has many and few kinds. */
+function gpuSamples(gpus: readonly GpuReport[]): Sample[] {
+  const labels = gpus.map((gpu) => ({
+    model: gpuName(gpu),
+    driver: gpu.driver ?? "none",
+    usable: String(gpu.deviceFile !== undefined),
+  }));
+  const kinds = Map.groupBy(labels, ({ model, driver, usable }) => `${usable} ${driver} ${model}`);
+  return [...kinds.values()].map((same) => [same.length, same[0] ?? {}]);
+}
+
+/** Totals over all nodes. */
+export const totalFamilies: readonly Family<readonly NodeSnapshot[]>[] = [
+  {
+    name: "provision_nodes",
+    help: "Nodes in each phase.",
+    samples: (nodes) => {
+      const byPhase = Map.groupBy(nodes, ({ phase }) => phase);
+      return phases.map((phase) => [byPhase.get(phase)?.length ?? 0, { phase }]);
+    },
+  },
+  {
+    name: "provision_drained_nodes",
+    help: "Nodes that are drained or draining.",
+    samples: (nodes) => sum(nodes, ({ jobs }) => Number(jobs.drained !== undefined)),
+  },
+  {
+    name: "provision_unhealthy_nodes",
+    help: "Nodes that take no new work because they fail a health check.",
+    samples: (nodes) => sum(nodes, ({ jobs }) => Number(jobs.unhealthy !== undefined)),
+  },
+  {
+    name: "provision_gpus",
+    help: "GPUs that the nodes reported last, by model, driver and whether jobs can use them.",
+    samples: (nodes) => gpuSamples(nodes.flatMap(({ gpus }) => gpus)),
+  },
+  {
+    name: "provision_degraded_bonds",
+    help: "Bonds of running nodes that have a NIC without link.",
+    samples: (nodes) => sum(nodes, ({ bonds }) => bonds.filter(isDegradedBond).length),
+  },
+  {
+    name: "provision_degraded_arrays",
+    help: "RAID arrays that were last reported as degraded, rebuilding, failed or absent.",
+    samples: (nodes) => sum(nodes, ({ arrays }) => arrays.filter(isDegradedArray).length),
+  },
+  {
+    name: "provision_remote_jobs",
+    help: "Jobs that nodes run for other members.",
+    samples: (nodes) => sum(nodes, ({ jobs }) => jobs.guests ?? 0),
+  },
+];
+
+/** Returns true if a node's own series are exported even in a cluster that is too large for those of all nodes. */
+export function needsAttention({ phase, bonds, arrays, missingNics, problems, jobs }: NodeSnapshot): boolean {
+  const hasFailed = phase === "lost" || phase === "failed";
+  return (
+    hasFailed ||
+    jobs.unhealthy !== undefined ||
+    missingNics > 0 ||
+    problems.length > 0 ||
+    bonds.some(isDegradedBond) ||
+    arrays.some(isDegradedArray)
+  );
+}
+
+function ifKnown(value: number | undefined): Sample[] {
+  return value === undefined ? [] : [[value]];
+}
+
+/** The series of one node. They all get the label `node`. */
+export const nodeFamilies: readonly Family<NodeSnapshot>[] = [
+  {
+    name: "provision_node_phase",
+    help: "1 for the current phase of the node.",
+    samples: ({ phase }) => [[1, { phase }]],
+  },
+  {
+    name: "provision_node_drained",
+    help: "1 if the node is drained or draining.",
+    samples: ({ jobs }) => (jobs.drained === undefined ? [] : [[1]]),
+  },
+  {
+    name: "provision_node_unhealthy",
+    help: "1 for each failed health check for which the node takes no new work.",
+    samples: ({ jobs }) => (jobs.unhealthy ?? []).map(({ check }) => [1, { check }]),
+  },
+  {
+    name: "provision_node_gpus",
+    help: "GPUs that the node reported last, by model, driver and whether jobs can use them.",
+    samples: ({ gpus }) => gpuSamples(gpus),
+  },
+  {
+    name: "provision_node_bond_degraded",
+    help: "1 if a NIC of the bond has no link, otherwise 0.",
+    samples: ({ bonds }) => bonds.map((bond) => [Number(isDegradedBond(bond)), { bond: bond.name }]),
+  },
+  {
+    name: "provision_node_array_state",
+    help: "1 for the last reported state of the RAID array.",
+    samples: ({ arrays }) => arrays.map(({ name, state }) => [1, { array: name, state }]),
+  },
+  {
+    name: "provision_node_problems",
+    help: "Problems that the running node reports, such as a missing NIC, a missing mount or a failed unit.",
+    samples: ({ problems, missingNics }) => [
+      ...problems.map(({ kind }): Sample => [1, { kind }]),
+      ...(missingNics === 0 ? [] : [[missingNics, { kind: "nic" }] as const]),
+    ],
+  },
+  {
+    name: "provision_node_remote_jobs",
+    help: "Jobs that the node runs for other members.",
+    samples: ({ jobs }) => ifKnown(jobs.guests),
+  },
+  {
+    name: "provision_node_load1",
+    help: "Load average of the node over one minute.",
+    samples: ({ load }) => ifKnown(load?.average[0]),
+  },
+  {
+    name: "provision_node_cpu_busy_ratio",
+    help: "Share of the node's CPU time that was not idle, from 0 to 1.",
+    samples: ({ load }) => ifKnown(load?.cpuBusy),
+  },
+  {
+    name: "provision_node_memory_available_bytes",
+    help: "Available memory of the node.",
+    samples: ({ load }) => ifKnown(load?.memoryAvailableBytes),
+  },
+];

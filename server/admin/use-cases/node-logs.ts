@@ -1,0 +1,94 @@
+import { AppError } from "../../base/lib/errors.ts";
+import { type JournalEntry, priorityNames } from "../../state/model/node-log.ts";
+import type { LogFilter, LogQuery } from "../../state/model/requests.ts";
+import type { LogEntryResponse } from "../../state/model/responses/logs.ts";
+import { nodesOfRange } from "../../state/model/node-lookup.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<UseCaseDeps, "config" | "directory" | "journals">;
+
+/** `orderMs` is the entry's time, lowered where the node's clock went back, so that merging keeps each node's order. */
+type Found = { entry: LogEntryResponse; orderMs: number };
+
+const maxResponseCharacters = 64 * 1024 * 1024;
+
+/** Reads the journals that nodes have sent to the head. */
+export class NodeLogUseCases {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Returns the last matching entries of the nodes, oldest first.
+   * @throws AppError if the range is invalid, or if node logs are off and there are no matching entries
+   */
+  async recent(query: LogQuery): Promise<LogEntryResponse[]> {
+    let newest: Found[] = [];
+    for (const node of nodesOfRange(query.range, this.#deps.directory)) {
+      const found = await this.#newestOf(node, query, newest[query.limit - 1]?.orderMs ?? -Infinity);
+      if (found.length > 0) newest = limited([...newest, ...found], query.limit);
+    }
+    if (newest.length === 0) this.#requireEnabled();
+    return newest.map(({ entry }) => entry).toReversed();
+  }
+
+  /** Returns a feed of future entries. The range is resolved once, now. @throws AppError as `recent` does */
+  feed(filter: LogFilter): (listener: (entry: LogEntryResponse) => void) => () => void {
+    const { directory, journals } = this.#deps;
+    const wanted = new Set(nodesOfRange(filter.range, directory).map(({ id }) => id));
+    this.#requireEnabled();
+    const matches = matcher(filter);
+    return (listener) =>
+      journals.subscribe(({ id }, entries) => {
+        const node = wanted.has(id) ? directory.byId(id) : undefined;
+        if (node === undefined) return;
+        for (const entry of entries) if (matches(entry)) listener({ node: node.name, ...entry });
+      });
+  }
+
+  /** Returns a node's matching entries that are not older than `sinceMs`, newest first. */
+  async #newestOf(node: ClusterNode, query: LogQuery, sinceMs: number): Promise<Found[]> {
+    const matches = matcher(query);
+    const found: Found[] = [];
+    let orderMs = Infinity;
+    let boot: { id: string | undefined; offset: number } = { id: undefined, offset: 1 };
+    for await (const entries of this.#deps.journals.newestFirst(node)) {
+      for (const { cursor: _, ...entry } of entries) {
+        if (entry.boot !== boot.id) boot = { id: entry.boot, offset: boot.offset - 1 };
+        orderMs = Math.min(orderMs, entry.atMs);
+        if (found.length === query.limit || orderMs < sinceMs || boot.offset < (query.boot ?? -Infinity))
+          return found;
+        if (matches(entry) && boot.offset === (query.boot ?? boot.offset))
+          found.push({ entry: { node: node.name, ...entry }, orderMs });
+      }
+    }
+    return found;
+  }
+
+  #requireEnabled(): void {
+    const { networkServices, file } = this.#deps.config;
+    if (networkServices.logs) return;
+    throw new AppError("conflict", "the head does not collect node logs", {
+      hint: `set networkServices.logs to true in ${file}, restart the head, and reboot the nodes`,
+    });
+  }
+}
+
+function matcher({ unit, priority = "debug" }: LogFilter): (entry: JournalEntry) => boolean {
+  const level = priorityNames.indexOf(priority);
+  return (entry) =>
+    entry.priority <= level &&
+    (unit === undefined || entry.unit === unit || entry.unit === `${unit}.service`);
+}
+
+/** Returns the newest entries that fit into a response, newest first. */
+function limited(found: readonly Found[], limit: number): Found[] {
+  let characters = 0;
+  return found
+    .toSorted((a, b) => b.orderMs - a.orderMs)
+    .slice(0, limit)
+    .filter(({ entry }) => (characters += entry.message.length) <= maxResponseCharacters);
+}

@@ -1,0 +1,96 @@
+import { nodeText, updateLines } from "../../state/inventory/change-text.ts";
+import { allFiles, diffNode, isEmptyDiff } from "../../state/inventory/diff.ts";
+import { editNodes, newNodes } from "../../state/inventory/edit.ts";
+import type { Inventory } from "../../state/inventory/inventory.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
+import type {
+  AddNodesRequest,
+  RemoveNodesRequest,
+  UpdateNodesRequest,
+} from "../../state/model/change-requests.ts";
+import type { ChangeResult } from "../../state/model/responses/changes.ts";
+import { nodesOfRange } from "../../state/model/node-lookup.ts";
+import type { Author } from "../../state/store/history-store.ts";
+
+/**
+ * Adds, updates and removes nodes. An invalid request changes nothing and throws AppError("invalid") with all its errors. The path of an
+ * error is a field of the request (`["ip"]`) or of the node or group that would become invalid (`["node", "n1", "macs", "0"]`).
+ */
+export class NodeUseCases {
+  readonly #inventory: Inventory;
+
+  constructor({ inventory }: { inventory: Inventory }) {
+    this.#inventory = inventory;
+  }
+
+  add(request: AddNodesRequest, author: Author): Promise<ChangeResult> {
+    const { dryRun = false } = request;
+    return this.#inventory.exclusive(async (view) => {
+      const added = await newNodes(request, view);
+      await this.#inventory.checkTemplates({ added });
+      await this.#inventory.checkRoots({ added });
+      await this.#inventory.checkServers({ added });
+      const lines = await mapInSlices(added, (node) => `${node.name}: added, ${nodeText(node)}`);
+      if (!dryRun) await this.#inventory.commit({ added }, lines, author);
+      const changes = await mapInSlices(added, (node) => diffNode(undefined, node, allFiles));
+      return { dryRun, changed: added.map(({ name }) => name), unchanged: [], failed: [], lines, changes };
+    });
+  }
+
+  update(request: UpdateNodesRequest, author: Author): Promise<ChangeResult> {
+    const { range, dryRun = false, ...fields } = request;
+    return this.#inventory.exclusive(async (view) => {
+      const nodes = nodesOfRange(range, view.directory);
+      if (Object.keys(fields).length === 0)
+        throw new AppError("invalid", "nothing to set", {
+          hint: "provision help set-node",
+          reason: { code: "nothing-to-set" },
+        });
+      const edits = await mapInSlices(await editNodes(nodes, request, view), (update) => ({
+        ...update,
+        diff: diffNode(update.before, update.after, allFiles),
+      }));
+      const updated = edits.filter(({ diff }) => !isEmptyDiff(diff));
+      await this.#inventory.checkTemplates({ updated });
+      await this.#inventory.checkRoots({ updated });
+      await this.#inventory.checkServers({ updated });
+      const lines = (await mapInSlices(updated, (update) => updateLines(update, update.diff))).flat();
+      if (!dryRun && updated.length > 0) await this.#inventory.commit({ updated }, lines, author);
+      return {
+        dryRun,
+        changed: updated.map(({ before }) => before.name),
+        unchanged: edits.filter(({ diff }) => isEmptyDiff(diff)).map(({ before }) => before.name),
+        failed: [],
+        lines,
+        changes: updated.map(({ diff }) => diff),
+      };
+    });
+  }
+
+  remove(
+    { range, force = false, dryRun = false }: RemoveNodesRequest,
+    author: Author,
+  ): Promise<ChangeResult> {
+    return this.#inventory.exclusive(async ({ directory }) => {
+      const { kept = [], removed = [] } = Object.groupBy(nodesOfRange(range, directory), (node) =>
+        !force && this.#inventory.isUp(node) ? "kept" : "removed",
+      );
+      await this.#inventory.checkServers({ removed });
+      const lines = await mapInSlices(removed, (node) => `${node.name}: removed, had ${nodeText(node)}`);
+      if (!dryRun && removed.length > 0) await this.#inventory.commit({ removed }, lines, author);
+      return {
+        dryRun,
+        changed: removed.map(({ name }) => name),
+        unchanged: [],
+        failed: kept.map(({ name }) => ({
+          name,
+          message: "is up: shut it down first, or force the removal",
+          reason: { code: "node-is-up" },
+        })),
+        lines,
+        changes: await mapInSlices(removed, (node) => diffNode(node, undefined, allFiles)),
+      };
+    });
+  }
+}

@@ -1,0 +1,101 @@
+import { AppError } from "../../base/lib/errors.ts";
+import { namesText } from "../../state/model/names-text.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { PowerDriver, PowerTarget } from "../../state/model/power.ts";
+import { type Bmc, bmcOf } from "../../state/model/settings/bmc.ts";
+import { parseBmcAddress, systemId } from "../../state/model/settings/bmc-address.ts";
+import { powerTiming } from "../../nodes/power/timing.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+export type PowerDeps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "tracker" | "labDriver" | "fence" | "recoveryHistory"
+>;
+
+/** Chooses the driver for a node, and gives it what it needs to know. */
+export class PowerTargets {
+  readonly #deps: PowerDeps;
+  #drivers: Promise<Readonly<Record<string, PowerDriver>>> | undefined;
+  #sharing: { revision: number; nodes: Map<string | undefined, ClusterNode[]> } | undefined;
+
+  constructor(deps: PowerDeps) {
+    this.#deps = deps;
+  }
+
+  bmcOf(node: ClusterNode): Bmc {
+    return bmcOf(node, this.#deps.directory);
+  }
+
+  /** Returns undefined if the node has no BMC. */
+  driverName(node: ClusterNode): string | undefined {
+    return this.bmcOf(node).driver ?? (this.#deps.labDriver === undefined ? undefined : "lab");
+  }
+
+  /** Returns a text that is the same for all nodes behind one BMC or PDU. */
+  bmcKey(node: ClusterNode): string {
+    const { address, port } = this.bmcOf(node);
+    if (address === undefined) return `node ${node.id}`;
+    const place = parseBmcAddress(address);
+    return `${place?.host} ${place?.port ?? port}`;
+  }
+
+  /** Returns the node's driver and its target. @throws AppError if the node has no BMC, or shares it with another */
+  async open(
+    node: ClusterNode,
+    options: Pick<PowerTarget, "signal" | "acceptCertificate">,
+  ): Promise<{ driver: PowerDriver; target: PowerTarget }> {
+    const bmc = this.bmcOf(node);
+    const driver = await this.#driverOf(node);
+    return { driver, target: { node, bmc, firmware: bmc.firmware ?? this.#seenFirmware(node), ...options } };
+  }
+
+  async #driverOf(node: ClusterNode): Promise<PowerDriver> {
+    const { config, labDriver } = this.#deps;
+    const name = this.driverName(node) ?? "";
+    this.#drivers ??= import("../../nodes/power/drivers.ts").then((module) =>
+      module.createPowerDrivers(config, powerTiming),
+    );
+    const driver = name === "lab" ? await labDriver?.() : (await this.#drivers)[name];
+    if (driver === undefined) {
+      throw new AppError("invalid", "no BMC is set", {
+        hint: "set bmc.address, bmc.user and bmc.password; see provision help power",
+      });
+    }
+    const others = this.#sharingWith(node).map((other) => other.name);
+    if (others.length > 0) {
+      throw new AppError("conflict", `the same BMC is set for ${namesText(others)}`, {
+        hint: "give each node its own bmc.address, bmc.port or bmc.system",
+      });
+    }
+    return driver;
+  }
+
+  /** Returns the other nodes with this node's BMC, so that a mistake in a setting cannot switch the wrong machine. */
+  #sharingWith(node: ClusterNode): ClusterNode[] {
+    const { directory } = this.#deps;
+    const keyOf = (each: ClusterNode): string | undefined => {
+      const { driver } = this.bmcOf(each);
+      return driver === "ipmi" || driver === "redfish" ? this.bmcKey(each) : undefined;
+    };
+    const systemOf = (each: ClusterNode): string | undefined => {
+      const { driver, system } = this.bmcOf(each);
+      return driver === "redfish" && system !== undefined ? systemId(system).toLowerCase() : undefined;
+    };
+    const key = keyOf(node);
+    if (key === undefined) return [];
+    const revision = directory.revision();
+    if (this.#sharing?.revision !== revision)
+      this.#sharing = { revision, nodes: Map.groupBy(directory.nodes(), keyOf) };
+    const system = systemOf(node);
+    // A node that names no system gets the BMC's only one, which another node may name.
+    return (this.#sharing.nodes.get(key) ?? []).filter(
+      (other) => other.id !== node.id && (system === undefined || (systemOf(other) ?? system) === system),
+    );
+  }
+
+  #seenFirmware(node: ClusterNode): Bmc["firmware"] {
+    const seen = node.macs.flatMap((mac) => this.#deps.tracker.firmwareOf(node, mac) ?? []);
+    if (seen.includes("bios")) return "bios";
+    return seen.some((name) => name.startsWith("uefi")) ? "uefi" : undefined;
+  }
+}

@@ -1,0 +1,199 @@
+import { AppError } from "../../base/lib/errors.ts";
+import { exceedsLimit, limits } from "../../base/lib/limits.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { nodesOfRange } from "../../state/model/node-lookup.ts";
+import { startsMachine } from "../../state/model/power.ts";
+import { recoveryAuthor } from "../../state/model/recovery.ts";
+import type { PowerRequest } from "../../state/model/requests.ts";
+import type { WhyResponse } from "../../state/model/responses/boots.ts";
+import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
+import { BmcQueue, type Turn } from "../../nodes/power/bmc-queue.ts";
+import { fenced } from "../../nodes/power/fenced.ts";
+import { errorFields, type PowerOutcome, PowerSwitch } from "../../nodes/power/switching.ts";
+import { powerTiming, TimeLimit } from "../../nodes/power/timing.ts";
+import type { PowerDeps, PowerTargets } from "./power-targets.ts";
+import { narrowedByPower } from "../../netboot/tracker/silent-node.ts";
+
+/** `why` waits this long for a BMC, and reuses its answer for as long. */
+const diagnosisMs = 5000;
+
+/** Returns the power state of a node, or undefined if it is not known yet. */
+export type PowerLookup = (node: ClusterNode) => Promise<PowerResult | undefined>;
+
+type StatusOptions = {
+  acceptCertificate?: boolean;
+  /** Aborted when the caller has gone. */
+  signal?: AbortSignal | undefined;
+};
+
+type Talk = StatusOptions &
+  Pick<Turn, "kind" | "staggerMs"> & { onSwitched?: (state: "on" | "off" | "reset") => void };
+
+/** Reads and switches the power of nodes. A BMC that fails or hangs affects only the result of its own node. */
+export class PowerUseCases {
+  readonly #deps: PowerDeps;
+  readonly #targets: PowerTargets;
+  readonly #queue = new BmcQueue(limits.powerConnections);
+  readonly #recent = new Map<number, Promise<PowerResult>>();
+
+  constructor(deps: PowerDeps, targets: PowerTargets) {
+    this.#deps = deps;
+    this.#targets = targets;
+  }
+
+  /** Returns the name of the driver that controls a node, or undefined if it has no BMC. */
+  driverOf(node: ClusterNode): string | undefined {
+    return this.#targets.driverName(node);
+  }
+
+  async status(range: string, options: StatusOptions = {}): Promise<PowerResponse> {
+    const nodes = this.#select(range);
+    return { nodes: await Promise.all(nodes.map((node) => this.#status(node, options))) };
+  }
+
+  /**
+   * `by` is recorded in the events of each node that is switched. After `signal` aborts, no further node is switched, but a
+   * cycle that has cut the power restores it.
+   */
+  async change(request: PowerRequest, by: string, signal?: AbortSignal): Promise<PowerResponse> {
+    if (!startsMachine(request.action) && request.networkBoot === true) {
+      throw new AppError("invalid", "a network boot cannot be combined with powering off", {
+        faults: [{ path: ["networkBoot"], message: "only for the actions on, cycle and reset" }],
+      });
+    }
+    const { dryRun = false, staggerSeconds = 0 } = request;
+    if (!(staggerSeconds >= 0 && staggerSeconds <= limits.staggerSeconds)) {
+      throw new AppError("invalid", "the time between two nodes is not valid", {
+        faults: [
+          {
+            path: ["staggerSeconds"],
+            message: `expected a number of seconds from 0 to ${limits.staggerSeconds}`,
+          },
+        ],
+      });
+    }
+    const pace = dryRun || staggerSeconds === 0 ? {} : { staggerMs: staggerSeconds * 1000 };
+    const isCommand = !dryRun && request.action !== "on" && by !== recoveryAuthor;
+    const results = this.#select(request.range).map((node) =>
+      this.#talk(
+        node,
+        {
+          kind: dryRun ? "read" : "change",
+          signal,
+          ...pace,
+          onSwitched: (state) => this.#record(node, state, by),
+        },
+        async (power) => {
+          // The intent is stored even if the machine is off already or its BMC fails, so that the head never powers it on again.
+          if (isCommand) await this.#deps.recoveryHistory.commanded(node);
+          return await power.change(request);
+        },
+      ),
+    );
+    return { nodes: await Promise.all(results) };
+  }
+
+  /** Cancels the requests that have not started, and waits until each cycle that has cut the power has restored it. */
+  stop(): Promise<void> {
+    return this.#queue.stop();
+  }
+
+  /** Adds the power state to the diagnosis of a node that has a BMC and is not up. */
+  async withPowerState(
+    why: WhyResponse,
+    node: ClusterNode,
+    lookUp: PowerLookup = (each) => this.#recentStatus(each),
+  ): Promise<WhyResponse> {
+    if (why.phase === "up" || this.driverOf(node) === undefined) return why;
+    const { state, error } = (await lookUp(node)) ?? { state: "unknown" as const };
+    if (state === "unknown" && error === undefined) return why;
+    const finding =
+      error === undefined ? `the machine is powered ${state}` : `the power state is unknown: ${error}`;
+    const isStuck = why.phase === "lost" || why.phase === "failed";
+    const { summary, tryNext } = narrowedByPower(why, state);
+    const advice = {
+      off: [`provision power on ${node.name}`, ...tryNext],
+      on: [
+        ...tryNext,
+        ...(isStuck ? [`provision console ${node.name}`, `provision power cycle ${node.name}`] : []),
+      ],
+      unknown: tryNext,
+    };
+    return { ...why, summary, power: state, findings: [...why.findings, finding], tryNext: advice[state] };
+  }
+
+  #recentStatus(node: ClusterNode): Promise<PowerResult> {
+    // A lab's machines are switched behind the head's back, and asking costs nothing.
+    if (this.driverOf(node) === "lab") return this.#status(node);
+    let status = this.#recent.get(node.id);
+    if (status === undefined) {
+      this.#recent.set(node.id, (status = this.#status(node)));
+      void status.then(() => setTimeout(() => this.#recent.delete(node.id), diagnosisMs).unref());
+    }
+    const error = `the BMC did not respond within ${diagnosisMs / 1000} s`;
+    const late = Promise.withResolvers<PowerResult>();
+    setTimeout(late.resolve, diagnosisMs, {
+      name: node.name,
+      state: "unknown",
+      changed: false,
+      error,
+    }).unref();
+    return Promise.race([status, late.promise]);
+  }
+
+  #select(range: string): readonly ClusterNode[] {
+    const nodes = nodesOfRange(range, this.#deps.directory);
+    if (nodes.length <= limits.powerNodes) return nodes;
+    throw new AppError(
+      "invalid",
+      `the range ${exceedsLimit(limits.powerNodes, "nodes")} for one power request`,
+    );
+  }
+
+  #status(node: ClusterNode, options: StatusOptions = {}): Promise<PowerResult> {
+    return this.#talk(node, { ...options, kind: "read" }, (power) => power.status());
+  }
+
+  /** Never rejects. */
+  async #talk(
+    node: ClusterNode,
+    { signal = new AbortController().signal, acceptCertificate = false, onSwitched, ...turn }: Talk,
+    use: (power: PowerSwitch) => Promise<PowerOutcome>,
+  ): Promise<PowerResult> {
+    const name = this.driverOf(node);
+    const subject = { name: node.name, ...(name === undefined ? {} : { driver: name }) };
+    const converse = async (abandoned: AbortSignal): Promise<PowerOutcome> => {
+      using limit = new TimeLimit(turn.kind === "read" ? powerTiming.statusMs : powerTiming.changeMs);
+      const { driver, target } = await this.#targets.open(node, { signal: limit.signal, acceptCertificate });
+      const control = fenced(driver.control(target), this.#deps.fence);
+      const { silenceHint } = driver;
+      try {
+        return await use(
+          new PowerSwitch(control, { timing: powerTiming, limit, abandoned, silenceHint, onSwitched }),
+        );
+      } finally {
+        await control.close?.();
+      }
+    };
+    try {
+      const bmc = this.#targets.bmcKey(node);
+      return { ...subject, ...(await this.#queue.run({ ...turn, bmc, abandoned: signal }, converse)) };
+    } catch (error) {
+      return { ...subject, state: "unknown", changed: false, ...errorFields(error) };
+    }
+  }
+
+  #record(node: ClusterNode, state: "on" | "off" | "reset", by: string): void {
+    const { tracker } = this.#deps;
+    const subject = tracker.subjectOf(node);
+    this.#recent.delete(node.id);
+    // Events belong to a boot.
+    if (subject !== undefined && tracker.lastBootOf(node) !== undefined)
+      tracker.record({
+        kind: state === "reset" ? state : `powered-${state}`,
+        ...subject,
+        atMs: Date.now(),
+        by,
+      });
+  }
+}

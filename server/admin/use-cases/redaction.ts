@@ -1,0 +1,80 @@
+import { type Caller, hasRole, type Role } from "../../state/model/access.ts";
+import type { HistoryEntryResponse } from "../../state/model/responses/changes.ts";
+import type { NodeOriginsResponse, NodeResponse } from "../../state/model/responses/nodes.ts";
+import { hiddenText, withoutSecrets } from "../../state/model/settings/hidden.ts";
+import type { Settings } from "../../state/model/settings/settings.ts";
+
+// Callers below `admin` see the content of no file. A file that is not marked as secret can still hold a password, and
+// the mark can be on another level or be added later.
+
+/** Returns a node or group without the content of its files. */
+export function withoutFileContents<Owner extends { settings?: Settings }>(owner: Owner): Owner {
+  const { settings } = owner;
+  if (settings?.files === undefined) return owner;
+  return { ...owner, settings: withoutSecrets(settings, new Set(Object.keys(settings.files))) };
+}
+
+export function originsWithoutFileContents({ name, values }: NodeOriginsResponse): NodeOriginsResponse {
+  return {
+    name,
+    values: values.map((origin) =>
+      /^files\..*\.content$/s.test(origin.place)
+        ? { ...origin, value: hiddenText, text: hiddenText }
+        : origin,
+    ),
+  };
+}
+
+/** Cuts each line at the first content of a file. The lines are stored as text, so the end of the content is not known. */
+export function historyWithoutFileContents(entry: HistoryEntryResponse): HistoryEntryResponse {
+  const cut = (line: string): string => line.replace(/(\bfiles\..*?\.content)\b.*/s, `$1 ${hiddenText}`);
+  return { ...entry, summary: cut(entry.summary), lines: entry.lines.map(cut) };
+}
+
+/** Errors that quote a file, or the journal of a unit that may have quoted one. Each comes with its replacement. */
+const quotations: readonly { pattern: RegExp; replacement: string; readableBy: Role }[] = [
+  { pattern: /(\.hbs(?::\d+)?): .*/s, replacement: "$1: the template has an error", readableBy: "admin" },
+  { pattern: /(\bunit \S+\.\w+: failed): .*/s, replacement: "$1", readableBy: "operator" },
+  {
+    pattern: /(cannot reload authorizedKeys): .*/s,
+    replacement: "$1: the configuration has an error",
+    readableBy: "admin",
+  },
+  // Slurm quotes the site's slurm.conf and scripts, which can hold the passwords of its database.
+  {
+    pattern: /(is invalid and was not applied|did not start with the new one): .*/s,
+    replacement: "$1",
+    readableBy: "admin",
+  },
+  { pattern: /(Parse error in file \S+ line \d+): .*/s, replacement: "$1", readableBy: "admin" },
+];
+
+/** Returns a response without the quotations that the caller may not read. The errors keep their locations. */
+export function withoutQuotations<Value>(value: Value, caller: Pick<Caller, "role">): Value {
+  const hidden = quotations.filter(({ readableBy }) => !hasRole(caller, readableBy));
+  const cut = (text: string): string =>
+    hidden.reduce((rest, { pattern, replacement }) => rest.replace(pattern, replacement), text);
+  const visit = (item: unknown): unknown => {
+    if (typeof item === "string") return cut(item);
+    if (Array.isArray(item)) return item.map(visit);
+    if (typeof item !== "object" || item === null || Object.getPrototypeOf(item) !== Object.prototype)
+      return item;
+    const isUnitProblem = "kind" in item && item.kind === "unit" && "message" in item;
+    if (isUnitProblem && !hasRole(caller, "operator"))
+      return { ...item, message: String(item.message).replace(/^failed: .*/s, "failed") };
+    return Object.fromEntries(Object.entries(item).map(([key, field]) => [key, visit(field)]));
+  };
+  return hidden.length === 0 ? value : (visit(value) as Value);
+}
+
+/** Returns a node without the quotations in its problems and update errors. */
+export function nodeWithoutQuotations<Node extends Pick<NodeResponse, "problems" | "updates">>(
+  node: Node,
+  caller: Pick<Caller, "role">,
+): Node {
+  const { problems, updates } = node;
+  return {
+    ...node,
+    ...withoutQuotations({ ...(problems && { problems }), ...(updates && { updates }) }, caller),
+  };
+}

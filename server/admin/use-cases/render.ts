@@ -1,0 +1,129 @@
+import { isUtf8 } from "node:buffer";
+import { buildCommand } from "../../netboot/boot/architecture-fault.ts";
+import { type Asker, ipxeAsker } from "../../netboot/boot/boot-script.ts";
+import { previewOptions, previewProxy } from "../../netboot/dhcp/preview.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import { formatSubnet } from "../../base/lib/ipv4.ts";
+import { parseMac } from "../../base/lib/mac.ts";
+import { type LoaderKind, loaderKindFor, uboot } from "../../state/model/arch.ts";
+import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
+import { networkOf } from "../../state/model/network.ts";
+import { nodeNamed } from "../../state/model/node-lookup.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { RenderResponse } from "../../state/model/responses/boots.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "bootScripts" | "urls" | "loaderFor" | "overlay" | "tracker"
+>;
+
+const previewedFirmware: Readonly<Record<ImageArchitecture, readonly string[]>> = {
+  amd64: ["bios", "uefi-x64"],
+  arm64: ["uefi-arm64"],
+};
+
+/** Previews what a node receives when it boots. */
+export class RenderUseCases {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Returns the DHCP options, boot script, kernel arguments and overlay files of a node. `wanted` overrides the architecture of
+   * its machine.
+   * @throws AppError("not-found")
+   */
+  async node(name: string, wanted?: ImageArchitecture): Promise<RenderResponse> {
+    const deps = this.#deps;
+    const { directory, bootScripts } = deps;
+    const node = nodeNamed(name, directory);
+    const { reference, image, root, architecture } = bootScripts.planOf(node, wanted);
+    if (wanted !== undefined && image !== undefined && image.architecture !== wanted) {
+      throw new AppError("not-found", `image ${reference} has no version for ${wanted}`, {
+        hint: buildCommand(reference, wanted),
+      });
+    }
+    const [mac = parseMac("00:00:00:00:00:00") ?? ("" as never)] = node.macs;
+    const firmware = wanted === "amd64" ? undefined : deps.tracker.bootFactsOf(node).firmware;
+    const files = await deps.overlay(node, undefined, image);
+    return {
+      node: node.name,
+      image: image === undefined ? reference : `${image.name}@${image.version}`,
+      ...networkText(node, deps),
+      dhcp: dhcpPreviews(
+        node,
+        deps,
+        firmware === uboot.name
+          ? [firmware]
+          : previewedFirmware[architecture ?? image?.architecture ?? hostArchitecture],
+      ),
+      bootScript: bootScripts.preview(
+        node,
+        askerOf(loaderKindFor(firmware, deps.loaderFor(node))),
+        architecture,
+      ),
+      kernelArguments:
+        image === undefined ? "" : bootScripts.argumentsOf({ mac }, node, { image, root }).join(" "),
+      files: files.map((file) => ({
+        path: file.place === "root" ? file.path : `initrd:${file.path}`,
+        mode: file.mode.toString(8).padStart(4, "0"),
+        bytes: file.content.length,
+        secret: file.secret,
+        ...(file.secret || file.path.endsWith(".mjs") || !isUtf8(file.content)
+          ? {}
+          : { text: Buffer.from(file.content).toString("utf8") }),
+      })),
+    };
+  }
+}
+
+/** As whom a node's loader asks when it came by TFTP, as most do. */
+function askerOf(kind: LoaderKind): Asker {
+  switch (kind) {
+    case "ipxe": {
+      return ipxeAsker;
+    }
+    case "grub":
+    case "shim": {
+      return { ...ipxeAsker, dialect: "grub", via: "tftp" };
+    }
+    case "pxelinux": {
+      return { ...ipxeAsker, dialect: "pxelinux" };
+    }
+  }
+}
+
+function networkText(node: ClusterNode, { config }: Deps): { network?: string } {
+  const network = networkOf(node.ip, config.networks);
+  return network === undefined ? {} : { network: `${formatSubnet(network.subnet)} on ${network.wire}` };
+}
+
+/**
+ * What DHCP gives to each client of a node: the usual firmware of its architecture, iPXE, and, where the head gives out addresses, the
+ * running system.
+ */
+function dhcpPreviews(
+  node: ClusterNode,
+  { config, urls, loaderFor, directory }: Deps,
+  firmwares: readonly string[],
+): RenderResponse["dhcp"] {
+  const site = { ...config, urls, loaderFor };
+  const previews = firmwares.map((firmware) =>
+    (config.dhcp.mode === "proxy"
+      ? previewProxy(node, site, firmware)
+      : previewOptions(node, { site, directory }, firmware)
+    ).map(({ client, options }) => ({
+      client: client === "firmware" ? `firmware (${firmware})` : client,
+      options: options.map(({ code, name, value, from }) => ({
+        name: code === undefined ? name : `${code} ${name}`,
+        value,
+        ...(from === undefined ? {} : { from }),
+      })),
+    })),
+  );
+  // The clients after the firmware are shown once.
+  return previews.flatMap((clients, at) => (at === previews.length - 1 ? clients : clients.slice(0, 1)));
+}

@@ -1,0 +1,153 @@
+import { problemText } from "../../../../common/contract.ts";
+import { isEnabled, settingsOfCheck, siteCheckDefaults } from "../../../../common/health-checks.ts";
+import { type Clock, onClockStep } from "../../../base/lib/clock.ts";
+import type { RecordedEvent } from "../../../state/model/boot-record.ts";
+import { checkBehind } from "../../../state/model/health.ts";
+import type { ClusterNode } from "../../../state/model/node.ts";
+import { type Phase, stepIndex } from "../../../state/model/phase.ts";
+import { crashCheck } from "../../../state/model/recovery.ts";
+import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../../state/model/rollout.ts";
+import { effectiveSettings } from "../../../state/model/settings/effective.ts";
+import { storageFindings } from "../../../state/model/storage-word.ts";
+import { linkTroubles } from "../../../netboot/tracker/bond-changes.ts";
+import type { UseCaseDeps } from "../deps.ts";
+
+export type HealthDeps = Pick<
+  UseCaseDeps,
+  "directory" | "nodeChecks" | "tracker" | "storage" | "jobRules" | "bootScripts" | "running"
+>;
+
+type Watched = {
+  /** The boots that have fetched an overlay. */
+  boots: Set<number>;
+  /** The last time at which the node was downloading. */
+  loadingMs: number;
+  /** The time that the node has spent on becoming healthy, and the time of the last check if it was doing so then. */
+  trying: { spentMs: number; checkedMs: number | undefined };
+};
+
+/** The agent of an earlier release did not look for these problems, so the first reboot after an upgrade can reveal old ones. */
+const kindsOfNewAgents = /^(?:gpu|disk-space|clock) /;
+
+const newWatched = (): Watched => ({
+  boots: new Set(),
+  loadingMs: 0,
+  trying: { spentMs: 0, checkedMs: undefined },
+});
+
+/** Follows the nodes of the current waves through their reboots. */
+export class NodeHealth {
+  readonly #deps: HealthDeps;
+  readonly #clock: Clock;
+  readonly #watched = new Map<number, Watched>();
+
+  constructor(deps: HealthDeps, clock: Clock) {
+    this.#deps = deps;
+    this.#clock = clock;
+    onClockStep(({ move }) => {
+      for (const watched of this.#watched.values()) {
+        watched.loadingMs = move(watched.loadingMs);
+        watched.trying.checkedMs &&= move(watched.trying.checkedMs);
+      }
+    });
+  }
+
+  /** Returns true if a node's wave should wait for its next report. A node that was lost just now may only be overloaded. */
+  awaitsReport(node: ClusterNode): boolean {
+    const { phase, phaseSinceMs } = this.#deps.tracker.stateOf(node);
+    return phase === "lost"
+      ? this.#clock.nowMs() - phaseSinceMs < rolloutLimits.problemMs
+      : this.#isUnknown(node);
+  }
+
+  /** Returns true for a node that counts as up, but has sent no report of this boot since the head started. Its problems are not known. */
+  #isUnknown(node: ClusterNode): boolean {
+    const { tracker } = this.#deps;
+    return tracker.stateOf(node).phase === "up" && !tracker.hasReportOf(node);
+  }
+
+  /** Returns true while the first run of a health check may be under way. A check that is undecided for longer has not failed. */
+  #awaitsChecks(node: ClusterNode): boolean {
+    const { tracker, directory } = this.#deps;
+    const { phase, phaseSinceMs } = tracker.stateOf(node);
+    const { healthChecks } = effectiveSettings(node, directory);
+    const mayBeRunning = (check: string): boolean => {
+      const { timeoutSeconds = siteCheckDefaults.timeoutSeconds } = settingsOfCheck(healthChecks, check);
+      return this.#clock.nowMs() - phaseSinceMs <= timeoutSeconds * 1000 + rolloutLimits.settleMs;
+    };
+    return phase === "up" && (tracker.reportOf(node)?.pendingChecks ?? []).some(mayBeRunning);
+  }
+
+  /** Returns the state of a node that is about to receive its reboot order. */
+  baselineOf(node: ClusterNode): WaveNode {
+    const { tracker } = this.#deps;
+    this.#watched.set(node.id, newWatched());
+    return {
+      id: node.id,
+      bootId: tracker.stateOf(node).bootId,
+      image: tracker.bootFactsOf(node).image,
+      problems: [...this.#problemsOf(node).keys()],
+      ...(tracker.reportOf(node)?.pendingChecks !== undefined && { hadChecks: true }),
+    };
+  }
+
+  observe({ nodeId, bootId, event }: RecordedEvent): void {
+    if (event.kind === "overlay" && nodeId !== undefined) this.#watched.get(nodeId)?.boots.add(bootId);
+  }
+
+  verdictOn(node: ClusterNode, before: WaveNode): Verdict {
+    const { tracker, jobRules, bootScripts, running } = this.#deps;
+    const nowMs = this.#clock.nowMs();
+    const watched = this.#watched.get(node.id) ?? newWatched();
+    this.#watched.set(node.id, watched);
+    const state = tracker.stateOf(node);
+    const { trying } = watched;
+    const isTrying = state.bootId !== before.bootId && !this.#isHeldUp(node, state.phase);
+    if (isTrying) trying.spentMs += nowMs - (trying.checkedMs ?? nowMs);
+    trying.checkedMs = isTrying ? nowMs : undefined;
+    if (state.phase !== "up" && bootScripts.isLoading(node)) watched.loadingMs = nowMs;
+    return verdictOn(before, {
+      state,
+      rules: jobRules.of(node.id),
+      newProblems: [...this.#problemsOf(node)].flatMap(([subject, text]) =>
+        before.problems.includes(subject) || (!before.hadChecks && kindsOfNewAgents.test(subject))
+          ? []
+          : text,
+      ),
+      boots: watched.boots.size,
+      tryingMs: trying.spentMs,
+      isUnknown: this.#isUnknown(node) || (state.bootId !== before.bootId && this.#awaitsChecks(node)),
+      // No node can boot or report while the head is stopped.
+      excusedMs: Math.max(watched.loadingMs, running()?.startedAtMs ?? 0),
+      nowMs,
+    });
+  }
+
+  /** Returns true while a node that has left its earlier boot shuts down, drains again, is queued, or downloads its root. */
+  #isHeldUp(node: ClusterNode, phase: Phase): boolean {
+    const { jobRules, bootScripts } = this.#deps;
+    if (phase === "up") return jobRules.of(node.id).rebooting !== undefined;
+    if (phase === "down" || bootScripts.placeOf(node) !== undefined) return true;
+    return stepIndex(phase) >= stepIndex("overlay") && bootScripts.isLoading(node);
+  }
+
+  /** Returns a node's problems by their subjects, such as `unit x.service`, because the messages differ from boot to boot. */
+  #problemsOf(node: ClusterNode): Map<string, string> {
+    const { tracker, storage, nodeChecks, directory } = this.#deps;
+    const status = tracker.statusOf(node);
+    // A check that only reports must not stop a rollout either. In the configuration of an earlier release, all built-in ones do that.
+    const { healthChecks } = effectiveSettings(node, directory);
+    const counts = (check: string | undefined): boolean =>
+      check === undefined ||
+      check === crashCheck ||
+      (isEnabled(healthChecks, check) && nodeChecks.drains(node, check));
+    const problems = status.problems.filter((problem) => counts(checkBehind(problem)));
+    const state = storage.stateOf(node.id);
+    const disks = state === undefined || counts("arrays") ? state : { ...state, arrays: [] };
+    const texts = [...(disks === undefined ? [] : storageFindings(disks)), ...linkTroubles(status)];
+    return new Map([
+      ...texts.map((text) => [text.replaceAll(/\d+ ?%/g, ""), text] as const),
+      ...problems.map((problem) => [`${problem.kind} ${problem.subject}`, problemText(problem)] as const),
+    ]);
+  }
+}

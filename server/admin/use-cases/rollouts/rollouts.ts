@@ -1,0 +1,288 @@
+import pLimit from "p-limit";
+import { foldNames } from "../../../../common/fold-names.ts";
+import { lacking } from "../../../netboot/boot/boot-plan.ts";
+import type { Clock } from "../../../base/lib/clock.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { RecordedEvent } from "../../../state/model/boot-record.ts";
+import { namesText } from "../../../state/model/names-text.ts";
+import { nodesOfRange } from "../../../state/model/node-lookup.ts";
+import type { ClusterNode } from "../../../state/model/node.ts";
+import type { JobRulesChange, JobRulesRequest, RolloutRequest } from "../../../state/model/requests.ts";
+import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
+import type { RolloutResponse, RolloutStartResponse } from "../../../state/model/responses/rollouts.ts";
+import { type Rollout, type WaveNode, waveSizeOf } from "../../../state/model/rollout.ts";
+import { bootsLocally } from "../../../state/model/settings/local-boot.ts";
+import type { Author } from "../../../state/store/history-store.ts";
+import type { UseCaseDeps } from "../deps.ts";
+import type { DiagnoseUseCases } from "../diagnose.ts";
+import type { JobRuleUseCases } from "../job-rules.ts";
+import { type HealthDeps, NodeHealth } from "./node-health.ts";
+import { rollbackAdvice, type RollbackDeps } from "./rollback-advice.ts";
+
+type Deps = HealthDeps & RollbackDeps & Pick<UseCaseDeps, "rolloutStore">;
+
+type Others = { jobRules: JobRuleUseCases; diagnose: DiagnoseUseCases };
+
+/** Reboots nodes in waves. Each step is stored, so a rollout depends neither on its client nor on one run of the head. */
+export class RolloutUseCases {
+  readonly #deps: Deps;
+  readonly #others: Others;
+  readonly #clock: Clock;
+  readonly #health: NodeHealth;
+  readonly #serially = pLimit(1);
+
+  constructor(deps: Deps, others: Others, clock: Clock) {
+    this.#deps = deps;
+    this.#others = others;
+    this.#clock = clock;
+    this.#health = new NodeHealth(deps, clock);
+  }
+
+  /** Starts a rollout on the nodes of the range that are up. @throws AppError, and nothing is changed */
+  begin(request: RolloutRequest, { user, command }: Author): Promise<RolloutStartResponse> {
+    const { range, now = false, fast = false, dryRun = false } = request;
+    const { directory, rolloutStore } = this.#deps;
+    return this.#serially(async () => {
+      const change = { kind: "reboot", now, fast } as const;
+      const { failed } = await this.#others.jobRules.change({ range, change, dryRun: true }, user);
+      const away = new Set(failed.map(({ name }) => name));
+      const nodes = nodesOfRange(range, directory).filter(({ name }) => !away.has(name));
+      const waveSize = waveSizeOf(request.batch, nodes.length);
+      this.#checkNodes(nodes);
+      const changed = nodes.map(({ name }) => name);
+      const plan = { dryRun, changed, unchanged: [], failed, lines: waveLines(changed, waveSize, fast) };
+      if (dryRun || nodes.length === 0) return plan;
+      const rollout: Rollout = {
+        number: (rolloutStore.all()[0]?.number ?? 0) + 1,
+        range,
+        by: user,
+        command,
+        startedAtMs: this.#clock.nowMs(),
+        state: "running",
+        waveSize,
+        fast,
+        now,
+        nodeIds: nodes.map(({ id }) => id),
+        next: 0,
+        wave: [],
+        isOrdered: false,
+        skippedIds: [],
+        fallbacks: [],
+      };
+      await rolloutStore.save(rollout);
+      return { ...plan, rollout: this.#responseOf(rollout) };
+    });
+  }
+
+  /** Cancels the pending reboots in a range, and every rollout that has yet to finish with one of its nodes. */
+  cancelReboots(request: JobRulesRequest, by: string): Promise<ChangeResponse> {
+    return this.#serially(async () => {
+      const ids = new Set(nodesOfRange(request.range, this.#deps.directory).map(({ id }) => id));
+      const rollouts = this.#running().filter((rollout) => unfinishedIds(rollout).some((id) => ids.has(id)));
+      const response = await this.#others.jobRules.change(request, by);
+      if (request.dryRun !== true)
+        for (const rollout of rollouts) await this.#end({ ...rollout, state: "cancelled", cancelledBy: by });
+      const spared = rollouts.map(({ number, nodeIds, next }) => ({
+        number,
+        names: this.#namesOf(nodeIds.slice(next)),
+      }));
+      const changed = new Set([...response.changed, ...spared.flatMap(({ names }) => names)]);
+      const lines = spared.map(
+        ({ number, names }) => `rollout ${number}: cancelled; not touched: ${namesText(names) || "none"}`,
+      );
+      return {
+        ...response,
+        changed: [...changed],
+        unchanged: response.unchanged.filter((name) => !changed.has(name)),
+        lines: [...lines, ...response.lines],
+      };
+    });
+  }
+
+  /** Returns the running rollouts and the last ones that have ended, newest first. */
+  list(): RolloutResponse[] {
+    return this.#deps.rolloutStore.all().map((rollout) => this.#responseOf(rollout));
+  }
+
+  /** Returns the rollouts that are running, and the newest one if it has failed. */
+  noteworthy(): RolloutResponse[] {
+    return this.#deps.rolloutStore
+      .all()
+      .filter(({ state }, index) => state === "running" || (state === "failed" && index === 0))
+      .map((rollout) => this.#responseOf(rollout));
+  }
+
+  /** @throws AppError("not-found") */
+  get(number: number): RolloutResponse {
+    const rollout = this.#deps.rolloutStore.all().find((each) => each.number === number);
+    if (rollout === undefined)
+      throw new AppError("not-found", `rollout ${number} not found`, { hint: "provision show-rollout" });
+    return this.#responseOf(rollout);
+  }
+
+  observe(recorded: RecordedEvent): void {
+    this.#health.observe(recorded);
+  }
+
+  /** Checks the current waves, and starts the next ones. The head calls this every second. */
+  advance(): Promise<void> {
+    return this.#serially(async () => {
+      for (const rollout of this.#running()) {
+        if (rollout.wave.length === 0) await this.#beginWave(rollout);
+        else if (rollout.isOrdered) await this.#checkWave(rollout);
+        else await this.#orderWave(rollout);
+      }
+    });
+  }
+
+  #checkNodes(nodes: readonly ClusterNode[]): void {
+    const { bootScripts, directory } = this.#deps;
+    for (const rollout of this.#running()) {
+      const busy = new Set(unfinishedIds(rollout));
+      const names = nodes.filter(({ id }) => busy.has(id)).map(({ name }) => name);
+      if (names.length === 0) continue;
+      throw new AppError(
+        "conflict",
+        `rollout ${rollout.number}, started by ${rollout.by}, has not finished with ${namesText(names)}`,
+        {
+          hint: `provision show-rollout ${rollout.number}`,
+        },
+      );
+    }
+    const planOf = bootScripts.planner();
+    const lost = nodes.find((node) => planOf(node).image === undefined && !bootsLocally(node, directory));
+    if (lost !== undefined)
+      throw new AppError("conflict", `${lost.name} could not boot: ${lacking(planOf(lost))}`, {
+        hint: "provision list-images",
+      });
+  }
+
+  /** The wave is stored before its orders, so that a head that stops in between knows which boots they were meant to end. */
+  async #beginWave(rollout: Rollout): Promise<void> {
+    const { nodeIds, next, waveSize } = rollout;
+    if (next >= nodeIds.length) return await this.#end({ ...rollout, state: "done" });
+    const nodes = this.#nodesOf(nodeIds.slice(next, next + waveSize));
+    if (nodes.some((node) => this.#health.awaitsReport(node))) return;
+    const wave = nodes.map((node) => this.#health.baselineOf(node));
+    const begun = { ...rollout, next: next + waveSize, wave, isOrdered: false };
+    await this.#deps.rolloutStore.save(begun);
+    await this.#orderWave(begun);
+  }
+
+  async #orderWave(rollout: Rollout): Promise<void> {
+    const { wave, now, fast } = rollout;
+    const away = new Set(await this.#changeRules(rollout, { kind: "reboot", now, fast }));
+    await this.#deps.rolloutStore.save({
+      ...rollout,
+      wave: wave.filter(({ id }) => !away.has(id)),
+      skippedIds: [...rollout.skippedIds, ...away],
+      isOrdered: true,
+    });
+  }
+
+  async #checkWave(rollout: Rollout): Promise<void> {
+    const { directory, jobRules, rolloutStore } = this.#deps;
+    // A node that was removed from the inventory drops out of its wave.
+    const checks = rollout.wave.flatMap((before) => {
+      const node = directory.byId(before.id);
+      return node === undefined ? [] : { before, node, verdict: this.#health.verdictOn(node, before) };
+    });
+    const wave = checks.filter(({ verdict }) => verdict.kind !== "healthy").map(({ before }) => before);
+    const fallbacks = new Map(rollout.fallbacks);
+    for (const { node, verdict } of checks) {
+      const reason = verdict.kind === "healthy" ? jobRules.fallbackOf(node.id) : undefined;
+      if (reason !== undefined) fallbacks.set(reason, [...(fallbacks.get(reason) ?? []), node.id]);
+    }
+    const checked = { ...rollout, wave, fallbacks: [...fallbacks] };
+    for (const { node, before, verdict } of checks)
+      if (verdict.kind === "failed") return await this.#fail(checked, node, before, verdict.reason);
+    if (checks.some(({ verdict }) => verdict.kind === "cancelled"))
+      await this.#end({ ...checked, state: "cancelled" });
+    else if (wave.length < rollout.wave.length) await rolloutStore.save(checked);
+  }
+
+  async #fail(rollout: Rollout, node: ClusterNode, before: WaveNode, reason: string): Promise<void> {
+    // The diagnosis can wait for a BMC, and no further node may start to reboot meanwhile.
+    const others = rollout.wave.filter(({ id }) => id !== node.id);
+    await this.#changeRules({ ...rollout, wave: others }, { kind: "cancel-reboot" });
+    const why = await this.#others.diagnose.why(node.name);
+    const rollback = await rollbackAdvice(this.#deps, node, before);
+    await this.#end({ ...rollout, state: "failed", failure: { node: node.name, reason, why, rollback } });
+  }
+
+  async #end(rollout: Rollout): Promise<void> {
+    const { number, state, by, command, failure } = rollout;
+    const atMs = this.#clock.nowMs();
+    if (state === "cancelled") await this.#changeRules(rollout, { kind: "cancel-reboot" });
+    await this.#deps.rolloutStore.save({ ...rollout, endedAtMs: atMs });
+    if (state === "cancelled") return;
+    // The reason can quote a node's journal, which not every reader of the history may see.
+    const error = failure && { error: `${failure.node} did not come up healthy` };
+    await this.#deps.history.addAction({
+      atMs,
+      user: by,
+      command,
+      summary: `finish rollout ${number}`,
+      ...error,
+    });
+  }
+
+  /** Applies a change to the nodes of the wave that have not left their earlier boot. Returns the IDs of those that are not up. */
+  async #changeRules({ wave, by }: Rollout, change: JobRulesChange): Promise<number[]> {
+    const { directory, tracker } = this.#deps;
+    const names = wave.flatMap(({ id, bootId }) => {
+      const node = directory.byId(id);
+      return node !== undefined && tracker.stateOf(node).bootId === bootId ? node.name : [];
+    });
+    if (names.length === 0) return [];
+    const { failed } = await this.#others.jobRules.change({ range: foldNames(names), change }, by);
+    return failed.flatMap(({ name }) => directory.byName(name)?.id ?? []);
+  }
+
+  #running(): Rollout[] {
+    return this.#deps.rolloutStore.all().filter(({ state }) => state === "running");
+  }
+
+  #nodesOf(ids: readonly number[]): ClusterNode[] {
+    return ids.flatMap((id) => this.#deps.directory.byId(id) ?? []);
+  }
+
+  #namesOf(ids: readonly number[]): string[] {
+    return this.#nodesOf(ids).map(({ name }) => name);
+  }
+
+  #responseOf(rollout: Rollout): RolloutResponse {
+    const {
+      nodeIds,
+      next,
+      wave,
+      skippedIds,
+      fallbacks,
+      command: _command,
+      now: _now,
+      isOrdered: _is,
+      ...shown
+    } = rollout;
+    const waveIds = wave.map(({ id }) => id);
+    const others = new Set([...waveIds, ...skippedIds]);
+    return {
+      ...shown,
+      healthy: this.#namesOf(nodeIds.slice(0, next).filter((id) => !others.has(id))),
+      current: this.#namesOf(waveIds).filter((name) => name !== rollout.failure?.node),
+      untouched: this.#namesOf(nodeIds.slice(next)),
+      skipped: this.#namesOf(skippedIds),
+      fallbacks: fallbacks.flatMap(([reason, ids]) => this.#namesOf(ids).map((name) => ({ name, reason }))),
+    };
+  }
+}
+
+function unfinishedIds({ wave, nodeIds, next }: Rollout): number[] {
+  return [...wave.map(({ id }) => id), ...nodeIds.slice(next)];
+}
+
+function waveLines(names: readonly string[], size: number, fast: boolean): string[] {
+  return Array.from({ length: Math.ceil(names.length / size) }, (_, index) => {
+    const wave = namesText(names.slice(index * size, (index + 1) * size));
+    return `wave ${index + 1} reboots ${wave}${fast ? " with kexec" : ""}`;
+  });
+}

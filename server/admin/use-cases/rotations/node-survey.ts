@@ -1,0 +1,121 @@
+import type { NodeReport } from "../../../../common/contract.ts";
+import type { Clock } from "../../../base/lib/clock.ts";
+import { pacer } from "../../../base/lib/steps.ts";
+import type { ClusterNode } from "../../../state/model/node.ts";
+import { stepIndex } from "../../../state/model/phase.ts";
+import type { NodesBehind } from "../../../state/model/responses/rotations.ts";
+import type { RotatedSecret, Rotation } from "../../../state/model/rotation.ts";
+import type { UseCaseDeps } from "../deps.ts";
+
+export type SurveyDeps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "tracker" | "registry" | "liveUpdates" | "slurm"
+>;
+
+/** The nodes that have a secret or can take it, and the others by reason. */
+export type Survey = { current: string[]; behind: NodesBehind[] };
+
+type Subject = Pick<Rotation, "secret" | "nodeIds">;
+type Cause = Omit<NodesBehind, "nodes">;
+
+const causes = {
+  pending: { reason: "pending", message: "running, but no confirmation yet" },
+  earlierAgent: {
+    reason: "reboot-needed",
+    message: "the agent is from an earlier release and cannot take the secret; a reboot is needed",
+  },
+  noLiveUpdates: { reason: "reboot-needed", message: "live updates are turned off; a reboot is needed" },
+  unconfirmed: {
+    reason: "unconfirmed",
+    message: "the agent is from an earlier release; it takes the key, but does not confirm that",
+  },
+  lost: {
+    reason: "lost",
+    message: "lost; the old secret stays in use there until the node returns or boots",
+  },
+  booting: { reason: "booting", message: "booting; the node gets the new secret once it is up" },
+  off: { reason: "off", message: "not running; the node gets the new secret when it boots" },
+} as const satisfies Record<string, Cause>;
+
+/** Compares the secrets in the nodes' reports with those of the head. It stores nothing, so a restart of the head needs no special case. */
+export class NodeSurvey {
+  readonly #deps: SurveyDeps;
+  readonly #clock: Clock;
+
+  constructor(deps: SurveyDeps, clock: Clock) {
+    this.#deps = deps;
+    this.#clock = clock;
+  }
+
+  /** Finds the nodes that could take a new secret now. */
+  readiness(subject: Subject): Promise<Survey> {
+    return this.#survey(subject, async (node, isTarget) => {
+      const report = this.#deps.tracker.reportOf(node);
+      return this.#absence(node) ?? (report && this.#obstacle(subject.secret, report, isTarget));
+    });
+  }
+
+  /** Finds the nodes that have what the head gives out now. None has it unless `isOffered`. */
+  progress(subject: Subject, isOffered = true): Promise<Survey> {
+    return this.#survey(subject, async (node, isTarget) => {
+      const absence = this.#absence(node);
+      if (absence !== undefined && absence !== causes.lost) return absence;
+      const report = this.#deps.tracker.reportOf(node);
+      if (report === undefined) return absence ?? causes.pending;
+      const obstacle = this.#obstacle(subject.secret, report, isTarget);
+      const canConfirm = isOffered && (obstacle === undefined || report.secrets !== undefined);
+      if (canConfirm && (await this.#isCurrent(subject.secret, node, report))) return undefined;
+      return absence ?? obstacle ?? causes.pending;
+    });
+  }
+
+  async #survey(
+    { secret, nodeIds }: Subject,
+    causeOf: (node: ClusterNode, isTarget: boolean) => Promise<Cause | undefined>,
+  ): Promise<Survey> {
+    const { directory, slurm } = this.#deps;
+    const [targets, pace] = [new Set(nodeIds), pacer()];
+    const current: string[] = [];
+    const behind = new Map<Cause, string[]>(Object.values(causes).map((cause) => [cause, []]));
+    for (const node of secret === "munge-key" ? slurm.members() : directory.nodes()) {
+      const cause = await causeOf(node, targets.has(node.id));
+      (cause === undefined ? current : behind.get(cause))?.push(node.name);
+      await pace();
+    }
+    return {
+      current,
+      behind: [...behind].flatMap(([cause, nodes]) => (nodes.length === 0 ? [] : [{ ...cause, nodes }])),
+    };
+  }
+
+  #absence(node: ClusterNode): Cause | undefined {
+    const { phase } = this.#deps.tracker.stateOf(node);
+    if (phase === "up") return undefined;
+    if (phase === "lost") return causes.lost;
+    return stepIndex(phase) >= 0 ? causes.booting : causes.off;
+  }
+
+  /** Returns why a running node cannot take or confirm a secret. `isTarget` is true if its own host key is replaced. */
+  #obstacle(secret: RotatedSecret, { secrets, updates }: NodeReport, isTarget: boolean): Cause | undefined {
+    if (secret === "gossip-key") return secrets === undefined ? causes.unconfirmed : undefined;
+    if (secret === "authority") return secrets === undefined ? causes.earlierAgent : undefined;
+    if (!this.#deps.config.liveUpdates) return causes.noLiveUpdates;
+    // An earlier agent installs a host key like any other file, but would leave Dropbear with the old one.
+    return updates === undefined || (isTarget && secrets === undefined) ? causes.earlierAgent : undefined;
+  }
+
+  async #isCurrent(secret: RotatedSecret, node: ClusterNode, { secrets }: NodeReport): Promise<boolean> {
+    const { registry, liveUpdates } = this.#deps;
+    if (secret === "gossip-key" || secret === "authority") {
+      const field = secret === "authority" ? "authorities" : "gossipKeys";
+      return secrets?.[field] === (await registry.secretVersions(this.#clock.nowMs()))[field];
+    }
+    const files = await liveUpdates.secretFilesOf(node);
+    if (files === undefined) return false;
+    if (secrets === undefined) return files.hasAllFiles;
+    const { wanted } = files;
+    return secret === "munge-key"
+      ? secrets.mungeKey === wanted.mungeKey
+      : secrets.hostKey === wanted.hostKey && secrets.knownHosts === wanted.knownHosts;
+  }
+}

@@ -1,0 +1,122 @@
+import type { Clock } from "../../../base/lib/clock.ts";
+import type { RotatedSecret, Rotation, RotationStep } from "../../../state/model/rotation.ts";
+import { newMungeKey } from "../../../workload/slurm/munge-key.ts";
+import { usingNextKey, withNextKey, withoutFormerKeys } from "../../../nodes/trust/gossip-keys.ts";
+import type { UseCaseDeps } from "../deps.ts";
+
+export type StepDeps = Pick<
+  UseCaseDeps,
+  "directory" | "inventory" | "registry" | "rotationStore" | "running" | "slurm"
+>;
+
+export type Step = {
+  name: RotationStep;
+  text: string;
+  /** The head's part. It runs again if the head stops before it has recorded the step, so it must be repeatable. */
+  apply?: (rotation: Rotation) => Promise<void>;
+  /** Returns what the step still waits for on the head. */
+  waitsFor?: () => string | undefined;
+  /** The step waits no longer than this for nodes, even if the rotation is not forced. */
+  longestMs?: number;
+};
+
+/** One node that does not take the MUNGE key must not keep the whole cluster without its controller. */
+export const longestSlurmPauseMs = 60_000;
+
+export type StepTable = Readonly<Record<RotatedSecret, readonly [Step, ...Step[]]>>;
+
+/** Returns the steps that replace each secret. After every step, nodes that have taken it work with nodes that have not. */
+export function stepTable(deps: StepDeps, clock: Clock): StepTable {
+  const { directory, inventory, registry, rotationStore, running, slurm } = deps;
+  return {
+    "host-key": [
+      {
+        name: "announce",
+        text: "all nodes add the new keys to their known hosts",
+        apply: ({ nodeIds }) =>
+          inventory.exclusive(({ makeSshHostKey }) =>
+            rotationStore.prepareHostKeys(
+              nodeIds.flatMap((id) => directory.byId(id) ?? []),
+              makeSshHostKey,
+            ),
+          ),
+      },
+      {
+        name: "switch",
+        text: "the nodes install their new keys and reload the SSH server",
+        apply: () =>
+          inventory.replaceHostKeys(
+            new Map(rotationStore.hostKeyChanges().map(({ machineId, next }) => [machineId, next])),
+          ),
+      },
+      {
+        name: "retire",
+        text: "all nodes remove the old keys from their known hosts",
+        apply: () => rotationStore.forgetHostKeys(),
+      },
+    ],
+    "gossip-key": [
+      {
+        name: "announce",
+        text: "members also accept the new key",
+        apply: () => registry.changeGossipKeys(withNextKey, clock.nowMs()),
+      },
+      {
+        name: "switch",
+        text: "members send with the new key",
+        apply: () => registry.changeGossipKeys(usingNextKey, clock.nowMs()),
+      },
+      {
+        name: "retire",
+        text: "members refuse the old key",
+        apply: () => registry.changeGossipKeys(withoutFormerKeys, clock.nowMs()),
+      },
+    ],
+    // munged has only one key. A node repeats the report of a job's end while the controller is down, but not after the controller
+    // has refused its key. The controller would then run the job again.
+    "munge-key": [
+      {
+        name: "pause",
+        text: "Slurm's controller stops; jobs keep running",
+        waitsFor: () =>
+          slurm.setup === undefined || running()?.slurm?.isPaused === true
+            ? undefined
+            : "Slurm's controller, which has not stopped",
+        longestMs: 0,
+      },
+      {
+        name: "switch",
+        text: "munged and slurmd on the nodes restart with the new key",
+        apply: async () => {
+          if (slurm.setup !== undefined) await slurm.save({ ...slurm.setup, mungeKey: newMungeKey() });
+        },
+        longestMs: longestSlurmPauseMs,
+      },
+      {
+        name: "resume",
+        text: "the controller starts with the new key",
+        waitsFor: () => {
+          const [{ setup }, supervisor] = [slurm, running()?.slurm];
+          return setup === undefined ||
+            supervisor?.lacksImage === true ||
+            supervisor?.usesKey(setup.mungeKey) === true
+            ? undefined
+            : "Slurm's controller, which has not responded with the new key";
+        },
+      },
+    ],
+    // The old authority signs the new one, so members accept new certificates without an announcement.
+    authority: [
+      {
+        name: "switch",
+        text: "members get certificates from the new authority",
+        apply: () => registry.replaceAuthority(),
+      },
+      {
+        name: "retire",
+        text: "members refuse certificates from the old authority",
+        apply: () => registry.distrustFormerAuthority(),
+      },
+    ],
+  };
+}

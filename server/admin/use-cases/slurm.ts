@@ -1,0 +1,261 @@
+import { isDeepStrictEqual } from "node:util";
+import { foldNames } from "../../../common/fold-names.ts";
+import { AppError, messageOf } from "../../base/lib/errors.ts";
+import type { SettingEdit } from "../../state/model/change-requests.ts";
+import { jobsOf } from "../../state/model/job-rules.ts";
+import { nodesOfRange } from "../../state/model/node-lookup.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import type { Settings } from "../../state/model/settings/settings.ts";
+import type { SlurmChangeResponse, SlurmStatusResponse } from "../../state/model/responses/slurm.ts";
+import {
+  describeOptions,
+  type DisableSlurmRequest,
+  type EnableSlurmRequest,
+  type SlurmOptions,
+} from "../../state/model/slurm.ts";
+import { isDefaultsName } from "../../workload/slurm/conf-syntax.ts";
+import { checkOptions, plannedImages } from "../../workload/slurm/enable-plan.ts";
+import { inspectImages, versionProblems } from "../../workload/slurm/images.ts";
+import { checkJoining, reservedNameProblem } from "../../workload/slurm/inventory-check.ts";
+import { newMungeKey } from "../../workload/slurm/munge-key.ts";
+import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "../../workload/slurm/queries.ts";
+import type { Author } from "../../state/store/history-store.ts";
+import type { UseCaseDeps } from "./deps.ts";
+import { GroupUseCases } from "./groups.ts";
+import { NodeUseCases } from "./nodes.ts";
+
+type Deps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "inventory" | "catalog" | "tracker" | "slurm" | "running"
+>;
+
+type Edit = { author: Author; dryRun: boolean };
+
+const enabledPath = ["slurm", "enabled"];
+
+/** Adds nodes to Slurm, removes them, and reports Slurm's state. */
+export class SlurmUseCases {
+  readonly #deps: Deps;
+  readonly #nodes: NodeUseCases;
+  readonly #groups: GroupUseCases;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#nodes = new NodeUseCases(deps);
+    this.#groups = new GroupUseCases(deps);
+  }
+
+  /** The ranges `all` and `@GROUP` also cover nodes that are added later. */
+  async enable(
+    { range: given, dryRun = false, ...asked }: EnableSlurmRequest,
+    author: Author,
+  ): Promise<SlurmChangeResponse> {
+    const { directory, slurm, catalog } = this.#deps;
+    const range = given ?? (slurm.setup === undefined ? "all" : undefined);
+    // Only a new cluster gets this default, because the jobs of an existing one may rely on its absence.
+    const changes = slurm.setup === undefined ? { enforceLimits: true, ...asked } : asked;
+    const options: SlurmOptions = { ...slurm.setup, ...changes };
+    const members = slurm.members();
+    const nodes = range === undefined ? members : nodesOfRange(range, directory);
+    const response = this.#response(nodes, (node) => !slurm.isMember(node), dryRun);
+    checkJoining(slurm, new Set(response.changed));
+    const joining = response.images.map(({ reference }) => reference);
+    const present = members.map((node) => slurm.imageOf(node));
+    const images = plannedImages({ joining, present }, options, catalog);
+    checkOptions({ layout: slurm.layout, catalog, references: [...joining, ...present] }, asked);
+    const lines = range === undefined ? [] : await this.#setEnabled(range, true, { author, dryRun });
+    const setup = {
+      ...slurm.setup,
+      ...changes,
+      allNodes: range === "all" || slurm.setup?.allNodes === true,
+      mungeKey: slurm.setup?.mungeKey ?? newMungeKey(),
+    };
+    const before = new Set(describeOptions(slurm.setup ?? {}));
+    if (!dryRun && !isDeepStrictEqual(setup, slurm.setup)) await slurm.save(setup);
+    return {
+      ...response,
+      images,
+      lines: [...lines, ...describeOptions(changes).filter((line) => !before.has(line))],
+    };
+  }
+
+  async disable(
+    { range, force = false, dryRun = false }: DisableSlurmRequest,
+    author: Author,
+  ): Promise<SlurmChangeResponse> {
+    const { directory, slurm } = this.#deps;
+    const isComplete = range === undefined || range === "all";
+    const nodes = isComplete ? slurm.members() : nodesOfRange(range, directory);
+    if (!force)
+      await this.#checkNoJobs(
+        nodes.filter((node) => slurm.isMember(node)),
+        isComplete,
+      );
+    const response = this.#response(nodes, (node) => slurm.isMember(node), dryRun);
+    const edit = { author, dryRun };
+    if (!isComplete) return { ...response, lines: await this.#setEnabled(range, false, edit) };
+    slurm.isBeingDisabled = true;
+    try {
+      const lines = await this.#unsetEverywhere(() => true, edit);
+      if (!dryRun) await slurm.save(undefined);
+      return { ...response, lines };
+    } finally {
+      slurm.isBeingDisabled = false;
+    }
+  }
+
+  /** Earlier releases did not enforce limits, and a cluster keeps that until its administrator has chosen. */
+  hasOldLimits(): boolean {
+    const { setup } = this.#deps.slurm;
+    return setup !== undefined && setup.enforceLimits === undefined;
+  }
+
+  async status(): Promise<SlurmStatusResponse> {
+    const { config, directory, slurm, tracker, catalog, running } = this.#deps;
+    if (slurm.setup === undefined) {
+      return {
+        enabled: false,
+        controller: { running: false, detail: "Slurm is disabled" },
+        nodes: [],
+        problems: [],
+      };
+    }
+    const supervisor = running()?.slurm;
+    let controller = supervisor?.status() ?? { running: false, detail: "no head is running" };
+    let states = new Map<string, SlurmNodeDetails>();
+    try {
+      if (supervisor !== undefined && controller.running) states = await nodeStates(supervisor.run);
+    } catch (error) {
+      controller = { running: false, detail: messageOf(error) };
+    }
+    const {
+      accounting = false,
+      enforceLimits = false,
+      restrictLogins = false,
+      powerOffIdleSeconds = 0,
+    } = slurm.setup;
+    const members = slurm.members();
+    const incomplete = inspectImages(
+      members.map((node) => slurm.imageOf(node)),
+      catalog,
+      restrictLogins ? ["logins"] : [],
+    ).filter(({ missingPackages }) => missingPackages.length > 0);
+    return {
+      enabled: true,
+      controller,
+      options: { accounting, enforceLimits, restrictLogins, powerOffIdleSeconds },
+      ...(accounting && {
+        accounting: supervisor?.accountingStatus() ?? { running: false, detail: "no head is running" },
+      }),
+      nodes: members.map((node) => {
+        const { flags: _flags, ...state } = states.get(node.name) ?? {};
+        const keptOn = powerOffIdleSeconds === 0 ? undefined : slurm.whyKeptOn(node);
+        return { name: node.name, phase: tracker.stateOf(node).phase, ...state, ...(keptOn && { keptOn }) };
+      }),
+      problems: [
+        ...(slurm.confError === undefined || slurm.confError === controller.detail ? [] : [slurm.confError]),
+        ...(slurm.drains.problem === undefined ? [] : [slurm.drains.problem]),
+        ...slurm.gpuProblems,
+        ...(powerOffIdleSeconds === 0 ? [] : (supervisor?.powerSaving.problems() ?? [])),
+        ...directory
+          .nodes()
+          .filter((node) => isDefaultsName(node.name) && slurm.isEnabled(node))
+          .map(({ name }) => `${reservedNameProblem(name)}; rename it`),
+        ...incomplete.map(
+          ({ reference, architecture, missingPackages }) =>
+            `the image ${reference} (${architecture}) lacks the packages ${missingPackages.join(", ")}`,
+        ),
+        ...versionProblems(
+          members.map((node) => slurm.imageOf(node)),
+          catalog,
+        ),
+        ...(config.accounts.enabled
+          ? []
+          : ["accounts.enabled is false in the configuration, so Slurm knows only the image's users"]),
+      ],
+    };
+  }
+
+  #response(
+    nodes: readonly ClusterNode[],
+    changes: (node: ClusterNode) => boolean,
+    dryRun: boolean,
+  ): Omit<SlurmChangeResponse, "lines"> {
+    const { slurm, catalog, directory } = this.#deps;
+    const bootsImage = (node: ClusterNode): boolean => effectiveSettings(node, directory).boot !== "local";
+    const names = (wanted: boolean): string[] =>
+      nodes.filter((node) => (bootsImage(node) && changes(node)) === wanted).map(({ name }) => name);
+    const images = inspectImages(
+      nodes.filter(bootsImage).map((node) => slurm.imageOf(node)),
+      catalog,
+    );
+    return { dryRun, changed: names(true), unchanged: names(false), failed: [], images };
+  }
+
+  /** Sets `slurm.enabled` at the widest level that the range names. Returns the lines of the changes. */
+  async #setEnabled(range: string, value: boolean, edit: Edit): Promise<string[]> {
+    const { directory } = this.#deps;
+    if (range === "all") return await this.#unsetEverywhere((enabled) => enabled !== value, edit);
+    const set: SettingEdit = { op: "set", path: enabledPath, value };
+    const group = range.startsWith("@") ? directory.group(range.slice(1)) : undefined;
+    const differs = (node: ClusterNode): boolean =>
+      effectiveSettings(node, directory).slurm?.enabled !== value;
+    if (group === undefined)
+      return await this.#editNodes(nodesOfRange(range, directory).filter(differs), set, edit);
+    const lines =
+      group.settings?.slurm?.enabled === value ? [] : await this.#editGroup(group.name, set, edit);
+    // A node's own setting or a nearer group can override the group. A dry run sees only the former.
+    const overrides = (node: ClusterNode): boolean =>
+      edit.dryRun ? node.settings?.slurm?.enabled === !value : differs(node);
+    return [
+      ...lines,
+      ...(await this.#editNodes(nodesOfRange(range, directory).filter(overrides), set, edit)),
+    ];
+  }
+
+  async #unsetEverywhere(matches: (enabled: boolean) => boolean, edit: Edit): Promise<string[]> {
+    const { directory } = this.#deps;
+    const unset: SettingEdit = { op: "unset", path: enabledPath };
+    const isSet = ({ settings }: { settings?: Settings }): boolean =>
+      settings?.slurm?.enabled !== undefined && matches(settings.slurm.enabled);
+    const lines = await this.#editNodes(directory.nodes().filter(isSet), unset, edit);
+    for (const { name } of directory.groups().filter(isSet))
+      lines.push(...(await this.#editGroup(name, unset, edit)));
+    return lines;
+  }
+
+  async #editNodes(
+    nodes: readonly ClusterNode[],
+    change: SettingEdit,
+    { author, dryRun }: Edit,
+  ): Promise<string[]> {
+    if (nodes.length === 0) return [];
+    const range = foldNames(nodes.map(({ name }) => name));
+    return [...(await this.#nodes.update({ range, settingEdits: [change], dryRun }, author)).lines];
+  }
+
+  async #editGroup(name: string, change: SettingEdit, { author, dryRun }: Edit): Promise<string[]> {
+    return [...(await this.#groups.update({ name, settingEdits: [change], dryRun }, author)).lines];
+  }
+
+  /** @throws AppError("conflict") if jobs would be lost, or if that cannot be ruled out */
+  async #checkNoJobs(nodes: readonly ClusterNode[], includePending: boolean): Promise<void> {
+    const supervisor = this.#deps.running()?.slurm;
+    if (nodes.length === 0 || supervisor?.lacksImage === true) return;
+    const { running, detail } = supervisor?.status() ?? { running: false, detail: "no head is running" };
+    if (supervisor === undefined || !running) {
+      throw new AppError("conflict", `cannot check for Slurm jobs: ${detail}`, {
+        hint: "try again later, or force the change",
+      });
+    }
+    const names = new Set(nodes.map(({ name }) => name));
+    const jobs = (await unfinishedJobs(supervisor.run)).filter(
+      (job) => includePending || job.nodes.some((name) => names.has(name)),
+    );
+    if (jobs.length === 0) return;
+    throw new AppError("conflict", `${jobsOf(jobs.length)} in Slurm would be lost`, {
+      hint: "wait for the jobs (provision drain), cancel them with scancel, or force the change",
+    });
+  }
+}

@@ -1,0 +1,96 @@
+import { formatIpv4Range, formatSubnet } from "../../base/lib/ipv4.ts";
+import type { ListenerStatus, StatusResponse } from "../../state/model/responses/head.ts";
+import { type LoaderKind, loaderKinds } from "../../state/model/arch.ts";
+import { storageWord } from "../../state/model/storage-word.ts";
+import { provisionVersion } from "../../paths.ts";
+import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
+import type { UseCaseDeps } from "./deps.ts";
+import type { LeaseUseCases } from "./leases.ts";
+
+type Deps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "tracker" | "storage" | "jobRules" | "catalog" | "loaderFor" | "running"
+>;
+
+/** Summarizes the state of the head and its nodes. */
+export class StatusUseCases {
+  readonly #deps: Deps;
+  readonly #leases: LeaseUseCases;
+
+  constructor(deps: Deps, leases: LeaseUseCases) {
+    this.#deps = deps;
+    this.#leases = leases;
+  }
+
+  /** Returns the state of the TCP listener, or undefined if it is disabled or no head is running. */
+  listener(): ListenerStatus | undefined {
+    return this.#deps.running()?.listener?.();
+  }
+
+  async get(): Promise<StatusResponse> {
+    const { length: leases } = await this.#leases.list();
+    const deps = this.#deps;
+    const running = deps.running();
+    const { config, directory, tracker } = deps;
+    const nodes: Record<string, number> = {};
+    const degraded: string[] = [];
+    const unhealthy: string[] = [];
+    for (const node of directory.nodes()) {
+      const { phase } = tracker.stateOf(node);
+      nodes[phase] = (nodes[phase] ?? 0) + 1;
+      if (linkTroubles(tracker.statusOf(node)).length > 0) degraded.push(node.name);
+      if (deps.jobRules.of(node.id).unhealthy !== undefined) unhealthy.push(node.name);
+    }
+    const api = this.listener();
+    return {
+      version: provisionVersion,
+      running: running?.hasStarted() === true,
+      ...(running?.hasStarted() === false ? { starting: true } : {}),
+      pid: process.pid,
+      startedAtMs: running?.startedAtMs ?? 0,
+      config: config.file,
+      interface: config.interface,
+      address: config.address,
+      subnet: formatSubnet(config.subnet),
+      ...(config.networks[0].pools.length === 0
+        ? {}
+        : { pool: config.networks[0].pools.map(formatIpv4Range).join(", ") }),
+      networks: config.networks.slice(1).map(({ subnet, wire, pools }) => ({
+        subnet: formatSubnet(subnet),
+        wire,
+        ...(pools.length === 0 ? {} : { pool: pools.map(formatIpv4Range).join(", ") }),
+      })),
+      parts: running?.components() ?? [],
+      nodes,
+      degraded,
+      loaders: loadersInForce(deps),
+      storage: storageCounts(deps),
+      drained: directory
+        .nodes()
+        .filter(({ id }) => deps.jobRules.of(id).drained !== undefined)
+        .map(({ name }) => name),
+      ...(unhealthy.length === 0 ? {} : { unhealthy }),
+      unknownMachines: tracker.discovered().length,
+      leases,
+      images: deps.catalog.list().length,
+      ...(api === undefined ? {} : { api }),
+    };
+  }
+}
+
+function storageCounts({ directory, storage }: Deps): Record<string, number> {
+  const counts: Record<string, number> = {};
+  for (const node of directory.nodes()) {
+    const state = storage.stateOf(node.id);
+    if (state === undefined) continue;
+    const word = storageWord(state).split(" ", 1)[0] ?? "";
+    counts[word] = (counts[word] ?? 0) + 1;
+  }
+  return counts;
+}
+
+/** Returns the loaders that at least one node, or an unknown machine, receives. */
+function loadersInForce({ directory, loaderFor }: Deps): LoaderKind[] {
+  const kinds = new Set([undefined, ...directory.nodes()].map((node) => loaderFor(node)));
+  return loaderKinds.filter((kind) => kinds.has(kind));
+}

@@ -1,0 +1,34 @@
+import type { StoredProblem } from "../../state/model/responses/head.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<UseCaseDeps, "database" | "catalog" | "running">;
+
+/** Finds stored data that is damaged or that this version cannot read. */
+export class StoredDataUseCases {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  problems(): StoredProblem[] {
+    const { database, catalog, running } = this.#deps;
+    // A running head must keep answering packets. It verifies all tables with each backup instead.
+    if (running() === undefined) database.checkDisplayedTables();
+    const problem = database.health.problem();
+    return [
+      ...(problem === undefined
+        ? []
+        : [
+            {
+              subject: "database",
+              message: problem.message,
+              hint: problem.hint ?? "provision status",
+            } as const,
+          ]),
+      ...catalog
+        .unreadable()
+        .map(({ message, hint }) => ({ subject: "image store", message, hint }) as const),
+    ];
+  }
+}

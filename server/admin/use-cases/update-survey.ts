@@ -1,0 +1,63 @@
+import { pollSockets } from "../../base/lib/steps.ts";
+import type { NodeUpdates } from "../../state/model/node-updates.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<UseCaseDeps, "directory" | "bootScripts" | "liveUpdates">;
+
+/** Nodes that one call of `advance` checks, and that it checks between two polls of the sockets. */
+const nodesPerCall = 100;
+const nodesPerPoll = 10;
+
+/** A node is briefly behind after every change. It counts as behind only after this long. */
+const behindAfterMs = 15_000;
+
+/** Remembers which nodes are behind or need a reboot. Finding out is too slow for all nodes at once, so they take turns. */
+export class UpdateSurvey {
+  readonly #deps: Deps;
+  readonly #byId = new Map<number, { updates: NodeUpdates; behindSinceMs: number | undefined }>();
+  #next = 0;
+  #isBusy = false;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the result of the node's latest check. */
+  of({ id }: ClusterNode): NodeUpdates | undefined {
+    return this.#byId.get(id)?.updates;
+  }
+
+  /** Checks the next nodes, unless an earlier call is still at work. */
+  async advance(): Promise<void> {
+    if (this.#isBusy) return;
+    const { directory, bootScripts, liveUpdates } = this.#deps;
+    const all = directory.nodes();
+    const from = this.#next < all.length ? this.#next : 0;
+    this.#next = from + nodesPerCall;
+    const planOf = bootScripts.planner();
+    this.#isBusy = true;
+    try {
+      for (const [index, node] of all.slice(from, this.#next).entries()) {
+        const plan = liveUpdates.tracks(node) ? planOf(node) : undefined;
+        this.#store(node, plan && (await liveUpdates.stateOf(node, plan)));
+        if (index % nodesPerPoll === 0) await pollSockets();
+      }
+    } finally {
+      this.#isBusy = false;
+    }
+  }
+
+  /** Discards the result of a node that has started another boot. */
+  forget(nodeId: number): void {
+    this.#byId.delete(nodeId);
+  }
+
+  #store({ id }: ClusterNode, updates: NodeUpdates | undefined): void {
+    if (updates === undefined) return this.forget(id);
+    const nowMs = performance.now();
+    const behindSinceMs = updates.behind ? (this.#byId.get(id)?.behindSinceMs ?? nowMs) : undefined;
+    const behind = nowMs - (behindSinceMs ?? nowMs) >= behindAfterMs;
+    this.#byId.set(id, { updates: { ...updates, behind }, behindSinceMs });
+  }
+}

@@ -1,0 +1,108 @@
+import { systemClock } from "../../base/lib/clock.ts";
+import { ActionUseCases } from "./actions.ts";
+import { BackupUseCases } from "./backups.ts";
+import { ClusterUseCases } from "./cluster.ts";
+import { ConsoleUseCases } from "./consoles.ts";
+import type { UseCaseDeps } from "./deps.ts";
+import { DiagnoseUseCases } from "./diagnose.ts";
+import { DiscoveryUseCases } from "./discovery.ts";
+import { DiskWipeUseCases } from "./disk-wipes.ts";
+import { EventUseCases } from "./events.ts";
+import { FastRebootUseCases } from "./fast-reboots.ts";
+import { GroupUseCases } from "./groups.ts";
+import { HeadUseCases } from "./heads.ts";
+import { HealthUseCases } from "./health.ts";
+import { HttpServiceUseCases } from "./http-services.ts";
+import { IdentityUseCases } from "./identities.ts";
+import { ImageUseCases } from "./images.ts";
+import { InventoryQueryUseCases } from "./inventory-queries.ts";
+import { JobRuleUseCases } from "./job-rules.ts";
+import { LeaseUseCases } from "./leases.ts";
+import { LoginUseCases } from "./logins.ts";
+import { MetricsUseCases } from "./metrics/metrics.ts";
+import { NodeLogUseCases } from "./node-logs.ts";
+import { NodeReportUseCases } from "./node-reports.ts";
+import { NodeUseCases } from "./nodes.ts";
+import { PowerTargets } from "./power-targets.ts";
+import { PowerUseCases } from "./power.ts";
+import { PlainNodeUseCases } from "./plain-nodes.ts";
+import { RackUseCases } from "./rack.ts";
+import { RenderUseCases } from "./render.ts";
+import { RolloutUseCases } from "./rollouts/rollouts.ts";
+import { RotationUseCases } from "./rotations/rotations.ts";
+import { RunningJobUseCases } from "./running-jobs.ts";
+import { SlurmUseCases } from "./slurm.ts";
+import { SnapshotUseCases } from "./snapshots.ts";
+import { StatusUseCases } from "./status.ts";
+import { StoredDataUseCases } from "./stored-data.ts";
+import { TokenUseCases } from "./tokens.ts";
+
+/** Every use case of the head. They take and return typed values and know nothing of flags, HTTP or terminals. */
+export type UseCases = ReturnType<typeof createUseCases>;
+
+export function createUseCases(deps: UseCaseDeps) {
+  const leases = new LeaseUseCases(deps);
+  const powerTargets = new PowerTargets(deps);
+  const power = new PowerUseCases(deps, powerTargets);
+  const status = new StatusUseCases(deps, leases);
+  const tokens = new TokenUseCases(deps);
+  const images = new ImageUseCases(deps);
+  const jobRules = new JobRuleUseCases(deps);
+  const slurm = new SlurmUseCases(deps);
+  const diskWipes = new DiskWipeUseCases(deps);
+  const identities = new IdentityUseCases(deps);
+  const diagnose = new DiagnoseUseCases(deps, power);
+  const fastReboots = new FastRebootUseCases(deps, power, systemClock);
+  const rollouts = new RolloutUseCases(deps, { jobRules, diagnose }, systemClock);
+  const health = new HealthUseCases(deps);
+  const rotations = new RotationUseCases(deps, systemClock);
+  const { history } = deps;
+  const actions = new ActionUseCases({
+    history,
+    jobRules,
+    health,
+    rollouts,
+    rotations,
+    power,
+    diskWipes,
+    identities,
+    slurm,
+    images,
+  });
+  return {
+    actions,
+    heads: new HeadUseCases(deps, actions),
+    nodes: new NodeUseCases(deps),
+    groups: new GroupUseCases(deps),
+    frontend: new HttpServiceUseCases(deps),
+    cluster: new ClusterUseCases(deps),
+    queries: new InventoryQueryUseCases(deps),
+    diagnose,
+    status,
+    plainNodes: new PlainNodeUseCases(deps),
+    rack: new RackUseCases(deps),
+    runningJobs: new RunningJobUseCases(deps),
+    logins: new LoginUseCases(status, tokens),
+    render: new RenderUseCases(deps),
+    images,
+    jobRules,
+    fastReboots,
+    rollouts,
+    rotations,
+    power,
+    consoles: new ConsoleUseCases(deps, powerTargets),
+    slurm,
+    diskWipes,
+    identities,
+    leases,
+    discovery: new DiscoveryUseCases(deps),
+    events: new EventUseCases(deps),
+    nodeLogs: new NodeLogUseCases(deps),
+    nodeReports: new NodeReportUseCases({ ...deps, fastReboots }),
+    snapshots: new SnapshotUseCases(deps),
+    backups: new BackupUseCases(deps),
+    storedData: new StoredDataUseCases(deps),
+    metrics: new MetricsUseCases(deps),
+    tokens,
+  };
+}

@@ -1,0 +1,127 @@
+// Limits on the size of input. Each is checked before the work that it bounds, and its error names it.
+// docs/limits.md lists them all; test/unit/docs/limits.test.ts keeps the two equal.
+
+import { maxNameLength, maxNames } from "../../../common/node-range.ts";
+
+const mebibyte = 1024 * 1024;
+
+export const limits = {
+  /** Bytes of one input file: a cluster file, or a file that is imported. */
+  inputFileBytes: 16 * mebibyte,
+  /** Nodes in the inventory, and names that all ranges of one file expand to. */
+  nodes: 200_000,
+  /** Nodes that are members of the cluster at the same time. A member's number has 16 bits in gossip. */
+  members: 65_535,
+  groups: 10_000,
+  /** HTTP services of the front end. */
+  services: 100,
+  /** MAC addresses that one file or request expands to. */
+  macAddresses: 1_000_000,
+  /** Bytes of the settings, options, kernel arguments and group lists of all nodes and groups, as they are stored. */
+  inventoryBytes: 256 * mebibyte,
+  /** Named entries, such as files or VLANs, in the settings of one node or group. */
+  settingEntries: 5000,
+  /** Names that one range expands to. */
+  rangeNames: maxNames,
+  rangeNameLength: maxNameLength,
+  /** Names that the groups and `all` in one range select, counting repetitions. */
+  rangeSelections: 1_000_000,
+  /** Levels of groups, of YAML and JSON collections, and of template blocks. */
+  nesting: 64,
+  /** Keys and values of one YAML file, with aliases expanded. */
+  yamlValues: 2_000_000,
+  /** Entries of one YAML map or list. */
+  yamlEntries: 200_000,
+  requestBytes: 32 * mebibyte,
+  /** Keys and values of the JSON body of one admin request. */
+  requestValues: 250_000,
+  /** Items on one page of a list of the REST API. */
+  pageItems: 1000,
+  /** Open connections to the TCP listener of the REST API and the dashboard. */
+  apiConnections: 512,
+  /** Requests with one API token. */
+  requestsPerMinute: 1200,
+  /** Requests without a valid token from one address. */
+  failedAuthenticationsPerMinute: 30,
+  tokens: 1000,
+  /** Lifetime of an API token. */
+  tokenDays: 3650,
+  /** Nodes that have series of their own in the metrics. */
+  metricNodes: 10_000,
+  /** Lifetime of a login link for the dashboard. */
+  loginLinkMinutes: 15,
+  /** Login links that have not been used yet. */
+  loginLinks: 1000,
+  /** Failed logins to the dashboard from one address. */
+  failedLoginsPerMinute: 10,
+  sessionsPerUser: 100,
+  /** A session ends when no page has been open for this long. */
+  sessionIdleHours: 12,
+  sessionDays: 30,
+  formBytes: mebibyte,
+  formFields: 1000,
+  templateBytes: mebibyte,
+  /** Braces, names, arguments and runs of text in one template. Compile time depends on their number. */
+  templateTokens: 5000,
+  /** Loop iterations, conditions and values in one rendering of a template. */
+  templateSteps: 2_500_000,
+  templateOutputBytes: 64 * mebibyte,
+  /** Characters of a node's whole kernel command line: COMMAND_LINE_SIZE of x86 and arm64, less the final NUL. */
+  kernelCommandLine: 2047,
+  /** Different errors reported for one request or file. Beyond that, most have the same cause. */
+  errors: 200,
+  /** Characters printed of one line of an error. */
+  errorLine: 2000,
+  /** Levels of files that an imported file includes. */
+  includeDepth: 16,
+  /** Bytes of the sheets of a workbook when unpacked. */
+  workbookBytes: 128 * mebibyte,
+  /** Cells of a workbook, including the empty ones between values. */
+  workbookCells: 10_000_000,
+  /** Nodes in one power request to the API. The command line sends one request per node. */
+  powerNodes: 1024,
+  /** BMCs that the head switches at once. It reads the state of as many more. */
+  powerConnections: 64,
+  /** The time between the starts for two nodes in a power request. */
+  staggerSeconds: 10_000,
+  /** Serial consoles that are connected at once. */
+  consoles: 256,
+  consoleLogBytes: mebibyte,
+  /** Bytes that `provision exec` keeps of each output stream of a node, and of all together. */
+  execNodeOutputBytes: mebibyte,
+  execOutputBytes: 128 * mebibyte,
+  /** Bytes that `provision exec` reads from a pipe. A redirected file has no limit. */
+  execInputBytes: 256 * mebibyte,
+  /** Files and directories in a backup, besides the database. */
+  backupFiles: 50_000,
+  backupFileBytes: 16 * mebibyte,
+  /** Bytes of all files in a backup, besides the database. */
+  backupBytes: 128 * mebibyte,
+  /** The compressed size of a file that is copied to the standby head. */
+  mirroredFileBytes: mebibyte,
+  /** The time for reading the files of a backup, besides the database. */
+  backupSeconds: 60,
+} as const;
+
+/** Returns "exceeds the limit of 200,000 nodes", for the end of an error message. `unit` is a plural. */
+export function exceedsLimit(limit: number, unit: string): string {
+  const amount =
+    unit === "bytes" && limit % mebibyte === 0
+      ? `${limit / mebibyte} MiB`
+      : unit === "bytes" && limit % 1024 === 0
+        ? `${limit / 1024} KiB`
+        : `${limit.toLocaleString("en-US")} ${unit}`;
+  return `exceeds the limit of ${amount}`;
+}
+
+/** Returns the error for text that is too long, or undefined for any other value. It does not quote the text, which may be secret. */
+export function lengthError(value: unknown, longest: number): string | undefined {
+  return typeof value === "string" && value.length > longest
+    ? exceedsLimit(longest, "characters")
+    : undefined;
+}
+
+/** Shortens text for an error message. */
+export function clipped(text: string, length: number = limits.errorLine): string {
+  return text.length <= length ? text : `${text.slice(0, length - 1)}…`;
+}

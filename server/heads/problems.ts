@@ -1,9 +1,0 @@
-import { AppError, formatError, messageOf } from "../lib/errors.ts";
-import type { PairProblem } from "../model/responses/heads.ts";
-
-/** Returns an error, with its first validation error and its hint, as a problem that prevents a failover. */
-export function blockingProblem(error: unknown, prefix = ""): PairProblem {
-  const { faults: [fault] = [], hint } = error instanceof AppError ? error : {};
-  const detail = fault === undefined ? "" : ` (${formatError(fault)})`;
-  return { message: prefix + messageOf(error) + detail, ...(hint !== undefined && { hint }), blocks: true };
-}

@@ -1,0 +1,67 @@
+import { AppError } from "../../base/lib/errors.ts";
+import type { Subject } from "../../state/model/boot-event.ts";
+import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../state/model/boot-identity.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { ImageCatalog, ImageVersion } from "../../state/model/image.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { BootAccess } from "./access.ts";
+import type { BootFile } from "./boot-urls.ts";
+import type { Credentials } from "./credentials.ts";
+
+export type BootOfDeps = {
+  directory: Directory;
+  credentials: Credentials;
+  access: BootAccess;
+};
+
+/** A request for one of a node's files. `address` is its source address. */
+export type FileRequest = { machine: BootIdentity; address: string; file: BootFile | "image" };
+
+/**
+ * Returns the node that a file request is for, and validates the boot ID (`nonce`).
+ * @throws AppError "not-found" for an unknown machine or an old boot ID, "forbidden" if the request is not from the node's address
+ */
+export function bootOf(
+  deps: BootOfDeps,
+  request: FileRequest,
+  nonce: string,
+): { subject: Subject; node: ClusterNode } {
+  const { credentials } = deps;
+  const { subject, node } = nodeOf(deps, request);
+  if (credentials.stateOfBoot(node, nonce) === "unknown") {
+    throw new AppError(
+      "not-found",
+      "this boot ID is unknown or was superseded by a newer boot; fetch the boot script again",
+    );
+  }
+  return { subject, node };
+}
+
+/**
+ * Returns the node that a file request is for.
+ * @throws AppError "not-found" for an unknown machine, "forbidden" if the request is not from the node's address
+ */
+export function nodeOf(
+  { directory, access }: BootOfDeps,
+  { machine, address, file }: FileRequest,
+): { subject: Subject; node: ClusterNode } {
+  const node = nodeOfIdentity(machine, directory);
+  if (node === undefined)
+    throw new AppError("not-found", `${machine.mac} is not in the inventory; add it with provision add-node`);
+  access.requireAddress(node, { address, mac: machine.mac }, file);
+  return { subject: subjectOf(machine.mac, node), node };
+}
+
+/**
+ * Returns the image version (`name@version`) that the boot script names. Kernel, initrd and root must all come from
+ * that version.
+ * @throws AppError "not-found" if it has since been removed from the store
+ */
+export function imageOf(catalog: Pick<ImageCatalog, "find">, reference: string): ImageVersion {
+  const image = catalog.find(reference);
+  if (image !== undefined) return image;
+  throw new AppError(
+    "not-found",
+    `image ${reference} was removed from the image store during this boot; the next boot script will use another version`,
+  );
+}

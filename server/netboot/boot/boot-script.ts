@@ -1,0 +1,151 @@
+import { assertNever } from "../../base/lib/assert.ts";
+import type { BootIdentity } from "../../state/model/boot-identity.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import { imageNameOf } from "../../state/model/image-reference.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { cacheName, type RackCache } from "../../state/model/rack-cache.ts";
+import {
+  type BootFile,
+  type BootOf,
+  type BootUrls,
+  cachedBootUrls,
+  type Dialect,
+  type IpFamily,
+  type Via,
+} from "./boot-urls.ts";
+import { scriptArguments } from "./command-line.ts";
+
+/**
+ * Describes the loader that requests a boot script: its script language, protocol (HTTP for iPXE) and IP version. All URLs in the script
+ * use the same protocol and IP version, because the firmware may have only an IPv4 or only an IPv6 address.
+ */
+export type Asker = { dialect: Dialect; via: Via; family: IpFamily };
+
+export const ipxeAsker: Asker = { dialect: "ipxe", via: "http", family: "ipv4" };
+
+/** The response to a loader's request for its boot script. */
+export type ScriptResponse =
+  | {
+      kind: "boot";
+      machine: BootIdentity;
+      node: ClusterNode;
+      image: ImageVersion;
+      nonce: string;
+      arguments: readonly string[];
+      /** The rack cache that the loader tries before the head. */
+      cache?: RackCache | undefined;
+    }
+  | { kind: "busy"; machine: BootIdentity; node: ClusterNode; before: number; seconds: number }
+  | { kind: "denied"; machine: BootIdentity; reason: string; seconds: number }
+  | { kind: "no-image"; machine: BootIdentity; node: ClusterNode; reference: string }
+  | { kind: "wrong-architecture"; machine: BootIdentity; node: ClusterNode; reason: string }
+  | { kind: "local"; machine: BootIdentity; node: ClusterNode }
+  | { kind: "wait"; machine: BootIdentity };
+
+/** Delay between two script requests of a waiting machine. */
+const waitSeconds = 5;
+
+/** Returns the URL of a boot file, in the form that the loader uses. */
+export function fileUrl(
+  { dialect, via }: Pick<Asker, "dialect" | "via">,
+  urls: BootUrls,
+  machine: BootIdentity,
+  boot: BootOf,
+  file: BootFile,
+): string {
+  switch (dialect) {
+    case "ipxe": {
+      return urls.file(machine, boot, file);
+    }
+    case "grub": {
+      return urls.grubFile(via, machine, boot, file);
+    }
+    case "pxelinux": {
+      return via === "http" ? urls.file(machine, boot, file) : urls.tftpFile(machine, boot, file);
+    }
+    default: {
+      return assertNever(dialect);
+    }
+  }
+}
+
+/**
+ * Returns true if the loader may be sent to a rack cache. PXELINUX never is, because its configuration cannot name a second source.
+ * A cache has only HTTP and an IPv4 address.
+ */
+export function usesCaches({ dialect, via, family }: Asker): boolean {
+  return dialect !== "pxelinux" && via === "http" && family === "ipv4";
+}
+
+/** Returns the template variable `cache`. */
+function cacheView(cache: RackCache, files: Record<BootFile, string>, dialect: Dialect): object {
+  const url = (file: BootFile): string =>
+    dialect === "grub" ? files[file].replace(/^http:\/\/([^/]+)/, "(http,$1)") : files[file];
+  return {
+    name: cacheName(cache),
+    kernelUrl: url("kernel"),
+    initrdUrl: url("initrd"),
+    overlayUrl: url("overlay"),
+  };
+}
+
+/** Returns the variables for the template of a boot script. The template's name is `KIND.DIALECT`, such as `boot.ipxe`. */
+export function scriptView(
+  answer: ScriptResponse,
+  { dialect, via }: Pick<Asker, "dialect" | "via">,
+  urls: BootUrls,
+): object {
+  const always = {
+    head: urls.base,
+    scriptUrl: urls.script(answer.machine),
+    mac: answer.machine.mac,
+    seconds: waitSeconds,
+    // PXELINUX has no loops, so it retries by loading another configuration file.
+    againUrl: urls.pxelinuxConfig(via, answer.machine),
+  };
+  switch (answer.kind) {
+    case "boot": {
+      const { machine, nonce, node, image, cache } = answer;
+      const boot = { nonce, image };
+      const url = (file: BootFile): string => fileUrl({ dialect, via }, urls, machine, boot, file);
+      return {
+        ...always,
+        node: node.name,
+        image: `${image.name}@${image.version}`,
+        kernelUrl: url("kernel"),
+        initrdUrl: url("initrd"),
+        overlayUrl: url("overlay"),
+        cache:
+          cache === undefined ? false : cacheView(cache, cachedBootUrls(urls, cache, machine, boot), dialect),
+        arguments: scriptArguments(answer.arguments, { dialect, mac: machine.mac, url }),
+      };
+    }
+    case "busy": {
+      const { node, before, seconds } = answer;
+      return { ...always, node: node.name, before, seconds };
+    }
+    case "denied": {
+      return { ...always, reason: answer.reason, seconds: answer.seconds };
+    }
+    case "no-image": {
+      return {
+        ...always,
+        node: answer.node.name,
+        image: answer.reference,
+        imageName: imageNameOf(answer.reference),
+      };
+    }
+    case "wrong-architecture": {
+      return { ...always, node: answer.node.name, reason: answer.reason };
+    }
+    case "local": {
+      return { ...always, node: answer.node.name };
+    }
+    case "wait": {
+      return always;
+    }
+    default: {
+      return assertNever(answer);
+    }
+  }
+}

@@ -1,0 +1,197 @@
+import { hyphenated, parseMac } from "../../base/lib/mac.ts";
+import type { BootIdentity } from "../../state/model/boot-identity.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import { isNodeName } from "../../state/model/node.ts";
+import {
+  cacheDirectoryOf,
+  cacheName,
+  type ImageBuild,
+  type RackCache,
+} from "../../state/model/rack-cache.ts";
+
+/** The script languages of the supported loaders. Each name is also a script file extension and a directory (templates/DIALECT). */
+export const dialects = ["ipxe", "grub", "pxelinux"] as const;
+
+export type Dialect = (typeof dialects)[number];
+
+export type IpFamily = "ipv4" | "ipv6";
+
+export function familyOf(address: string): IpFamily {
+  return address.includes(":") ? "ipv6" : "ipv4";
+}
+
+/** The files that a loader fetches: the kernel and initrd of an image version, and the node overlay. */
+export type BootFile = "kernel" | "initrd" | "overlay";
+
+/** The protocol that a loader uses for downloads. */
+export type Via = "http" | "tftp";
+
+/** A boot ID and the image version that this boot uses. The version stays fixed even if a newer one is built during the boot. */
+export type BootOf = { nonce: string; image: Pick<ImageVersion, "name" | "version"> };
+
+/** Builders for all URLs and paths of a boot. They contain the machine's identity and, where needed, the boot ID. */
+export type BootUrls = {
+  /** The head's base URL, such as `http://10.0.1.1:8080`. */
+  base: string;
+  script: (machine: BootIdentity) => string;
+  file: (machine: BootIdentity, boot: BootOf, file: BootFile) => string;
+  /** Like `file`, but in GRUB's syntax: `(PROTOCOL,SERVER)/PATH`. */
+  grubFile: (via: Via, machine: BootIdentity, boot: BootOf, file: BootFile) => string;
+  /** URL of the overlay for a loader that has the kernel and the initrd from a rack cache. It tells the head which version those are. */
+  overlayAfterCache: (machine: BootIdentity, boot: BootOf) => string;
+  /** URL of the squashfs that the initrd downloads for a root in RAM. It has no boot ID, because all boots share the file. */
+  rootImage: (machine: BootIdentity, image: Pick<ImageVersion, "name" | "version">) => string;
+  /** Path of the boot script for GRUB. If `machine` is undefined, it contains a variable that GRUB replaces with its MAC address. */
+  grubScript: (via: Via, machine: BootIdentity | undefined) => string;
+  /** Like `file`, but a TFTP URL. */
+  tftpFile: (machine: BootIdentity, boot: BootOf, file: BootFile) => string;
+  /** TFTP URL of a PXELINUX configuration. `via` is the protocol for the files that the configuration names. */
+  pxelinuxConfig: (via: Via, machine: BootIdentity) => string;
+  /** HTTP URL of a loader, for UEFI HTTP Boot. */
+  loader: (machine: BootIdentity, file: string) => string;
+  /** TFTP path of a loader. */
+  loaderPath: (machine: BootIdentity, file: string) => string;
+  /** TFTP URL of a loader. DHCPv6 requires a URL instead of a path (RFC 5970 section 3.1). */
+  tftpLoader: (machine: BootIdentity, file: string) => string;
+};
+
+/**
+ * Returns the URL builders for one address of the head. Port 80 is omitted because some firmware cannot parse it. An
+ * IPv6 address is put in brackets (RFC 3986 section 3.2.2).
+ */
+export function bootUrls(address: string, port: number): BootUrls {
+  const host = familyOf(address) === "ipv6" ? `[${address}]` : address;
+  const base = port === 80 ? `http://${host}` : `http://${host}:${port}`;
+  const device = (via: Via): string =>
+    via === "tftp" ? `(tftp,${address})` : `(http,${base.slice("http://".length)})`;
+  const own = (machine: BootIdentity): string => `boot/${identitySegment(machine)}`;
+  return {
+    base,
+    script: (machine) => `${base}/${own(machine)}/script.ipxe`,
+    file: (machine, boot, file) => `${base}/${own(machine)}/${fileSegments(boot, file)}`,
+    overlayAfterCache: (machine, { nonce, image }) =>
+      `${base}/${own(machine)}/${nonce}/${image.name}/${image.version}/overlay`,
+    rootImage: (machine, { name, version }) => `${base}/${own(machine)}/${name}/${version}/${rootImageFile}`,
+    grubScript: (via, machine) =>
+      `${device(via)}/${machine === undefined ? "boot/${net_default_mac}" : own(machine)}/script.grub`,
+    grubFile: (via, machine, boot, file) => `${device(via)}/${own(machine)}/${fileSegments(boot, file)}`,
+    tftpFile: (machine, boot, file) => `tftp://${host}/${own(machine)}/${fileSegments(boot, file)}`,
+    pxelinuxConfig: (via, machine) =>
+      `tftp://${host}/${own(machine)}/${via === "http" ? "loader/" : ""}pxelinux.cfg/again`,
+    loader: (machine, file) => `${base}/${own(machine)}/loader/${file}`,
+    loaderPath: (machine, file) => `${own(machine)}/loader/${file}`,
+    tftpLoader: (machine, file) => `tftp://${host}/${own(machine)}/loader/${file}`,
+  };
+}
+
+/** Last segment of a root image's path. */
+export const rootImageFile = "root.squashfs";
+
+/** Returns the URL of an image file in a rack cache. It names no machine and no boot, so that all nodes share one copy. */
+export function cacheUrl(cache: RackCache, image: ImageBuild, file: "kernel" | "initrd" | "root"): string {
+  return `http://${cacheName(cache)}${cacheDirectoryOf(image)}/${file === "root" ? rootImageFile : file}`;
+}
+
+/** Returns the URLs of a boot through a rack cache. The overlay contains secrets, so it comes from the head, and must be fetched last. */
+export function cachedBootUrls(
+  urls: BootUrls,
+  cache: RackCache,
+  machine: BootIdentity,
+  boot: { nonce: string; image: ImageBuild },
+): Record<BootFile, string> {
+  return {
+    kernel: cacheUrl(cache, boot.image, "kernel"),
+    initrd: cacheUrl(cache, boot.image, "initrd"),
+    overlay: urls.overlayAfterCache(machine, boot),
+  };
+}
+
+function fileSegments({ nonce, image }: BootOf, file: BootFile): string {
+  return file === "overlay" ? `${nonce}/${file}` : `${nonce}/${image.name}/${image.version}/${file}`;
+}
+
+/**
+ * Returns the path segment that identifies a machine: its MAC address, such as `52-54-00-aa-00-01`. The node's name is appended (`~n012`)
+ * if the MAC address is not in the inventory.
+ */
+function identitySegment({ mac, name }: BootIdentity): string {
+  return name === undefined ? hyphenated(mac) : `${hyphenated(mac)}~${name}`;
+}
+
+/** Parses the result of `identitySegment`, for both HTTP and TFTP. Returns undefined if the segment is invalid. */
+export function readIdentity(segment: string): BootIdentity | undefined {
+  const [port = "", name, ...rest] = segment.split("~");
+  const mac = parseMac(port);
+  if (mac === undefined || rest.length > 0) return undefined;
+  if (name === undefined) return { mac };
+  return isNodeName(name) ? { mac, name } : undefined;
+}
+
+/** Returns the machine of any path below `boot/IDENTITY/`, even if no such file exists. */
+export function machineInPath(path: string): BootIdentity | undefined {
+  return readIdentity(/^\/*boot\/([^/]{12,81})\//.exec(path)?.[1] ?? "");
+}
+
+/** A parsed path below `boot/IDENTITY/`: the machine and the file that it requests. */
+export type OwnPath = {
+  machine: BootIdentity;
+  file:
+    | { kind: "script"; dialect: Dialect }
+    | { kind: "loader"; name: string }
+    | { kind: "overlay"; nonce: string }
+    /** `image` is a reference for the image store, in the form `name@version`. */
+    | { kind: "image-file"; nonce: string; image: string; file: "kernel" | "initrd" };
+};
+
+const ownPath =
+  /^\/*boot\/(?<machine>[^/]{12,81})\/(?:script\.(?<dialect>ipxe|grub)|loader\/(?<name>[A-Za-z0-9][A-Za-z0-9._-]*)|(?<nonce>[0-9a-f]{8,64})\/(?:overlay|(?<image>[a-z0-9.-]{1,64})\/(?<version>[0-9a-f.-]{1,32})\/(?<file>kernel|initrd)))$/;
+
+/**
+ * Parses `boot/IDENTITY/{script.ipxe,script.grub,loader/FILE,BOOT/overlay,BOOT/IMAGE/VERSION/{kernel,initrd}}`. Leading slashes are
+ * optional. Returns undefined for any other path.
+ */
+export function readOwnPath(path: string): OwnPath | undefined {
+  const match = ownPath.exec(path)?.groups;
+  const machine = readIdentity(match?.["machine"] ?? "");
+  if (match === undefined || machine === undefined) return undefined;
+  const { dialect, name, nonce = "", file } = match;
+  if (dialect !== undefined) return { machine, file: { kind: "script", dialect: dialect as Dialect } };
+  if (name !== undefined) return { machine, file: { kind: "loader", name } };
+  if (file === undefined) return { machine, file: { kind: "overlay", nonce } };
+  const image = `${match["image"]}@${match["version"]}`;
+  return { machine, file: { kind: "image-file", nonce, image, file: file as "kernel" | "initrd" } };
+}
+
+/** Matches the names of GRUB's configuration file: `grub.cfg-01-MAC` and `grub.cfg` (grub-core/net/net.c). */
+const grubConfig = /(?:^|\/)grub\.cfg(?:-01-(?<port>[0-9a-fA-F-]{17}))?$/;
+const besideLoader = /^\/*boot\/(?<machine>[^/]{12,81})\/loader\/[^/]+$/;
+
+/**
+ * Parses the path of a `grub.cfg` in any directory; returns undefined for other files. `machine` is taken from the directory or from the
+ * MAC address in the file name, and is undefined if the path contains neither.
+ */
+export function readGrubConfig(path: string): { machine: BootIdentity | undefined } | undefined {
+  const match = grubConfig.exec(path)?.groups;
+  if (match === undefined) return undefined;
+  const machine = readIdentity(besideLoader.exec(path)?.groups?.["machine"] ?? "");
+  const mac = parseMac(match["port"] ?? "");
+  return { machine: machine ?? (mac === undefined ? undefined : { mac }) };
+}
+
+const pxelinuxConfig = /(?:^|\/)pxelinux\.cfg\/(?<name>[^/]+)$/;
+const ownPxelinux = /^\/*boot\/(?<machine>[^/]{12,81})\/(?<ours>loader\/)?pxelinux\.cfg\//;
+const pxelinuxPort = /^01-(?<port>[0-9a-f]{2}(?:-[0-9a-f]{2}){5})$/i;
+
+/**
+ * Parses a path in `pxelinux.cfg/`. Returns undefined if the path identifies no machine, so that PXELINUX tries its next file name.
+ * `via` is "http" for paths below `boot/IDENTITY/loader/`, because they come from the head's own PXELINUX, which supports HTTP.
+ */
+export function readPxelinuxConfig(path: string): { machine: BootIdentity; via: Via } | undefined {
+  const name = pxelinuxConfig.exec(path)?.groups?.["name"];
+  if (name === undefined) return undefined;
+  const own = ownPxelinux.exec(path)?.groups;
+  const via = own?.["ours"] === undefined ? "tftp" : "http";
+  const mac = parseMac(pxelinuxPort.exec(name)?.groups?.["port"] ?? "");
+  const machine = readIdentity(own?.["machine"] ?? "") ?? (mac === undefined ? undefined : { mac });
+  return machine === undefined ? undefined : { machine, via };
+}

@@ -1,0 +1,62 @@
+import type { Directory } from "../../state/model/directory.ts";
+import { hasTlsInitrd, type ImageVersion } from "../../state/model/image.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+
+export type ExchangesDeps = {
+  directory: Directory;
+  store: { all: () => Promise<Map<number, "tls">>; save: (nodeId: number, value: "tls") => Promise<void> };
+  requireTls: boolean;
+  /** Returns a further reason against plain text, which the setting `allowPlainBoot` does not override. */
+  otherObstacle?: (node: ClusterNode) => string | undefined;
+};
+
+/**
+ * Decides which nodes may still exchange their secrets with the head in plain text. A node loses that right with its first boot over TLS,
+ * because an attacker could otherwise ask for the plain exchange in its name.
+ */
+export class Exchanges {
+  readonly #deps: ExchangesDeps;
+  #usedTls = new Set<number>();
+
+  constructor(deps: ExchangesDeps) {
+    this.#deps = deps;
+  }
+
+  async load(): Promise<void> {
+    this.#usedTls = new Set((await this.#deps.store.all()).keys());
+  }
+
+  /** Forgets the nodes that were removed, because a new node may get the same ID. The database deletes their rows itself. */
+  prune(): void {
+    for (const id of this.#usedTls) if (this.#deps.directory.byId(id) === undefined) this.#usedTls.delete(id);
+  }
+
+  hasUsedTls({ id }: ClusterNode): boolean {
+    return this.#usedTls.has(id);
+  }
+
+  /** Records that the node boots with TLS. The record is on disk when the promise resolves. */
+  async recordTls(node: ClusterNode): Promise<void> {
+    if (this.hasUsedTls(node)) return;
+    await this.#deps.store.save(node.id, "tls");
+    this.#usedTls.add(node.id);
+  }
+
+  /** Returns why the node may not use plain text, or undefined if it may. */
+  plainObstacle(node: ClusterNode): string | undefined {
+    const { directory, requireTls, otherObstacle } = this.#deps;
+    if (requireTls) return "requireTls is true in the head's configuration";
+    const other = otherObstacle?.(node);
+    if (other !== undefined || !this.hasUsedTls(node)) return other;
+    return effectiveSettings(node, directory).allowPlainBoot === true
+      ? undefined
+      : "the node has used TLS before and does not have the setting allowPlainBoot=true";
+  }
+
+  /** Returns why the node may not boot this image version, or undefined if it may. */
+  imageObstacle(node: ClusterNode, image: ImageVersion): string | undefined {
+    const obstacle = hasTlsInitrd(image) ? undefined : this.plainObstacle(node);
+    return obstacle && `image ${image.name}@${image.version} was built without TLS, but ${obstacle}`;
+  }
+}

@@ -1,0 +1,82 @@
+import { AppError } from "../../base/lib/errors.ts";
+import type { Rope } from "../../base/lib/rope.ts";
+import { hasTlsInitrd, type ImageVersion } from "../../state/model/image.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { BootAccess } from "./access.ts";
+import type { AddressBook } from "./address-book.ts";
+import type { Credentials } from "./credentials.ts";
+import type { Exchanges } from "./exchanges.ts";
+
+/** A request of a node's initrd, which names its boot by the public boot ID. */
+export type InitrdCaller = { bootId: string; address: string };
+
+export type OverlaysDeps = {
+  credentials: Credentials;
+  access: BootAccess;
+  addresses: AddressBook;
+  exchanges: Exchanges;
+  /** Returns the image version in the node's latest boot script. */
+  scriptedImage: (node: ClusterNode) => ImageVersion | undefined;
+  publicArchive: (node: ClusterNode, bootId: string, image: ImageVersion | undefined) => Rope;
+  /** Builds the part with the boot token. For an image version without TLS, that is the whole overlay. */
+  secretArchive: (node: ClusterNode, token: string, image: ImageVersion | undefined) => Promise<Rope>;
+  /** Checks the machine's proof of identity, which is not validated yet. It throws an AppError to refuse the machine. */
+  identify?: (node: ClusterNode, claim: InitrdCaller & { identity: unknown }) => Promise<void>;
+};
+
+/** Decides who gets which part of a node's overlay. Callers have checked the request's address, and that its boot ID is known. */
+export class Overlays {
+  readonly #deps: OverlaysDeps;
+
+  constructor(deps: OverlaysDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Returns what the loader passes to the kernel: the public part, or the whole overlay if the image version has no TLS. A running node
+   * gets a whole overlay only with its credential (`bearer`), which its agent sends when it loads the next kernel.
+   * @throws AppError "forbidden" if the boot token has been used, the node is still sending reports, or it may not use plain text
+   */
+  async forLoader(node: ClusterNode, caller: InitrdCaller & { bearer?: string | undefined }): Promise<Rope> {
+    const { credentials, access, addresses, exchanges, scriptedImage } = this.#deps;
+    const { bootId, address, bearer } = caller;
+    const image = scriptedImage(node);
+    const isSplit = hasTlsInitrd(image);
+    if (!isSplit) access.refusePlain(node, { address }, "overlay", exchanges.plainObstacle(node));
+    const isKexec =
+      (isSplit && access.previousSystemRuns(node)) ||
+      (bearer !== undefined && credentials.prove(node, bearer) === "credential");
+    if (!isKexec) access.requireSilence(node, { address }, "overlay");
+    this.#requireUnused(node, bootId);
+    if (!isKexec) addresses.beginBoot(node);
+    return isSplit
+      ? this.#deps.publicArchive(node, bootId, image)
+      : await this.#deps.secretArchive(node, credentials.tokenOf(node, bootId), image);
+  }
+
+  /**
+   * Returns the private part, which the caller must send over TLS.
+   * @throws AppError "unavailable" if the initrd should repeat its request, and "forbidden" if it will never succeed
+   */
+  async forInitrd(node: ClusterNode, claim: InitrdCaller & { identity: unknown }): Promise<Rope> {
+    const { credentials, access, exchanges, scriptedImage, identify } = this.#deps;
+    // After kexec, the initrd may be faster than the time for which users of the previous system are kept from posing as the node.
+    if (access.previousSystemRuns(node))
+      throw new AppError("unavailable", "the node's previous system has sent a report in the last seconds");
+    const image = scriptedImage(node);
+    if (!hasTlsInitrd(image))
+      throw new AppError("forbidden", "this boot was started with an image version without TLS");
+    await identify?.(node, claim);
+    await exchanges.recordTls(node);
+    this.#requireUnused(node, claim.bootId);
+    return await this.#deps.secretArchive(node, credentials.tokenOf(node, claim.bootId), image);
+  }
+
+  #requireUnused(node: ClusterNode, bootId: string): void {
+    if (this.#deps.credentials.stateOfBoot(node, bootId) === "current") return;
+    throw new AppError(
+      "forbidden",
+      "the node's overlay cannot be downloaded again because the one-time boot token has already been used; reboot the node",
+    );
+  }
+}

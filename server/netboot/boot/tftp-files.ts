@@ -1,0 +1,187 @@
+import type { Rope } from "../../base/lib/rope.ts";
+import { loaderFiles, shim } from "../../state/model/arch.ts";
+import type { Clock } from "../../base/lib/clock.ts";
+import { messageOf } from "../../base/lib/errors.ts";
+import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
+import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../state/model/boot-identity.ts";
+import type { ImageCatalog, ImageVersion } from "../../state/model/image.ts";
+import type { BootScripts } from "./boot-scripts.ts";
+import type { Asker } from "./boot-script.ts";
+import { bootOf, type BootOfDeps, type FileRequest, imageOf } from "./boot-of.ts";
+import {
+  type BootFile,
+  familyOf,
+  type OwnPath,
+  readGrubConfig,
+  readOwnPath,
+  readPxelinuxConfig,
+} from "./boot-urls.ts";
+import type { Overlays } from "./overlays.ts";
+
+export type TftpFilesDeps<File> = BootOfDeps & {
+  bootScripts: BootScripts;
+  catalog: Pick<ImageCatalog, "find">;
+  /** Returns the firmware type in a machine's latest DHCP request. */
+  firmwareOf: (machine: BootIdentity) => string | undefined;
+  record: RecordEvent;
+  clock: Clock;
+  /** Opens a file in one of the directories that hold boot loaders. Paths cannot leave those directories. */
+  openLoader: (path: string) => Promise<File | undefined>;
+  /** Like `openLoader` for shim and its GRUB, but also looks in the image with this root. */
+  openSignedLoader: (name: string, imageRoot: string) => Promise<File | undefined>;
+  /** Opens an image file by its absolute path. It must call `onProgress` as the client downloads the file. */
+  openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
+  fromBytes: (bytes: Uint8Array | Rope) => File;
+  overlays: Pick<Overlays, "forLoader">;
+};
+
+export type TftpFiles<File> = {
+  /**
+   * Opens a TFTP path for the client at `address`. The path is one of:
+   * - a machine's file under `boot/MACHINE/` (see BootUrls);
+   * - a loader's configuration, such as `grub.cfg`, in any directory;
+   * - the file name of a boot loader, which machines request if they use another DHCP server.
+   */
+  open: (path: string, address: string) => Promise<File | undefined>;
+  /** Records a completed transfer of a file below `boot/MACHINE/`. */
+  fetched: (path: string, address: string, bytes: number, durationMs: number) => void;
+};
+
+/** Maps TFTP paths to boot scripts, loaders, image files and overlays. */
+export function createTftpFiles<File>(deps: TftpFilesDeps<File>): TftpFiles<File> {
+  const files = new Files(deps);
+  return {
+    open: (path, address) => files.open(path, address),
+    fetched: (path, address, bytes, durationMs) => files.fetched(path, address, bytes, durationMs),
+  };
+}
+
+class Files<File> {
+  readonly #deps: TftpFilesDeps<File>;
+
+  constructor(deps: TftpFilesDeps<File>) {
+    this.#deps = deps;
+  }
+
+  async open(path: string, address: string): Promise<File | undefined> {
+    const family = familyOf(address);
+    const grub = readGrubConfig(path);
+    if (grub !== undefined)
+      return this.#fromText(this.#deps.bootScripts.grubConfig(grub.machine, { via: "tftp", family }));
+    const pxelinux = readPxelinuxConfig(path);
+    if (pxelinux !== undefined) {
+      // Serve U-Boot no PXELINUX configuration, so that it falls back to GRUB. U-Boot cannot load two initrds or wait in the boot queue.
+      if (this.#isUboot(pxelinux.machine)) return undefined;
+      const asker: Asker = { dialect: "pxelinux", via: pxelinux.via, family };
+      return this.#fromText(this.#deps.bootScripts.beginBoot(pxelinux.machine, address, asker));
+    }
+    const own = readOwnPath(path);
+    return own === undefined ? await this.#deps.openLoader(path) : await this.#openOwn(own, address);
+  }
+
+  fetched(path: string, address: string, bytes: number, durationMs: number): void {
+    const own = readOwnPath(path);
+    if (own === undefined || own.file.kind === "script") return;
+    const { directory, access, bootScripts, record, clock } = this.#deps;
+    const { step, file } = stepOf(own.file);
+    const node = nodeOfIdentity(own.machine, directory);
+    // Any client may download a loader, so record the download as a boot step only if it came from the node's address.
+    if (node !== undefined && !access.isNode(node, { address, mac: own.machine.mac })) return;
+    if (step !== "loader" && node !== undefined) bootScripts.loaded(node, step);
+    const subject = subjectOf(own.machine.mac, node);
+    record({ kind: step, ...subject, atMs: clock.nowMs(), file, bytes, durationMs, via: "tftp" });
+  }
+
+  #isUboot(machine: BootIdentity): boolean {
+    return this.#deps.firmwareOf(machine)?.startsWith("uboot") === true;
+  }
+
+  async #openOwn({ machine, file }: OwnPath, address: string): Promise<File | undefined> {
+    switch (file.kind) {
+      case "script": {
+        const asker: Asker = { dialect: file.dialect, via: "tftp", family: familyOf(address) };
+        return this.#fromText(this.#deps.bootScripts.beginBoot(machine, address, asker));
+      }
+      case "loader": {
+        return await this.#openLoader(machine, file.name);
+      }
+      case "overlay": {
+        const { node } = this.#begun({ machine, address, file: "overlay" }, file.nonce);
+        return this.#deps.fromBytes(
+          await this.#deps.overlays.forLoader(node, { bootId: file.nonce, address }),
+        );
+      }
+      case "image-file": {
+        return await this.#openImageFile(machine, address, file);
+      }
+    }
+  }
+
+  async #openLoader(machine: BootIdentity, name: string): Promise<File | undefined> {
+    const { directory, bootScripts, openLoader, openSignedLoader } = this.#deps;
+    const node = nodeOfIdentity(machine, directory);
+    const isSigned = name === shim.x64 || name === shim.x64Grub;
+    const image = isSigned && node !== undefined ? bootScripts.planOf(node, "amd64").image : undefined;
+    const file = await (image === undefined ? openLoader(name) : openSignedLoader(name, image.root));
+    // Loaders also request optional files, such as iPXE's autoexec.ipxe. Only a missing loader is recorded as an error.
+    if (file === undefined && loaderFiles().includes(name)) {
+      this.#refuse(subjectOf(machine.mac, node), "loader", `the boot loader ${name} is missing`);
+    }
+    return file;
+  }
+
+  #begun(request: FileRequest & { file: BootFile }, nonce: string): ReturnType<typeof bootOf> {
+    const begun = bootOf(this.#deps, request, nonce);
+    this.#deps.bootScripts.begins(begun.node, request.file);
+    return begun;
+  }
+
+  async #openImageFile(
+    machine: BootIdentity,
+    address: string,
+    { nonce, file, image: reference }: Extract<OwnPath["file"], { kind: "image-file" }>,
+  ): Promise<File | undefined> {
+    const { subject, node } = this.#begun({ machine, address, file }, nonce);
+    const image = this.#imageOf(reference, subject, file);
+    const { bootScripts, openImageFile } = this.#deps;
+    const opened = await openImageFile(image[file], () => bootScripts.progress(node));
+    if (opened === undefined) this.#refuse(subject, file, `${image[file]} is missing`);
+    return opened;
+  }
+
+  #imageOf(reference: string, subject: Subject, step: "kernel" | "initrd"): ImageVersion {
+    try {
+      return imageOf(this.#deps.catalog, reference);
+    } catch (error) {
+      this.#refuse(subject, step, messageOf(error));
+      throw error;
+    }
+  }
+
+  #refuse(subject: Subject, step: "loader" | "kernel" | "initrd", message: string): void {
+    const { record, clock } = this.#deps;
+    record({ kind: "refused", ...subject, atMs: clock.nowMs(), step, message });
+  }
+
+  #fromText(text: string): File {
+    return this.#deps.fromBytes(Buffer.from(text));
+  }
+}
+
+/** Returns the boot step and the file name for an event, in the same form as the HTTP server records them. */
+function stepOf(file: Exclude<OwnPath["file"], { kind: "script" }>): {
+  step: "loader" | "overlay" | "kernel" | "initrd";
+  file: string;
+} {
+  switch (file.kind) {
+    case "loader": {
+      return { step: file.kind, file: file.name };
+    }
+    case "overlay": {
+      return { step: file.kind, file: file.kind };
+    }
+    case "image-file": {
+      return { step: file.file, file: file.image };
+    }
+  }
+}

@@ -1,0 +1,247 @@
+import { randomBytes } from "node:crypto";
+import pLimit from "p-limit";
+import { messageOf } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import { eachInSteps, inSlices } from "../../base/lib/steps.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import { type Network, networkOf } from "../../state/model/network.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import {
+  cacheCheckPath,
+  cacheDirectoryOf,
+  cacheName,
+  cachesOf,
+  emptyCacheFix,
+  type RackCache,
+} from "../../state/model/rack-cache.ts";
+import type { ComponentStatus } from "../../state/model/responses/head.ts";
+import { pause } from "../../base/os/timers.ts";
+import { type CacheRequest, contentOf, contentOfFile, hasContent } from "./requests.ts";
+
+export const defaultCacheTiming = {
+  /** The interval between two checks of a cache. */
+  checkMs: 5000,
+  /** A request to a cache fails after this time without data. */
+  silenceMs: 10_000,
+  /** The longest time for one download from a cache. */
+  downloadMs: 120_000,
+  /** The interval at which the head looks up the nodes' images, and repeats a comparison that failed. */
+  surveyMs: 30_000,
+  /** A boot starts a new comparison if the last one is older than this. A file that was damaged since then stops being used. */
+  whileBootingMs: 120_000,
+  /** The interval between comparisons while no node boots. */
+  idleMs: 3_600_000,
+};
+
+export type RackCachesDeps = {
+  networks: readonly Pick<Network, "subnet" | "cache">[];
+  headAddress: string;
+  nodes: () => readonly ClusterNode[];
+  /** Returns a function that gives the image version that a node would boot now. */
+  planner: () => (node: ClusterNode) => { image?: ImageVersion };
+  log: Log;
+  timing?: typeof defaultCacheTiming;
+};
+
+/** Why a cache is not used, and what to do about it. */
+export type CacheProblem = { message: string; fix: string };
+
+/** The comparison of one version's kernel and initrd with the head's. `result` is absent until the first one ends. */
+type Comparison = { running?: Promise<void>; result?: { atMs: number; problem?: CacheProblem } };
+
+type Watched = {
+  cache: RackCache;
+  /** The result of the last check: true, or the reason why it failed. */
+  works: true | string;
+  /** The comparisons by the version's directory. */
+  comparisons: Map<string, Comparison>;
+};
+
+/**
+ * Decides which rack caches nodes may use. A cache must pass a periodic check. Loaders cannot verify what they download, so the head also
+ * compares a kernel and an initrd in the cache with its own before a boot script names them. That download fills the cache, too.
+ */
+export class RackCaches {
+  /** The body of the response to `cacheCheckPath`. It proves that a cache forwards requests to this head. */
+  readonly token: string = randomBytes(16).toString("hex");
+  readonly #deps: RackCachesDeps;
+  readonly #timing: typeof defaultCacheTiming;
+  readonly #watched: ReadonlyMap<string, Watched>;
+  readonly #limit = pLimit(4);
+  #stopping = new AbortController();
+  #loops: Promise<void>[] = [];
+
+  constructor(deps: RackCachesDeps) {
+    this.#deps = deps;
+    this.#timing = deps.timing ?? defaultCacheTiming;
+    this.#watched = new Map(
+      cachesOf(deps.networks).map((cache) => [
+        cacheName(cache),
+        { cache, works: "not checked yet", comparisons: new Map() },
+      ]),
+    );
+  }
+
+  start(): void {
+    this.#stopping = new AbortController();
+    this.#loops = [...this.#watched.values()].map((watched) => this.#watch(watched));
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await Promise.all(this.#loops);
+  }
+
+  isCache(address: string): boolean {
+    return this.#watched.values().some(({ cache }) => cache.address === address);
+  }
+
+  /** Returns the cache of the node's network, whether or not it works. */
+  configured(node: ClusterNode): RackCache | undefined {
+    return this.#of(node)?.cache;
+  }
+
+  /** Returns the node's cache if it passed its last check. That is enough for a root file, which the node verifies itself. */
+  working(node: ClusterNode): RackCache | undefined {
+    const watched = this.#of(node);
+    return watched?.works === true ? watched.cache : undefined;
+  }
+
+  /** Returns the node's cache if its kernel and initrd of this version are equal to the head's. It starts a comparison if one is due. */
+  verified(node: ClusterNode, image: ImageVersion): RackCache | undefined {
+    const watched = this.#of(node);
+    if (watched?.works !== true) return undefined;
+    const { result } = this.#compareIfDue(watched, image, this.#timing.whileBootingMs);
+    return result !== undefined && result.problem === undefined ? watched.cache : undefined;
+  }
+
+  /** Returns the current problems of the node's cache. */
+  problemsOf(node: ClusterNode): CacheProblem[] {
+    const watched = this.#of(node);
+    return watched === undefined ? [] : problemsOf(watched);
+  }
+
+  status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
+    const all = [...this.#watched].map(([name, watched]) => ({ name, problems: problemsOf(watched) }));
+    const messages = all.flatMap(({ problems }) => problems.slice(0, 1).map(({ message }) => message));
+    const summary = `${all.length - messages.length} of ${all.length} working`;
+    const verified = [...this.#watched.values()]
+      .flatMap(({ comparisons }) => [...comparisons.values()])
+      .filter(({ result }) => result !== undefined && result.problem === undefined);
+    return {
+      state: messages.length === 0 ? "running" : "degraded",
+      detail: [summary, ...messages.slice(0, 5)].join("; "),
+      counters: {
+        ...Object.fromEntries(all.map(({ name, problems }) => [`up.${name}`, Number(problems.length === 0)])),
+        verified: verified.length,
+      },
+    };
+  }
+
+  #of(node: ClusterNode): Watched | undefined {
+    if (this.#watched.size === 0) return undefined;
+    const cache = networkOf(node.ip, this.#deps.networks)?.cache;
+    return cache && this.#watched.get(cacheName(cache));
+  }
+
+  async #watch(watched: Watched): Promise<void> {
+    const { signal } = this.#stopping;
+    let surveyedMs = -Infinity;
+    while (!signal.aborted) {
+      const before = watched.works;
+      const works = await this.#check(watched.cache);
+      if (signal.aborted) break;
+      watched.works = works;
+      if (works !== before) this.#logChange(watched);
+      // A cache that comes back may have other files, for example after a power cut.
+      if (works !== true) watched.comparisons.clear();
+      else if (before !== true || performance.now() - surveyedMs >= this.#timing.surveyMs) {
+        surveyedMs = performance.now();
+        await this.#survey(watched).catch((error: unknown) =>
+          this.#deps.log.error({ error: messageOf(error) }, "cannot look up the images for a rack cache"),
+        );
+      }
+      await pause(this.#timing.checkMs, signal);
+    }
+  }
+
+  #logChange({ cache, works }: Watched): void {
+    const { log } = this.#deps;
+    if (works === true) log.info({ cache: cacheName(cache) }, "a rack cache works");
+    else log.warn({ cache: cacheName(cache), reason: works }, "a rack cache does not work");
+  }
+
+  async #check(cache: RackCache): Promise<Watched["works"]> {
+    try {
+      const expected = await contentOf([Buffer.from(this.token)]);
+      const isOurs = await hasContent(this.#request(cache, cacheCheckPath), expected);
+      return isOurs || "it does not forward requests to this head";
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
+  /** Compares the versions that the cache's nodes would boot, so that the cache is ready before they do. It forgets other versions. */
+  async #survey(watched: Watched): Promise<void> {
+    const planOf = this.#deps.planner();
+    const images = new Map<string, ImageVersion>();
+    await inSlices(
+      eachInSteps(this.#deps.nodes(), (node) => {
+        const image = this.#of(node) === watched ? planOf(node).image : undefined;
+        if (image !== undefined) images.set(cacheDirectoryOf(image), image);
+      }),
+    );
+    for (const [key, { result }] of watched.comparisons) {
+      const ageMs = result === undefined ? 0 : performance.now() - result.atMs;
+      if (!images.has(key) && ageMs > this.#timing.whileBootingMs) watched.comparisons.delete(key);
+    }
+    for (const image of images.values()) this.#compareIfDue(watched, image, this.#timing.idleMs);
+  }
+
+  #compareIfDue({ cache, comparisons }: Watched, image: ImageVersion, validMs: number): Comparison {
+    const key = cacheDirectoryOf(image);
+    const comparison = comparisons.get(key) ?? {};
+    comparisons.set(key, comparison);
+    const { result } = comparison;
+    const dueMs = result?.problem === undefined ? validMs : this.#timing.surveyMs;
+    if (result !== undefined && performance.now() - result.atMs < dueMs) return comparison;
+    comparison.running ??= this.#limit(async () => {
+      const problem = await this.#compare(cache, image);
+      comparison.result = { atMs: performance.now(), ...(problem && { problem }) };
+      delete comparison.running;
+    });
+    return comparison;
+  }
+
+  async #compare(cache: RackCache, image: ImageVersion): Promise<CacheProblem | undefined> {
+    const name = cacheName(cache);
+    for (const file of ["kernel", "initrd"] as const) {
+      const subject = `the ${file} of ${image.name}@${image.version}`;
+      try {
+        const expected = await contentOfFile(image[file]);
+        if (await hasContent(this.#request(cache, `${cacheDirectoryOf(image)}/${file}`), expected)) continue;
+        return {
+          message: `${subject} in the cache ${name} differs from the head's`,
+          fix: emptyCacheFix(name),
+        };
+      } catch (error) {
+        const message = `cannot verify ${subject} in the cache ${name}: ${messageOf(error)}`;
+        return { message, fix: `on ${cache.address}: journalctl -u nginx` };
+      }
+    }
+    return undefined;
+  }
+
+  #request(cache: RackCache, path: string): CacheRequest {
+    const { silenceMs, downloadMs } = this.#timing;
+    const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(downloadMs)]);
+    return { cache, path, localAddress: this.#deps.headAddress, silenceMs, signal };
+  }
+}
+
+function problemsOf({ cache, works, comparisons }: Watched): CacheProblem[] {
+  if (works === true) return [...comparisons.values()].flatMap(({ result }) => result?.problem ?? []);
+  const name = cacheName(cache);
+  const fix = `start nginx on ${cache.address} with the output of: provision cache-config ${name}`;
+  return [{ message: `the cache ${name} does not work: ${works}`, fix }];
+}

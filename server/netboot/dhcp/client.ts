@@ -1,0 +1,210 @@
+import {
+  type Architecture,
+  architectureNamed,
+  architectureOf,
+  raspberryPi,
+  uboot,
+} from "../../state/model/arch.ts";
+import type { Ipv4 } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
+import {
+  type ClientId,
+  parseUuid,
+  type RelayPort,
+  relayPortOf,
+  type Uuid,
+} from "../../state/model/machine-identity.ts";
+import { hasMacField, macOfPacket, substituteMac } from "./hardware-address.ts";
+import { option, readClientOption } from "../../state/dhcp-options/option-table.ts";
+import { type RelayAgent, readRelayAgent } from "./relay-agent.ts";
+import type { MessageType } from "../../state/dhcp-options/option-values.ts";
+import { type DhcpPacket, bootRequest, broadcastFlag, noAddress } from "./packet.ts";
+import { isRaspberryPi } from "./raspberry-pi.ts";
+
+/** A client's message with all that decides the answer read out and checked. */
+export type DhcpRequest = {
+  packet: DhcpPacket;
+  /** Without option 53 a message is BOOTP's (RFC 1534 section 2). */
+  type: MessageType | "BOOTP";
+  /** A substitute, if the client has none. */
+  mac: Mac;
+  /** Option 61, else the MAC: as a lease records it. */
+  identity: string;
+  client: DhcpClient;
+  /** Option 60, only what can be printed. */
+  vendorClass: string | undefined;
+  requestedIp: Ipv4 | undefined;
+  serverId: Ipv4 | undefined;
+  maxMessageBytes: number | undefined;
+  /** The whole message's: a client of BOOTP has no other word for how long an answer may be. */
+  messageBytes: number;
+  /** Option 118: the subnet to give an address of (RFC 3011). */
+  subnetSelection: Ipv4 | undefined;
+  relay: RelayAgent;
+  /** Option 97. */
+  uuid: Uuid | undefined;
+  /** A Raspberry Pi's EEPROM puts it together of model, MAC and serial number; the UEFI it loads has another. */
+  isOwnUuid: boolean;
+  /** Option 61. */
+  clientId: ClientId | undefined;
+  /** Option 82, where the relay names the port; a relay that names no switch stands for it by its address. */
+  relayPort: RelayPort | undefined;
+  /** Option 12 when it is a plausible host name. */
+  hostname: string | undefined;
+};
+
+/** Who is asking, and what it could boot. */
+export type DhcpClient =
+  | { kind: "system" }
+  | { kind: "firmware"; transport: "tftp" | "http"; architecture: Architecture }
+  /** Without its `http` feature an iPXE cannot fetch our script. */
+  | { kind: "ipxe"; http: boolean; architecture: Architecture };
+
+/** A client that boots. */
+export type BootingClient = Exclude<DhcpClient, { kind: "system" }>;
+
+/** Why a message is nothing for a DHCP server; these are counter names too. */
+export type NoRequest = "not-a-request" | "not-ethernet" | "bad-mac";
+
+export type ReadRequest = { kind: "request"; request: DhcpRequest } | { kind: "ignore"; reason: NoRequest };
+
+/** iPXE's feature list within option 175: 19 is HTTP (ipxe/features.h). */
+const ipxeHttpFeature = 19;
+
+/** The architecture type of arm64 UEFI firmware in option 93. */
+const uefiArm64 = 11;
+
+/** RFC 951 section 3. */
+const leastMessageBytes = 300;
+
+/** Reads who asks for what. Malformed options count as absent. @throws DecodeError for an unknown message type */
+export function readRequest(received: DhcpPacket, messageBytes = leastMessageBytes): ReadRequest {
+  if (received.op !== bootRequest) return { kind: "ignore", reason: "not-a-request" };
+  const { options } = received;
+  const type = readClientOption(options, option.messageType, 1) ?? "BOOTP";
+  const clientId = readClientOption(options, option.clientId);
+  const ownMac = macOfPacket(received);
+  const mac = ownMac ?? substituteMac(received, clientId);
+  if (mac === undefined)
+    return { kind: "ignore", reason: hasMacField(received) ? "bad-mac" : "not-ethernet" };
+  const requestedIp = realAddress(readClientOption(options, option.requestedIp, 4));
+  const serverId = readClientOption(options, option.serverId, 4);
+  let packet = received;
+  // Only a broadcast reaches a client without a MAC address (RFC 4390 section 2.2).
+  if (ownMac === undefined) packet = { ...packet, flags: packet.flags | broadcastFlag };
+  // Some clients leave their previous address in `ciaddr` while they request a new one.
+  const isRenewal = requestedIp === undefined || (requestedIp === packet.ciaddr && serverId === undefined);
+  if (type === "REQUEST" && packet.ciaddr !== noAddress && !isRenewal)
+    packet = { ...packet, ciaddr: noAddress };
+  const id = clientId === undefined ? undefined : (Buffer.from(clientId).toString("hex") as ClientId);
+  const relay = readRelayAgent(packet);
+  const client = readClient(packet, mac);
+  return {
+    kind: "request",
+    request: {
+      packet,
+      type,
+      mac,
+      identity: id === undefined ? `mac:${mac}` : `id:${id}`,
+      client,
+      vendorClass: printable(readClientOption(packet.options, option.vendorClass)),
+      requestedIp,
+      serverId,
+      maxMessageBytes: readClientOption(packet.options, option.maxMessageBytes, 2),
+      messageBytes,
+      subnetSelection: realAddress(readClientOption(packet.options, option.subnetSelection, 4)),
+      relay,
+      uuid: readUuid(packet),
+      isOwnUuid: client.kind === "firmware" && client.architecture === raspberryPi,
+      clientId: id === undefined || id.length < 4 ? undefined : id,
+      relayPort: relay.circuitId === undefined ? undefined : portOf(relay.circuitId, relay.remoteId, packet),
+      hostname: plausibleHostname(readClientOption(packet.options, option.hostname)),
+    },
+  };
+}
+
+/** Of a board that has none (all zeros, all ones) and of an option that is malformed: none. It is no reason not to boot. */
+function readUuid({ options }: DhcpPacket): Uuid | undefined {
+  const bytes = options.get(option.machineUuid.code);
+  if (bytes?.length !== 17 || bytes[0] !== 0) return undefined;
+  return parseUuid(option.machineUuid.value.print(bytes));
+}
+
+function portOf(
+  circuitId: Uint8Array,
+  remoteId: Uint8Array | undefined,
+  { giaddr }: DhcpPacket,
+): RelayPort | undefined {
+  if (circuitId.length === 0) return undefined;
+  return relayPortOf(remoteId ?? Buffer.from(giaddr), circuitId);
+}
+
+/** The architecture's name, for events; a running system does not tell. */
+export function firmwareOf(client: DhcpClient): string {
+  return client.kind === "system" ? "unknown" : client.architecture.name;
+}
+
+function readClient(packet: DhcpPacket, mac: Mac): DhcpClient {
+  const vendorClass = readClientOption(packet.options, option.vendorClass) ?? "";
+  const classes = readClientOption(packet.options, option.userClass) ?? [];
+  const isHttp = vendorClass.startsWith("HTTPClient");
+  if (classes.includes("iPXE")) {
+    const http = readClientOption(packet.options, option.ipxe)?.has(ipxeHttpFeature) === true;
+    return { kind: "ipxe", http, architecture: preferred(readArchitectures(packet, vendorClass)) };
+  }
+  const board = readUboot(packet, vendorClass);
+  if (board !== undefined) return { kind: "firmware", transport: "tftp", architecture: board };
+  if (!isHttp && !vendorClass.startsWith("PXEClient")) return { kind: "system" };
+  const codes = readArchitectures(packet, vendorClass);
+  if (!isHttp && isRaspberryPi(mac, codes, packet.options.get(option.machineUuid.code))) {
+    return { kind: "firmware", transport: "tftp", architecture: raspberryPi };
+  }
+  return { kind: "firmware", transport: isHttp ? "http" : "tftp", architecture: preferred(codes) };
+}
+
+/**
+ * Returns the firmware type if the client is U-Boot on an Arm board. U-Boot first sends its own vendor class. When it then looks
+ * for an EFI program, it sends the vendor class and type of UEFI firmware, and only UNDI version 0.0 gives it away (net/bootp.c).
+ */
+function readUboot(packet: DhcpPacket, vendorClass: string): Architecture | undefined {
+  // Vendors' builds vary the case, and append the name of the chip.
+  if (/^u-boot\.armv8/i.test(vendorClass)) return uboot;
+  if (/^u-boot\.arm/i.test(vendorClass)) return architectureNamed("uboot-arm32");
+  const undi = readClientOption(packet.options, option.networkInterface, 3);
+  if (!vendorClass.startsWith("PXEClient") || undi?.major !== 0) return undefined;
+  return readArchitectures(packet, vendorClass).includes(uefiArm64) ? uboot : undefined;
+}
+
+/**
+ * Option 93, which may list several (RFC 4578 section 2.1). ROMs older than the option have the number in their vendor
+ * class (`PXEClient:Arch:00000:UNDI:002001`), or are BIOS.
+ */
+function readArchitectures(packet: DhcpPacket, vendorClass: string): readonly number[] {
+  const wholeCodes = (packet.options.get(option.architectures.code)?.length ?? 0) & ~1;
+  return (
+    readClientOption(packet.options, option.architectures, wholeCodes) ?? [
+      Number(/:Arch:(\d{5})/.exec(vendorClass)?.[1] ?? 0),
+    ]
+  );
+}
+
+/** The first that we have a loader for, else the first. */
+function preferred(codes: readonly number[]): Architecture {
+  const known = codes.map(architectureOf);
+  return known.find((entry) => entry.loader !== undefined) ?? known[0] ?? architectureOf(0);
+}
+
+function realAddress(ip: Ipv4 | undefined): Ipv4 | undefined {
+  return ip === noAddress ? undefined : ip;
+}
+
+/** Sanitizes untrusted text for logs and listings: replaces control characters and limits the length. */
+function printable(text: string | undefined): string | undefined {
+  return text?.replaceAll(/[^ -~]/g, ".").slice(0, 128);
+}
+
+function plausibleHostname(text: string | undefined): string | undefined {
+  return text !== undefined && /^[A-Za-z0-9](?:[A-Za-z0-9.-]{0,251}[A-Za-z0-9])?$/.test(text)
+    ? text
+    : undefined;
+}

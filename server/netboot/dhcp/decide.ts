@@ -1,0 +1,325 @@
+import { assertNever } from "../../base/lib/assert.ts";
+import type { Ipv4 } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
+import type { BootEvent } from "../../state/model/boot-event.ts";
+import { conflictEvents, identify, knownBy } from "../../state/model/identify.ts";
+import { networkOf } from "../../state/model/network.ts";
+import type { Lease } from "../../state/model/node.ts";
+import { bootpReply } from "./bootp.ts";
+import type { DhcpRequest } from "./client.ts";
+import { type Destination, destinationOf } from "./destination.ts";
+import { noRoomEvents, offerEvents, refused } from "./dhcp-events.ts";
+import { linkOf, linkText } from "./link.ts";
+import { option } from "../../state/dhcp-options/option-table.ts";
+import { settingsOf } from "./option-settings.ts";
+import { type DhcpPacket, noAddress } from "./packet.ts";
+import { type Grant, informReply, leaseReply, nakReply, noAddressReply } from "./reply.ts";
+import type { DhcpView } from "./site.ts";
+import { bmcAddress, type Context, chooseAddress, knows, offeredAddress, ownership } from "./ownership.ts";
+
+/** Why a request gets no answer; these are counter names too. */
+type IgnoreReason =
+  | "foreign-relay" // forwarded from a network that is not ours
+  | "foreign-network" // a client or a node that does not belong to the network it asks from
+  | "conflict" // what it says of itself points to more than one node
+  | "unknown-machine" // not in the inventory, and the configuration says to ignore those
+  | "pool-exhausted"
+  | "other-server" // the client chose another server
+  | "no-address-asked" // a REQUEST, RELEASE or DECLINE that names none
+  | "no-record" // asks for its old address, of which we know nothing (RFC 2131 section 4.3.2)
+  | "not-ours" // asks for what may be another server's to refuse: we are not authoritative
+  | "not-holder" // gives back or declines what it does not have
+  | "server-message"; // OFFER, ACK, NAK: nothing a client sends
+
+/** Something to remember, and nothing to answer. */
+export type Note = { kind: "note"; leases: readonly Lease[]; events: readonly BootEvent[] };
+
+/** What to do about a request. Lease changes are to be durable before a reply goes out. */
+export type Decision =
+  | {
+      kind: "reply";
+      type: "OFFER" | "ACK" | "NAK" | "BOOTP";
+      packet: DhcpPacket;
+      to: Destination;
+      leases: readonly Lease[];
+      hold?: { ip: Ipv4; untilMs: number };
+      events: readonly BootEvent[];
+    }
+  /** RELEASE and DECLINE: noted, never answered. */
+  | Note
+  | { kind: "ignore"; reason: IgnoreReason; events: readonly BootEvent[] };
+
+/** How long an offer stands. EDK2 asks for the address 3 to 4 s after the offer, iPXE up to 3 s. */
+const holdMs = 10_000;
+/** How long nobody gets an address that a client found in use. */
+export const quarantineMs = 3_600_000;
+
+/** Decides how to respond to one request. Has no side effects and never throws. */
+export function decide(request: DhcpRequest, view: DhcpView, nowMs: number): Decision {
+  const { site } = view;
+  const found = linkOf(request, site.networks);
+  if (found.kind === "foreign") return ignore(found.reason);
+  const { link } = found;
+  const bmcIp = bmcAddress(request.mac, view, link);
+  // A BMC can have the UUID and the switch port of its node.
+  const identity = bmcIp === undefined ? identify(request, view, nowMs) : ({ kind: "unknown" } as const);
+  if (identity.kind === "conflict") {
+    const events = request.type === "DISCOVER" ? conflictEvents(request.mac, identity, nowMs) : [];
+    return { kind: "ignore", reason: "conflict", events };
+  }
+  const node = identity.kind === "node" ? identity.node : undefined;
+  const context: Context = { request, view, nowMs, link, node, bmcIp };
+  if ((node ?? bmcIp) === undefined && site.unknownMachines === "ignore") {
+    return refuse(
+      context,
+      "unknown-machine",
+      "the machine is not in the inventory, and unknownMachines is set to ignore",
+    );
+  }
+  if (node !== undefined && networkOf(node.ip, link) === undefined) {
+    return refuse(
+      context,
+      "foreign-network",
+      `${node.name} has the address ${node.ip}, but its DHCP request came from subnet ${linkText(link)}`,
+    );
+  }
+  switch (request.type) {
+    case "DISCOVER": {
+      return discover(context);
+    }
+    case "REQUEST": {
+      return decideRequest(context);
+    }
+    case "RELEASE": {
+      return release(context);
+    }
+    case "DECLINE": {
+      return decline(context);
+    }
+    case "INFORM": {
+      return inform(context);
+    }
+    case "BOOTP": {
+      return bootp(context);
+    }
+    case "OFFER":
+    case "ACK":
+    case "NAK": {
+      return ignore("server-message");
+    }
+  }
+  return assertNever(request.type);
+}
+
+function discover(context: Context): Decision {
+  const { request, view, nowMs, node, bmcIp } = context;
+  const reserved = node?.ip ?? bmcIp;
+  const ip = reserved ?? chooseAddress(context);
+  if (ip === undefined) return noneFree(context);
+  const packet = leaseReply("OFFER", request, grantOf(ip, context), view.site);
+  return {
+    kind: "reply",
+    type: "OFFER",
+    packet,
+    to: destinationOf("OFFER", request, ip),
+    leases: [],
+    ...(reserved === undefined ? { hold: { ip, untilMs: nowMs + holdMs } } : {}),
+    events: bmcIp === undefined ? offerEvents(context, ip) : [],
+  };
+}
+
+/** Silence, but for a client that asks whether it may help itself (RFC 2563 section 2.3): an offer of nothing, and no. */
+function noneFree(context: Context): Decision {
+  const { request, view, link } = context;
+  const problem = link.some((network) => network.pools.length > 0)
+    ? `the DHCP pool of ${linkText(link)} has no free address`
+    : `no DHCP pool is configured for ${linkText(link)}`;
+  const message = `${problem}, so machines that are not in the inventory get no address`;
+  if (!request.packet.options.has(option.autoConfigure.code))
+    return refuse(context, "pool-exhausted", message);
+  return {
+    kind: "reply",
+    type: "OFFER",
+    packet: noAddressReply(request, view.site),
+    to: destinationOf("OFFER", request),
+    leases: [],
+    events: [refused(context, message)],
+  };
+}
+
+function decideRequest(context: Context): Decision {
+  const { request, view } = context;
+  const { ciaddr } = request.packet;
+  if (request.serverId !== undefined && request.serverId !== view.site.address) return ignore("other-server");
+  const renewing = ciaddr !== noAddress;
+  const asked = renewing ? ciaddr : (request.requestedIp ?? offeredAddress(context));
+  if (asked === undefined) return ignore("no-address-asked");
+  switch (ownership(asked, context)) {
+    case "own": {
+      return acknowledge(context, asked);
+    }
+    case "free": {
+      // Selecting after its offer ran out, or renewing a lease that we lost sight of: nobody is in the way. A client
+      // that merely remembers an address gets silence (RFC 2131 section 4.3.2) and starts over.
+      return renewing || request.serverId !== undefined ? acknowledge(context, asked) : ignore("no-record");
+    }
+    case "taken": {
+      // A client that selected our offer or holds our address gets a NAK. Any other may mean another server's address.
+      if (!view.site.authoritative && request.serverId === undefined && !knows(asked, context)) {
+        return ignore("not-ours");
+      }
+      return {
+        kind: "reply",
+        type: "NAK",
+        packet: nakReply(request, refusalOf(asked, context), view.site),
+        to: destinationOf("NAK", request),
+        leases: [],
+        events: [],
+      };
+    }
+  }
+}
+
+/** Why a REQUEST is refused, for the NAK's message and thereby the client's log. */
+function refusalOf(asked: Ipv4, { link, node }: Context): string {
+  if (networkOf(asked, link) === undefined) return `${asked} is not in this subnet`;
+  if (node !== undefined) return `${node.name} has the address ${node.ip}`;
+  return `${asked} is not available to this client`;
+}
+
+function acknowledge(context: Context, ip: Ipv4): Decision {
+  const { request, view, nowMs, node } = context;
+  const grant = grantOf(ip, context);
+  const earlier = view.leases.get(ip);
+  const goesOn = earlier?.mac === request.mac && earlier.state === "bound" && earlier.expiresAtMs > nowMs;
+  const hostname = node?.name ?? request.hostname;
+  const lease: Lease = {
+    ip,
+    client: request.identity,
+    mac: request.mac,
+    ...(hostname === undefined ? {} : { hostname }),
+    state: "bound",
+    startedAtMs: goesOn ? earlier.startedAtMs : nowMs,
+    expiresAtMs: nowMs + grant.network.leaseSeconds * 1000,
+  };
+  if (node !== undefined) lease.knownBy = knownBy(node);
+  return {
+    kind: "reply",
+    type: "ACK",
+    packet: leaseReply("ACK", request, grant, view.site),
+    to: destinationOf("ACK", request, ip),
+    leases: goesOn ? [lease] : [lease, ...givenUp(context, ip)],
+    events: [],
+  };
+}
+
+/** What is given: an address, of the network of the link that it is in. */
+function grantOf(ip: Ipv4, { node, link, view: { site, directory } }: Context): Grant {
+  const network = networkOf(ip, link) ?? link[0];
+  return { ip, node, network, settings: settingsOf(node, network, site, directory) };
+}
+
+/** What the machine leaves behind on this wire: its pool lease, or a node's address when it is not that node any more. */
+function givenUp({ request, view, nowMs, link, node }: Context, ip: Ipv4): Lease[] {
+  const own = node === undefined ? view.leases.ownLeaseOf(request.mac) : undefined;
+  const isHere = own !== undefined && networkOf(own.ip, link) !== undefined;
+  const lease = isHere ? own : view.leases.poolLeaseOf(link[0].wire, request.mac);
+  if (lease === undefined || lease.ip === ip || lease.state !== "bound") return [];
+  return [{ ...lease, state: "released", expiresAtMs: Math.min(lease.expiresAtMs, nowMs) }];
+}
+
+function release(context: Context): Decision {
+  const { request, view, nowMs } = context;
+  if (request.serverId !== undefined && request.serverId !== view.site.address) return ignore("other-server");
+  const { ciaddr } = request.packet;
+  if (ciaddr === noAddress) return ignore("no-address-asked");
+  const lease = view.leases.get(ciaddr);
+  if (lease?.mac !== request.mac || lease.state !== "bound") return ignore("not-holder");
+  return { kind: "note", leases: [{ ...lease, state: "released", expiresAtMs: nowMs }], events: [] };
+}
+
+/**
+ * A client found its address in use. A pool address rests; a node's own address is still the node's: somebody else uses
+ * it without right, which an administrator has to see, and the node may find it free the next time it asks.
+ */
+function decline(context: Context): Decision {
+  const { request, view, nowMs, node } = context;
+  if (request.serverId !== undefined && request.serverId !== view.site.address) return ignore("other-server");
+  const ip = request.requestedIp;
+  if (ip === undefined) return ignore("no-address-asked");
+  if (ownership(ip, context) !== "own") return ignore("not-holder");
+  const events = [
+    refused(
+      context,
+      `${ip} is in use by another machine: ${request.mac} detected the conflict and declined the address`,
+    ),
+  ];
+  if ((node ?? context.bmcIp) !== undefined) return { kind: "note", leases: [], events };
+  return { kind: "note", leases: [quarantined(ip, request, nowMs)], events };
+}
+
+/** Nobody gets the address for a while. `finder`: who would have used it. */
+function quarantined(ip: Ipv4, finder: Finder, nowMs: number): Lease {
+  return {
+    ip,
+    client: finder.identity,
+    mac: finder.mac,
+    state: "declined",
+    startedAtMs: nowMs,
+    expiresAtMs: nowMs + quarantineMs,
+  };
+}
+
+type Finder = Pick<DhcpRequest, "mac" | "identity">;
+
+/** An address that was about to be offered is in use: `owner` answered by ARP, or somebody else did from afar. */
+export function foundTaken(ip: Ipv4, finder: Finder, owner: Mac | undefined, nowMs: number): Note {
+  const by = owner === undefined ? "" : `: ${owner} answered the ARP probe`;
+  const message = `pool address ${ip} is in use by a machine that has no lease for it${by}`;
+  const event: BootEvent = { kind: "refused", mac: finder.mac, atMs: nowMs, step: "offered", message };
+  return { kind: "note", leases: [quarantined(ip, finder, nowMs)], events: [event] };
+}
+
+function inform(context: Context): Decision {
+  const { request, view, link } = context;
+  const { ciaddr } = request.packet;
+  if (ciaddr === noAddress) return ignore("no-address-asked");
+  if (networkOf(ciaddr, link) === undefined) return ignore("foreign-network");
+  return {
+    kind: "reply",
+    type: "ACK",
+    packet: informReply(request, grantOf(ciaddr, context), view.site),
+    // RFC 2131 section 4.3.5: straight to the client, also when a relay forwarded its request.
+    to: { address: ciaddr, port: "client" },
+    leases: [],
+    events: [],
+  };
+}
+
+/** Answers BOOTP for nodes only. BOOTP addresses never expire, so unknown machines would exhaust the pool. */
+function bootp(context: Context): Decision {
+  const { request, view, node } = context;
+  const { sname } = request.packet;
+  // RFC 951 section 7.3: the client may ask for a server by name.
+  if (sname !== "" && sname !== view.site.address) return ignore("other-server");
+  if (node === undefined)
+    return refuse(
+      context,
+      "unknown-machine",
+      "the machine uses BOOTP, which is served only to nodes in the inventory",
+    );
+  const { packet, leftOut } = bootpReply(request, grantOf(node.ip, context), view.site.address);
+  const events = [...offerEvents(context, node.ip), ...noRoomEvents(context, leftOut)];
+  return { kind: "reply", type: "BOOTP", packet, to: destinationOf("ACK", request), leases: [], events };
+}
+
+function ignore(reason: IgnoreReason): Decision {
+  return { kind: "ignore", reason, events: [] };
+}
+
+/** Ignores the request. Records an event only for DISCOVER and BOOTP, so that each attempt is reported once. */
+function refuse(context: Context, reason: IgnoreReason, message: string): Decision {
+  const { type } = context.request;
+  const events = type === "DISCOVER" || type === "BOOTP" ? [refused(context, message)] : [];
+  return { kind: "ignore", reason, events };
+}

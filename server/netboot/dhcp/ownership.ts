@@ -1,0 +1,94 @@
+import type { Ipv4 } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
+import { networkOf, poolOf } from "../../state/model/network.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { bmcReservation } from "../../state/model/settings/bmc.ts";
+import type { DhcpRequest } from "./client.ts";
+import type { Link } from "./link.ts";
+import { option } from "../../state/dhcp-options/option-table.ts";
+import type { DhcpView } from "./site.ts";
+
+/** One request and all that its answer depends on. */
+export type Context = {
+  request: DhcpRequest;
+  view: DhcpView;
+  nowMs: number;
+  /** The networks that the machine may have an address of. */
+  link: Link;
+  /** Whose port it is; a reservation is by MAC alone, whatever client identifier comes with it. */
+  node: ClusterNode | undefined;
+  /** The address that is reserved for this client as the BMC of a node. */
+  bmcIp?: Ipv4 | undefined;
+};
+
+/** Returns the address that is reserved for a BMC, if it belongs to the network that the request came from. */
+export function bmcAddress(mac: Mac, { directory }: DhcpView, link: Link): Ipv4 | undefined {
+  const node = directory.byBmc(mac);
+  const ip = node === undefined ? undefined : bmcReservation(node)?.ip;
+  return ip !== undefined && networkOf(ip, link) !== undefined ? ip : undefined;
+}
+
+/** What an address is to this client: its own, nobody's, or none of its business. */
+export type Ownership = "own" | "free" | "taken";
+
+/** A REQUEST must name an address; the npm package `dhcp` does not, and can only mean the one it was offered. */
+export function offeredAddress(context: Context): Ipv4 | undefined {
+  return context.node?.ip ?? context.bmcIp ?? lastAddress(context);
+}
+
+/** Whether this client may have the address. */
+export function ownership(ip: Ipv4, context: Context): Ownership {
+  const reserved = context.node?.ip ?? context.bmcIp;
+  if (reserved !== undefined) return ip === reserved ? "own" : "taken";
+  return poolOwnership(ip, context);
+}
+
+function poolOwnership(ip: Ipv4, context: Context): Ownership {
+  const { request, view, nowMs, link } = context;
+  const network = networkOf(ip, link);
+  if (network === undefined || poolOf(ip, network) === undefined || !mayUse(ip, context)) return "taken";
+  const holder = view.leases.holder(ip, nowMs);
+  if (holder === undefined) return view.leases.get(ip)?.mac === request.mac ? "own" : "free";
+  // It rests because somebody uses it; a client that goes on with it says that it is the one.
+  if (holder.kind === "quarantine") return request.packet.ciaddr === ip ? "free" : "taken";
+  return holder.mac === request.mac ? "own" : "taken";
+}
+
+/** A pool address that may be handed out at all: reserved for no node, and neither the head's nor a router's. */
+function mayUse(ip: Ipv4, { link, view: { directory, site } }: Pick<Context, "link" | "view">): boolean {
+  return ip !== site.address && link.every(({ router }) => ip !== router) && directory.byIp(ip) === undefined;
+}
+
+/**
+ * RFC 2131 section 4.3.1: what it has or had, what it asks for, what is free; on a shared wire in one network after the
+ * other.
+ */
+export function chooseAddress(context: Context): Ipv4 | undefined {
+  const { request, view, nowMs, link } = context;
+  for (const ip of [lastAddress(context), request.requestedIp]) {
+    if (ip !== undefined && poolOwnership(ip, context) !== "taken") return ip;
+  }
+  for (const network of link) {
+    const free = view.leases.freeAddress(network, nowMs, (ip) => mayUse(ip, context));
+    if (free !== undefined) return free;
+  }
+  return undefined;
+}
+
+function lastAddress({ request, view, nowMs, link: [{ wire }] }: Context): Ipv4 | undefined {
+  const identity = request.packet.options.has(option.clientId.code) ? request.identity : undefined;
+  return view.leases.lastAddress(wire, request.mac, identity, nowMs);
+}
+
+/**
+ * Whether we know enough to refuse an address: the client is ours, or the address is. A server that is not authoritative
+ * says nothing of the rest, which may be another's (RFC 2131 section 4.3.2).
+ */
+export function knows(asked: Ipv4, { request, view, link, node, bmcIp }: Context): boolean {
+  return (
+    (node ?? bmcIp) !== undefined ||
+    view.leases.poolLeaseOf(link[0].wire, request.mac) !== undefined ||
+    view.directory.byIp(asked) !== undefined ||
+    view.site.networks.some((network) => poolOf(asked, network) !== undefined)
+  );
+}

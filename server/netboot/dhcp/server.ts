@@ -1,0 +1,398 @@
+import type { Config } from "../../state/config/config.ts";
+import { ByteWriter } from "../../base/lib/bytes.ts";
+import { type Clock, monotonicClock, onClockStep } from "../../base/lib/clock.ts";
+import { DecodeError, messageOf } from "../../base/lib/errors.ts";
+import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../base/lib/ipv4.ts";
+import type { Log } from "../../base/lib/log.ts";
+import type { Record as RecordEvent } from "../../state/model/boot-event.ts";
+import type { NoteContact } from "../../state/model/contact.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { Lease } from "../../state/model/node.ts";
+import { type AddressProbe, openAddressProbe } from "../../base/net/address-probe.ts";
+import { type DatagramPort, type OpenDatagramPort, openDatagramPort } from "../../base/net/datagram-port.ts";
+import { type LinkSender, openLinkSender } from "../../base/net/link-sender.ts";
+import { type Admission, admissionFor, beginsExchange } from "./admission.ts";
+import { type DhcpRequest, readRequest } from "./client.ts";
+import { ConflictCheck, type Verdict } from "./conflict-check.ts";
+import { DhcpContacts } from "./contacts.ts";
+import { Counters, namesUnder } from "../../base/lib/counters.ts";
+import { type Decision, type Note, decide, foundTaken } from "./decide.ts";
+import { decodeLeniently } from "./decode.ts";
+import { everybody } from "./destination.ts";
+import { encode, replyLimit } from "./encode.ts";
+import { type LeaseStore, LeaseWriter } from "./lease-writer.ts";
+import type { LeaseNameIndex } from "./lease-names.ts";
+import { leaseAfterStep, shortenedLeases } from "./lease-times.ts";
+import { LeaseTable } from "./leases.ts";
+import { noAddress } from "./packet.ts";
+import type { BootUrls, DhcpSite, DhcpView } from "./site.ts";
+import { UuidSightings } from "../../state/model/uuid-sightings.ts";
+
+/** What sockets of this kind are opened with; the functions that open them are the tests' to replace. */
+type RawSocketOptions = {
+  config: Pick<Config, "interface" | "address" | "ports"> & {
+    dhcp: Pick<Config["dhcp"], "probe" | "broadcast">;
+  };
+  log: Log;
+  /** Times the probes. Default: the monotonic clock. */
+  probeClock?: Clock;
+  /** Default: by ARP on the interface and ICMP beyond it. */
+  openProbe?: (device: string) => AddressProbe;
+  /** Default: a packet socket of the interface. */
+  openLink?: typeof openLinkSender;
+};
+
+/** Undefined where it is not wanted or not allowed: addresses are then offered without looking. */
+function openConflictCheck(options: RawSocketOptions): ConflictCheck | undefined {
+  const { config, log, openProbe = openAddressProbe, probeClock = monotonicClock } = options;
+  if (config.dhcp.probe === "off") return undefined;
+  return orWithout(
+    log,
+    "conflict detection is unavailable; pool addresses are offered without probing",
+    () => new ConflictCheck(openProbe(config.interface), () => probeClock.nowMs()),
+  );
+}
+
+/** Undefined where it is not wanted or not allowed: clients without an address are then answered by broadcast. */
+function openReplyLink(options: RawSocketOptions): LinkSender | undefined {
+  const { config, log, openLink = openLinkSender } = options;
+  if (config.dhcp.broadcast === "always") return undefined;
+  return orWithout(
+    log,
+    "unicast replies are unavailable; replies to clients without an address are broadcast",
+    () => openLink(config.interface, { address: ipv4ToNumber(config.address), port: config.ports.dhcp }),
+  );
+}
+
+function orWithout<T>(log: Log, lack: string, open: () => T): T | undefined {
+  try {
+    return open();
+  } catch (error) {
+    log.warn({ error: messageOf(error) }, `DHCP: ${lack}`);
+    return undefined;
+  }
+}
+
+export type DhcpServerOptions = {
+  config: RawSocketOptions["config"] & Omit<DhcpSite, "urls">;
+  urls: BootUrls;
+  directory: Directory;
+  store: LeaseStore;
+  /** Returns false while another head may be serving. No reply is sent then. */
+  isActive?: (() => boolean) | undefined;
+  clock: Clock;
+  record: RecordEvent;
+  note?: NoteContact;
+  /** Default: a port bound to the interface. */
+  openPort?: OpenDatagramPort;
+} & RawSocketOptions;
+
+/** The DHCP server of one interface. */
+export type DhcpServer = {
+  /** Opens the port. The first call loads the leases. */
+  start: () => Promise<void>;
+  /** Answers nothing more; resolves when every lease under way is saved. */
+  stop: () => Promise<void>;
+  /** Since the process began, by name: `received`, `sent.ACK`, `dropped.<reason>`. */
+  counters: () => Readonly<Record<string, number>>;
+  leases: () => readonly Lease[];
+  /** Returns the host names of the pool leases. */
+  names: () => LeaseNameIndex;
+};
+
+/** Creates the DHCPv4 server for one interface. A lease is on disk before it is acknowledged. */
+export function createDhcpServer(options: DhcpServerOptions): DhcpServer {
+  const server = new Server(options);
+  return {
+    start: () => server.start(),
+    stop: () => server.stop(),
+    counters: () => server.counters(),
+    leases: () => server.leases(),
+    names: () => server.names(),
+  };
+}
+
+type Reply = Decision & { kind: "reply" };
+
+const receivedName = namesUnder("received");
+const sentName = namesUnder("sent");
+const droppedName = namesUnder("dropped");
+
+/** How many datagrams are taken before the load is looked at again; it is looked at once a millisecond at least. */
+const datagramsPerLook = 32;
+
+/**
+ * Between two looks at what has come. All that came meanwhile is answered together, and its leases are on the disk by one write. A lone client's
+ * first question is answered at once.
+ */
+const betweenLooksMs = 1;
+
+/** As in dnsmasq. */
+const longestRequestBytes = 16_384;
+
+/** Under overload, only this many dropped packets are traced between two checks of the load. */
+const shedTracesPerLook = 4;
+
+class Server {
+  readonly #options: DhcpServerOptions;
+  readonly #site: DhcpSite;
+  readonly #ports: { server: number; client: number };
+  readonly #counters = new Counters();
+  readonly #contacts: DhcpContacts;
+  /** For every reply: what it holds is sent or copied before the next one is written. */
+  readonly #reply = new ByteWriter(2048);
+  #view: DhcpView;
+  #writer: LeaseWriter;
+  #port: DatagramPort | undefined;
+  #conflicts: ConflictCheck | undefined;
+  /** To clients that have no address yet. */
+  #link: LinkSender | undefined;
+  #admission: Admission = "all";
+  #lookedAtMs = 0;
+  #untilLook = 0;
+  #hasLeases = false;
+
+  constructor(options: DhcpServerOptions) {
+    this.#options = options;
+    this.#contacts = new DhcpContacts("DHCP", options);
+    this.#site = { ...options.config, urls: options.urls };
+    // With a port of one's own (tests, a second head) the client's is the next one, as 68 follows 67.
+    this.#ports = { server: options.config.ports.dhcp, client: options.config.ports.dhcp + 1 };
+    this.#view = this.#viewOf([]);
+    this.#writer = new LeaseWriter(this.#view.leases, options.store, options.log);
+    onClockStep((step) => {
+      this.#view.leases.shift(step.byMs);
+      this.#writer.correct(this.leases().map((lease) => leaseAfterStep(lease, step, this.#site.networks)));
+    });
+  }
+
+  async start(): Promise<void> {
+    const { store, log, config, clock } = this.#options;
+    if (!this.#hasLeases) {
+      this.#view = this.#viewOf(await store.loadLeases());
+      this.#writer = new LeaseWriter(this.#view.leases, store, log);
+      this.#writer.correct(shortenedLeases(this.leases(), clock.nowMs(), this.#site.networks));
+      this.#hasLeases = true;
+    }
+    this.#conflicts = openConflictCheck(this.#options);
+    this.#link = openReplyLink(this.#options);
+    // The wildcard address, or broadcasts would not arrive; the binding to the device keeps other interfaces out.
+    const address = "0.0.0.0" as Ipv4;
+    this.#port = await (this.#options.openPort ?? openDatagramPort)(
+      { device: config.interface, address, port: this.#ports.server },
+      {
+        onDatagram: (bytes) => this.#receive(bytes),
+        onSendFault: (fault) => {
+          this.#counters.add("send-failed");
+          log.warn({ error: fault.name, to: ipv4FromNumber(fault.address) }, "DHCP: cannot send a reply");
+        },
+        onError: (error) => log.error({ err: error }, "DHCP socket error"),
+      },
+      { restMs: betweenLooksMs, datagramBytes: longestRequestBytes },
+    );
+  }
+
+  async stop(): Promise<void> {
+    this.#conflicts?.stop();
+    this.#conflicts = undefined;
+    this.#link?.close();
+    this.#link = undefined;
+    this.#port?.close();
+    this.#port = undefined;
+    await this.#writer.idle();
+  }
+
+  counters(): Readonly<Record<string, number>> {
+    const overflowed = this.#port?.status().overflowed ?? 0;
+    return { ...this.#counters.all(), ...(overflowed > 0 ? { "dropped.buffer-full": overflowed } : {}) };
+  }
+
+  leases(): readonly Lease[] {
+    return [...this.#view.leases];
+  }
+
+  names(): LeaseNameIndex {
+    return this.#view.leases.names;
+  }
+
+  #viewOf(leases: readonly Lease[]): DhcpView {
+    const { directory } = this.#options;
+    const { networks } = this.#site;
+    return {
+      directory,
+      leases: new LeaseTable(networks, leases),
+      sightings: new UuidSightings(),
+      site: this.#site,
+    };
+  }
+
+  /** Never throws: whatever a packet does, the next one is answered. */
+  #receive(bytes: Uint8Array): void {
+    this.#counters.add("received");
+    const nowMs = this.#options.clock.nowMs();
+    this.#look(nowMs);
+    if (this.#admission === "none") return this.#shed(bytes, "overloaded");
+    if (this.#admission === "finish" && beginsExchange(bytes)) return this.#shed(bytes, "busy");
+    try {
+      const reading = readRequest(decodeLeniently(bytes), bytes.length);
+      if (reading.kind === "ignore") return this.#dropUnread(bytes, reading.reason);
+      const { request } = reading;
+      this.#counters.add(receivedName(request.type));
+      this.#view.sightings.note(request, nowMs);
+      this.#carryOut(request, decide(request, this.#view, nowMs));
+    } catch (error) {
+      if (error instanceof DecodeError)
+        return this.#dropUnread(bytes, `malformed.${error.code}`, error.message);
+      this.#dropUnread(bytes, "defect");
+      this.#options.log.error({ err: error }, "DHCP: cannot process a request");
+    }
+  }
+
+  #shed(bytes: Uint8Array, reason: "busy" | "overloaded"): void {
+    this.#counters.add(droppedName(reason));
+    if (datagramsPerLook - this.#untilLook < shedTracesPerLook) this.#contacts.unread(bytes, reason);
+  }
+
+  #dropUnread(bytes: Uint8Array, reason: string, detail = reason): void {
+    this.#counters.add(droppedName(reason));
+    this.#contacts.unread(bytes, detail);
+  }
+
+  #drop(request: DhcpRequest, reason: string): void {
+    this.#counters.add(droppedName(reason));
+    this.#contacts.dropped(request, reason);
+  }
+
+  /** Looks at the load every few datagrams, so that it costs nearly nothing. */
+  #look(nowMs: number): void {
+    this.#untilLook -= 1;
+    const { isBehind, isFull } = this.#writer;
+    if (this.#untilLook > 0 && nowMs === this.#lookedAtMs && !isFull) return;
+    this.#untilLook = datagramsPerLook;
+    this.#lookedAtMs = nowMs;
+    const status = this.#port?.status();
+    this.#admission = admissionFor({
+      queuedBytes: status?.waitingBytes ?? 0,
+      queueBytes: status?.receiveBufferBytes ?? 0,
+      commitsBehind: isBehind,
+      commitsFull: isFull,
+    });
+  }
+
+  #carryOut(request: DhcpRequest, decision: Decision): void {
+    switch (decision.kind) {
+      case "ignore": {
+        this.#drop(request, decision.reason);
+        return this.#tell(decision);
+      }
+      case "note": {
+        this.#contacts.answered(request, "no reply is needed", request.packet);
+        return this.#note(decision);
+      }
+      case "reply": {
+        return this.#answer(request, decision);
+      }
+    }
+  }
+
+  #answer(request: DhcpRequest, reply: Reply): void {
+    if (reply.hold !== undefined && !this.#mayOffer(request, reply, reply.hold)) return;
+    const bytes = this.#encode(request, reply);
+    if (reply.leases.length === 0) {
+      this.#send(request, reply, bytes);
+      return this.#tell(reply);
+    }
+    // In Buffer's pool: an ArrayBuffer of its own costs more than the packet.
+    const kept = Buffer.from(bytes);
+    this.#writer.save(reply.leases, (saved) => {
+      if (!saved) return this.#drop(request, "not-saved");
+      this.#send(request, reply, kept);
+      this.#tell(reply);
+    });
+  }
+
+  #note(decision: Note): void {
+    if (decision.leases.length === 0) return this.#tell(decision);
+    this.#writer.save(decision.leases, (saved) => {
+      if (!saved) return this.#counters.add("dropped.not-saved");
+      this.#tell(decision);
+    });
+  }
+
+  /**
+   * Holds the address, and looks whether it is in use unless the machine is known to have had it. False: the offer
+   * follows when that is known, or is on its way already.
+   */
+  #mayOffer(request: DhcpRequest, reply: Reply, hold: NonNullable<Reply["hold"]>): boolean {
+    const { leases } = this.#view;
+    const conflicts = this.#conflicts;
+    conflicts?.count();
+    if (conflicts?.isAsking(hold.ip) === true) {
+      this.#drop(request, "probing");
+      return false;
+    }
+    const wasHeld = leases.holder(hold.ip, this.#options.clock.nowMs()) !== undefined;
+    leases.hold(hold.ip, request.mac, hold.untilMs);
+    if (conflicts === undefined || wasHeld || leases.get(hold.ip)?.mac === request.mac) return true;
+    if (!conflicts.isReady || this.#admission !== "all") {
+      this.#counters.add("probe.skipped");
+      return true;
+    }
+    this.#counters.add("probe.asked");
+    this.#contacts.dropped(request, "probing"); // replaced when the offer is sent
+    const bytes = Buffer.from(this.#encode(request, reply));
+    const by = request.packet.giaddr === noAddress ? "arp" : "echo";
+    const asker = { mac: request.mac, identity: request.identity };
+    conflicts.ask(hold.ip, by, (verdict) => {
+      if (verdict.kind === "taken" && verdict.mac !== asker.mac) return this.#avoid(hold.ip, asker, verdict);
+      this.#send(request, reply, bytes);
+      this.#tell(reply);
+    });
+    return false;
+  }
+
+  /** No OFFER: the client asks again within seconds, and is then offered another address. */
+  #avoid(ip: Ipv4, asker: Pick<DhcpRequest, "mac" | "identity">, verdict: Verdict & { kind: "taken" }): void {
+    const nowMs = this.#options.clock.nowMs();
+    this.#counters.add("probe.taken");
+    const holder = this.#view.leases.holder(ip, nowMs);
+    if (holder?.kind !== "machine" || holder.mac !== asker.mac) return; // given to its user in the meantime
+    this.#note(foundTaken(ip, asker, verdict.mac, nowMs));
+  }
+
+  /** The reply as it goes out; good until the next one is encoded. */
+  #encode({ mac, maxMessageBytes }: DhcpRequest, { packet }: Reply): Uint8Array {
+    const { bytes, dropped } = encode(packet, replyLimit(maxMessageBytes), this.#reply);
+    if (dropped.length > 0) {
+      this.#options.log.warn(
+        { mac, options: dropped },
+        "DHCP: options were omitted because the reply would exceed the client's size limit",
+      );
+    }
+    return bytes;
+  }
+
+  #send(request: DhcpRequest, { packet, type, to }: Reply, bytes: Uint8Array): void {
+    if (this.#port === undefined) return; // stopped meanwhile: the client asks again
+    if (this.#options.isActive?.() === false) return this.#drop(request, "not-active");
+    const { mac } = request;
+    this.#contacts.answered(request, type, packet);
+    this.#options.log.debug({ mac, type, ip: packet.yiaddr, to: to.address }, "DHCP reply");
+    this.#counters.add(sentName(type));
+    const port = this.#ports[to.port];
+    let { address } = to;
+    if (to.mac !== undefined) {
+      if (this.#link?.send(bytes, { mac: to.mac, address: ipv4ToNumber(address), port }) === true) return;
+      if (this.#link !== undefined) this.#counters.add("unicast-failed");
+      address = everybody;
+    }
+    this.#port.send(bytes, ipv4ToNumber(address), port);
+  }
+
+  #tell({ events }: Decision): void {
+    for (const event of events) {
+      if (event.kind === "refused") this.#options.log.warn({ mac: event.mac }, `DHCP: ${event.message}`);
+      this.#options.record(event);
+    }
+  }
+}

@@ -1,0 +1,191 @@
+import { isWithin as contains } from "../../../common/paths.ts";
+import { AppError, type ValidationError } from "../../base/lib/errors.ts";
+import type { Ipv4 } from "../../base/lib/ipv4.ts";
+import type { Config } from "../../state/config/config.ts";
+
+/**
+ * What the NFS server exports, the same for every backend. A client names a directory by its real path on the head
+ * (Ganesha's `Pseudo` is its `Path`, and the kernel's server shows real paths by itself), so no table is needed to get
+ * from an image's root directory to what a node mounts.
+ */
+export type NfsExports = {
+  /** The head's address on the served network: what the server listens on. */
+  address: Ipv4;
+  port: number;
+  /** Every export: the image store, the shared directory, then those under `exports` in the configuration. */
+  directories: readonly ExportedDirectory[];
+  /** The image store as a whole: a new image version needs no reload of the server. */
+  images: ExportedDirectory;
+  /** It is not among `directories` if nodes mount /shared from a file server. */
+  shared: ExportedDirectory;
+  /** Set if another head can take over the address. */
+  isMovable?: true;
+  /** Set if the configuration replaces the server's short lease. The grace period stays the same. */
+  leaseSeconds?: number;
+};
+
+export type ExportedDirectory = {
+  path: string;
+  access: "ro" | "rw";
+  /**
+   * Root of a node is root on the export. True for images: their files belong to many users and root must read them
+   * all. False for /shared, so that no node can leave setuid-root files on the head.
+   */
+  trustRoot: boolean;
+  /** Set for the file system around one root file (root-mounts.ts). */
+  isRootFile?: true;
+};
+
+/** What mount(8) is given. */
+export type Mount = { source: string; options: string };
+
+/** The user and group that a squashed root becomes: `nobody` and `nogroup` of Debian. */
+export const nobodyId = 65534;
+
+/** The default NFS port. Any other port must be given in the mount options. */
+const standardPort = 2049;
+
+/** As much of the head's configuration as exports are made of. */
+export type ExportConfig = Pick<
+  Config,
+  "address" | "imageStore" | "sharedDirectory" | "stateDirectory" | "ports"
+> &
+  Partial<Pick<Config, "exports" | "sharedSource" | "isMember" | "nfs">>;
+
+/** Returns the exports for a configuration. Throws if a directory is unsafe to export or its path is invalid. */
+export function exportsOf(config: ExportConfig): NfsExports {
+  const faults = exportFaults(config);
+  if (faults.length > 0) {
+    throw new AppError("invalid", "the configured directories cannot be exported over NFS", { faults });
+  }
+  const images: ExportedDirectory = { path: withoutSlash(config.imageStore), access: "ro", trustRoot: true };
+  const shared: ExportedDirectory = {
+    path: withoutSlash(config.sharedDirectory),
+    access: "rw",
+    trustRoot: false,
+  };
+  return {
+    address: config.address,
+    port: config.ports.nfs,
+    directories: [
+      images,
+      ...(config.sharedSource === undefined ? [shared] : []),
+      ...(config.exports ?? [])
+        .filter(({ source }) => source === undefined)
+        .map(({ path, access, rootSquash }) => ({ path, access, trustRoot: !rootSquash })),
+    ],
+    images,
+    shared,
+    ...(config.isMember && { isMovable: true }),
+    ...(config.nfs?.leaseSeconds !== undefined && { leaseSeconds: config.nfs.leaseSeconds }),
+  };
+}
+
+/** Adds the mount points of root files, which come and go while the server runs. */
+export function withRoots(exports: NfsExports, roots: readonly string[]): NfsExports {
+  const added = roots.map((path): ExportedDirectory => ({
+    path,
+    access: "ro",
+    trustRoot: true,
+    isRootFile: true,
+  }));
+  return { ...exports, directories: [...exports.directories, ...added] };
+}
+
+/** Everything that keeps the configured directories from being exported; empty when all is well. */
+export function exportFaults(
+  config: Pick<ExportConfig, "imageStore" | "sharedDirectory" | "stateDirectory">,
+): ValidationError[] {
+  const faults: ValidationError[] = [];
+  for (const place of ["imageStore", "sharedDirectory"] as const) {
+    const message = pathFault(config[place]);
+    if (message !== undefined) faults.push({ path: [place], message });
+  }
+  const { imageStore, sharedDirectory, stateDirectory } = config;
+  if (overlap(imageStore, sharedDirectory)) {
+    faults.push({
+      path: ["sharedDirectory"],
+      message: `${sharedDirectory} and the image store ${imageStore} overlap, so nodes could write to images`,
+    });
+  }
+  for (const place of ["imageStore", "sharedDirectory"] as const) {
+    if (isWithin(config[place], stateDirectory)) {
+      faults.push({
+        path: [place],
+        message: `${config[place]} contains the state directory ${stateDirectory}, so nodes could read the secrets in it`,
+      });
+    }
+  }
+  return faults;
+}
+
+/** How a node mounts an image version's root directory (`ImageVersion.root`). */
+export function rootMount(exports: NfsExports, rootDirectory: string): Mount {
+  if (!isWithin(exports.images.path, rootDirectory)) {
+    throw new AppError("invalid", `${rootDirectory} is not in the image store ${exports.images.path}`);
+  }
+  return mountOf(exports, rootDirectory, "ro");
+}
+
+/** Returns how a node reaches a root file. Its mount outlasts every change of the configuration, so it is always ready for a takeover. */
+export function rootFileMount(exports: NfsExports, file: string): Mount {
+  return mountOf({ ...exports, isMovable: true }, file, "ro");
+}
+
+/**
+ * For how many seconds a node believes what it knows of a directory: in a build, what other nodes have made since is to be found. mpmake asks about
+ * anything younger (agent/native/mpsh/coherence.c); the price is a call a second for each directory in use.
+ */
+const believedDirectories = "acdirmin=1,acdirmax=1";
+
+/** How a node mounts /shared. Files of other nodes are data: no set-user-id programs, no devices. */
+export function sharedMount(exports: NfsExports): Mount {
+  return mountOf(exports, exports.shared.path, `rw,nosuid,nodev,${believedDirectories}`);
+}
+
+/**
+ * An NFSv4 client repeats a request only on a new connection. If a head dies after acknowledging a request, only a TCP keepalive
+ * probe shows that the connection is gone, and Linux sends one after `timeo` tenths of a second (net/sunrpc/xprtsock.c).
+ */
+const takeoverOptions = ",timeo=20,retrans=5";
+
+/**
+ * Linux doubles its pause between attempts to reconnect, up to half of the lease or `timeo` × (`retrans` + 1), whichever is less. With a
+ * long lease, a node would miss the grace period. These options limit the pause to 4.8 s, and keep the probe of `takeoverOptions`.
+ * They also make Linux replace a dead connection after that time, instead of waiting for TCP's retransmission, which can be 100 s away.
+ */
+const longLeaseOptions = ",timeo=16,retrans=2";
+
+// 4.1 and not 4.2: with Ganesha 4.3 and an overlay on top, 4.2 ends in "/sbin/init: Input/output error".
+function mountOf(exports: NfsExports, path: string, options: string): Mount {
+  const port = exports.port === standardPort ? "" : `,port=${exports.port}`;
+  const shortLeaseOptions = exports.isMovable ? takeoverOptions : "";
+  return {
+    source: `${exports.address}:${path}`,
+    options: `${options},vers=4.1${port}${exports.leaseSeconds === undefined ? shortLeaseOptions : longLeaseOptions}`,
+  };
+}
+
+/** The path goes onto kernel command lines, into Ganesha's configuration and into exportfs arguments unquoted. */
+function pathFault(path: string): string | undefined {
+  if (!path.startsWith("/")) return `${path} is not an absolute path`;
+  if (withoutSlash(path) === "") return "the head's root directory must not be exported";
+  if (!/^[A-Za-z0-9/._+@-]+$/.test(path)) {
+    return `${path} may contain only letters, digits and /._+@- because it is used on kernel command lines`;
+  }
+  if (/\/\/|\/\.{1,2}(?:\/|$)/.test(path)) return `${path} has an empty, "." or ".." component`;
+  return undefined;
+}
+
+function overlap(left: string, right: string): boolean {
+  return isWithin(left, right) || isWithin(right, left);
+}
+
+/** True when `path` is `directory` or below it. */
+function isWithin(directory: string, path: string): boolean {
+  return contains(withoutSlash(directory), withoutSlash(path));
+}
+
+function withoutSlash(path: string): string {
+  return path.replace(/\/+$/, "");
+}

@@ -1,0 +1,56 @@
+import { existsSync, globSync, mkdirSync, readdirSync, readlinkSync } from "node:fs";
+import path from "node:path";
+import { orUndefined } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import { readRecord } from "../../base/os/child.ts";
+import { readOrEmpty } from "../../base/os/files.ts";
+import { identify, isRunning, requireProgram, run } from "../../base/os/processes.ts";
+import { Supervisor } from "../../base/os/supervisor.ts";
+
+/** Debian's mount point for the file system through which the kernel reaches nfsdcld. */
+const pipeDirectory = "/run/rpc_pipefs";
+
+/**
+ * Returns a supervisor for nfsdcld(8), or undefined if the machine runs its own. nfsdcld records the clients of the kernel's
+ * server, which lets only recorded clients reclaim their locks after a restart. It must start before the server's threads.
+ */
+export function lockRecorder(directory: string, searchPath: string, log: Log): Supervisor | undefined {
+  const record = path.join(directory, "nfsdcld.json");
+  if (recorderProcesses().length > 0 && !isRunning(readRecord(record)?.process)) return undefined;
+  return new Supervisor(
+    {
+      name: "nfsdcld",
+      command: async () => {
+        const file = requireProgram("nfsdcld", "nfs-kernel-server", searchPath);
+        for (const each of [directory, pipeDirectory]) mkdirSync(each, { recursive: true, mode: 0o700 });
+        if (!existsSync(path.join(pipeDirectory, "nfsd"))) {
+          // Mounting loads the module sunrpc, which the file system belongs to.
+          await run(["mount", "-t", "rpc_pipefs", "sunrpc", pipeDirectory]);
+        }
+        return { file, args: ["-F", "-p", pipeDirectory] };
+      },
+      checkStart: async () => {
+        if (!recorderProcesses().some(awaitsKernel)) throw new Error("it is not waiting for the kernel yet");
+      },
+      outlivesHead: { record, logFile: path.join(directory, "nfsdcld.log") },
+    },
+    log,
+  );
+}
+
+/** Returns the directory in /proc of each running nfsdcld. One that has just been stopped can still be there as a zombie. */
+export function recorderProcesses(): string[] {
+  return globSync("/proc/[0-9]*").filter(
+    (each) =>
+      orUndefined(() => readOrEmpty(`${each}/comm`)) === "nfsdcld\n" &&
+      identify(Number(path.basename(each))) !== undefined,
+  );
+}
+
+/** Returns true once nfsdcld has opened its database and watches for the kernel's pipe. The kernel waits only 1 s for that. */
+function awaitsKernel(process: string): boolean {
+  const descriptors = orUndefined(() =>
+    readdirSync(`${process}/fd`).map((fd) => readlinkSync(`${process}/fd/${fd}`)),
+  );
+  return descriptors?.includes("anon_inode:inotify") === true;
+}

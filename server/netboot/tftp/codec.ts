@@ -1,0 +1,127 @@
+import { assertNever } from "../../base/lib/assert.ts";
+import { ByteReader, ByteWriter } from "../../base/lib/bytes.ts";
+import { DecodeError, unlessMalformed } from "../../base/lib/errors.ts";
+import { type TftpOption, type TftpPacket, opcodes, requestLimitBytes } from "./packet.ts";
+
+// File names are UTF-8, as on our disk: other bytes name no file of ours. An error's text is for people, any bytes do.
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+const encoder = new TextEncoder();
+
+/** The block of an acknowledgement, without an object for each of the packets that most are; undefined: another packet. */
+export function readAck(bytes: Uint8Array): number | undefined {
+  if (bytes.length < 4 || bytes[0] !== 0 || bytes[1] !== opcodes.ack) return undefined;
+  return ((bytes[2] ?? 0) << 8) | (bytes[3] ?? 0);
+}
+
+/** Reads one datagram; throws DecodeError and nothing else. `data` is a view into `bytes`. */
+export function decode(bytes: Uint8Array): TftpPacket {
+  const reader = new ByteReader(bytes);
+  const opcode = reader.u16();
+  switch (opcode) {
+    case opcodes.rrq:
+      return { kind: "rrq", ...readRequest(bytes, reader) };
+    case opcodes.wrq:
+      return { kind: "wrq", ...readRequest(bytes, reader) };
+    case opcodes.data:
+      return { kind: "data", block: reader.u16(), data: reader.bytes(reader.remaining) };
+    case opcodes.ack:
+      // What follows the number is ignored: some boot ROMs pad every packet.
+      return { kind: "ack", block: reader.u16() };
+    case opcodes.error:
+      return { kind: "error", code: reader.u16(), message: readMessage(reader) };
+    case opcodes.oack:
+      return { kind: "oack", options: readOptions(bytes, reader) };
+    default:
+      throw new DecodeError("unsupported", 0, `unknown opcode ${opcode}`);
+  }
+}
+
+type RequestFields = { path: string; mode: string; options: readonly TftpOption[] };
+
+function readRequest(bytes: Uint8Array, reader: ByteReader): RequestFields {
+  if (bytes.length > requestLimitBytes) {
+    throw new DecodeError("too-long", requestLimitBytes, `request longer than ${requestLimitBytes} bytes`);
+  }
+  const path = readText(bytes, reader);
+  const mode = readText(bytes, reader);
+  const options: TftpOption[] = [];
+  // As in dnsmasq, the options end at the first malformed one: boot ROMs send padding and leftovers of their buffers.
+  unlessMalformed(() => readOptions(bytes, reader, options));
+  return { path, mode, options };
+}
+
+function readOptions(bytes: Uint8Array, reader: ByteReader, options: TftpOption[] = []): TftpOption[] {
+  while (reader.remaining > 0) {
+    // Zero bytes up to the end are padding, seen from old boot ROMs.
+    if (bytes.subarray(reader.offset).every((byte) => byte === 0)) break;
+    const at = reader.offset;
+    const name = readText(bytes, reader);
+    if (name === "") throw new DecodeError("bad-value", at, "an option has an empty name");
+    options.push({ name, value: readText(bytes, reader) });
+  }
+  return options;
+}
+
+/** Text up to its closing zero byte. */
+function readText(bytes: Uint8Array, reader: ByteReader): string {
+  const from = reader.offset;
+  const end = bytes.indexOf(0, from);
+  if (end < 0) throw new DecodeError("truncated", from, "a string has no terminating NUL byte");
+  const text = reader.bytes(end - from);
+  reader.u8();
+  try {
+    return strictUtf8.decode(text);
+  } catch {
+    throw new DecodeError("bad-value", from, "a string is not valid UTF-8");
+  }
+}
+
+/** An error ends a transfer whether or not its text is well formed: clients leave the zero byte out. */
+function readMessage(reader: ByteReader): string {
+  const rest = reader.bytes(reader.remaining);
+  const end = rest.indexOf(0);
+  return lenientUtf8.decode(end < 0 ? rest : rest.subarray(0, end));
+}
+
+/** One datagram. Texts must be free of zero bytes. */
+export function encode(packet: TftpPacket): Uint8Array {
+  const writer = new ByteWriter(packet.kind === "data" ? packet.data.length + 4 : 64);
+  writer.u16(opcodes[packet.kind]);
+  switch (packet.kind) {
+    case "rrq":
+    case "wrq":
+      writeText(writer, packet.path);
+      writeText(writer, packet.mode);
+      writeOptions(writer, packet.options);
+      break;
+    case "data":
+      writer.u16(packet.block).bytes(packet.data);
+      break;
+    case "ack":
+      writer.u16(packet.block);
+      break;
+    case "error":
+      writer.u16(packet.code);
+      writeText(writer, packet.message);
+      break;
+    case "oack":
+      writeOptions(writer, packet.options);
+      break;
+    default:
+      assertNever(packet);
+  }
+  return writer.finish();
+}
+
+function writeOptions(writer: ByteWriter, options: readonly TftpOption[]): void {
+  for (const option of options) {
+    writeText(writer, option.name);
+    writeText(writer, option.value);
+  }
+}
+
+function writeText(writer: ByteWriter, text: string): void {
+  if (text.includes("\0")) throw new RangeError("a TFTP string must not contain a NUL byte");
+  writer.bytes(encoder.encode(text)).u8(0);
+}

@@ -1,0 +1,39 @@
+import { formatRoundedDuration } from "../../../common/time.ts";
+import type { BootEvent } from "../../state/model/boot-event.ts";
+import type { WhyResponse } from "../../state/model/responses/boots.ts";
+
+type Refusal = BootEvent & { kind: "refused"; address: string };
+
+const maxFindings = 5;
+
+/** Returns true if a request was refused because its sender may not act as the node. Such an event is not a step of the node's boot. */
+export function isAccessRefusal(event: BootEvent): event is Refusal {
+  return event.kind === "refused" && event.address !== undefined;
+}
+
+/** Adds the latest refused requests among `events` to a diagnosis. */
+export function withAccessFindings(
+  why: WhyResponse,
+  events: readonly BootEvent[],
+  nowMs: number,
+): WhyResponse {
+  // identity-findings.ts explains the refusals that concern a TPM.
+  const refusals = events
+    .filter(isAccessRefusal)
+    .filter(({ step }) => step !== "tpm")
+    .toReversed();
+  const latest = [...Map.groupBy(refusals, ({ message }) => message).values()]
+    .flatMap((same) => same.slice(0, 1))
+    .slice(0, maxFindings);
+  const [last] = latest;
+  if (last === undefined) return why;
+  const findings = latest.map(
+    ({ atMs, message }) =>
+      `the head refused a request ${formatRoundedDuration(Math.max(0, nowMs - atMs))} ago: ${message}`,
+  );
+  const advice =
+    why.phase === "up"
+      ? `unless ${why.subject} was just reset, find out which machine or user sent the request from ${last.address}`
+      : `if ${last.address} is ${why.subject}, correct its address in the inventory or on the DHCP server; if it is a NAT gateway, add it to boot.natAddresses`;
+  return { ...why, findings: [...why.findings, ...findings], tryNext: [...why.tryNext, advice] };
+}

@@ -1,0 +1,95 @@
+import { createHash } from "node:crypto";
+import type { ArrayReport, StorageRefusal, StorageReport } from "../../../common/contract.ts";
+import type { Clock } from "../../base/lib/clock.ts";
+import { messageOf } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { storageChanges } from "./storage-changes.ts";
+
+export type StorageWatchDeps = {
+  store: {
+    saveReport: (nodeId: number, report: StorageReport) => Promise<void>;
+    reportOf: (nodeId: number) => Promise<StorageReport | undefined>;
+    reports: () => Promise<Map<number, StorageReport>>;
+  };
+  record: RecordEvent;
+  subjectOf: (node: ClusterNode) => Subject | undefined;
+  clock: Clock;
+  log: Log;
+};
+
+/** The part of a node's storage report that is kept in memory. The rest is only needed for display and stays in the database. */
+export type StorageState = {
+  arrays: readonly ArrayReport[];
+  refusals: readonly StorageRefusal[];
+  unmounted: readonly string[];
+  root: StorageReport["root"];
+  /** Hash of the report without its arrays and its root file. */
+  digest: string;
+};
+
+/** Tracks the storage state of all nodes and records changes as events. */
+export class StorageWatch {
+  readonly #deps: StorageWatchDeps;
+  readonly #states = new Map<number, StorageState>();
+
+  constructor(deps: StorageWatchDeps) {
+    this.#deps = deps;
+  }
+
+  async load(): Promise<void> {
+    for (const [nodeId, report] of await this.#deps.store.reports())
+      this.#states.set(nodeId, summarize(report));
+  }
+
+  /** Processes a node's storage report. */
+  heard(node: ClusterNode, report: StorageReport): void {
+    const { store, record, subjectOf, clock, log } = this.#deps;
+    const before = this.#states.get(node.id);
+    const after = summarize(report);
+    this.#states.set(node.id, after);
+    const subject = subjectOf(node);
+    if (subject !== undefined) {
+      const atMs = clock.nowMs();
+      for (const change of storageChanges(before, after))
+        record({ kind: "storage", ...subject, atMs, ...change });
+    }
+    // Skip the database write if only the progress percentage of a RAID array or a download has changed.
+    if (before !== undefined && JSON.stringify(settled(before)) === JSON.stringify(settled(after))) return;
+    store.saveReport(node.id, report).catch((error: unknown) => {
+      log.error({ node: node.name, error: messageOf(error) }, "cannot save the node's storage report");
+      this.#states.delete(node.id); // This makes the next report retry the write.
+    });
+  }
+
+  stateOf(nodeId: number): StorageState | undefined {
+    return this.#states.get(nodeId);
+  }
+
+  /** Returns the node's latest complete report. */
+  async reportOf(nodeId: number): Promise<StorageReport | undefined> {
+    const state = this.#states.get(nodeId);
+    if (state === undefined) return undefined;
+    const report = await this.#deps.store.reportOf(nodeId);
+    return report && { ...report, arrays: state.arrays, ...(state.root && { root: state.root }) };
+  }
+}
+
+function summarize({ arrays, root, ...rest }: StorageReport): StorageState {
+  return {
+    arrays,
+    root,
+    refusals: rest.refusals,
+    unmounted: rest.filesystems.flatMap(({ target, mounted }) => (mounted ? [] : [target])),
+    digest: createHash("sha256").update(JSON.stringify(rest)).digest("base64"),
+  };
+}
+
+function settled({ arrays, root, ...rest }: StorageState): object {
+  return {
+    ...rest,
+    arrays: arrays.map((array) => ({ ...array, percent: 0 })),
+    root: root && { ...root, next: { ...root.next, percent: 0 } },
+  };
+}

@@ -1,0 +1,80 @@
+import { type ArrayReport, type NodeProblem, problemLimits } from "../../../common/contract.ts";
+import { escapeControls } from "../../../common/escape-controls.ts";
+import { builtInChecks, type HealthChecks, isEnabled, isOneOf } from "../../../common/health-checks.ts";
+import { shorten } from "../../../common/shorten.ts";
+import { checkBehind, type FailedCheck } from "../../state/model/health.ts";
+import { crashCheck } from "../../state/model/recovery.ts";
+import { arrayText } from "../../state/model/storage-word.ts";
+
+/** What the head knows about a node. */
+export type Evidence = {
+  checks: HealthChecks | undefined;
+  /** The problems that the node reports, and those that the head has found. */
+  problems: readonly NodeProblem[];
+  arrays: readonly ArrayReport[];
+  /** The configured local file systems that are not mounted. */
+  unmounted: readonly string[];
+  isRequiredMount: (target: string) => boolean;
+  /** Returns true for a check without a result since the node or the head started. Its earlier failure still counts. */
+  isPending: (check: string) => boolean;
+};
+
+/** An array that is being rebuilt is on its way back, and that can take many hours. */
+const failingArrayStates: ReadonlySet<ArrayReport["state"]> = new Set(["degraded", "failed", "absent"]);
+
+/**
+ * The times for which a failure must last before its node is drained. Each is longer than the agent's interval for that check. So a
+ * single bad result drains no node, and all nodes report a common failure before the first one is drained.
+ */
+export const confirmMs = { usual: 8000, diskSpace: 20_000, fileServer: 75_000 } as const;
+
+const notMounted = "is not mounted";
+
+/** Returns the time for which a failure must last. Missing hardware and crashes drain at once, so that such a node gets no job at all. */
+export function confirmationMs({ check, message }: FailedCheck): number {
+  if (isOneOf(["memory", "cpus", "gpus", crashCheck], check)) return 0;
+  if (check === "disk-space") return confirmMs.diskSpace;
+  return check === "mounts" && !message.includes(notMounted) ? confirmMs.fileServer : confirmMs.usual;
+}
+
+/** Returns the checks that a node fails, by name. A failure that continues keeps its start. */
+export function failedChecks(
+  evidence: Evidence,
+  before: readonly FailedCheck[],
+  nowMs: number,
+): FailedCheck[] {
+  const found = Map.groupBy(symptomsOf(evidence), ([check]) => check);
+  const current = [...found].map(([check, symptoms]): FailedCheck => {
+    const text = [...new Set(symptoms.map(([, message]) => message))].join(", ");
+    const sinceMs = before.find((each) => each.check === check)?.sinceMs ?? nowMs;
+    return { check, message: shorten(escapeControls(text), problemLimits.message), sinceMs };
+  });
+  const undecided = before.filter(({ check }) => !found.has(check) && evidence.isPending(check));
+  return [...current, ...undecided]
+    .filter(({ check }) => check === crashCheck || isEnabled(evidence.checks, check))
+    .toSorted((one, other) => one.check.localeCompare(other.check, "en"));
+}
+
+type Symptom = readonly [check: string, message: string];
+
+function symptomsOf({ problems, arrays, unmounted, isRequiredMount }: Evidence): Symptom[] {
+  /** Returns undefined for a problem that does not fail its check. */
+  const textOf = ({ kind, subject, message }: NodeProblem): string | undefined => {
+    if (kind === "gpu" || (kind === "check" && isOneOf(builtInChecks, subject))) return undefined;
+    if (kind === "disk-space") return `${subject} is ${message}`;
+    if (kind !== "mount" && kind !== "nfs") return message;
+    if (!isRequiredMount(subject)) return undefined;
+    return `${subject} ${kind === "mount" ? notMounted : "cannot be accessed"}`;
+  };
+  const ofProblem = (problem: NodeProblem): Symptom[] => {
+    const [check, text] = [checkBehind(problem), textOf(problem)];
+    return check === undefined || text === undefined ? [] : [[check, text]];
+  };
+  return [
+    ...problems.flatMap(ofProblem),
+    ...unmounted.map((target): Symptom => ["mounts", `${target} ${notMounted}`]),
+    ...arrays
+      .filter(({ state }) => failingArrayStates.has(state))
+      .map(({ percent: _percent, ...array }): Symptom => ["arrays", arrayText(array)]),
+  ];
+}

@@ -1,0 +1,82 @@
+import type { Hardware, NodeProblem } from "../../../common/contract.ts";
+import { computeDrivers, gpuName, type GpuReport, usableGpus } from "../../../common/gpus.ts";
+import { type HealthChecks, isEnabled, limitOf } from "../../../common/health-checks.ts";
+import { formatBytes } from "../../../common/sizes.ts";
+import type { HardwareRecord, HardwareSummary } from "../../state/model/health.ts";
+
+/** The reported memory differs between kernels by their own size, which is more than the default limit on a small machine. */
+const kernelSizeBytes = 64 * 2 ** 20;
+
+/** The USB link to a BMC and the virtual functions of a NIC come and go, and have no cable. */
+const virtualDrivers = /^(?:cdc_(?:ether|eem|ncm)|rndis_host|.*vf)$/;
+
+export function summarize(hardware: Hardware): HardwareSummary {
+  const { memoryBytes, cpu, gpus = [], nics, infinibandLinks = [] } = hardware;
+  const linked = nics.filter(({ linkUp, driver }) => linkUp && !virtualDrivers.test(driver));
+  return {
+    memoryBytes,
+    cpus: cpu.threads,
+    gpus,
+    links: [...linked.map(({ name }) => name), ...infinibandLinks],
+  };
+}
+
+/**
+ * Returns the hardware to expect from now on. Each figure follows the reports upward, and downward only while its check is disabled.
+ * A new link counts only while `isBooting`, so that a cable that is plugged in for a while is not missed later.
+ */
+export function nextExpected(
+  { expected, reported }: HardwareRecord,
+  checks: HealthChecks | undefined,
+  isBooting: boolean,
+): HardwareSummary {
+  const choose = (check: string, isGood: boolean): HardwareSummary =>
+    isGood || !isEnabled(checks, check) ? reported : expected;
+  return {
+    memoryBytes: choose("memory", reported.memoryBytes > expected.memoryBytes).memoryBytes,
+    cpus: choose("cpus", reported.cpus > expected.cpus).cpus,
+    gpus: choose("gpus", usableGpus(reported.gpus).length >= usableGpus(expected.gpus).length).gpus,
+    links: choose("links", isBooting && reported.links.length >= expected.links.length).links,
+  };
+}
+
+/** Returns a problem for each kind of hardware of which the node has less than expected. Its subject is the name of the check. */
+export function hardwareProblems(
+  { expected, reported }: HardwareRecord,
+  checks: HealthChecks | undefined,
+): NodeProblem[] {
+  const toleratedBytes = Math.max(kernelSizeBytes, (expected.memoryBytes * limitOf(checks, "memory")) / 100);
+  const addresses = ({ gpus }: HardwareSummary): string[] => usableGpus(gpus).map((gpu) => gpu.pciAddress);
+  const messages = {
+    memory:
+      expected.memoryBytes - reported.memoryBytes > toleratedBytes &&
+      `${formatBytes(reported.memoryBytes)} instead of ${formatBytes(expected.memoryBytes)}`,
+    cpus: reported.cpus < expected.cpus && `${reported.cpus} instead of ${expected.cpus}`,
+    gpus: fewer(addresses(reported), addresses(expected), "missing or unusable:"),
+    links: fewer(reported.links, expected.links, "no link on"),
+  };
+  return Object.entries(messages).flatMap(([subject, message]) =>
+    message !== false && isEnabled(checks, subject) ? [{ kind: "hardware", subject, message }] : [],
+  );
+}
+
+/** Only the numbers are compared, because names and addresses change with settings and firmware. */
+function fewer(found: readonly string[], expected: readonly string[], label: string): string | false {
+  if (found.length >= expected.length) return false;
+  const missing = expected.filter((name) => !found.includes(name));
+  return `${found.length} instead of ${expected.length}, ${label} ${missing.join(", ")}`;
+}
+
+/** Returns a problem for each GPU that jobs cannot use. A GPU that is set aside for virtual machines has none. */
+export function gpuProblems(gpus: readonly GpuReport[]): NodeProblem[] {
+  return gpus
+    .filter(({ deviceFile, driver }) => deviceFile === undefined && driver !== "vfio-pci")
+    .map((gpu) => ({ kind: "gpu", subject: gpu.pciAddress, message: `${gpuName(gpu)} ${gpuDefect(gpu)}` }));
+}
+
+function gpuDefect({ vendor, driver }: GpuReport): string {
+  const needed = computeDrivers[vendor];
+  if (driver === undefined) return `has no driver; it needs the kernel module ${needed}`;
+  if (driver !== needed) return `has the driver ${driver}, but jobs need ${needed}`;
+  return "has no device file or does not respond";
+}

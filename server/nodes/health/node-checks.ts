@@ -1,0 +1,257 @@
+import { isDeepStrictEqual } from "node:util";
+import {
+  type ArrayReport,
+  type NodeProblem,
+  type NodeReport,
+  problemLimits,
+} from "../../../common/contract.ts";
+import { type UsableGpu, usableGpus } from "../../../common/gpus.ts";
+import {
+  builtInChecks,
+  hardwareChecks,
+  type HealthChecks,
+  isEnabled,
+  isOneOf,
+  limitOf,
+  settingsOfCheck,
+} from "../../../common/health-checks.ts";
+import { shorten } from "../../../common/shorten.ts";
+import { type Clock, type ClockStep, onClockStep } from "../../base/lib/clock.ts";
+import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { FailedCheck, HardwareRecord } from "../../state/model/health.ts";
+import type { JobRules } from "../../state/model/job-rules.ts";
+import { type HeadExport, isRequiredMount } from "../../state/model/mounts.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { crashCheck } from "../../state/model/recovery.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import { Clocks } from "./clocks.ts";
+import { failedChecks } from "./failures.ts";
+import { gpuProblems, hardwareProblems, nextExpected, summarize } from "./hardware.ts";
+
+export type NodeChecksDeps = {
+  directory: Directory;
+  config: { health: { drain: boolean }; exports: readonly HeadExport[] };
+  store: {
+    all: () => Promise<Map<number, HardwareRecord>>;
+    saveAll: (records: readonly (readonly [number, HardwareRecord | undefined])[]) => Promise<void>;
+  };
+  /** Returns the latest report of a node's current boot, if the head has one. */
+  reportOf: (node: ClusterNode) => NodeReport | undefined;
+  storageOf: (nodeId: number) => { arrays: readonly ArrayReport[]; unmounted: readonly string[] } | undefined;
+  rulesOf: (nodeId: number) => JobRules;
+  /** Returns the message of the check `crashes`, if the node fails it. */
+  crashProblemOf: (node: ClusterNode) => string | undefined;
+  onUnsaved: (error: unknown) => void;
+  clock: Clock;
+};
+
+/** Links that come up within this time after the start of the kernel belong to the boot. */
+const bootSeconds = 600;
+
+/** Evaluates the health checks of each node. It runs when a node reports a change, and never polls. `HealthDrains` acts on the results. */
+export class NodeChecks {
+  readonly #deps: NodeChecksDeps;
+  #records = new Map<number, HardwareRecord>();
+  // These two have entries only for nodes in trouble.
+  readonly #failures = new Map<number, readonly FailedCheck[]>();
+  readonly #problems = new Map<number, readonly NodeProblem[]>();
+  /** The nodes of which `retain` has discarded failures since their last evaluation. */
+  readonly #incomplete = new Set<number>();
+  readonly #clocks = new Clocks();
+  readonly #writer: DelayedWriter<number>;
+  #gpuRevision = 0;
+
+  constructor(deps: NodeChecksDeps) {
+    this.#deps = deps;
+    this.#writer = new DelayedWriter({
+      delayMs: 1000,
+      write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#records.get(id)])),
+      onFailure: deps.onUnsaved,
+    });
+    onClockStep(({ move }) => this.#moveTimes(move));
+  }
+
+  /** Loads the records. The job rules must have been loaded, because a node stays drained until it has reported again. */
+  async load(): Promise<void> {
+    const { store, directory, rulesOf } = this.#deps;
+    this.#records = await store.all();
+    for (const { id } of directory.nodes()) {
+      const { unhealthy } = rulesOf(id);
+      if (unhealthy !== undefined) this.#failures.set(id, unhealthy);
+      const clock = unhealthy?.find(({ check }) => check === "clock");
+      if (clock !== undefined) this.#clocks.restore(id, clock.message);
+    }
+    const nowMs = this.#deps.clock.nowMs();
+    this.#moveTimes((atMs) => Math.min(atMs, nowMs));
+  }
+
+  #moveTimes(move: ClockStep["move"]): void {
+    for (const [id, failures] of this.#failures)
+      this.#failures.set(
+        id,
+        failures.map((failure) => ({ ...failure, sinceMs: move(failure.sinceMs) })),
+      );
+  }
+
+  stop(): Promise<void> {
+    return this.#writer.stop();
+  }
+
+  /** The failed checks by node ID, without the nodes that have none. */
+  get failures(): ReadonlyMap<number, readonly FailedCheck[]> {
+    return this.#failures;
+  }
+
+  /** Returns the problems that the head has found and that the node does not report itself. */
+  problemsOf = (nodeId: number): readonly NodeProblem[] | undefined => this.#problems.get(nodeId);
+
+  hardwareOf(nodeId: number): HardwareRecord | undefined {
+    return this.#records.get(nodeId);
+  }
+
+  /** Returns the GPUs that a node should have. One that has disappeared stays in the list until `accept`. */
+  expectedGpus = (nodeId: number): UsableGpu[] => usableGpus(this.#records.get(nodeId)?.expected.gpus);
+
+  /** Increases whenever `expectedGpus` changes for a node. */
+  gpuRevision = (): number => this.#gpuRevision;
+
+  /** Evaluates a report that the tracker has recorded. Returns the new failures. */
+  reported(node: ClusterNode, { hardware, uptimeSeconds }: NodeReport): FailedCheck[] {
+    if (hardware !== undefined) {
+      const reported = summarize(hardware);
+      const expected = this.#records.get(node.id)?.expected ?? reported;
+      const isBooting = uptimeSeconds <= bootSeconds;
+      this.#record(node, {
+        expected: nextExpected({ expected, reported }, this.#checksOf(node), isBooting),
+        reported,
+      });
+    }
+    const before = new Set(this.#failures.get(node.id)?.map(({ check }) => check));
+    this.evaluate(node);
+    return (this.#failures.get(node.id) ?? []).filter(({ check }) => !before.has(check));
+  }
+
+  /** Processes a heartbeat. `clockMs` is the node's time, if its agent sends it. */
+  heard(node: ClusterNode, clockMs: number | undefined): void {
+    const hasChanged =
+      clockMs !== undefined &&
+      this.#clocks.observe(
+        node.id,
+        clockMs - this.#deps.clock.nowMs(),
+        limitOf(this.#checksOf(node), "clock"),
+      );
+    // A node that was lost returns without a report.
+    if (hasChanged || this.#incomplete.has(node.id)) this.evaluate(node);
+  }
+
+  /** Returns what `accept` would accept for a node. */
+  changesOf(node: ClusterNode): NodeProblem[] {
+    const record = this.#records.get(node.id);
+    return record === undefined ? [] : hardwareProblems(record, this.#checksOf(node));
+  }
+
+  /** Expects the hardware that the nodes reported last. Resolves when that is on disk. */
+  async accept(nodes: readonly ClusterNode[]): Promise<void> {
+    const accepted = new Map(nodes.map(({ id }) => [id, this.#records.get(id)?.reported]));
+    await this.#writer.flush();
+    await this.#deps.store.saveAll(
+      [...accepted].map(([id, reported]) => [id, reported && { expected: reported, reported }]),
+    );
+    for (const node of nodes) {
+      // A report may have arrived during the write.
+      const [expected, record] = [accepted.get(node.id), this.#records.get(node.id)];
+      if (expected !== undefined && record !== undefined) this.#record(node, { ...record, expected });
+      this.evaluate(node);
+    }
+  }
+
+  /** Returns true if a failure of the check takes the node out of service. */
+  drains(node: ClusterNode, check: string): boolean {
+    const byDefault = this.#deps.config.health.drain || !isOneOf(builtInChecks, check);
+    return settingsOfCheck(this.#checksOf(node), check).drain ?? byDefault;
+  }
+
+  /** Returns true if the node could fail the check and be drained for it. */
+  isSubjectTo(node: ClusterNode, check: string): boolean {
+    if (check === crashCheck) return true;
+    if (!isEnabled(this.#checksOf(node), check) || !this.drains(node, check)) return false;
+    if (check === "gpus") return this.expectedGpus(node.id).length > 0;
+    return check !== "arrays" || (this.#deps.storageOf(node.id)?.arrays.length ?? 0) > 0;
+  }
+
+  /** Evaluates all checks of a node again, for example after its settings have changed. */
+  evaluate(node: ClusterNode): void {
+    const { directory, config, reportOf, storageOf, clock } = this.#deps;
+    const settings = effectiveSettings(node, directory);
+    const checks = settings.healthChecks;
+    const record = this.#records.get(node.id);
+    if (record !== undefined && checks !== undefined)
+      this.#record(node, { ...record, expected: nextExpected(record, checks, false) });
+    const found = this.#findProblems(node, checks);
+    const report = reportOf(node);
+    const storage = report && storageOf(node.id);
+    const failures = failedChecks(
+      {
+        checks,
+        // Only the head compares the hardware.
+        problems: [...found, ...(report?.problems ?? []).filter(({ kind }) => kind !== "hardware")],
+        // A node stops reporting its storage when the settings for it are removed, so the last report can be out of date.
+        arrays: (storage?.arrays ?? []).filter(({ name }) => Object.hasOwn(settings.arrays ?? {}, name)),
+        unmounted: (storage?.unmounted ?? []).filter((target) =>
+          Object.hasOwn(settings.filesystems ?? {}, target),
+        ),
+        isRequiredMount: (target) => isRequiredMount(target, settings, config.exports),
+        isPending: (check) =>
+          check !== crashCheck &&
+          !isOneOf(hardwareChecks, check) &&
+          (report === undefined || report.pendingChecks?.includes(check) === true),
+      },
+      this.#failures.get(node.id) ?? [],
+      clock.nowMs(),
+    );
+    setUnlessEmpty(this.#problems, node.id, found);
+    setUnlessEmpty(this.#failures, node.id, failures);
+    this.#incomplete.delete(node.id);
+  }
+
+  /** Discards some failures of a node. If the node reports one of them again, it counts as new. */
+  retain(nodeId: number, isKept: (check: string) => boolean): void {
+    const kept = (this.#failures.get(nodeId) ?? []).filter(({ check }) => isKept(check));
+    setUnlessEmpty(this.#failures, nodeId, kept);
+    this.#incomplete.add(nodeId);
+  }
+
+  /** Forgets a node that was removed from the inventory. */
+  forget(nodeId: number): void {
+    for (const map of [this.#records, this.#failures, this.#problems, this.#incomplete]) map.delete(nodeId);
+  }
+
+  #findProblems(node: ClusterNode, checks: HealthChecks | undefined): NodeProblem[] {
+    const gpus = isEnabled(checks, "gpus") ? this.#records.get(node.id)?.reported.gpus : undefined;
+    const clock = isEnabled(checks, "clock") ? this.#clocks.problemOf(node.id) : undefined;
+    const crashes = this.#deps.crashProblemOf(node);
+    return [
+      ...this.changesOf(node),
+      ...(crashes === undefined ? [] : [{ kind: "check", subject: crashCheck, message: crashes }]),
+      ...(clock === undefined ? [] : [{ kind: "clock", subject: "offset", message: clock }]),
+      ...gpuProblems(gpus ?? []),
+    ].map((problem) => ({ ...problem, message: shorten(problem.message, problemLimits.message) }));
+  }
+
+  #checksOf(node: ClusterNode): HealthChecks | undefined {
+    return effectiveSettings(node, this.#deps.directory).healthChecks;
+  }
+
+  #record({ id }: ClusterNode, record: HardwareRecord): void {
+    if (isDeepStrictEqual(record, this.#records.get(id))) return;
+    if (!isDeepStrictEqual(usableGpus(record.expected.gpus), this.expectedGpus(id))) this.#gpuRevision += 1;
+    this.#records.set(id, record);
+    this.#writer.changed(id);
+  }
+}
+
+function setUnlessEmpty<T>(map: Map<number, readonly T[]>, key: number, items: readonly T[]): void {
+  if (items.length === 0) map.delete(key);
+  else map.set(key, items);
+}

@@ -1,0 +1,151 @@
+import { AppError } from "../../base/lib/errors.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import { currentTag, isImageName } from "../../state/model/image-reference.ts";
+import { imageDefinitions } from "../../paths.ts";
+import { buildImage, type BuildResult, builtVersion, versionWithDigest } from "./build.ts";
+import { parseContainerReference } from "./edit/container-reference.ts";
+import { prepareArchitecture, withNodeFor } from "./cross-build.ts";
+import { checkBase, derivationDigest, deriveImage } from "./edit/derive.ts";
+import { isDerivedDefinition, readDerivedDefinition } from "./edit/derived-definition.ts";
+import { findDefinition } from "./find-definition.ts";
+import {
+  buildFromContainer,
+  type ContainerBuild,
+  containerBuildDigest,
+  type ContainerOptions,
+} from "./edit/from-container.ts";
+import type { Warn } from "./definition.ts";
+import { type BuildRequest, type Recipe, resolveRecipe } from "./recipe.ts";
+import { createImageCatalog, findUnreadable, manifestOf } from "./versions.ts";
+
+export type RequestOptions = ContainerOptions & {
+  /** Directory of the site's own definitions. */
+  siteDirectory: string;
+};
+
+type PlanOptions = Pick<RequestOptions, "store" | "siteDirectory" | "tag" | "architecture" | "nodeBinary">;
+
+/** Builds and tags an image. A base image that is defined but has never been built is built first. */
+export async function buildRequested(request: BuildRequest, options: RequestOptions): Promise<BuildResult> {
+  const recipe = resolveRecipe(request, options);
+  return await buildRecipe(recipe, await prepareArchitecture(options), []);
+}
+
+/** Validates a request. Returns the existing version with identical inputs, or undefined if a build is needed. */
+export async function findRequested(
+  request: BuildRequest,
+  options: PlanOptions & { force?: boolean; onNote?: Warn },
+): Promise<ImageVersion | undefined> {
+  const recipe = resolveRecipe(request, options);
+  return options.force === true ? undefined : await findBuilt(recipe, withNodeFor(options), []);
+}
+
+/** `dependents` are the images that wait for this one. */
+async function buildRecipe(
+  recipe: Recipe,
+  options: RequestOptions,
+  dependents: readonly string[],
+): Promise<BuildResult> {
+  const { name, bootstrap = "", derived, additions } = recipe;
+  const container = containerBuildOf(recipe, options);
+  if (container !== undefined) return await buildFromContainer(container, options);
+  if (derived === undefined) return await buildImage({ ...options, definitionDirectory: bootstrap });
+  let base: ImageVersion;
+  let from = 0;
+  const baseOptions: RequestOptions = {
+    ...options,
+    onProgress: ({ phase, percent }) => {
+      from = 60;
+      options.onProgress({ phase: `base image: ${phase}`, percent: Math.floor((percent * from) / 100) });
+    },
+  };
+  if (recipe.bootstrap === undefined) {
+    const found = findBase(name, derived.from, options, dependents);
+    const first = { ...baseOptions, force: false, tag: currentTag };
+    base = "root" in found ? found : (await buildRecipe(found, first, [...dependents, name])).version;
+  } else {
+    base = (await buildRecipe({ name, bootstrap }, { ...baseOptions, tag: undefined }, dependents)).version;
+  }
+  return await deriveImage(
+    { name, base, definition: derived, additions },
+    {
+      ...options,
+      onProgress: ({ phase, percent }) =>
+        options.onProgress({ phase, percent: Math.floor(from + (percent * (100 - from)) / 100) }),
+    },
+  );
+}
+
+async function findBuilt(
+  recipe: Recipe,
+  options: PlanOptions,
+  dependents: readonly string[],
+): Promise<ImageVersion | undefined> {
+  const { name, bootstrap, derived, additions } = recipe;
+  const container = containerBuildOf(recipe, options);
+  if (container !== undefined)
+    return versionWithDigest(options.store, name, await containerBuildDigest(container, options));
+  if (derived === undefined) return await builtVersion({ ...options, definitionDirectory: bootstrap ?? "" });
+  const found =
+    bootstrap === undefined ? findBase(name, derived.from, options, dependents) : { name, bootstrap };
+  const base = "root" in found ? found : await findBuilt(found, options, [...dependents, name]);
+  if (base === undefined) return undefined;
+  const derivation = { name, base, definition: derived, additions };
+  checkBase(derivation);
+  return versionWithDigest(options.store, name, derivationDigest(derivation));
+}
+
+/** Returns the build that a recipe consists of, if that starts from a container image. */
+function containerBuildOf(
+  { name, bootstrap, derived, additions }: Recipe,
+  { architecture }: PlanOptions,
+): ContainerBuild | undefined {
+  const definition =
+    derived ??
+    (bootstrap !== undefined && isDerivedDefinition(bootstrap)
+      ? readDerivedDefinition(bootstrap, name, architecture)
+      : undefined);
+  const container = parseContainerReference(definition?.from ?? "");
+  return definition === undefined || container === undefined
+    ? undefined
+    : { name, container, definition, additions };
+}
+
+/** Returns the version that `from` selects or, if that image has no current version yet, the recipe for one. */
+function findBase(
+  name: string,
+  from: string,
+  options: PlanOptions,
+  dependents: readonly string[],
+): ImageVersion | Recipe {
+  const { store, siteDirectory, architecture } = options;
+  const catalog = createImageCatalog(store);
+  const base = catalog.find(from, architecture);
+  if (base !== undefined) return base;
+  const unreadable = findUnreadable(catalog, from);
+  if (unreadable !== undefined)
+    throw new AppError("environment", unreadable.message, { hint: unreadable.hint });
+  if (dependents.includes(from)) {
+    throw new AppError(
+      "invalid",
+      `images are built from each other: ${[...dependents, name, from].join(" from ")}`,
+    );
+  }
+  const other = catalog.find(from);
+  const isDefined = (): boolean =>
+    [siteDirectory, imageDefinitions].some((each) => findDefinition(each, from) !== undefined) ||
+    (other !== undefined && manifestOf(other)?.additions?.from !== undefined);
+  if (isImageName(from) && isDefined()) return resolveRecipe({ name: from }, { ...options, tag: currentTag });
+  if (other !== undefined) {
+    throw new AppError(
+      "invalid",
+      `the base image ${from} is built for ${other.architecture}, not ${architecture}`,
+      {
+        hint: `--architecture ${other.architecture}, or first build or import the base with --architecture ${architecture}`,
+      },
+    );
+  }
+  throw new AppError("not-found", `the base image ${from} of ${name} was not found in ${store}`, {
+    hint: "provision list-images",
+  });
+}

@@ -1,0 +1,103 @@
+import { createHash } from "node:crypto";
+import { chmodSync } from "node:fs";
+import path from "node:path";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { ImageVersion } from "../../../state/model/image.ts";
+import { type BuildOptions, type BuildResult, buildVersion } from "../build.ts";
+import { checkDrivers, checkPackageManager } from "./check-base.ts";
+import { systemdInit } from "../definition.ts";
+import type { DerivedDefinition } from "./derived-definition.ts";
+import { editTree } from "./edit-tree.ts";
+import { changesOnly, finishVersion } from "../finish.ts";
+import { resolveInside } from "../foreign-tree.ts";
+import { describeFiles } from "../inputs.ts";
+import { type Manifest, versionFiles } from "../manifest.ts";
+import { manifestOf } from "../versions.ts";
+import { copyRoot } from "../workspace.ts";
+
+/** An image version to build on top of `base`. */
+export type Derivation = {
+  name: string;
+  base: ImageVersion;
+  definition: DerivedDefinition;
+  /** Recorded in the manifest. `definition` already includes them. */
+  additions: Manifest["additions"];
+};
+
+type DeriveOptions = Omit<BuildOptions, "definitionDirectory" | "nodeBinary" | "architecture" | "isolated">;
+
+/** Increases when the same inputs produce a different image than before. */
+const builderVersion = 1;
+
+/** Builds a version from a copy of its base and tags it. If a version with identical inputs exists, tags that version instead. */
+export async function deriveImage(derivation: Derivation, options: DeriveOptions): Promise<BuildResult> {
+  const { name, base, definition, additions } = derivation;
+  checkBase(derivation);
+  const inputsDigest = derivationDigest(derivation);
+  const onProgress = changesOnly(options.onProgress);
+  return await buildVersion(name, inputsDigest, options, async (workspace) => {
+    const manifest = manifestOf(base);
+    if (manifest === undefined)
+      throw new AppError("not-found", `the base image ${referenceOf(base)} has been removed`);
+    // Until the build ends, the tree contains the keys that packages generate.
+    chmodSync(workspace, 0o700);
+    onProgress({ phase: `copying ${referenceOf(base)}`, percent: 0 });
+    await copyRoot(base, path.join(workspace, versionFiles.root), options.signal);
+    await editTree(
+      workspace,
+      { mode: "derive", name, definition, baseName: base.name },
+      { ...options, onProgress },
+    );
+    if (derivationDigest(derivation) !== inputsDigest) {
+      throw new AppError("conflict", `${definition.directory} changed during the build`, {
+        hint: "run the build again",
+      });
+    }
+    const built = await finishVersion(
+      workspace,
+      {
+        name,
+        architecture: base.architecture,
+        suite: manifest.suite,
+        source: `from ${referenceOf(base)}`,
+        ...(additions === undefined ? {} : { additions }),
+        kernelArguments: [...base.kernelArguments, ...definition.kernelArguments],
+        inputsDigest,
+        node: manifest.node,
+      },
+      {
+        ...options,
+        onProgress,
+        init: resolveInside(base.root, systemdInit) === undefined ? "/sbin/init" : systemdInit,
+        // File times are kept, because Python compares them with those of its compiled files.
+        epochSeconds: Math.floor(Date.now() / 1000),
+      },
+    );
+    chmodSync(workspace, 0o755);
+    return built;
+  });
+}
+
+/** Returns the SHA-256 of everything that goes into a derived version, except the contents of remote repositories. */
+export function derivationDigest({ base, definition, additions }: Derivation): string {
+  const { directory, ...fields } = definition;
+  return createHash("sha256")
+    .update(JSON.stringify([builderVersion, referenceOf(base), base.builtAtMs, fields, additions]))
+    .update(directory === undefined ? "" : describeFiles(directory))
+    .digest("hex");
+}
+
+/** @throws AppError if the base image lacks a program that the definition needs */
+export function checkBase({ base, definition }: Derivation): void {
+  const tree = {
+    root: base.root,
+    reference: referenceOf(base),
+    ...(base.source === undefined ? { builtAs: base.name } : {}),
+  };
+  checkPackageManager(tree, definition);
+  checkDrivers(tree, definition);
+}
+
+function referenceOf({ name, version }: ImageVersion): string {
+  return `${name}@${version}`;
+}

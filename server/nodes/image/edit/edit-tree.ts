@@ -1,0 +1,87 @@
+import { createWriteStream, rmSync } from "node:fs";
+import path from "node:path";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { BuildOptions } from "../build.ts";
+import { sharedDefinition, writeDeriveInputs } from "./derive-inputs.ts";
+import type { DerivedDefinition } from "./derived-definition.ts";
+import { dkmsFailure, removeDkmsLogs } from "./dkms-failure.ts";
+import { derivedFailureHint, lastWords } from "../failure.ts";
+import { proxyVariables, runInside, sharedPlace } from "../inside.ts";
+import { versionFiles } from "../manifest.ts";
+import { packageManagerOf } from "../packages.ts";
+import { createEditProgressReader } from "../progress.ts";
+
+/** One run of images/edit.sh, which describes the modes. */
+export type Edit = {
+  mode: "derive" | "install" | "customize";
+  name: string;
+  definition: DerivedDefinition;
+  /** The image that a hint advises to rebuild if its kernel is too old. */
+  baseName: string;
+};
+
+/** Number of output lines that are kept for the error message. */
+const rememberedLines = 200;
+
+/** Runs images/edit.sh inside the workspace's tree, and writes its output to the image's build log. */
+export async function editTree(
+  workspace: string,
+  { mode, name, definition, baseName }: Edit,
+  options: Pick<BuildOptions, "store" | "environment" | "signal" | "onProgress" | "log">,
+): Promise<void> {
+  const { store, environment, signal, onProgress, log } = options;
+  const root = path.join(workspace, versionFiles.root);
+  const shared = path.join(workspace, ".shared");
+  writeDeriveInputs(shared, name, definition, packageManagerOf(root));
+  const logDirectory = path.join(store, name);
+  removeDkmsLogs(logDirectory);
+  const logFile = path.join(logDirectory, "build.log");
+  const output = createWriteStream(logFile, { flags: mode === "customize" ? "a" : "w" });
+  // On a full disk the log is lost, and the build reports the cause itself.
+  output.on("error", () => undefined);
+  const startedAtMs = Date.now();
+  const child = runInside(
+    {
+      root,
+      shared,
+      command: ["/bin/sh", `${sharedPlace}/edit.sh`, mode],
+      network: true,
+      terminal: false,
+      path: environment["PATH"],
+      environment: { ...proxyVariables(environment), HOME: "/root", PROVISION_DEFINITION: sharedDefinition },
+    },
+    {
+      all: true,
+      buffer: false,
+      stdin: "ignore",
+      detached: true,
+      cancelSignal: signal,
+      killSignal: "SIGKILL",
+    },
+  );
+  const readProgress = createEditProgressReader();
+  const lines: string[] = [];
+  for await (const line of child.iterable({ from: "all" })) {
+    output.write(`${line}\n`);
+    const progress = readProgress(line);
+    if (progress !== undefined) onProgress(progress);
+    // The build-initrd script in images of earlier releases prints these warnings.
+    if (/^W: (?:NIC driver|the DKMS module) /.test(line)) log.warn({}, line.slice("W: ".length));
+    // dnf 4 reports success even if a package's script has failed.
+    if (/^Error in \S+ scriptlet in rpm package /.test(line)) log.warn({}, `${line}; see ${logFile}`);
+    if (!line.startsWith("==> ") && lines.push(line) > rememberedLines) lines.shift();
+  }
+  const result = await child;
+  await new Promise((resolve) => output.end(resolve));
+  signal.throwIfAborted();
+  rmSync(shared, { recursive: true });
+  if (!result.failed) return;
+  const last = lastWords(lines);
+  const hint = derivedFailureHint(last, baseName);
+  throw (
+    dkmsFailure(root, logDirectory, startedAtMs) ??
+    new AppError("environment", [`failed to build ${name}:`, ...last.map((line) => `  ${line}`)].join("\n"), {
+      hint: `${hint === undefined ? "" : `${hint}; `}see the full output in ${logFile}`,
+    })
+  );
+}

@@ -1,0 +1,187 @@
+import { createHash } from "node:crypto";
+import { chmodSync, rmSync } from "node:fs";
+import path from "node:path";
+import { AppError } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import type { ImageArchitecture } from "../../state/model/image-architecture.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import { systemNotes } from "../../state/model/image-system.ts";
+import { adaptTree } from "./adapt/adapt.ts";
+import { removeMachineFiles } from "./adapt/machine-files.ts";
+import { kernelVersionOf } from "./build.ts";
+import { prepareArchitecture } from "./cross-build.ts";
+import { customizeScript, type ImageDefinition, readDefinition } from "./definition.ts";
+import { distributionOf } from "./distribution.ts";
+import { lastWords } from "./failure.ts";
+import { changesOnly, finishVersion, publishVersion, tagVersion } from "./finish.ts";
+import { Tree } from "./foreign-tree.ts";
+import { runInside, shareDefinition, sharedFiles, sharedPlace } from "./inside.ts";
+import { type Manifest, versionFiles } from "./manifest.ts";
+import { customizeEnvironment } from "./mmdebstrap.ts";
+import { inspectNodeBinary } from "./node-binary.ts";
+import type { BuildProgress } from "./progress.ts";
+import { checkTree } from "./adapt/tree-check.ts";
+import { parseSource, unpack } from "./unpack.ts";
+import { openWorkspace, removeWorkspace } from "./workspace.ts";
+
+export type ImportOptions = {
+  /** Of the image. */
+  name: string;
+  /** As the user wrote it: see parseSource. */
+  source: string;
+  tag: string;
+  /** The definition that supplies the kernel arguments and drivers. If it has `kernelOf`, its customize.sh prepares the tree. */
+  definitionDirectory: string;
+  store: string;
+  nodeBinary: string;
+  architecture: ImageArchitecture;
+  onProgress: (progress: BuildProgress) => void;
+  /** Receives a sentence for each change to the tree, or property of it, that an administrator would not expect. */
+  onNote?: (note: string) => void;
+  signal: AbortSignal;
+  log: Log;
+  environment: Readonly<Record<string, string | undefined>>;
+};
+
+/** How a tree comes into a workspace, and what of it is known then. */
+export type TreeSource = {
+  /** For the manifest. */
+  description: string;
+  /** What the new version keeps from the version that it is a copy of. */
+  inherited?: Partial<Pick<Manifest, "additions" | "kernelArguments">>;
+  /** If true, the definition's customize.sh has prepared the tree before. A second run would undo later changes. */
+  isCustomized?: boolean;
+  /** Makes `root`, in a workspace that only its owner may enter. Returns notes. */
+  bring: (workspace: string, root: string) => Promise<string[]>;
+};
+
+/** Imports a root file system as a new image version, adds what a node needs, and tags it. */
+export async function importImage(given: ImportOptions): Promise<ImageVersion> {
+  const options = await prepareArchitecture(given);
+  const { signal, onProgress, architecture } = options;
+  const source = parseSource(options.source);
+  return await adoptTree(options, {
+    description: options.source,
+    bring: async (workspace, root) => {
+      onProgress({ phase: "unpacking", percent: 1 });
+      const leftOut = await unpack({ source, workspace, root, architecture, signal });
+      // These notes come at once, because a file system that was left out can be why the import fails.
+      for (const note of leftOut) options.onNote?.(note);
+      return removeMachineFiles(new Tree(root), "source");
+    },
+  });
+}
+
+/** Creates an image version from any root file system. On failure the image store is unchanged. */
+export async function adoptTree(
+  options: Omit<ImportOptions, "source">,
+  source: TreeSource,
+): Promise<ImageVersion> {
+  const { signal, store, name } = options;
+  const onProgress = changesOnly(options.onProgress);
+  const definition = readDefinition(options.definitionDirectory);
+  const node = await inspectNodeBinary(options.nodeBinary, options.architecture);
+  const kernelOf = source.isCustomized === true ? undefined : kernelVersionOf(definition, options);
+  const workspace = await openWorkspace(store, name);
+  let version: ImageVersion;
+  try {
+    chmodSync(workspace, 0o700);
+    const root = path.join(workspace, versionFiles.root);
+    const notes = await source.bring(workspace, root);
+    signal.throwIfAborted();
+    if (definition.dracut !== undefined) {
+      const adapted = await adaptTree(root, {
+        ...options,
+        drivers: definition.dracut.drivers,
+        onProgress: ({ phase, percent }) => onProgress({ phase, percent: Math.floor(10 + percent * 0.8) }),
+      });
+      notes.push(...adapted);
+    } else if (source.isCustomized !== true) await customize(workspace, definition, kernelOf, options);
+    const built = await finishVersion(
+      workspace,
+      {
+        name,
+        architecture: options.architecture,
+        suite: distributionOf(new Tree(root)).name,
+        source: source.description,
+        kernelArguments: [...definition.kernelArguments],
+        ...source.inherited,
+        inputsDigest: "",
+        node,
+      },
+      {
+        ...options,
+        init: definition.init,
+        onProgress,
+        onNote: (note) => notes.push(note),
+        // Times stay: compiled Python and others compare them.
+        epochSeconds: Math.floor(Date.now() / 1000),
+      },
+    );
+    chmodSync(workspace, 0o755);
+    const inputsDigest = createHash("sha256").update(`tree ${built.rootDigest}\n`).digest("hex");
+    version = publishVersion(workspace, { ...built, inputsDigest }, store);
+    options.log.info(
+      { image: name, version: version.version },
+      "image version created from a root file system",
+    );
+    for (const note of [...notes, ...(built.system === undefined ? [] : systemNotes(built.system))])
+      options.onNote?.(note);
+  } catch (error) {
+    await removeWorkspace(workspace);
+    if (signal.aborted) {
+      throw new AppError("unavailable", "interrupted; the partial image version was removed", {
+        cause: error,
+      });
+    }
+    throw error;
+  }
+  return await tagVersion(version, { ...options, onProgress });
+}
+
+/** Runs the definition's customize.sh inside the tree. It installs the agent's runtime, an init, and the kernel of another image. */
+async function customize(
+  workspace: string,
+  definition: ImageDefinition,
+  kernelOf: ImageVersion | undefined,
+  {
+    definitionDirectory,
+    nodeBinary,
+    signal,
+    architecture,
+    onProgress,
+    environment,
+  }: Omit<ImportOptions, "source">,
+): Promise<void> {
+  const root = path.join(workspace, versionFiles.root);
+  checkTree(new Tree(root), definition, architecture);
+  onProgress({ phase: "adding the agent and the kernel", percent: 40 });
+  const shared = path.join(workspace, ".shared");
+  shareDefinition(shared, { definitionDirectory, nodeBinary, kernelTree: kernelOf?.root });
+  const given = {
+    definition,
+    nodeBinary: `${sharedPlace}/${sharedFiles.node}`,
+    ...(kernelOf === undefined ? {} : { kernelTree: `${sharedPlace}/${sharedFiles.kernelTree}` }),
+  };
+  const result = await runInside(
+    {
+      root,
+      shared,
+      command: [`${sharedPlace}/${sharedFiles.definition}/${customizeScript}`, "/"],
+      network: false,
+      terminal: false,
+      path: environment["PATH"],
+      environment: customizeEnvironment(given),
+    },
+    { all: true, stdin: "ignore", cancelSignal: signal },
+  );
+  signal.throwIfAborted();
+  rmSync(shared, { recursive: true });
+  if (result.failed) {
+    const words = lastWords(result.all.split("\n")).map((line) => `  ${line}`);
+    throw new AppError(
+      "invalid",
+      ["customize.sh failed to prepare the root file system for booting:", ...words].join("\n"),
+    );
+  }
+}

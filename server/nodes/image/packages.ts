@@ -1,0 +1,110 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { AppError } from "../../base/lib/errors.ts";
+import { distributionOf } from "./distribution.ts";
+import { lastWords } from "./failure.ts";
+import { resolveInside, Tree } from "./foreign-tree.ts";
+import { runInside } from "./inside.ts";
+
+/** The format of the packages that a tree is made of. */
+export type PackageFormat = "deb" | "rpm";
+
+/** Each has a file in images/packages/. */
+export type PackageManager = "apt" | "dnf" | "none";
+
+/** The files of rpm's three database formats, in its old and its new directory. */
+const rpmDatabases = ["/var/lib/rpm", "/usr/lib/sysimage/rpm"].flatMap((directory) =>
+  ["rpmdb.sqlite", "Packages", "Packages.db"].map((file) => `${directory}/${file}`),
+);
+
+/** A tree can have the tools of both formats, so its distribution decides. For an unknown distribution, the databases do. */
+export function packageFormatOf(root: string): PackageFormat | undefined {
+  const { family } = distributionOf(new Tree(root));
+  if (family !== "other") return family === "rpm" ? "rpm" : "deb";
+  if (Object.keys(dpkgPackages(root)).length > 0) return "deb";
+  return rpmDatabases.some((file) => has(root, file)) ? "rpm" : undefined;
+}
+
+/** Returns the program that installs packages into a tree. */
+export function packageManagerOf(root: string): PackageManager {
+  const format = packageFormatOf(root);
+  if (format === "rpm") return has(root, "/usr/bin/dnf5") || hasFullDnf(root) ? "dnf" : "none";
+  return has(root, "/usr/bin/apt-get") ? "apt" : "none";
+}
+
+/** Minimal container images can link dnf to microdnf, which has few of dnf's commands and options. */
+function hasFullDnf(root: string): boolean {
+  const program = resolveInside(root, "/usr/bin/dnf");
+  return program !== undefined && path.basename(program) !== "microdnf";
+}
+
+/**
+ * Returns the names and versions of a tree's packages. Only the tree's own rpm is sure to read its database, and it writes lock files
+ * there, so call this before the tree is sealed.
+ */
+export async function packagesOf(
+  root: string,
+  { signal, environment }: { signal: AbortSignal; environment: Readonly<Record<string, string | undefined>> },
+): Promise<Record<string, string>> {
+  if (packageFormatOf(root) !== "rpm") return dpkgPackages(root);
+  if (!has(root, "/usr/bin/rpm") && !has(root, "/bin/rpm")) return {};
+  const shared = mkdtempSync(path.join(tmpdir(), "provision-rpm-"));
+  const result = await runInside(
+    {
+      root,
+      shared,
+      command: ["rpm", "--query", "--all", "--queryformat", "%{NAME} %{EVR}\\n"],
+      network: false,
+      terminal: false,
+      path: environment["PATH"],
+      environment: { HOME: "/root" },
+    },
+    { stdin: "ignore", cancelSignal: signal, killSignal: "SIGKILL" },
+  );
+  rmSync(shared, { recursive: true });
+  signal.throwIfAborted();
+  if (result.failed) {
+    const reason = lastWords(result.stderr.split("\n")).map((line) => `  ${line}`);
+    throw new AppError("invalid", ["the image's rpm cannot list its packages:", ...reason].join("\n"), {
+      hint: "repair the database in the source with rpm --rebuilddb",
+    });
+  }
+  return sortedByName(
+    [...result.stdout.matchAll(/^(\S+) (\S+)$/gm)]
+      .map(([, name = "", version = ""]): Entry => [name, version])
+      // rpm stores imported keys as packages of this name.
+      .filter(([name]) => name !== "gpg-pubkey"),
+  );
+}
+
+type Entry = [name: string, version: string];
+
+function dpkgPackages(root: string): Record<string, string> {
+  return installedPackages(new Tree(root).text("/var/lib/dpkg/status"));
+}
+
+/** Names and versions of the packages that are installed, from the text of /var/lib/dpkg/status (deb-control(5)). */
+export function installedPackages(status: string): Record<string, string> {
+  const packages: Entry[] = [];
+  for (const paragraph of status.split(/\n\n+/)) {
+    const field = (name: string): string | undefined => {
+      return new RegExp(`^${name}: (.*)$`, "m").exec(paragraph)?.[1];
+    };
+    const name = field("Package");
+    const version = field("Version");
+    // The first word is the selection, which is `hold` for a pinned package.
+    const installed = field("Status")?.endsWith(" ok installed") ?? false;
+    if (name === undefined || version === undefined || !installed) continue;
+    packages.push([name, version]);
+  }
+  return sortedByName(packages);
+}
+
+function sortedByName(packages: readonly Entry[]): Record<string, string> {
+  return Object.fromEntries(packages.toSorted(([left], [right]) => (left < right ? -1 : 1)));
+}
+
+function has(root: string, file: string): boolean {
+  return resolveInside(root, file) !== undefined;
+}

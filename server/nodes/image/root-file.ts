@@ -1,0 +1,36 @@
+import { statSync } from "node:fs";
+import type { Log } from "../../base/lib/log.ts";
+import type { Tree } from "./foreign-tree.ts";
+import { verityModule } from "./initrd/initrd-modules.ts";
+import { initrdFeaturesPlace } from "./initrd/initrd.ts";
+import { type Kernel, presentModules, readsZstd } from "./initrd/kernel.ts";
+import type { Manifest } from "./manifest.ts";
+import { packSquashfs, type SquashfsJob } from "./squashfs.ts";
+import { appendHashTree } from "./verity.ts";
+
+type RootFileOptions = Pick<SquashfsJob, "epochSeconds" | "signal" | "environment"> & { log: Log };
+
+/** Writes the root file of a sealed tree, and returns the manifest's fields that tell the head how nodes can boot it. */
+export async function createRootFile(
+  tree: Tree,
+  kernel: Kernel,
+  file: string,
+  { epochSeconds, signal, environment, log }: RootFileOptions,
+): Promise<Pick<Manifest, "squashfsBytes" | "verity" | "initrdFeatures">> {
+  const zstd = readsZstd(tree, kernel, "SQUASHFS_ZSTD");
+  await packSquashfs({ root: tree.root, file, epochSeconds, zstd, signal, environment });
+  const initrdFeatures = tree.text(initrdFeaturesPlace).split("\n").filter(Boolean);
+  const obstacle = verityObstacle(tree, kernel, initrdFeatures);
+  if (obstacle !== undefined)
+    log.warn({}, `${obstacle}, so nodes mount the image's directory, and a root in RAM is not verified`);
+  const verity = obstacle === undefined ? { verity: await appendHashTree(file, signal) } : {};
+  return { ...verity, initrdFeatures, squashfsBytes: statSync(file).size };
+}
+
+function verityObstacle(tree: Tree, kernel: Kernel, features: readonly string[]): string | undefined {
+  if (!features.includes("root-file"))
+    return "the image's initrd is its own or from an earlier release, and cannot open a root file";
+  if (!presentModules(tree, kernel).has(verityModule))
+    return `the kernel ${kernel.version} has no module dm-verity (CONFIG_DM_VERITY)`;
+  return undefined;
+}

@@ -1,0 +1,55 @@
+import { AppError, errnoOf, notInstalled } from "../../base/lib/errors.ts";
+import { execa } from "../../base/os/execa.ts";
+import { lastWords } from "./failure.ts";
+
+export type SquashfsJob = {
+  /** A sealed tree. */
+  root: string;
+  file: string;
+  /** Of the file system itself: the same tree is the same bytes. */
+  epochSeconds: number;
+  /** False for a kernel that cannot read zstd, such as that of Enterprise Linux 8. */
+  zstd: boolean;
+  signal: AbortSignal;
+  environment: Readonly<Record<string, string | undefined>>;
+};
+
+/** Nodes may hold the squashfs in memory, so it omits what they have already loaded: kernel, initrd and CPU microcode. */
+const leftOut = [
+  "boot/vmlinuz",
+  "boot/initrd.img",
+  "boot/initrd-common.img",
+  "usr/lib/firmware/intel-ucode",
+  "usr/lib/firmware/amd-ucode",
+];
+
+/** Packs the tree into a squashfs (mksquashfs(1)). */
+export async function packSquashfs(job: SquashfsJob): Promise<void> {
+  const { PATH } = job.environment;
+  const options = [
+    ...(job.zstd ? ["-comp", "zstd", "-Xcompression-level", "9"] : ["-comp", "gzip"]),
+    "-noappend",
+    "-no-progress",
+    "-quiet",
+    "-mkfs-time",
+    String(job.epochSeconds),
+  ];
+  const result = await execa("mksquashfs", [job.root, job.file, ...options, "-e", ...leftOut], {
+    all: true,
+    reject: false,
+    stdin: "ignore",
+    cancelSignal: job.signal,
+    // SOURCE_DATE_EPOCH and -mkfs-time exclude one another.
+    extendEnv: false,
+    env: { LC_ALL: "C.UTF-8", ...(PATH === undefined ? {} : { PATH }) },
+  });
+  job.signal.throwIfAborted();
+  if (errnoOf(result.cause) === "ENOENT") throw notInstalled("mksquashfs", "squashfs-tools");
+  if (result.failed) {
+    const words = lastWords(result.all.split("\n")).map((line) => `  ${line}`);
+    throw new AppError(
+      "environment",
+      ["mksquashfs failed to pack the root file system:", ...words].join("\n"),
+    );
+  }
+}

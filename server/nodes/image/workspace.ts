@@ -1,0 +1,116 @@
+import { mkdirSync, readFileSync, readdirSync, rmSync, statfsSync } from "node:fs";
+import path from "node:path";
+import { AppError, messageOf } from "../../base/lib/errors.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import { execa } from "../../base/os/execa.ts";
+import { readOrEmpty } from "../../base/os/files.ts";
+import { parseProcessStat } from "../../base/os/processes.ts";
+import { checkOffer } from "./offer.ts";
+
+/**
+ * Where a version is built: `<store>/.building-<process>-<its start time>`, on the store's own file system, so that a
+ * rename makes it a version. The name tells whether its builder still lives.
+ */
+const prefix = ".building-";
+
+/** What a build of the usual size needs at its height: packages, tree and squashfs. */
+const neededBytes = 1.75 * 1024 ** 3;
+
+/**
+ * Makes the directory for a version of the image `name`. First what dead builders have left is removed, which may be what the disk is
+ * full of. One build at a time in a store, except that the build in the workspace `partOf` may wait for this one.
+ */
+export async function openWorkspace(store: string, name: string, partOf?: string): Promise<string> {
+  await checkOffer(store);
+  makeStore(store, name);
+  for (const entry of readdirSync(store).filter((each) => each.startsWith(prefix))) {
+    if (partOf !== undefined && entry === path.basename(partOf)) continue;
+    const builder = livingBuilder(entry);
+    if (builder !== undefined) {
+      throw new AppError("conflict", `another build is running in ${store} (process ${builder})`, {
+        hint: "wait for that build to finish, or stop it",
+      });
+    }
+    await removeWorkspace(path.join(store, entry));
+  }
+  checkRoom(store);
+  const own = `${prefix}${process.pid}-${startTicksOf(process.pid) ?? 0}`;
+  const directory = path.join(store, partOf === undefined ? own : `${own}-part`);
+  mkdirSync(directory, { mode: 0o755 });
+  return directory;
+}
+
+/** Copies the root file system of a version to `root`, which must not exist. */
+export async function copyRoot(image: ImageVersion, root: string, signal: AbortSignal): Promise<void> {
+  const copied = await execa("cp", ["-a", "--reflink=auto", image.root, root], {
+    reject: false,
+    stdin: "ignore",
+    cancelSignal: signal,
+  });
+  signal.throwIfAborted();
+  if (copied.failed) throw new AppError("environment", `cannot copy the image: ${copied.stderr}`);
+}
+
+/** Removes it with everything in it. Never reaches into what is mounted below: that may be this machine's own /dev. */
+export async function removeWorkspace(directory: string): Promise<void> {
+  // The last one mounted comes off first.
+  for (const mount of mountsBelow(directory).toReversed()) {
+    await execa("umount", [mount], { reject: false });
+  }
+  const left = mountsBelow(directory);
+  if (left.length > 0) {
+    throw new AppError("environment", `cannot remove ${directory}: failed to unmount ${left.join(", ")}`, {
+      hint: `stop the processes that use it ("fuser -vm ${left[0]}"), then: umount -R ${directory}; rm -r ${directory}`,
+    });
+  }
+  rmSync(directory, { recursive: true, force: true });
+}
+
+/** Anybody may look into the store, the NFS server must; only its owner may write. */
+function makeStore(store: string, name: string): void {
+  try {
+    mkdirSync(path.join(store, name), { recursive: true, mode: 0o755 });
+  } catch (error) {
+    throw new AppError("environment", `cannot create ${path.join(store, name)}: ${messageOf(error)}`, {
+      cause: error,
+    });
+  }
+}
+
+function checkRoom(store: string): void {
+  const { bavail, bsize } = statfsSync(store);
+  if (bavail * bsize < neededBytes) {
+    const gigabytes = (bytes: number): string => (bytes / 1024 ** 3).toFixed(1);
+    throw new AppError(
+      "environment",
+      `${store} has ${gigabytes(bavail * bsize)} GB free, but a build needs ${gigabytes(neededBytes)} GB`,
+      {
+        hint: "remove old versions (provision collect-images), or set another imageStore in the configuration",
+      },
+    );
+  }
+}
+
+function livingBuilder(name: string): number | undefined {
+  const [pid, ticks] = name.slice(prefix.length).split("-").map(Number);
+  if (pid === undefined || !Number.isInteger(pid)) return undefined;
+  const started = startTicksOf(pid);
+  // A name without the start time is from a builder that did not write it: its process number must do.
+  return started !== undefined && (ticks === undefined || ticks === started) ? pid : undefined;
+}
+
+/** Unlike `identify`, this includes a process that has exited but has not been waited for. */
+function startTicksOf(pid: number): number | undefined {
+  return parseProcessStat(readOrEmpty(`/proc/${pid}/stat`))?.startTicks;
+}
+
+export function mountsBelow(directory: string): string[] {
+  return readFileSync("/proc/self/mountinfo", "utf8")
+    .split("\n")
+    .map((line) =>
+      (line.split(" ")[4] ?? "").replaceAll(/\\(\d{3})/g, (_, octal: string) => {
+        return String.fromCharCode(Number.parseInt(octal, 8));
+      }),
+    )
+    .filter((mount) => mount.startsWith(`${directory}/`));
+}

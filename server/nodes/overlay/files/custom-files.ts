@@ -1,0 +1,130 @@
+import { AppError, type ValidationError } from "../../../base/lib/errors.ts";
+import { contentBytes, type FileContent } from "../../../state/model/settings/file-content.ts";
+import type { EffectiveSettings, NodeFile } from "../../../state/model/settings/settings.ts";
+import type { Templates } from "../../../base/template/engine.ts";
+import type { OverlayFile } from "./overlay-file.ts";
+import type { NodeView } from "./view.ts";
+
+/** What an administrator's template may say; nothing of it is a secret. */
+type OwnView = Pick<NodeView, "node" | "head" | "domain" | "dns" | "shared" | "nodes"> & {
+  /** The node's effective settings, except its files and its BMC. */
+  settings: Omit<EffectiveSettings, "files" | "bmc">;
+};
+
+/** Renders the custom files configured for a node. @throws AppError "invalid" with the template's file and line */
+export function ownFiles(
+  settings: EffectiveSettings,
+  view: NodeView,
+  templates: Templates | undefined,
+): OverlayFile[] {
+  const files = Object.entries(settings.files ?? {});
+  if (files.length === 0) return [];
+  const own = ownView(settings, view);
+  return files.map(([path, file]): OverlayFile => {
+    const {
+      secret = false,
+      mode = secret ? "0600" : "0644",
+      template: _template,
+      content: _content,
+      ...rest
+    } = file;
+    const content = bytesOf(file, own, templates);
+    return { place: "root", path, mode: Number.parseInt(mode, 8), content, secret, ...rest };
+  });
+}
+
+/** Returns the rendering errors of a node's custom files, by path. */
+export function ownFileFaults(
+  settings: EffectiveSettings,
+  view: NodeView,
+  templates: Templates | undefined,
+): { path: string; faults: readonly ValidationError[] }[] {
+  const own = ownView(settings, view);
+  return Object.entries(settings.files ?? {}).flatMap(([path, file]) => {
+    try {
+      // Only the administrator who makes a change reads these errors, so they keep their details.
+      bytesOf({ ...file, secret: false }, own, templates);
+      return [];
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+      const { faults, message } = error;
+      return [{ path, faults: faults.length > 0 ? faults : [{ path: [file.template ?? path], message }] }];
+    }
+  });
+}
+
+/** Returns the variables of an administrator's template. */
+export function ownView(
+  { files: _files, bmc: _bmc, ...settings }: EffectiveSettings,
+  view: NodeView,
+): OwnView {
+  const { node, head, domain, dns, shared } = view;
+  return {
+    node,
+    head,
+    domain,
+    dns,
+    shared,
+    settings,
+    get nodes() {
+      return view.nodes;
+    },
+  };
+}
+
+function bytesOf(
+  { template, content, secret }: NodeFile,
+  view: OwnView,
+  templates: Templates | undefined,
+): Buffer {
+  if (template === undefined) return sharedBytes(content ?? "");
+  if (templates !== undefined) return Buffer.from(renderOwnTemplate(templates, { template, secret }, view));
+  throw noTemplateDirectory(template);
+}
+
+/** Renders a file's template. For a secret file, errors give only the line, because a name between braces may be part of the secret. */
+export function renderOwnTemplate(
+  templates: Templates,
+  { template, secret }: { template: string; secret: boolean | undefined },
+  view: OwnView,
+): string {
+  try {
+    return templates.render(template, view);
+  } catch (error) {
+    if (secret !== true || !(error instanceof AppError) || error.faults.length === 0) throw error;
+    const message = "the template has an error; the details are not shown for a secret file";
+    throw new AppError(error.code, error.message, {
+      faults: error.faults.map((fault) => ({ ...fault, message })),
+    });
+  }
+}
+
+export function noTemplateDirectory(template: string): AppError {
+  return new AppError("invalid", `cannot render template ${template}: no template directory is configured`, {
+    hint: `add "templates: /etc/provision/templates" to the head's configuration`,
+  });
+}
+
+/** Large contents that were used recently. All nodes with the same content share one buffer, which is then hashed once. */
+const buffers = { text: new Map<string, Buffer>(), base64: new Map<string, Buffer>() };
+const sharedFromLength = 4096;
+const maxBuffers = 64;
+
+function sharedBytes(content: FileContent): Buffer {
+  const key = typeof content === "string" ? content : content.base64;
+  if (key.length < sharedFromLength) return contentBytes(content);
+  const cache = typeof content === "string" ? buffers.text : buffers.base64;
+  const bytes = cache.get(key) ?? contentBytes(content);
+  if (cache.size >= maxBuffers) cache.clear();
+  cache.set(key, bytes);
+  return bytes;
+}
+
+/** Returns the list of `USER:GROUP PATH` from which the initrd sets owners, if any file has one. Only the node can resolve the names. */
+export function ownersList(files: readonly OverlayFile[]): OverlayFile[] {
+  const text = files.flatMap(({ path, owner }) => (owner === undefined ? [] : `${owner} ${path}\n`)).join("");
+  if (text === "") return [];
+  return [
+    { place: "initrd", path: "/provision/owners", mode: 0o644, content: Buffer.from(text), secret: false },
+  ];
+}

@@ -1,0 +1,112 @@
+import { createHash } from "node:crypto";
+import { copyFile, mkdir, mkdtempDisposable, readdir, readFile, rm, symlink } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, dirname, join, relative } from "node:path";
+import { AppError, messageOf } from "../../../base/lib/errors.ts";
+import { hostArchitecture, type ImageArchitecture } from "../../../state/model/image-architecture.ts";
+import { execa } from "../../../base/os/execa.ts";
+import { replaceWithAsync } from "../../../base/os/files.ts";
+import { nativeSources, prebuiltNativeProgram } from "../../../paths.ts";
+import { crossCompiler, missingCrossPackages } from "../../../state/host/cross-compiler.ts";
+
+/** The program is static, because nodes have other libraries than the head. */
+const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
+
+/** The program embeds this library (agent/native/owner-access/owner-access.h). */
+const librarySource = "owner-access/preload.c";
+const libraryOptions = [
+  "-std=c11",
+  "-O2",
+  "-Wall",
+  "-s",
+  "-shared",
+  "-fPIC",
+  "-nostdlib",
+  "-fno-stack-protector",
+];
+
+/**
+ * Puts the program of agent/native (mexec and its aliases) into `parent`, or for another architecture than this machine's into
+ * a directory below it, and returns its path. It is compiled unless the package brings it, and cached by the hash of its
+ * inputs; older builds are removed.
+ * @throws AppError "environment"
+ */
+export async function nativeProgram(
+  parent: string,
+  architecture: ImageArchitecture = hostArchitecture,
+): Promise<string> {
+  const subdirectory = subdirectoryOf(architecture);
+  const directory = join(parent, subdirectory);
+  const prebuilt = prebuiltNativeProgram(subdirectory);
+  const inputs = prebuilt === undefined ? await sourceFiles() : [prebuilt];
+  const digest = createHash("sha256").update([...options, ...libraryOptions].join(" "));
+  for (const file of inputs) digest.update(`${basename(file)}\0`).update(await readFile(file));
+  const program = join(directory, `mexec-${digest.digest("hex").slice(0, 16)}`);
+  if (existsSync(program) && existsSync(join(directory, "bin"))) return program;
+  await mkdir(directory, { recursive: true });
+  await replaceWithAsync(program, (draft) =>
+    prebuilt === undefined ? compile(inputs, draft, architecture) : copyFile(prebuilt, draft),
+  );
+  await link(directory, "mpmake/sh", program);
+  for (const name of userNames) await link(directory, `bin/${name}`, program);
+  for (const name of await readdir(directory)) {
+    const older = join(directory, name);
+    if (/^mexec-[0-9a-f]{16}$/.test(name) && older !== program) await rm(older, { force: true });
+  }
+  return program;
+}
+
+function subdirectoryOf(architecture: ImageArchitecture): string {
+  return architecture === hostArchitecture ? "" : architecture;
+}
+
+async function sourceFiles(): Promise<string[]> {
+  const names = await readdir(nativeSources, { recursive: true });
+  return names
+    .filter((name) => /\.[ch]$/.test(name))
+    .sort()
+    .map((name) => join(nativeSources, name));
+}
+
+async function compile(
+  sources: readonly string[],
+  output: string,
+  architecture: ImageArchitecture,
+): Promise<void> {
+  const missing = await missingCrossPackages(architecture);
+  if (missing.length > 0) {
+    throw new AppError(
+      "environment",
+      `cannot compile mexec for ${architecture}: the head lacks ${missing.join(" and ")}`,
+      {
+        hint: `apt-get install ${missing.join(" ")}`,
+      },
+    );
+  }
+  const compiler = architecture === hostArchitecture ? "cc" : crossCompiler(architecture);
+  await using scratch = await mkdtempDisposable(join(tmpdir(), "provision-native-"));
+  try {
+    const library = ["-o", join(scratch.path, "owner-access.so"), librarySource];
+    await execa(compiler, [...libraryOptions, ...library], { cwd: nativeSources });
+    const files = sources
+      .map((file) => relative(nativeSources, file))
+      .filter((file) => file.endsWith(".c") && file !== librarySource);
+    await execa(compiler, [...options, `-Wa,-I${scratch.path}`, "-o", output, ...files], {
+      cwd: nativeSources,
+    });
+  } catch (error) {
+    throw new AppError("environment", `cannot compile mexec: ${messageOf(error)}`, {
+      hint: "run provision setup, which installs the compiler",
+      cause: error,
+    });
+  }
+}
+
+/** These are the commands for users. The recipe shell is linked separately as `mpmake/sh`, because make must see the name `sh`. */
+const userNames = ["mexec", "mps", "mkill", "mpmake"];
+
+async function link(directory: string, path: string, program: string): Promise<void> {
+  await mkdir(dirname(join(directory, path)), { recursive: true });
+  await replaceWithAsync(join(directory, path), (draft) => symlink(join("..", basename(program)), draft));
+}

@@ -1,0 +1,230 @@
+import { healthChecksFile } from "../../../../common/health-checks.ts";
+import { hostKeyFile, knownHostsFile } from "../../../../common/secrets.ts";
+import type { Rope } from "../../../base/lib/rope.ts";
+import type { Templates } from "../../../base/template/engine.ts";
+import { ClusterFiles } from "./cluster-files.ts";
+import { type CpioEntry, newcArchive } from "../../../base/lib/cpio.ts";
+import { headServerFiles } from "./head-servers.ts";
+import { limitFiles } from "./limits.ts";
+import { withBothHostKeys } from "./known-hosts.ts";
+import { nfsClientFiles } from "./nfs-client.ts";
+import { enablingLink, type OverlayFile, publicFile, symbolicLink, textFile } from "./overlay-file.ts";
+import { ownersList, ownFiles } from "./custom-files.ts";
+import { nodeNetworkFiles, tlsFiles } from "./public-part.ts";
+import { rootDiskFiles } from "./root-disk.ts";
+import { shutdownFiles } from "./shutdown.ts";
+import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
+import { watchdogFiles } from "./watchdog.ts";
+
+type Row = {
+  path: string;
+  /** `templates/node/<template>.hbs`. */
+  template: string;
+  place?: "initrd";
+  /** Default 0644; 0600 where secret. */
+  mode?: number;
+  secret?: true;
+  /** The same for every node (ClusterFiles): its template sees `head`, `domain` and `nodes` alone. */
+  common?: true;
+  /** Absent: every node has it. */
+  when?: (view: NodeView, input: OverlayInput) => boolean;
+} & Pick<OverlayFile, "live" | "reload">;
+
+const forUsers = {
+  live: true,
+  when: (_view: NodeView, input: OverlayInput) => input.accounts === true,
+} as const;
+
+/** The rendered files. The keys and the agent are not rendered: they are what they are. */
+const rows: readonly Row[] = [
+  {
+    path: "/provision/boot.env",
+    template: "boot.env",
+    place: "initrd",
+    secret: true,
+    when: ({ tls }) => !tls,
+  },
+  { path: "/etc/hostname", template: "hostname" },
+  { path: "/etc/hosts", template: "hosts", common: true, live: true },
+  { path: "/etc/machine-id", template: "machine-id", mode: 0o444 },
+  { path: "/etc/fstab", template: "fstab" },
+  { path: "/etc/resolv.conf", template: "resolv.conf", live: true, when: ({ dns }) => dns.length > 0 },
+  { path: knownHostsFile, template: "ssh_known_hosts", common: true, live: true },
+  // The image has a file of this name too, which this one replaces.
+  {
+    path: "/etc/ssh/sshd_config.d/provision.conf",
+    template: "sshd.conf",
+    live: true,
+    reload: "sshd.service",
+  },
+  {
+    path: "/etc/ssh/sshd_config.d/provision-users.conf",
+    template: "sshd-users.conf",
+    reload: "sshd.service",
+    ...forUsers,
+  },
+  { path: "/etc/ssh/ssh_config.d/provision-users.conf", template: "ssh-users.conf", ...forUsers },
+  { path: "/etc/ssh/shosts.equiv", template: "shosts.equiv", common: true, ...forUsers },
+  { path: "/root/.ssh/authorized_keys", template: "authorized_keys", mode: 0o600, live: true },
+  { path: "/etc/provision/agent.json", template: "agent.json", secret: true },
+];
+
+/** Returns the templates of a node's files that list all nodes. */
+export function commonTemplates(view: NodeView, input: OverlayInput): string[] {
+  return rows
+    .filter(({ common, when }) => common && (when?.(view, input) ?? true))
+    .map(({ template }) => template);
+}
+
+/** The directory of the archive whose contents the initrd copies onto the root. */
+const rootInArchive = "/provision/root";
+
+/** Directories that are not 0755. Those that the image has keep its modes. */
+const directoryModes: readonly { path: string; mode: number }[] = [
+  { path: "/provision", mode: 0o700 },
+  { path: `${rootInArchive}/root`, mode: 0o700 },
+  { path: `${rootInArchive}/root/.ssh`, mode: 0o700 },
+];
+
+/** Renders all files of a node's overlay. Only the files that are the same on every node are cached. */
+export function overlayFiles(
+  templates: Templates,
+  input: OverlayInput,
+  cluster: ClusterFiles = new ClusterFiles(),
+): readonly OverlayFile[] {
+  const view = nodeView(input, cluster.faults(input.nodes));
+  const rendered = rows
+    .filter(({ when }) => when?.(view, input) ?? true)
+    .map((row): OverlayFile => {
+      const { path, template, place = "root", secret = false, mode = secret ? 0o600 : 0o644 } = row;
+      const content =
+        row.common === true
+          ? cluster.content(templates, template, view, input.nodes)
+          : Buffer.from(templates.render(template, view));
+      const { live, reload } = row;
+      return {
+        place,
+        path,
+        mode,
+        content: path === knownHostsFile ? withBothHostKeys(content, input.hostKeyChanges) : content,
+        secret,
+        ...(live && { live }),
+        ...(reload === undefined ? {} : { reload }),
+      };
+    });
+  const { tls } = input;
+  const made: OverlayFile[] = [
+    ...rendered,
+    ...(tls === undefined ? [] : tlsFiles(templates, { ...input, tls })),
+    ...nodeNetworkFiles(templates, input),
+    ...hostKeyFiles(input),
+    publicFile("/usr/lib/provision/agent.mjs", input.programs.agent),
+    publicFile("/usr/lib/provision/migration.mjs", input.programs.migration),
+    publicFile("/usr/lib/provision/mon.mjs", input.programs.mon),
+    command("/usr/bin/mon", "/usr/lib/provision/mon.mjs"),
+    ...(input.programs.mexec === undefined ? [] : nativeFiles(input.programs.mexec)),
+    // Systemd leaves the control groups below the agent's to it, and kills what is left in them when the agent ends.
+    textFile("/etc/systemd/system/provision-agent.service.d/jobs.conf", "[Service]\nDelegate=yes\n"),
+    // PAM logs an error at every login if the image has no locale. This creates the file only if it is missing.
+    textFile("/usr/lib/tmpfiles.d/provision-locale.conf", "f /etc/locale.conf - - - - LANG=C.UTF-8\\n\n"),
+    ...localeFiles(input.settings),
+    ...nfsClientFiles(templates, view),
+    ...shutdownFiles,
+    ...watchdogFiles,
+    ...limitFiles(templates, input),
+    ...healthCheckFiles(input.settings),
+    ...rootDiskFiles(templates, input),
+    ...headServerFiles(templates, input.headServers ?? {}, input.image?.system),
+    ...(input.storage === undefined
+      ? []
+      : [
+          publicFile(
+            "/etc/provision/storage.json",
+            Buffer.from(`${JSON.stringify(input.storage, undefined, 2)}\n`),
+          ),
+          publicFile("/usr/lib/provision/storage.mjs", input.programs.storage),
+        ]),
+  ];
+  const { services = {} } = input.settings;
+  const contributed = (input.contributed ?? []).filter(({ starts = "" }) => !Object.hasOwn(services, starts));
+  // A running node could not go back to a generated file that only a boot installs, so a file that replaces one waits for a boot too.
+  const bootOnly = new Set(made.filter(({ live }) => live !== true).map(({ path }) => path));
+  const own = [...contributed, ...ownFiles(input.settings, view, input.ownTemplates)].map(
+    ({ live: _live, ...file }): OverlayFile => (bootOnly.has(file.path) ? file : { ...file, live: true }),
+  );
+  // Later entries win: custom files override generated ones, and a masked unit overrides both.
+  const all = [...made, ...own, ...unitLinks(services)];
+  const files = [...new Map(all.map((file) => [`${file.place} ${file.path}`, file])).values()];
+  return [...files, ...ownersList(files)];
+}
+
+/** systemd and Enterprise Linux read the first file. PAM on Debian and Ubuntu reads the second, which only newer releases link to it. */
+function localeFiles({ locale }: OverlayInput["settings"]): OverlayFile[] {
+  if (locale === undefined) return [];
+  return [
+    { ...textFile("/etc/locale.conf", `LANG=${locale}\n`), live: true },
+    { ...symbolicLink("/etc/default/locale", "../locale.conf"), live: true },
+  ];
+}
+
+/** Only root can read the file, because a command may name an internal server. */
+function healthCheckFiles({ healthChecks }: OverlayInput["settings"]): OverlayFile[] {
+  if (healthChecks === undefined) return [];
+  const text = `${JSON.stringify(healthChecks, undefined, 2)}\n`;
+  return [{ ...textFile(healthChecksFile, text), mode: 0o600, live: true }];
+}
+
+/** The files are live, so that a running node can get a new key. Both name the same unit, so that they are replaced together. */
+function hostKeyFiles({ sshHostKey, image }: OverlayInput): OverlayFile[] {
+  const live = { live: true, ...(image?.system?.ssh !== false && { reload: "sshd.service" }) } as const;
+  return [
+    { ...textFile(hostKeyFile, `${sshHostKey.privateKey.trimEnd()}\n`), mode: 0o600, secret: true, ...live },
+    { ...textFile(`${hostKeyFile}.pub`, `${sshHostKey.publicKey.trimEnd()}\n`), ...live },
+  ];
+}
+
+/**
+ * Off is what systemctl(1) calls masked: nothing starts it. What is on is wanted by the system as a whole; where the image has it masked, the
+ * initrd takes that away.
+ */
+function unitLinks(services: Readonly<Record<string, "on" | "off">>): OverlayFile[] {
+  return Object.entries(services).map(([unit, state]) =>
+    state === "off" ? symbolicLink(`/etc/systemd/system/${unit}`, "/dev/null") : enablingLink(unit),
+  );
+}
+
+/** The program that is mexec, mps and mkill, by whichever name it is called, and mexecd for the agent. */
+const nativeFile = "/usr/lib/provision/mexec";
+const nativeNames = ["mexec", "mps", "mkill", "mpmake"];
+
+function nativeFiles(program: Uint8Array): OverlayFile[] {
+  return [
+    { ...publicFile(nativeFile, program), mode: 0o755 },
+    ...nativeNames.map((name) => symbolicLink(`/usr/bin/${name}`, nativeFile)),
+    // The shell of mpmake's recipes, which make has to know by the name `sh`.
+    symbolicLink("/usr/lib/provision/mpmake/sh", nativeFile),
+  ];
+}
+
+/** Node takes a file for a module by its name's end, so a command is a script that names it. */
+function command(path: string, program: string): OverlayFile {
+  const script = `#!/bin/sh\nexec /usr/local/bin/node ${program} "$@"\n`;
+  return { ...publicFile(path, Buffer.from(script)), mode: 0o755 };
+}
+
+/** Packs the files as a cpio archive, which the kernel or the initrd unpacks over the image's initrd. */
+export function overlayArchive(files: readonly OverlayFile[]): Rope {
+  const entries: CpioEntry[] = files.map(({ place, path: name, mode, content, link }) => {
+    const path = place === "root" ? rootInArchive + name : name;
+    return link === undefined
+      ? { kind: "file", path, mode, content }
+      : { kind: "symlink", path, target: link };
+  });
+  const used = directoryModes.filter(({ path }) =>
+    entries.some((entry) => entry.path.startsWith(`${path}/`)),
+  );
+  return newcArchive([
+    ...used.map((directory) => ({ kind: "directory" as const, ...directory })),
+    ...entries,
+  ]);
+}

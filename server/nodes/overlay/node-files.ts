@@ -1,0 +1,373 @@
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Config } from "../../state/config/config.ts";
+import { headName } from "../../state/config/head-name.ts";
+import { AppError, formatError, messageOf, type ValidationError } from "../../base/lib/errors.ts";
+import { ntpServersOf, resolverOf } from "../../netboot/dhcp/option-settings.ts";
+import { inSlices, mapInSteps, pollSockets } from "../../base/lib/steps.ts";
+import type { Owner } from "../../state/model/description.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { hostArchitecture } from "../../state/model/image-architecture.ts";
+import { hasTlsInitrd, type ImageVersion } from "../../state/model/image.ts";
+import { similarityKey } from "../../state/model/inventory-errors.ts";
+import { namesText } from "../../state/model/names-text.ts";
+import { effectiveSettings, settingOrigins } from "../../state/model/settings/effective.ts";
+import type { ClusterNode, SshHostKey } from "../../state/model/node.ts";
+import { exportsOf, sharedMount } from "../../netboot/nfs/exports.ts";
+import { type Bundles, bundlePrograms, type NodePrograms } from "./files/agent-bundle.ts";
+import { ClusterFiles } from "./files/cluster-files.ts";
+import { contributedFiles, type FileSource, type RenderedFiles } from "./files/file-sources.ts";
+import { nativeProgram } from "./files/native-program.ts";
+import type { OverlayFile } from "./files/overlay-file.ts";
+import { noTemplateDirectory, ownFileFaults, ownView, renderOwnTemplate } from "./files/custom-files.ts";
+import { commonTemplates, overlayFiles } from "./files/overlay.ts";
+import { publicPart } from "./files/public-part.ts";
+import { storageConfig } from "./files/storage.ts";
+import { listedNodes, nodeView, type NodeView, type OverlayInput } from "./files/view.ts";
+import { templateDirectory } from "../../paths.ts";
+import { createTemplates, type Templates } from "../../base/template/engine.ts";
+import { CrossPrograms } from "./cross-programs.ts";
+import { RenderInputs } from "./render-inputs.ts";
+import { TimeZones } from "./time-zones.ts";
+
+/** What is one node's alone, and one boot's. */
+type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs" | "image"> & {
+  storage: Parameters<typeof storageConfig>[1];
+  logToken?: string;
+  bootId?: string;
+};
+
+/** Files that list more nodes than this are rendered in slices. */
+const nodesAtOnce = 2000;
+
+/** The state of validating one change. `sound` has the settings whose generated files have been rendered without an error. */
+type Validation = {
+  templates: Templates;
+  own: Templates | undefined;
+  common: ClusterFiles;
+  sound: Set<object>;
+};
+
+const noPrograms: NodePrograms = {
+  agent: new Uint8Array(),
+  storage: new Uint8Array(),
+  mon: new Uint8Array(),
+  migration: new Uint8Array(),
+};
+
+/** Stands in for the secrets of a boot, where the rendered overlay is not booted. */
+function withoutSecrets(node: ClusterNode, programs: NodePrograms): OverlayIdentity {
+  return {
+    token: "0".repeat(64),
+    sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
+    storage: { mark: "0".repeat(64), wipe: undefined },
+    programs,
+  };
+}
+
+/** What runs on nodes, and on the head. `native`: the file of mexec here; `fault`: why there is none. */
+export type Programs = NodePrograms & Bundles & { native?: string; fault?: string };
+
+export async function makePrograms(stateDirectory: string): Promise<Programs> {
+  const compile = async (): Promise<Pick<Programs, "native" | "mexec" | "fault">> => {
+    try {
+      const native = await nativeProgram(join(stateDirectory, "native"));
+      return { native, mexec: await readFile(native) };
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+      return { fault: `${error.message}${error.hint === undefined ? "" : `; ${error.hint}`}` };
+    }
+  };
+  const [bundles, native] = await Promise.all([bundlePrograms(), compile()]);
+  return { ...bundles, ...native };
+}
+
+/** Renders node overlays, both to serve them and to validate a proposed inventory. */
+export class NodeFiles {
+  readonly #config: Config;
+  readonly #url: string;
+  readonly #authority: () => string;
+  readonly #headName: string;
+  readonly #sharedMount: OverlayInput["sharedMount"];
+  readonly #templates = createTemplates(templateDirectory("node"), "templates/node");
+  readonly #own: Templates | undefined;
+  readonly #common = new ClusterFiles();
+  readonly #sources: FileSource[] = [];
+  readonly #inputs: RenderInputs;
+  readonly #timeZones: TimeZones;
+  readonly #hostKeyChanges: () => OverlayInput["hostKeyChanges"];
+  readonly crossPrograms: CrossPrograms;
+  #programs: Promise<Programs> | undefined;
+
+  /** `url` is the head's HTTP URL, and `authority` returns the certificate of the cluster's authority. */
+  constructor(
+    config: Config,
+    url: string,
+    authority: () => string,
+    hostKeyChanges: () => OverlayInput["hostKeyChanges"] = () => undefined,
+  ) {
+    this.#authority = authority;
+    this.#hostKeyChanges = hostKeyChanges;
+    this.#config = config;
+    this.#url = url;
+    this.#headName = headName(config);
+    this.#sharedMount = sharedMount(exportsOf(config));
+    this.#own = config.templates === undefined ? undefined : createTemplates(config.templates);
+    this.#inputs = new RenderInputs(config, this.#own);
+    this.#timeZones = new TimeZones(config.timezone);
+    this.addSource(this.#timeZones.source);
+    this.crossPrograms = new CrossPrograms(join(config.stateDirectory, "native"));
+  }
+
+  /** Registers a feature that contributes files to nodes. */
+  addSource(source: FileSource): void {
+    this.#sources.push(source);
+  }
+
+  /** Returns what `current` depends on besides the inventory, as for `reconcile`. */
+  inputs(): unknown[] {
+    this.#inputs.refresh();
+    const ofSources = this.#sources.flatMap((source) => source.inputs());
+    return [this.#inputs.revision(), this.crossPrograms.revision(), this.#hostKeyChanges(), ...ofSources];
+  }
+
+  /** Renders the overlay of a running node, without the secrets of a boot. A template or source that fails affects only the files that it produces. */
+  async current(
+    node: ClusterNode,
+    directory: Directory,
+    sshHostKey: SshHostKey,
+    image?: ImageVersion,
+  ): Promise<RenderedFiles> {
+    const own = { ...withoutSecrets(node, await this.#programsFor(image)), sshHostKey };
+    const input = this.#input(node, directory, { ...own, ...(image && { image }) });
+    const view = await this.#prepareCommon(input);
+    const sources = contributedFiles(this.#sources, node, directory);
+    const broken = new Map<string, string>();
+    const prepared = await this.#prepareOwn(input, view, (path, error) => {
+      const reason = error instanceof AppError ? errorMessages(error).join("; ") : messageOf(error);
+      broken.set(path, `cannot render ${path}: ${reason}`);
+    });
+    const files = Object.entries(input.settings.files ?? {}).filter(([path]) => !broken.has(path));
+    const settings =
+      broken.size === 0 ? input.settings : { ...input.settings, files: Object.fromEntries(files) };
+    return {
+      files: overlayFiles(
+        this.#templates,
+        { ...prepared, settings, contributed: sources.files },
+        this.#common,
+      ),
+      keep: [...broken.keys(), ...sources.keep],
+      errors: [...broken.values(), ...sources.errors, ...this.#inputs.errors()],
+    };
+  }
+
+  /** @throws AppError("invalid") for files that cannot be made */
+  async of(
+    node: ClusterNode,
+    directory: Directory,
+    own: Omit<OverlayIdentity, "programs">,
+  ): Promise<readonly OverlayFile[]> {
+    this.#inputs.refresh();
+    const input = this.#input(node, directory, { ...own, programs: await this.#programsFor(own.image) });
+    const prepared =
+      input.nodes.length > nodesAtOnce
+        ? await this.#prepareOwn(input, await this.#prepareCommon(input))
+        : input;
+    const contributed = contributedFiles(this.#sources, node, directory).files;
+    return overlayFiles(this.#templates, { ...prepared, contributed }, this.#common);
+  }
+
+  /** Renders only the public part of an overlay, which is much cheaper than the whole. */
+  publicPart(node: ClusterNode, directory: Directory, bootId: string, image?: ImageVersion): OverlayFile[] {
+    return publicPart(this.#templates, {
+      node,
+      settings: effectiveSettings(node, directory),
+      ...(image && { image }),
+      head: this.#head(),
+      tls: { bootId, authority: this.#authority() },
+    });
+  }
+
+  #head(): OverlayInput["head"] {
+    const { address, domain } = this.#config;
+    return { name: this.#headName, address, domain, url: this.#url };
+  }
+
+  /** In a large inventory, caches the files that list all nodes without holding up the event loop. Returns the node's view. */
+  async #prepareCommon(input: OverlayInput): Promise<NodeView> {
+    const view = nodeView(input, this.#common.faults(input.nodes));
+    if (input.nodes.length <= nodesAtOnce) return view;
+    await pollSockets();
+    await inSlices(listedNodes(input.nodes, input.head.name, input.directory));
+    for (const template of commonTemplates(view, input))
+      await this.#common.prepare(this.#templates, template, view, input.nodes);
+    return view;
+  }
+
+  /** Renders the administrator's templates in slices, and returns an input that reuses the results. Without `onError`, it throws. */
+  async #prepareOwn(
+    input: OverlayInput,
+    view: NodeView,
+    onError?: (path: string, error: unknown) => void,
+  ): Promise<OverlayInput> {
+    const own = this.#own;
+    const texts = new Map<string, string>();
+    for (const [path, { template }] of Object.entries(input.settings.files ?? {})) {
+      if (template === undefined) continue;
+      this.#inputs.use(template);
+      try {
+        if (own === undefined) throw noTemplateDirectory(template);
+        texts.set(template, await own.renderInSlices(template, ownView(input.settings, view)));
+      } catch (error) {
+        if (onError === undefined) throw error;
+        onError(path, error);
+      }
+    }
+    return own === undefined
+      ? input
+      : { ...input, ownTemplates: { ...own, render: (name) => texts.get(name) ?? "" } };
+  }
+
+  /** Made once. A head without a C compiler boots its nodes all the same, but without mexec. */
+  programs = (): Promise<Programs> => (this.#programs ??= makePrograms(this.#config.stateDirectory));
+
+  /** Returns the programs with mexec for the image's architecture. Without a cross compiler, mexec is left out. */
+  async #programsFor(image: ImageVersion | undefined): Promise<NodePrograms> {
+    const programs = await this.programs();
+    if (image === undefined || image.architecture === hostArchitecture) return programs;
+    const { mexec: _ofHead, ...scripts } = programs;
+    const { mexec } = await this.crossPrograms.of(image.architecture);
+    return { ...scripts, ...(mexec && { mexec }) };
+  }
+
+  /** What could not be made for some nodes of a proposed inventory, each fault once, with all nodes that have it. Packets are answered meanwhile. */
+  async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
+    const validation: Validation = {
+      templates: this.#templates.sampled(),
+      own: this.#own?.sampled(),
+      common: new ClusterFiles(),
+      sound: new Set(),
+    };
+    const found = new Map<string, { fault: ValidationError; nodes: string[] }>();
+    const take = (node: ClusterNode): void => {
+      for (const fault of this.#faultsOf(node, directory, validation)) {
+        // Nodes with the same error share one entry.
+        const key = similarityKey(fault);
+        const known = found.get(key);
+        if (known === undefined) found.set(key, { fault, nodes: [node.name] });
+        else known.nodes.push(node.name);
+      }
+    };
+    if (nodes.length > 0) await inSlices(listedNodes(directory.nodes(), this.#headName, directory));
+    await inSlices(mapInSteps(nodes, take));
+    return [...found.values()].map(({ fault, nodes: names }) => ({
+      ...fault,
+      message: `${fault.message} (${namesText(names)})`,
+    }));
+  }
+
+  #faultsOf(
+    node: ClusterNode,
+    directory: Directory,
+    { templates, own: ownTemplates, common, sound }: Validation,
+  ): ValidationError[] {
+    const settings = effectiveSettings(node, directory);
+    if (sound.has(settings) && settings.files === undefined) return [];
+    const zoneError = settings.timezone === undefined ? undefined : this.#timeZones.error(settings.timezone);
+    if (zoneError !== undefined) {
+      const { kind, name } = ownerOf(node, ["timezone"], directory);
+      return [{ path: [kind, name, "settings", "timezone"], message: zoneError }];
+    }
+    const input = this.#input(node, directory, withoutSecrets(node, noPrograms));
+    try {
+      // Of the nodes that share their settings, only the administrator's templates can fail for one and not for another.
+      if (sound.has(settings)) renderOwnTemplates(settings, nodeView(input, []), ownTemplates);
+      else overlayFiles(templates, ownTemplates === undefined ? input : { ...input, ownTemplates }, common);
+      sound.add(settings);
+      return [];
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+      const own = ownFileFaults(input.settings, nodeView(input, common.faults(input.nodes)), ownTemplates);
+      if (own.length === 0)
+        return errorMessages(error).map((message) => ({
+          path: ["node", node.name],
+          message,
+        }));
+      return own.flatMap(({ path, faults }) => {
+        const { kind, name } = ownerOf(node, ["files", path], directory);
+        return faults.map((error) => ({
+          path: [kind, name, "settings", "files", path],
+          message: formatError(error),
+        }));
+      });
+    }
+  }
+
+  #input(
+    node: ClusterNode,
+    directory: Directory,
+    { storage, logToken = "", bootId = "", ...own }: OverlayIdentity,
+  ): OverlayInput {
+    const { address, accounts, networkServices: servers, ports } = this.#config;
+    const settings = effectiveSettings(node, directory);
+    const ntpServers = ntpServersOf(node, this.#config, directory);
+    // Only systemd-networkd passes on the servers in the boot NIC's lease, and only to systemd-timesyncd.
+    const system = own.image?.system;
+    const needsNtpServers =
+      ntpServers.length > 0 &&
+      system !== undefined &&
+      (system.networkRenderer !== "networkd" || system.timeService === "chrony");
+    const overTls = hasTlsInitrd(own.image);
+    return {
+      ...own,
+      ...(overTls && { tls: { bootId, authority: this.#authority() } }),
+      node,
+      settings,
+      storage: storageConfig(settings, storage),
+      nodes: directory.nodes(),
+      hostKeyChanges: this.#hostKeyChanges(),
+      directory,
+      head: this.#head(),
+      authorizedKeys: this.#inputs.authorizedKeys(),
+      accounts: accounts.enabled,
+      recovery: this.#config.recovery,
+      sharedMount: this.#sharedMount,
+      sharedSource: this.#config.sharedSource,
+      exports: this.#config.exports,
+      ...resolverOf(node, this.#config, directory),
+      headServers: {
+        ...(servers.ntp || needsNtpServers ? { ntpServers } : {}),
+        ...(servers.logs
+          ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken, overTls } }
+          : {}),
+      },
+      ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),
+    };
+  }
+}
+
+function renderOwnTemplates(
+  settings: OverlayInput["settings"],
+  view: NodeView,
+  templates: Templates | undefined,
+): void {
+  for (const { template, secret } of Object.values(settings.files ?? {})) {
+    if (template !== undefined && templates !== undefined)
+      renderOwnTemplate(templates, { template, secret }, ownView(settings, view));
+  }
+}
+
+function errorMessages({ message, faults }: AppError): string[] {
+  return faults.length === 0 ? [message] : faults.map(formatError);
+}
+
+/** Returns the node or group that sets a setting. For a file, that is the one that names its template. */
+function ownerOf(node: ClusterNode, setting: readonly string[], directory: Directory): Owner {
+  const origins = settingOrigins(node, directory).filter(({ path }) =>
+    setting.every((key, at) => path[at] === key),
+  );
+  const from = (origins.find(({ path }) => path[2] === "template") ?? origins[0])?.from ?? "node";
+  return from === "node"
+    ? { kind: "node", name: node.name }
+    : { kind: "group", name: from.slice("group ".length).split(" > ").at(-1) ?? "" };
+}

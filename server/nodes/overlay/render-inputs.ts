@@ -1,0 +1,82 @@
+import type { Config } from "../../state/config/config.ts";
+import { loadConfig } from "../../state/config/load.ts";
+import { AppError, formatError, messageOf } from "../../base/lib/errors.ts";
+import { fileVersion } from "../../base/os/file-version.ts";
+import type { Templates } from "../../base/template/engine.ts";
+
+const checkIntervalMs = 500;
+
+/** Detects changes to the files that an administrator edits by hand: the templates in use, and `authorizedKeys` in the configuration. */
+export class RenderInputs {
+  readonly #config: Config;
+  readonly #templates: Templates | undefined;
+  /** The compiled form of each template, or its error. */
+  readonly #used = new Map<string, unknown>();
+  #configVersion: string;
+  #authorizedKeys: readonly string[];
+  #errors: string[] = [];
+  #checkedAtMs = 0;
+  #revision = 0;
+
+  constructor(config: Config, templates: Templates | undefined) {
+    this.#config = config;
+    this.#templates = templates;
+    this.#configVersion = fileVersion(config.file);
+    this.#authorizedKeys = config.authorizedKeys;
+  }
+
+  /** Returns another number after `refresh` has found a change. */
+  revision(): number {
+    return this.#revision;
+  }
+
+  /** Checks the files, unless that was done a moment ago. */
+  refresh(): void {
+    if (performance.now() - this.#checkedAtMs < checkIntervalMs) return;
+    this.#checkedAtMs = performance.now();
+    if (this.#config.liveUpdates) this.#checkConfig();
+    if ([...this.#used].some(([name, state]) => this.#stateOf(name) !== state)) {
+      // Every node is rendered again, which registers the templates that are still in use.
+      this.#used.clear();
+      this.#revision += 1;
+    }
+  }
+
+  /** Registers a template. Call it before rendering, so that no later edit is missed. */
+  use(name: string): void {
+    if (!this.#used.has(name)) this.#used.set(name, this.#stateOf(name));
+  }
+
+  authorizedKeys(): readonly string[] {
+    return this.#authorizedKeys;
+  }
+
+  errors(): string[] {
+    return this.#errors;
+  }
+
+  #stateOf(name: string): unknown {
+    try {
+      return this.#templates?.compiled(name);
+    } catch (error) {
+      // The message alone is the same for every error in one template.
+      return error instanceof AppError
+        ? [error.message, ...error.faults.map(formatError)].join()
+        : messageOf(error);
+    }
+  }
+
+  #checkConfig(): void {
+    const version = fileVersion(this.#config.file);
+    if (version === this.#configVersion) return;
+    this.#configVersion = version;
+    this.#revision += 1;
+    try {
+      const { authorizedKeys, warnings = [] } = loadConfig(this.#config.file);
+      this.#authorizedKeys = authorizedKeys;
+      this.#errors = warnings.map(formatError);
+    } catch (error) {
+      this.#errors = [`cannot reload authorizedKeys: ${messageOf(error)}`];
+    }
+  }
+}

@@ -1,0 +1,17 @@
+import type { Fence } from "../../state/model/member.ts";
+import type { PowerControl } from "../../state/model/power.ts";
+
+/** Returns a session that changes a machine only after a majority has confirmed that this head is still active. */
+export function fenced(control: PowerControl, fence: Fence | undefined): PowerControl {
+  if (fence === undefined) return control;
+  const bootFromNetwork = control.bootFromNetwork?.bind(control);
+  const press = control.press?.bind(control);
+  return {
+    state: () => control.state(),
+    set: (state) => fence.confirm().then(() => control.set(state)),
+    ...(press && { press: (button) => fence.confirm().then(() => press(button)) }),
+    ...(bootFromNetwork && { bootFromNetwork: () => fence.confirm().then(bootFromNetwork) }),
+    ...(control.willBootFromNetwork && { willBootFromNetwork: control.willBootFromNetwork.bind(control) }),
+    close: async () => control.close?.(),
+  };
+}

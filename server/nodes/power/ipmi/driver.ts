@@ -1,0 +1,76 @@
+import type {
+  ConsoleLink,
+  ConsoleOptions,
+  PowerControl,
+  PowerDriver,
+  PowerTarget,
+} from "../../../state/model/power.ts";
+import { consoleProgram, type Program, runProgram } from "../program.ts";
+import { bootProblem, setNetworkBoot } from "./boot-flags.ts";
+import { Ipmitool, loginHint } from "./ipmitool.ts";
+
+/** ipmitool's escape character. `provision console` never sends it, so no typed text reaches ipmitool's own commands. */
+const escapeByte = 0x1d;
+
+/** IPMI 2.0 over LAN, through ipmitool. */
+export class IpmiDriver implements PowerDriver {
+  readonly silenceHint: string = loginHint;
+  readonly #searchPath: string;
+  /** The cipher suite that last worked, by BMC. */
+  readonly #ciphers = new Map<string, number>();
+
+  constructor(searchPath: string) {
+    this.#searchPath = searchPath;
+  }
+
+  control(target: PowerTarget): PowerControl {
+    const ipmitool = this.#ipmitool(target);
+    return {
+      state: () => readPower(ipmitool),
+      set: async (state) => void (await ipmitool.run(["chassis", "power", state])),
+      press: async (button) =>
+        void (await ipmitool.run(["chassis", "power", button === "shutdown" ? "soft" : "reset"])),
+      bootFromNetwork: () => setNetworkBoot(ipmitool, target.firmware),
+      willBootFromNetwork: async () => (await bootProblem(ipmitool, target.firmware)) === undefined,
+    };
+  }
+
+  async console(target: PowerTarget, { onData, force }: ConsoleOptions): Promise<ConsoleLink> {
+    const ipmitool = this.#ipmitool(target);
+    await readPower(ipmitool);
+    const program = (...words: string[]): Program => ipmitool.program(words);
+    const deactivate = (signal: AbortSignal) => runProgram(program("sol", "deactivate"), signal);
+    if (force) await deactivate(target.signal);
+    const link = consoleProgram(
+      program("-e", String.fromCodePoint(escapeByte), "sol", "activate"),
+      target.bmc,
+      (bytes) =>
+        onData(
+          Buffer.from(bytes.toString("latin1").replace(/^\[SOL Session operational\..*\n/, ""), "latin1"),
+        ),
+    );
+    let isOpen = true;
+    return {
+      ended: link.ended.then((reason) => {
+        isOpen = false;
+        return /already active/.test(reason) ? "another client is using the BMC's console" : reason;
+      }),
+      write: (bytes) => link.write(bytes.filter((byte) => byte !== escapeByte)),
+      close: async () => {
+        if (!isOpen) return;
+        await link.close();
+        // Otherwise the BMC refuses the next client until the session times out.
+        await deactivate(AbortSignal.timeout(5000)).catch(() => undefined);
+      },
+    };
+  }
+
+  #ipmitool(target: PowerTarget): Ipmitool {
+    return new Ipmitool(target, this.#searchPath, this.#ciphers);
+  }
+}
+
+async function readPower(ipmitool: Ipmitool): Promise<"on" | "off"> {
+  const output = await ipmitool.run(["chassis", "power", "status"], /Chassis Power is o(?:n|ff)/);
+  return output.includes("Power is on") ? "on" : "off";
+}

@@ -1,0 +1,199 @@
+import { formatRoundedDuration } from "../../../common/time.ts";
+import type { Config } from "../../state/config/config.ts";
+import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
+import type { RecordedEvent } from "../../state/model/boot-record.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { JobRules } from "../../state/model/job-rules.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { type Phase, stepIndex } from "../../state/model/phase.ts";
+import { recoveryAuthor, type RecoveryRecord } from "../../state/model/recovery.ts";
+import { type Policy, policyOf } from "./policy.ts";
+import {
+  hasRestarted,
+  isCommonFailure,
+  isEmpty,
+  withCrash,
+  withoutCrashes,
+  withoutExpired,
+} from "./records.ts";
+
+export type RecoveryHistoryDeps = {
+  directory: Directory;
+  defaults: Config["recovery"];
+  store: {
+    all: () => Promise<Map<number, RecoveryRecord>>;
+    saveAll: (records: readonly (readonly [number, RecoveryRecord | undefined])[]) => Promise<void>;
+  };
+  phaseOf: (node: ClusterNode) => Phase;
+  rulesOf: (nodeId: number) => JobRules;
+  /** Called when a node's crashes no longer drain it. */
+  onReleased: (node: ClusterNode) => void;
+  onUnsaved: (error: unknown) => void;
+};
+
+/** One record is written this often, so that a head that is killed loses little of the time that it has counted. */
+const saveTimeMs = 60_000;
+
+/** Follows the events of nodes, and stores which nodes are away unexpectedly, were switched by a command, or have crashed. */
+export class RecoveryHistory {
+  readonly #deps: RecoveryHistoryDeps;
+  #records = new Map<number, RecoveryRecord>();
+  /** The IDs of the nodes that were up at their latest event. */
+  readonly #up = new Set<number>();
+  readonly #writer: DelayedWriter<number>;
+  #nowMs = 0;
+  #savedMs = 0;
+
+  constructor(deps: RecoveryHistoryDeps) {
+    this.#deps = deps;
+    this.#writer = new DelayedWriter({
+      delayMs: 250,
+      write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#stamped(this.#records.get(id))])),
+      onFailure: deps.onUnsaved,
+    });
+  }
+
+  /** Loads the records. The tracker and the job rules must have been loaded. */
+  async load(): Promise<void> {
+    const { store, directory, phaseOf } = this.#deps;
+    this.#records = await store.all();
+    for (const { savedMs = 0 } of this.#records.values()) this.#nowMs = Math.max(this.#nowMs, savedMs);
+    this.#savedMs = this.#nowMs;
+    // The phases are written separately, so a head that was killed may have stored only one of the two.
+    for (const node of directory.nodes()) {
+      const [phase, record] = [phaseOf(node), this.of(node)];
+      if (phase === "up") this.#up.add(node.id);
+      if (phase === "lost") this.#keep(node.id, this.#withAbsence(node, record));
+      else if (phase === "up") this.#keep(node.id, { ...record, absence: undefined });
+    }
+  }
+
+  stop(): Promise<void> {
+    return this.#writer.stop();
+  }
+
+  /** The time for which a head has been running. It advances only through `pass`. */
+  get nowMs(): number {
+    return this.#nowMs;
+  }
+
+  /** The records by node ID. Most nodes have none. */
+  get records(): ReadonlyMap<number, RecoveryRecord> {
+    return this.#records;
+  }
+
+  of({ id }: ClusterNode): RecoveryRecord {
+    return this.#records.get(id) ?? {};
+  }
+
+  policyOf(node: ClusterNode): Policy {
+    return policyOf(node, this.#deps.directory, this.#deps.defaults);
+  }
+
+  set({ id }: ClusterNode, record: RecoveryRecord): void {
+    if (this.#records.has(id) || !isEmpty(record)) this.#writer.changed(id);
+    this.#keep(id, record);
+  }
+
+  /** Resolves when the node's record is on disk. @throws if it cannot be written */
+  async save(node: ClusterNode): Promise<void> {
+    await this.#writer.flush();
+    await this.#deps.store.saveAll([[node.id, this.#stamped(this.#records.get(node.id))]]);
+  }
+
+  /** Advances the time, and discards what has expired. */
+  pass(ms: number): void {
+    const { directory, onReleased } = this.#deps;
+    this.#nowMs += ms;
+    for (const [id, record] of this.#records) {
+      const node = directory.byId(id);
+      if (node === undefined) this.#records.delete(id);
+      if (node === undefined || !this.#up.has(id)) continue;
+      const kept = withoutExpired(record, this.policyOf(node), this.#nowMs);
+      if (kept !== record) this.set(node, kept);
+      if (kept.isCrashing !== record.isCrashing) onReleased(node);
+    }
+    const [first] = this.#records.keys();
+    if (first !== undefined && this.#nowMs - this.#savedMs >= saveTimeMs) this.#writer.changed(first);
+  }
+
+  /** Processes an event that the tracker has recorded. */
+  readonly observe = ({ nodeId = -1, event }: RecordedEvent): void => {
+    const node = this.#deps.directory.byId(nodeId);
+    if (node === undefined) return;
+    const phase = this.#deps.phaseOf(node);
+    const [wasUp, isUp] = [this.#up.has(nodeId), phase === "up"];
+    if (isUp) this.#up.add(nodeId);
+    else this.#up.delete(nodeId);
+    const record = this.of(node);
+    if (event.kind === "powered-off" || event.kind === "reset") {
+      if (event.by !== recoveryAuthor) this.#command(node);
+    } else if (event.kind === "stopping" || event.kind === "local") {
+      this.set(node, { ...record, absence: undefined });
+    } else if (isUp && !wasUp) {
+      const next = event.kind === "up" ? this.#booted(node, event.uptimeSeconds) : record;
+      this.set(node, { ...next, absence: undefined, upMs: this.#nowMs });
+    } else if (!isUp) {
+      const next = wasUp ? this.#withAbsence(node, record) : record;
+      const starts = stepIndex(phase) >= 0 || event.kind === "powered-on";
+      if (starts && next.absence) this.set(node, { ...next, absence: { ...next.absence, isStarting: true } });
+      else if (next !== record) this.set(node, next);
+    }
+  };
+
+  /** Stores that a command is about to cut the node's power or reset it. It never rejects, because the command must work regardless. */
+  commanded(node: ClusterNode): Promise<void> {
+    this.#command(node);
+    return this.#writer.flush();
+  }
+
+  /** Returns why the node is drained for its crashes, or undefined if it is not. */
+  readonly crashProblemOf = (node: ClusterNode): string | undefined => {
+    const record = this.#records.get(node.id);
+    if (record?.isCrashing !== true) return undefined;
+    const { drain, crashes, crashWindowMs, stableMs } = this.policyOf(node);
+    if (!drain) return undefined;
+    const [window, stable] = [formatRoundedDuration(crashWindowMs), formatRoundedDuration(stableMs)];
+    const times = crashes === 1 ? "" : ` ${crashes} times within ${window}`;
+    return `restarted unexpectedly${times}; takes work again after ${stable} without a crash`;
+  };
+
+  /** Forgets the crashes of the nodes, and resolves when that is on disk. */
+  async forgetCrashes(nodes: readonly ClusterNode[]): Promise<void> {
+    for (const node of nodes) {
+      this.set(node, withoutCrashes(this.of(node)));
+      this.#deps.onReleased(node);
+    }
+    await this.#writer.flush();
+  }
+
+  #command(node: ClusterNode): void {
+    const cleared = { absence: undefined, attempts: undefined, error: undefined };
+    this.set(node, { ...this.of(node), ...cleared, commandedMs: this.#nowMs });
+  }
+
+  #withAbsence(node: ClusterNode, record: RecoveryRecord): RecoveryRecord {
+    // The report of an orderly shutdown can be lost, so a requested reboot explains any absence.
+    const isExpected = (record.commandedMs ?? this.#deps.rulesOf(node.id).rebooting) !== undefined;
+    return isExpected || record.absence ? record : { ...record, absence: { sinceMs: this.#nowMs } };
+  }
+
+  #booted(node: ClusterNode, uptimeSeconds = 0): RecoveryRecord {
+    const record = { ...this.of(node), commandedMs: undefined };
+    if (record.absence === undefined || !hasRestarted(record, uptimeSeconds, this.#nowMs)) return record;
+    const [{ sinceMs }, policy] = [record.absence, this.policyOf(node)];
+    const restarted = { ...record, restartMs: sinceMs };
+    const isCommon = isCommonFailure(this.#records.values(), sinceMs, policy.maxTogether);
+    return isCommon ? restarted : withCrash(restarted, sinceMs, policy);
+  }
+
+  #keep(id: number, record: RecoveryRecord): void {
+    if (isEmpty(record)) this.#records.delete(id);
+    else this.#records.set(id, record);
+  }
+
+  #stamped(record: RecoveryRecord | undefined): RecoveryRecord | undefined {
+    if (record !== undefined) this.#savedMs = this.#nowMs;
+    return record && { ...record, savedMs: this.#nowMs };
+  }
+}

@@ -1,0 +1,43 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { ask } from "../../../agent/local/client.ts";
+import { decodeSample } from "../../../agent/mon/sample.ts";
+import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../base/lib/ipv4.ts";
+import { openAddressProbe } from "../../base/net/address-probe.ts";
+
+const rounds = 3;
+const roundMs = 300;
+const agentLimitMs = 2000;
+
+/** Returns the addresses that respond to ARP, which no firewall of a node blocks, or to an ICMP echo, which crosses routers. */
+export async function respondingAddresses(device: string, addresses: readonly Ipv4[]): Promise<Set<Ipv4>> {
+  const probe = openAddressProbe(device);
+  const found = new Set<Ipv4>();
+  try {
+    for (let round = 0; round < rounds; round += 1) {
+      for (const address of addresses)
+        for (const means of ["arp", "echo"] as const) probe.ask(ipv4ToNumber(address), means);
+      await sleep(roundMs);
+      for (const { address } of probe.answers()) found.add(ipv4FromNumber(address));
+    }
+    return found;
+  } finally {
+    probe.close();
+  }
+}
+
+/** Returns the IDs of the nodes that are alive in gossip, which also travels through other nodes. It is empty without an agent. */
+export async function aliveInGossip(
+  agentSocket: string,
+  nodes: readonly { id: number }[],
+  memberNumberOf: (nodeId: number) => number | undefined,
+): Promise<Set<number>> {
+  const { promise, resolve } = Promise.withResolvers<string | undefined>();
+  const socket = ask(agentSocket, { kind: "load" }, { text: resolve, end: () => resolve(undefined) });
+  const limit = setTimeout(() => resolve(undefined), agentLimitMs);
+  const text = await promise;
+  clearTimeout(limit);
+  socket.destroy();
+  const members = text === undefined ? [] : decodeSample(JSON.parse(text)).nodes;
+  const alive = new Set(members.filter(({ state }) => state === "up").map(({ id }) => id));
+  return new Set(nodes.map(({ id }) => id).filter((id) => alive.has(memberNumberOf(id) ?? -1)));
+}

@@ -1,0 +1,142 @@
+import { type Ipv4, isIpv4 } from "../../base/lib/ipv4.ts";
+import { type Ip, type Ipv6, isLinkLocal } from "../../base/lib/ipv6.ts";
+import { atOnce, eachInSteps, inSlices, type Steps } from "../../base/lib/steps.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { DnsRecord } from "../../state/model/dns-records.ts";
+import { staticAddresses } from "../../state/model/node-addresses.ts";
+import { bmcNamedAddress, type NamedAddress, namedAddresses } from "../../state/model/node-names.ts";
+import { type ClusterNode, isNodeName, nameClash } from "../../state/model/node.ts";
+import type { SiteRecords } from "./site-records.ts";
+
+/** The host names that the head knows, in lower case and without the domain. */
+export type Hosts = {
+  /** Returns an empty list for an unknown name, and the target's addresses for an alias. */
+  addressesOf: (name: string) => readonly Ip[];
+  /** Returns the name of an address of the head, a node or a lease. */
+  nameOf: (address: Ip) => string | undefined;
+  /** Returns the site's record for a name, unless the head or a node has that name. */
+  recordOf: (name: string) => DnsRecord | undefined;
+  records: SiteRecords;
+};
+
+/** The host names that DHCP clients have sent for their current pool leases. */
+type LeaseNames = {
+  addressOf: (name: string, nowMs: number) => Ipv4 | undefined;
+  nameOf: (address: Ipv4, nowMs: number) => string | undefined;
+};
+
+export type HostSources = {
+  head: { name: string; addresses: readonly Ip[] };
+  directory: Directory;
+  records: SiteRecords;
+  /** Returns undefined in proxy mode. */
+  leases: () => LeaseNames | undefined;
+  nowMs: () => number;
+};
+
+/** Clients use these names to find a proxy or a router, so no unknown machine may claim them. */
+const discoveryNames: ReadonlySet<string> = new Set(["wpad", "isatap"]);
+
+/** A larger inventory is indexed in the background. */
+const nodesAtOnce = 2000;
+
+/** Looks names up in the live inventory and leases. The order of precedence is: head, nodes, the site's records, leases. */
+export class LiveHosts implements Hosts {
+  readonly records: SiteRecords;
+  readonly #sources: HostSources;
+  /** Names by address, for the addresses that the inventory does not index itself. */
+  #otherAddresses: ReadonlyMap<Ip, string> = new Map();
+  #indexedRevision = -1;
+  #isIndexing = false;
+
+  constructor(sources: HostSources) {
+    this.#sources = sources;
+    this.records = sources.records;
+  }
+
+  addressesOf(name: string): readonly Ip[] {
+    const { leases, nowMs } = this.#sources;
+    const own = this.#inventoryAddressesOf(name);
+    if (own.length > 0) return own;
+    const record = this.records.get(name);
+    if (record?.cname !== undefined) return this.addressesOf(record.cname);
+    if (record !== undefined) return record.addresses ?? [];
+    const leased = leases()?.addressOf(name, nowMs());
+    return leased !== undefined && mayBeLeased(name) ? [leased] : [];
+  }
+
+  nameOf(address: Ip): string | undefined {
+    const { head, directory, leases, nowMs } = this.#sources;
+    if (head.addresses.includes(address)) return head.name;
+    const node = isIpv4(address) ? directory.byIp(address) : undefined;
+    if (node !== undefined) return node.name;
+    this.#refreshIndex();
+    const name =
+      this.#otherAddresses.get(address) ?? (isIpv4(address) ? leases()?.nameOf(address, nowMs()) : undefined);
+    // The index can be out of date, and a DHCP client can send the name of another host.
+    return name !== undefined && this.addressesOf(name).includes(address) ? name : undefined;
+  }
+
+  recordOf(name: string): DnsRecord | undefined {
+    const record = this.records.get(name);
+    return record === undefined || this.#inventoryAddressesOf(name).length > 0 ? undefined : record;
+  }
+
+  #inventoryAddressesOf(name: string): readonly Ip[] {
+    const { head, directory } = this.#sources;
+    if (name === head.name) return head.addresses;
+    const node = directory.byName(name);
+    return node === undefined ? this.#linkAddressesOf(name) : [node.ip, ...this.#ipv6Of(node)];
+  }
+
+  /** Returns the names of a node's interfaces and BMC. An interface that is named `bmc` takes precedence. */
+  #otherNamesOf(node: ClusterNode): NamedAddress[] {
+    const { directory } = this.#sources;
+    const links = namedAddresses(node, directory).slice(1);
+    const bmc = bmcNamedAddress(node, directory);
+    return bmc === undefined || links.some(({ name }) => name === bmc.name) ? links : [bmc, ...links];
+  }
+
+  /** Resolves NODE-INTERFACE and NODE-bmc. Both parts can contain hyphens. */
+  #linkAddressesOf(name: string): Ip[] {
+    const { directory } = this.#sources;
+    const addresses: Ip[] = [];
+    for (let end = name.indexOf("-"); end !== -1; end = name.indexOf("-", end + 1)) {
+      const node = directory.byName(name.slice(0, end));
+      for (const named of node === undefined ? [] : this.#otherNamesOf(node))
+        if (named.name === name) addresses.push(named.ip);
+    }
+    return addresses;
+  }
+
+  #ipv6Of(node: ClusterNode): Ipv6[] {
+    return staticAddresses(node, this.#sources.directory).filter(
+      (address): address is Ipv6 => !isIpv4(address) && !isLinkLocal(address),
+    );
+  }
+
+  #refreshIndex(): void {
+    const revision = this.#sources.directory.revision();
+    if (revision === this.#indexedRevision || this.#isIndexing) return;
+    const nodes = this.#sources.directory.nodes();
+    const steps = this.#index(nodes, revision);
+    if (nodes.length <= nodesAtOnce) atOnce(steps);
+    else void inSlices(steps);
+  }
+
+  *#index(nodes: readonly ClusterNode[], revision: number): Steps<void> {
+    this.#isIndexing = true;
+    const names = new Map<Ip, string>();
+    yield* eachInSteps(nodes, (node) => {
+      for (const address of this.#ipv6Of(node)) names.set(address, node.name);
+      for (const { name, ip } of this.#otherNamesOf(node)) names.set(ip, name);
+    });
+    this.#otherAddresses = names;
+    this.#indexedRevision = revision;
+    this.#isIndexing = false;
+  }
+}
+
+function mayBeLeased(name: string): boolean {
+  return isNodeName(name) && nameClash(name) === undefined && !discoveryNames.has(name);
+}

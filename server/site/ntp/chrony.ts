@@ -1,0 +1,35 @@
+import { requireProgram } from "../../base/os/processes.ts";
+import type { Program } from "../../base/os/program.ts";
+import { ntpPort, servesTime } from "./probe.ts";
+
+/**
+ * Declares an instance of chronyd that serves the system clock to the subnets `clients`. It never adjusts the clock (-x) and
+ * reads no configuration file, so it runs beside the program that synchronizes the head, including another chronyd.
+ */
+export function chronyProgram(address: string, clients: readonly string[], searchPath: string): Program {
+  // Debian's AppArmor profile allows these files only here. chronyd creates the directory of its socket.
+  const files = `/run/chrony/provision-${process.pid}`;
+  const directives = [
+    `bindaddress ${address}`,
+    ...clients.map((subnet) => `allow ${subnet}`),
+    "local stratum 10",
+    "cmdport 0",
+    `bindcmdaddress ${files}.sock`,
+    `pidfile ${files}.pid`,
+  ];
+  return {
+    name: "chronyd",
+    command: () => ({
+      file: requireProgram("chronyd", "chrony", searchPath),
+      args: ["-4", "-d", "-x", ...directives],
+    }),
+    // chronyd keeps running if it cannot open its port.
+    checkHealth: async () => {
+      if (!(await servesTime(address, 2000)))
+        throw new Error(
+          `no time from ${address}:${ntpPort}; check whether another program uses this UDP port`,
+        );
+    },
+    limits: { startMs: 20_000 },
+  };
+}

@@ -1,0 +1,325 @@
+import { once } from "node:events";
+import type { Config } from "../state/config/config.ts";
+import { monotonicClock } from "../base/lib/clock.ts";
+import { AppError, messageOf } from "../base/lib/errors.ts";
+import { type Log, withoutRepeatedErrors } from "../base/lib/log.ts";
+import type { Fence, HeadReport, Member, MemberRole, MemberStatus } from "../state/model/member.ts";
+import { pause } from "../base/os/timers.ts";
+import { provisionVersion } from "../paths.ts";
+import type { Checksums } from "../state/store/checksums.ts";
+import type { Lifecycle } from "../state/host/components.ts";
+import { MovingAddress } from "./address.ts";
+import type { Comparison } from "./comparison.ts";
+import { Election } from "./election.ts";
+import { EtcdError, type Operation } from "./etcd-client.ts";
+import { Publisher } from "./publisher.ts";
+import { type OwnReport, Reports } from "./reports.ts";
+import type { Storage } from "./snapshot.ts";
+import { removeSourceMarker } from "./source-marker.ts";
+import { asAppError, Standby, type Takeover } from "./standby.ts";
+import { cannotWriteError, notActiveError } from "./term.ts";
+
+/** A head that steps down keeps the term for at most this many takeover times. */
+const maxStopTakeovers = 5;
+
+/** The dependencies that the active head of a pair has in addition to those of a single head. */
+export type ActiveHead = {
+  member: Member;
+  fence: Fence;
+  publisher: Pick<Publisher, "opened" | "check" | "append" | "diskFailed" | "loadLeases" | "saveLeases">;
+};
+
+export type MemberOptions = Storage & {
+  name: string;
+  takeoverMs: number;
+  config: Config;
+  log: Log;
+  /** Returns why this head must not become active. An active head hands over if that lasts for the takeover time. */
+  obstacle: () => string | undefined;
+  /** Returns why a takeover would be incomplete. */
+  warning: () => string | undefined;
+  comparison: Comparison;
+  /** Creates what runs while this head is not active. */
+  createStandby: () => Lifecycle;
+  /** Runs after the election, and returns the configuration to serve. */
+  beforeTakeover: (signal: AbortSignal) => Promise<Config>;
+  createHead: (config: Config, active: ActiveHead, signal: AbortSignal) => Promise<Lifecycle>;
+  /** Runs when the head has started, or with the error if it could not. */
+  afterStart: (failure?: AppError) => void;
+  /** Runs in a planned stop or handover, after the head has stopped and while it still has the term. */
+  beforeRelease: () => Promise<void>;
+};
+
+type Leading = Takeover & { role: MemberRole; stepDown: AbortController; publisher?: Publisher };
+
+/** The life cycle of a head in a pair: it is the standby until it wins an election, and again after its term. */
+export class HeadMember implements Member, Lifecycle {
+  readonly #options: MemberOptions;
+  readonly #log: Log;
+  readonly #pollMs: number;
+  readonly #election: Election;
+  readonly #reports: Reports;
+  readonly #standby: Standby;
+  readonly #stopping = new AbortController();
+  #address: MovingAddress;
+  #leading: Leading | undefined;
+  /** Keeps this head from claiming the term, so that the other head gets it. */
+  #restraint: { untilMs: number; failure?: AppError } = { untilMs: -Infinity };
+  /** The error of the last exchange of reports, if that has failed. */
+  #etcdError: unknown;
+  #loggedEtcdProblem: string | undefined;
+  /** When this head last had no obstacle. */
+  #unhinderedAtMs = performance.now();
+  #running: Promise<unknown> | undefined;
+
+  constructor(options: MemberOptions) {
+    const { etcd, cipher, name, takeoverMs, config } = options;
+    this.#options = options;
+    this.#log = withoutRepeatedErrors(options.log, monotonicClock);
+    this.#pollMs = Math.min(takeoverMs / 20, 300);
+    this.#address = new MovingAddress(config);
+    this.#election = new Election(etcd, { name, takeoverMs });
+    this.#reports = new Reports(etcd, takeoverMs);
+    this.#standby = new Standby({
+      etcd,
+      cipher,
+      stateDirectory: config.stateDirectory,
+      election: this.#election,
+      pollMs: this.#pollMs,
+      retryMs: takeoverMs,
+      mayLead: () => options.obstacle() === undefined && performance.now() > this.#restraint.untilMs,
+      onLoaded: (follower) => void options.comparison.follow(follower),
+      log: this.#log,
+    });
+  }
+
+  /** Returns without waiting for a majority. @throws AppError if this process may not change addresses */
+  async start(): Promise<void> {
+    this.#address.release();
+    this.#running = Promise.all([
+      this.#alternate(),
+      this.#repeat(this.#pollMs, (signal) => this.#observe(signal)),
+      this.#repeat(3 * this.#pollMs, (signal) => this.#report(signal)),
+    ]);
+  }
+
+  /** An active head hands its term over. Afterwards the local database and the lease file are complete. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  role(): MemberRole {
+    return this.#leading?.role ?? (this.#standby.position === undefined ? "loading" : "standby");
+  }
+
+  status(): MemberStatus {
+    const { name } = this.#options;
+    const term = this.#leading?.term;
+    const hasMajority = term?.holds() ?? this.#reports.hasMajority();
+    const cause = term?.heartbeatError ?? this.#etcdError;
+    const problem = hasMajority ? this.#problem() : cannotWriteError(cause);
+    return {
+      name,
+      role: this.role(),
+      hasMajority,
+      ...(!hasMajority && cause instanceof EtcdError && cause.isRefusal && { isRefused: true }),
+      active: term === undefined ? this.#election.rival() : name,
+      heads: this.#reports.all(this.#ownReport()),
+      ...(problem && {
+        problem: { message: problem.message, ...(problem.hint !== undefined && { hint: problem.hint }) },
+      }),
+    };
+  }
+
+  handover(reason: string): void {
+    const leading = this.#leading;
+    if (leading?.role !== "active") return;
+    const standby = this.status().heads.find((head) => obstacleOf(head) === undefined);
+    if (standby === undefined) return;
+    this.#log.info({ to: standby.name, reason }, "handing over");
+    leading.role = "stepping-down";
+    // The request that has asked for this gets its response first.
+    setTimeout(() => leading.stepDown.abort(), 20);
+  }
+
+  forget(name: string): Promise<void> {
+    return this.#reports.forget(name);
+  }
+
+  /** Commits operations under this head's term. @throws AppError("unavailable") if it has none */
+  async commit(operations: readonly Operation[]): Promise<void> {
+    if (this.#leading === undefined) throw notActiveError();
+    await this.#leading.term.commit(operations);
+  }
+
+  /** @throws AppError("unavailable") unless this head is active */
+  async checksums(): Promise<Checksums> {
+    const publisher = this.role() === "active" ? this.#leading?.publisher : undefined;
+    if (publisher === undefined) throw notActiveError();
+    return await publisher.checksums();
+  }
+
+  /** Returns true during a term that began by replacing the state in etcd with this head's. */
+  isSource(): boolean {
+    return this.#leading?.marker !== undefined;
+  }
+
+  async #alternate(): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      const components = this.#options.createStandby();
+      await this.#logFailure("cannot start the standby's components", components.start);
+      const takeover = await this.#standby.run(signal);
+      this.#leading = takeover && { ...takeover, role: "taking-over", stepDown: new AbortController() };
+      await this.#logFailure("cannot stop the standby's components", components.stop);
+      if (this.#leading !== undefined) await this.#lead(this.#leading);
+      this.#leading = undefined;
+    }
+  }
+
+  async #lead(leading: Leading): Promise<void> {
+    const { term, state, marker } = leading;
+    const { cipher, config, takeoverMs, log } = this.#options;
+    const over = AbortSignal.any([this.#stopping.signal, term.ended, leading.stepDown.signal]);
+    const publisher = new Publisher({
+      term,
+      cipher,
+      state,
+      source:
+        marker === undefined
+          ? undefined
+          : { marker, onPublished: () => removeSourceMarker(config.stateDirectory) },
+      // Without a standby that is ready, the head continues as a single head with a full disk does.
+      onDiskFailure: (error) => this.handover(`the disk has failed: ${messageOf(error)}`),
+      log: this.#log,
+    });
+    leading.publisher = publisher;
+    this.#options.comparison.forget();
+    term.onError = (error) =>
+      this.#log.error({ error: messageOf(error) }, "a write to etcd has failed; retrying");
+    log.info({ term: term.number }, "taking over");
+    let head: Lifecycle | undefined;
+    let failure: AppError | undefined;
+    try {
+      head = await this.#startHead(leading, publisher, over);
+      leading.role = "active";
+      if (!over.aborted) await once(over, "abort");
+    } catch (error) {
+      if (!over.aborted) failure = asAppError(error);
+      if (failure !== undefined)
+        log.error({ error: failure.message, hint: failure.hint }, "cannot take over");
+    }
+    leading.role = "stepping-down";
+    const isDeposed = term.ended.aborted;
+    if (isDeposed) log.warn({ hint: asAppError(term.ended.reason).hint }, messageOf(term.ended.reason));
+    // Nodes get no service while the servers stop, so a stop that hangs must not keep the term.
+    const deadline = setTimeout(() => void term.release(), maxStopTakeovers * takeoverMs);
+    await this.#logFailure("the head did not shut down cleanly", async () => head?.stop());
+    if (head !== undefined && !term.ended.aborted)
+      await this.#logFailure("cannot prepare the handover", this.#options.beforeRelease);
+    clearTimeout(deadline);
+    await term.release();
+    log.info({ term: term.number }, "the head has stepped down");
+    if (!isDeposed)
+      this.#restraint = { untilMs: performance.now() + takeoverMs, ...(failure && { failure }) };
+    await publisher.close();
+    await this.#logFailure("cannot close the lease file", () => state.leases.close());
+  }
+
+  async #startHead({ term, waitMs }: Takeover, publisher: Publisher, over: AbortSignal): Promise<Lifecycle> {
+    const { beforeTakeover, createHead, afterStart } = this.#options;
+    if (waitMs > 0) await pause(waitMs, over);
+    over.throwIfAborted();
+    const config = await beforeTakeover(over);
+    const address = (this.#address = new MovingAddress(config));
+    await address.waitUntilFree(over);
+    over.throwIfAborted();
+    term.onChange = () =>
+      void this.#logFailure("cannot update the head's address", async () =>
+        term.holds() ? address.holdUntil(term.exclusiveUntilMs) : address.release(),
+      );
+    await term.confirm();
+    try {
+      const head = await createHead(config, { member: this, fence: term, publisher }, over);
+      await head.start();
+      afterStart();
+      return head;
+    } catch (error) {
+      if (!over.aborted) afterStart(asAppError(error));
+      throw error;
+    }
+  }
+
+  async #observe(signal: AbortSignal): Promise<void> {
+    const obstacle = this.#options.obstacle();
+    if (obstacle === undefined) this.#unhinderedAtMs = performance.now();
+    else if (performance.now() - this.#unhinderedAtMs > this.#options.takeoverMs) this.handover(obstacle);
+    if (this.#leading !== undefined) return;
+    // The system's network configuration can add the address at any time.
+    this.#address.release();
+    await this.#election.observe(signal);
+  }
+
+  async #report(signal: AbortSignal): Promise<void> {
+    try {
+      await this.#reports.exchange(this.#ownReport(), signal);
+      if (this.#loggedEtcdProblem !== undefined) this.#log.info({}, "the head has a majority again");
+      this.#etcdError = undefined;
+      this.#loggedEtcdProblem = undefined;
+    } catch (error) {
+      this.#etcdError = error;
+      const { message, hint } = cannotWriteError(error);
+      if (message === this.#loggedEtcdProblem || signal.aborted || this.#reports.hasMajority()) return;
+      this.#log.warn({ hint, error: messageOf(error) }, message);
+      this.#loggedEtcdProblem = message;
+    }
+  }
+
+  #problem(): AppError | undefined {
+    if (this.#leading !== undefined) return undefined;
+    const { untilMs, failure } = this.#restraint;
+    if (failure !== undefined && performance.now() < untilMs) return failure;
+    const obstacle = this.#options.obstacle();
+    return (
+      this.#standby.problem() ?? (obstacle === undefined ? undefined : new AppError("unavailable", obstacle))
+    );
+  }
+
+  #ownReport(): OwnReport {
+    const problem = this.#problem()?.message;
+    const warning = this.#leading === undefined ? this.#options.warning() : undefined;
+    return {
+      name: this.#options.name,
+      role: this.role(),
+      version: provisionVersion,
+      position: this.#leading?.state.next ?? this.#standby.position,
+      ...(problem !== undefined && { problem }),
+      ...(warning !== undefined && { warning }),
+    };
+  }
+
+  /** Runs a step until the member stops. A failure of etcd is logged only once, by `#report`. */
+  async #repeat(pauseMs: number, step: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      await step(signal).catch((error: unknown) => {
+        if (!(error instanceof EtcdError)) this.#log.error({}, messageOf(error));
+      });
+      await pause(pauseMs, signal);
+    }
+  }
+
+  async #logFailure(message: string, action: () => Promise<unknown>): Promise<void> {
+    try {
+      await action();
+    } catch (error) {
+      this.#log.error({ error: messageOf(error) }, message);
+    }
+  }
+}
+
+export function obstacleOf({ isAlive, problem, role }: HeadReport): string | undefined {
+  if (!isAlive) return "it does not respond";
+  return problem ?? (role === "standby" ? undefined : "it is loading the cluster's state");
+}

@@ -1,0 +1,67 @@
+// This module checks what a head needs from its own machine, because no copy can provide it.
+import { hash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { firstRegularId } from "../../../common/accounts.ts";
+import { isWithin } from "../../../common/paths.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { PairProblem } from "../../state/model/responses/heads.ts";
+import { readOrEmpty } from "../../base/os/files.ts";
+
+/** The types of file system that two machines can mount at once. */
+const sharedTypes =
+  /^(?:nfs4?|ceph|lustre|gpfs|beegfs|cifs|smb3|gfs2|ocfs2|virtiofs|wekafs|fuse\.(?:glusterfs|ceph-fuse))$/;
+
+/** Returns true if a directory is on a file server or a cluster file system. */
+export function isOnSharedStorage(
+  directory: string,
+  mountinfo = readOrEmpty("/proc/self/mountinfo"),
+): boolean {
+  // proc_pid_mountinfo(5): field 5 is the mount point, and the type follows the hyphen. A later mount hides an earlier one.
+  const mounts = mountinfo.split("\n").map((line) => line.split(" "));
+  const mount = mounts.findLast(([, , , , point]) => point !== undefined && isWithin(point, directory));
+  return sharedTypes.test(mount?.[mount.indexOf("-") + 1] ?? "");
+}
+
+/** Returns the configured directories that this machine lacks, or has not mounted from their file server. */
+export function directoryProblems(config: Config, mountinfo?: string): PairProblem[] {
+  const { loaderDirectory, raspberryPiDirectory, sharedDirectory, sharedSource, exports } = config;
+  const directories = [{ path: sharedDirectory, source: sharedSource }, ...exports];
+  const unmounted = directories.filter(
+    ({ path, source }) => source !== undefined && !isOnSharedStorage(path, mountinfo),
+  );
+  // A file server that does not respond would block the head, so its directories are not touched.
+  const missing = [
+    loaderDirectory,
+    raspberryPiDirectory ?? [],
+    exports.flatMap(({ path, source }) => (source ? [] : path)),
+  ]
+    .flat()
+    .filter((path) => !isOnSharedStorage(path, mountinfo) && !existsSync(path));
+  return [
+    ...missing.map((path) => ({
+      message: `${path} does not exist`,
+      hint: "create it, or copy it from the other head",
+      blocks: true,
+    })),
+    ...unmounted.map(({ path, source }) => ({
+      message: `${path} is not mounted, so jobs that start on the head do not see the nodes' files`,
+      hint: `add "${source} ${path} nfs defaults 0 0" to /etc/fstab, and mount it`,
+      blocks: false,
+    })),
+  ];
+}
+
+/** Returns a digest of the regular users and groups in the machine's files. Nodes get those of whichever head is active. */
+export function localAccountsDigest(): string {
+  const regular = (file: string, fields: number[]): string[] =>
+    readOrEmpty(file)
+      .split("\n")
+      .map((line) => line.split(":"))
+      .filter(([, , id]) => Number(id) >= firstRegularId)
+      .map((row) => fields.map((at) => row[at]?.split(",").toSorted().join()).join(":"))
+      .toSorted();
+  return hash(
+    "sha256",
+    JSON.stringify([regular("/etc/passwd", [0, 2, 3]), regular("/etc/group", [0, 2, 3])]),
+  );
+}

@@ -1,0 +1,35 @@
+import { realpathSync, statSync } from "node:fs";
+import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
+import type { HeadExport } from "../model/mounts.ts";
+
+/** Returns why this machine cannot export a configured directory, and how to fix that. */
+export function exportObstacle({
+  path,
+  mountPoint,
+}: Pick<HeadExport, "path" | "mountPoint">): { message: string; fix: string } | undefined {
+  try {
+    if (!statSync(path).isDirectory())
+      return { message: `${path} is not a directory`, fix: `remove ${path} from exports` };
+    const real = realpathSync(path);
+    if (real === path) return undefined;
+    return {
+      message: `${path} is reached through a symbolic link`,
+      fix: `export ${real} with mountPoint: ${mountPoint ?? "none"}`,
+    };
+  } catch (error) {
+    return errnoOf(error) === "ENOENT"
+      ? { message: `${path} does not exist`, fix: `create or mount ${path}` }
+      : { message: `cannot read ${path}: ${messageOf(error)}`, fix: `check ${path}` };
+  }
+}
+
+/** @throws AppError("invalid") if this machine cannot export one of the configured directories */
+export function checkExportedDirectories({ exports }: { exports: readonly HeadExport[] }): void {
+  const faults = exports.flatMap((each) => {
+    const obstacle = each.source === undefined ? exportObstacle(each) : undefined;
+    return obstacle === undefined
+      ? []
+      : [{ path: ["exports"], message: `${obstacle.message}; ${obstacle.fix}` }];
+  });
+  if (faults.length > 0) throw new AppError("invalid", "some directories cannot be exported", { faults });
+}

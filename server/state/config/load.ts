@@ -1,0 +1,113 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { decodeText } from "../../base/lib/decode-text.ts";
+import { AppError, errnoOf, messageOf, type ValidationError } from "../../base/lib/errors.ts";
+import { newerFormatError } from "../../base/lib/newer-format.ts";
+import { authorizedKeyError } from "../../base/lib/ssh-keys.ts";
+import { parseConfigYaml } from "./syntax.ts";
+import type { Config } from "./config.ts";
+import { salvageConfig } from "./salvage.ts";
+import { checkConfig, configVersion } from "./schema.ts";
+import { witnessDirectoryIn, witnessError } from "./witness.ts";
+
+/** Default path of the configuration file. */
+export const defaultConfigFile = "/etc/provision/provision.yaml";
+
+/** Returns the file whose existence says that this configuration has had a database, even if the state directory is gone. */
+export function initializedMarker(configFile: string): string {
+  return `${configFile}.initialized`;
+}
+
+export function markInitialized(configFile: string): void {
+  const text =
+    "This head has a database. If it is missing, Provision reports that instead of creating an empty one.\n";
+  writeFileSync(initializedMarker(configFile), text, { mode: 0o644, flush: true });
+}
+
+/** Reads and validates the head's configuration. @throws AppError("invalid") with the line and key of every error */
+export function loadConfig(file: string): Config {
+  return parseConfig(readConfigText(file), file);
+}
+
+/** @throws AppError if the file is missing or is not text */
+export function readConfigText(file: string): string {
+  return decodeText(readConfigFile(file), file, { exact: true });
+}
+
+/**
+ * Reads the configuration for a command that must work even if the file has errors. It then ignores the invalid keys and
+ * returns the error too. @throws as `loadConfig` if the location of the database or the socket is in doubt
+ */
+export function loadUsableConfig(file: string): { config: Config; error?: AppError } {
+  const bytes = readConfigFile(file);
+  // Used as it is if the encoding is the error.
+  let text = bytes.toString();
+  try {
+    text = decodeText(bytes, file, { exact: true });
+    return { config: parseConfig(text, file) };
+  } catch (error) {
+    if (!(error instanceof AppError) || error.code !== "invalid") throw error;
+    const salvaged = salvageConfig(text);
+    if (salvaged === undefined) throw error;
+    return { config: Object.freeze({ ...salvaged, file, salvaged: true }), error };
+  }
+}
+
+/** Returns the state directory if the file is the configuration of a witness. */
+export function readWitnessDirectory(file: string): string | undefined {
+  return witnessDirectoryIn(parseConfigYaml(readConfigFile(file).toString(), file).value);
+}
+
+function readConfigFile(file: string): Buffer {
+  try {
+    return readFileSync(file);
+  } catch (error) {
+    if (errnoOf(error) === "ENOENT") {
+      throw new AppError("not-found", `the configuration file ${file} does not exist`, {
+        hint: "provision init",
+        cause: error,
+      });
+    }
+    throw new AppError("environment", `cannot read ${file}: ${messageOf(error)}`, { cause: error });
+  }
+}
+
+/** Parses and validates a configuration. `file` is the name used in error locations. */
+export function parseConfig(text: string, file: string): Config {
+  const { value, faults, unclear, positionOf } = parseConfigYaml(text, file);
+  if (faults.length > 0) throw invalid(file, faults);
+  if (typeof value !== "object" || value === null || Array.isArray(value)) {
+    throw invalid(file, [
+      { source: `${file}:1`, path: [], message: "expected settings of the form `key: value`" },
+    ]);
+  }
+  if (witnessDirectoryIn(value) !== undefined) throw witnessError(file);
+  const { version } = value as { version?: unknown };
+  if (typeof version === "number" && version > configVersion)
+    throw newerFormatError(file, `version ${version}`);
+  const checked = checkConfig(value);
+  if ("value" in checked) {
+    const keys = checked.value.authorizedKeys.flatMap((key, index) => {
+      const [path, message] = [["authorizedKeys", String(index)], authorizedKeyError(key)];
+      return message === undefined ? [] : [{ source: `${file}:${positionOf(path).line}`, path, message }];
+    });
+    const warnings = [...unclear, ...keys];
+    return Object.freeze({ ...checked.value, file, ...(warnings.length === 0 ? {} : { warnings }) });
+  }
+  const placed = checked.issues.map((issue) => ({
+    ...positionOf(issue.path),
+    ...issue,
+  }));
+  placed.sort((left, right) => left.offset - right.offset);
+  throw invalid(
+    file,
+    placed.map(({ line, path, message }) => ({ source: `${file}:${line}`, path, message })),
+  );
+}
+
+function invalid(file: string, faults: readonly ValidationError[]): AppError {
+  return new AppError(
+    "invalid",
+    `${file} has ${faults.length === 1 ? "1 error" : `${faults.length} errors`}`,
+    { faults },
+  );
+}

@@ -1,0 +1,134 @@
+import { AppError, messageOf } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
+import type { InterfaceProperty } from "./interface-monitor.ts";
+
+/** `stop` also releases whatever a failed `start` left open. */
+export type Lifecycle = { start: () => Promise<void>; stop: () => Promise<void> };
+
+/** A long-running component of the head. */
+export type Component = Lifecycle & {
+  name: string;
+  /** For `boundToInterface`: the component is also restarted when one of these properties changes. */
+  reads?: readonly InterfaceProperty[];
+  /** Replaces `stop` when a later component cannot start, so that what the previous head left running for the nodes continues. */
+  leave?: () => Promise<void>;
+  /** Returns the line in `provision status`; without it the component is not shown. `state` overrides the default, `running`. */
+  status?: () => Pick<ComponentStatus, "detail"> & Partial<Pick<ComponentStatus, "counters" | "state">>;
+  /** Hides the status while it returns false. */
+  isShown?: () => boolean;
+};
+
+/** Starts components in order and stops them in reverse order. */
+export class Components {
+  readonly #components: readonly Component[];
+  readonly #log: Log;
+  readonly #states = new Map<string, ComponentStatus["state"]>();
+  #hasStarted = false;
+
+  constructor(components: readonly Component[], log: Log) {
+    this.#components = components;
+    this.#log = log;
+  }
+
+  /** Starts all components, or none. @throws the error of the component that failed, prefixed with its name */
+  async start(closeCore: () => Promise<void>): Promise<void> {
+    const started: Component[] = [];
+    for (const { name } of this.#components) this.#states.set(name, "starting");
+    for (const component of this.#components) {
+      try {
+        started.push(component);
+        await component.start();
+        this.#states.set(component.name, "running");
+      } catch (error) {
+        await this.#stop(started, (each) => each.leave?.() ?? each.stop());
+        await closeCore();
+        throw error instanceof AppError ? named(component.name, error) : error;
+      }
+    }
+    this.#hasStarted = true;
+  }
+
+  /** True once every component has started. */
+  get hasStarted(): boolean {
+    return this.#hasStarted;
+  }
+
+  async stop(): Promise<void> {
+    await this.#stop(this.#components);
+  }
+
+  /** Returns the status of each visible component in reverse start order, which lists the boot protocols first. */
+  statuses(): ComponentStatus[] {
+    return this.#components.toReversed().flatMap(({ name, status, isShown }) => {
+      if (status === undefined || isShown?.() === false) return [];
+      const state = this.#states.get(name) ?? "stopped";
+      // A component knows its own state only after it has started.
+      return [{ name, state, counters: {}, ...status(), ...(state === "running" ? {} : { state }) }];
+    });
+  }
+
+  async #stop(
+    components: readonly Component[],
+    end = (component: Component) => component.stop(),
+  ): Promise<void> {
+    for (const component of components.toReversed()) {
+      try {
+        await end(component);
+      } catch (error) {
+        this.#log.error(
+          { part: component.name, error: messageOf(error) },
+          "component did not shut down cleanly",
+        );
+      }
+      this.#states.set(component.name, "stopped");
+    }
+  }
+}
+
+/** Splits a component's start, so that the components between the two results start while it does. */
+export function overlapping(component: Component): [begin: Component, finish: Component] {
+  let started: Promise<void> | undefined;
+  const settled = async (): Promise<void> => await started?.catch(() => undefined);
+  return [
+    {
+      ...component,
+      start: async () => {
+        started = component.start();
+        void settled();
+      },
+      stop: () => settled().then(component.stop),
+      leave: () => settled().then(component.leave ?? component.stop),
+    },
+    { name: component.name, start: async () => await started, stop: async () => {} },
+  ];
+}
+
+function named(name: string, error: AppError): AppError {
+  return new AppError(error.code, `${name}: ${error.message}`, {
+    faults: error.faults,
+    cause: error,
+    ...(error.hint === undefined ? {} : { hint: error.hint }),
+  });
+}
+
+/** Flattens `{ dropped: { truncated: 2 } }` to `{ "dropped.truncated": 2 }`. */
+export function flatCounters(
+  counters: Readonly<Record<string, number | Readonly<Record<string, number>>>>,
+): ComponentStatus["counters"] {
+  const flat = Object.entries(counters).flatMap(([name, value]) =>
+    typeof value === "number"
+      ? [[name, value]]
+      : Object.entries(value).map(([inner, count]) => [`${name}.${inner}`, count]),
+  );
+  return Object.fromEntries(flat) as ComponentStatus["counters"];
+}
+
+/** Adds up counters of the same name. */
+export function sumCounters(each: readonly ComponentStatus["counters"][]): ComponentStatus["counters"] {
+  const sum: Record<string, number> = {};
+  for (const counters of each) {
+    for (const [name, count] of Object.entries(counters ?? {})) sum[name] = (sum[name] ?? 0) + count;
+  }
+  return sum;
+}

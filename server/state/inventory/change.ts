@@ -1,0 +1,145 @@
+import type { Ipv4 } from "../../base/lib/ipv4.ts";
+import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
+import type { Directory } from "../model/directory.ts";
+import type { DnsRecords } from "../model/dns-records.ts";
+import type { HttpService } from "../model/http-service.ts";
+import { namesText } from "../model/names-text.ts";
+import type { Network } from "../model/network.ts";
+import type { ClusterNode, DiscoveredMachine, Group, SshHostKey } from "../model/node.ts";
+import type { Before, FormerNode } from "../store/history-store.ts";
+import type { NewNode } from "../store/node-store.ts";
+
+/** The part of the head's configuration that nodes must be consistent with. */
+export type Site = {
+  networks: readonly SiteNetwork[];
+  address: Ipv4;
+  /** The own addresses of two heads and their witness. */
+  memberAddresses?: readonly Ipv4[];
+  dhcp: { mode: "server" | "proxy" };
+};
+
+export type SiteNetwork = Pick<Network, "subnet" | "wire" | "pools" | "router">;
+
+/** The state that a change is planned and validated against. */
+export type InventoryView = {
+  directory: Directory;
+  site: Site;
+  /** True when the image store has the image, by `name` or `name@version`. */
+  hasImage: (reference: string) => boolean;
+  /** The head's name in /etc/hosts of the nodes. */
+  headName?: string;
+  /** The site's own DNS records, whose names no node can get. */
+  dnsRecords?: DnsRecords | undefined;
+  /** Returns the length of a node's whole kernel command line in the given inventory. */
+  commandLineLength?: (node: ClusterNode, directory: Directory) => number;
+  /** In the order first seen. */
+  discovered: readonly DiscoveredMachine[];
+  nowMs: number;
+  makeMachineId: () => string;
+  makeSshHostKey: () => SshHostKey;
+};
+
+export type NodeUpdate = { before: ClusterNode; after: ClusterNode };
+
+/** A change to the inventory. Requests, cluster files and rollbacks all result in one. */
+export type Change = {
+  added: readonly NewNode[];
+  updated: readonly NodeUpdate[];
+  removed: readonly ClusterNode[];
+  /** `before` is undefined for a new group. */
+  savedGroups: readonly { before: Group | undefined; after: Group }[];
+  removedGroups: readonly Group[];
+  savedServices: readonly { before: HttpService | undefined; after: HttpService }[];
+  removedServices: readonly HttpService[];
+};
+
+/** Lines of one change that the history keeps. */
+export const linesKept = 50;
+
+export const noChange: Change = {
+  added: [],
+  updated: [],
+  removed: [],
+  savedGroups: [],
+  removedGroups: [],
+  savedServices: [],
+  removedServices: [],
+};
+
+/** Returns a new node as it would be stored, with a negative placeholder id. */
+export function asNode({ sshHostKey, ...node }: NewNode, at: number): ClusterNode {
+  return { ...node, sshPublicKey: sshHostKey.publicKey, id: -1 - at };
+}
+
+/** What was there before a change. */
+export function* beforeOf(change: Change): Steps<Before> {
+  const { added, updated, removed, savedGroups, removedGroups, savedServices, removedServices } = change;
+  const former = [...updated.map(({ before }) => before), ...removed];
+  return {
+    nodes: [
+      ...added.map((node) => [node.machineId, undefined] as const),
+      ...(yield* mapInSteps(former, (node) => [node.machineId, formerNode(node)] as const)),
+    ],
+    groups: [
+      ...savedGroups.map(({ before, after }) => [after.name, before] as const),
+      ...removedGroups.map((group) => [group.name, group] as const),
+    ],
+    services: [
+      ...savedServices.map(({ before, after }) => [after.name, before] as const),
+      ...removedServices.map((service) => [service.name, service] as const),
+    ],
+  };
+}
+
+function formerNode({ id: _id, sshPublicKey: _key, ...node }: ClusterNode): FormerNode {
+  return node;
+}
+
+/** `added n[1-3], removed n9, changed n4; groups changed: compute` */
+export function summaryOf(change: Change): string {
+  const { added, updated, removed, savedGroups, removedGroups, savedServices, removedServices } = change;
+  const part = (word: string, names: readonly string[]): string[] =>
+    names.length === 0 ? [] : [`${word} ${namesText(names)}`];
+  const [fresh, other] = [
+    savedGroups.filter(({ before }) => before === undefined),
+    savedGroups.filter(({ before }) => before !== undefined),
+  ];
+  return [
+    ...part(
+      "added",
+      added.map(({ name }) => name),
+    ),
+    ...part(
+      "changed",
+      updated.map(({ before }) => before.name),
+    ),
+    ...part(
+      "removed",
+      removed.map(({ name }) => name),
+    ),
+    ...part(
+      "added group",
+      fresh.map(({ after }) => after.name),
+    ),
+    ...part(
+      "changed group",
+      other.map(({ after }) => after.name),
+    ),
+    ...part(
+      "removed group",
+      removedGroups.map(({ name }) => name),
+    ),
+    ...part(
+      "added service",
+      savedServices.flatMap(({ before, after }) => (before === undefined ? [after.name] : [])),
+    ),
+    ...part(
+      "changed service",
+      savedServices.flatMap(({ before }) => before?.name ?? []),
+    ),
+    ...part(
+      "removed service",
+      removedServices.map(({ name }) => name),
+    ),
+  ].join(", ");
+}

@@ -1,0 +1,336 @@
+import { optionError } from "../dhcp-options/option-text.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import type { Ipv4 } from "../../base/lib/ipv4.ts";
+import { exceedsLimit, limits } from "../../base/lib/limits.ts";
+import type { Mac } from "../../base/lib/mac.ts";
+import { inSlices, mapInSteps, pacer, type Steps } from "../../base/lib/steps.ts";
+import type {
+  AddNodesRequest,
+  CommonFields,
+  GroupRequest,
+  OptionValue,
+  UpdateNodesRequest,
+} from "../model/change-requests.ts";
+import { bracketedRange, readHostName, toLabel } from "../model/host-name.ts";
+import { rejection } from "../model/inventory-errors.ts";
+import { expandNewNames } from "../model/node-range.ts";
+import { type ClusterNode, type DhcpOption, type Group, nameError } from "../model/node.ts";
+import { pathText, shapeAt } from "../model/settings/path.ts";
+import { readSettings, type Settings } from "../model/settings/settings.ts";
+import type { NewNode } from "../store/node-store.ts";
+import { type Change, type InventoryView, noChange, type NodeUpdate } from "./change.ts";
+import { rejectCountedAddresses, withCountedAddresses } from "./counted-addresses.ts";
+import { freeIps, saidIps } from "./free-addresses.ts";
+import { expandMacs, expandPerNodeFields } from "./per-node.ts";
+import { addressError, validateChange, validateValues } from "./validate/change.ts";
+import { below, ErrorList, type Report } from "./validate/report.ts";
+
+/** Returns the nodes that a request adds. @throws AppError("invalid") with all errors */
+export async function newNodes(request: AddNodesRequest, view: InventoryView): Promise<NewNode[]> {
+  const pause = pacer();
+  checkBrackets(request.range);
+  const names = expandNewNames(request.range);
+  const total = view.directory.nodes().length + names.length;
+  if (total > limits.nodes)
+    throw new AppError(
+      "invalid",
+      `cannot add ${names.length} nodes: a total of ${total} ${exceedsLimit(limits.nodes, "nodes")}`,
+    );
+  await pause();
+  const errors = new ErrorList();
+  const { report } = errors;
+  if (names.length === 0) report(["name"], `the range ${request.range} is empty`);
+  const fields = expandPerNodeFields(request, names.length, report);
+  await pause();
+  const discovered = discoveredMacs(request, names.length, view, below(report, ["fromDiscovered"]));
+  const ips =
+    request.ip === undefined
+      ? await inSlices(chooseAddresses(discovered, names.length, view, below(report, ["ip"])))
+      : fields.ips;
+  validateGroupNames(request, view, report);
+  const common = commonEditor(request, view, report)({ kernelArguments: [] });
+  if (names.length > limits.errors) {
+    await inSlices(checkManyAddresses(ips ?? [], view, report));
+    errors.throwIfAny(rejection.addNodes(request.range));
+  }
+  const groups = [...new Set(request.groups)];
+  const added = await inSlices(
+    mapInSteps(names, (name, index) => ({
+      name,
+      macs: [...fields.macs(index), ...discovered.slice(index, index + 1)],
+      ...fields.identity(index),
+      ip: ips?.[index] ?? ("" as Ipv4),
+      groups,
+      ...withCountedAddresses(common, index, report),
+      machineId: view.makeMachineId(),
+      sshHostKey: view.makeSshHostKey(),
+      addedAtMs: view.nowMs,
+    })),
+  );
+  if (ips !== undefined) await validate({ added }, view, errors);
+  errors.throwIfAny(rejection.addNodes(request.range));
+  return added;
+}
+
+/** A range in xCAT's notation is also a valid host name, and would silently add one node. */
+function checkBrackets(range: string): void {
+  for (const item of range.split(",")) {
+    const bracketed = bracketedRange(item.trim());
+    if (bracketed === undefined) continue;
+    throw new AppError("invalid", `${item.trim()} looks like a range without brackets`, {
+      hint: `${bracketed}, or ${item.trim().replace(/\d+$/, "[$&]")} for a single node with this name`,
+    });
+  }
+}
+
+/** Applies a request to these nodes, and returns all of them, changed or not. @throws AppError("invalid") with all errors */
+export async function editNodes(
+  nodes: readonly ClusterNode[],
+  request: UpdateNodesRequest,
+  view: InventoryView,
+): Promise<NodeUpdate[]> {
+  const errors = new ErrorList();
+  const { report } = errors;
+  const fields = expandPerNodeFields(request, nodes.length, report);
+  const addedMacs = expandMacs(request.addMacs ?? [], nodes.length, below(report, ["addMacs"]));
+  validateGroupNames(request, view, report);
+  const editCommon = commonEditor(request, view, report);
+  const rename =
+    request.rename === undefined ? undefined : (readHostName(request.rename).value ?? request.rename);
+  if (rename !== undefined) {
+    if (nodes.length !== 1)
+      report(["rename"], `only one node can be renamed at a time, but the range has ${nodes.length}`);
+    const message = nameError("node", rename);
+    if (message !== undefined) report(["rename"], message);
+  }
+  if (nodes.length > limits.errors) errors.throwIfAny(rejection.updateNodes(request.range));
+  const groups = request.groups === undefined ? undefined : [...new Set(request.groups)];
+  const updated = await inSlices(
+    mapInSteps(nodes, (before, index) => {
+      const { id, machineId, sshPublicKey, addedAtMs } = before;
+      const macs = request.macs === undefined ? before.macs : fields.macs(index);
+      const after: ClusterNode = {
+        id,
+        name: rename ?? before.name,
+        macs: [...new Set([...macs, ...addedMacs(index)])],
+        ...fields.identity(index, before),
+        ip: fields.ips?.[index] ?? before.ip,
+        groups: groups ?? before.groups,
+        ...withCountedAddresses(editCommon(before), index, report),
+        machineId,
+        sshPublicKey,
+        addedAtMs,
+      };
+      return { before, after };
+    }),
+  );
+  await validate({ updated }, view, errors);
+  errors.throwIfAny(rejection.updateNodes(request.range));
+  return updated;
+}
+
+/** Applies a request to a group. `before` is undefined for a new group. @throws AppError("invalid") with all errors */
+export async function editGroup(
+  before: Group | undefined,
+  request: GroupRequest,
+  view: InventoryView,
+): Promise<Group> {
+  const errors = new ErrorList();
+  const groups = [...new Set(request.groups ?? before?.groups)];
+  const after: Group = {
+    name: request.name,
+    ...(groups.length === 0 ? {} : { groups }),
+    ...commonEditor(request, view, errors.report)(before ?? { kernelArguments: [] }),
+  };
+  rejectCountedAddresses(after.settings, errors.report);
+  await validate({ savedGroups: [{ before, after }] }, view, errors);
+  errors.throwIfAny(rejection.group(request.name));
+  return after;
+}
+
+/** Adds the errors of a change. An invalid value that the request gives to all its nodes is not repeated for each of them. */
+async function validate(change: Partial<Change>, view: InventoryView, errors: ErrorList): Promise<void> {
+  const reported = new Set(errors.list().map(({ path }) => path[0]));
+  const repeated = new Set(["image", "kernelArguments", "groups"].filter((field) => reported.has(field)));
+  for (const { path, message, reason } of await inSlices(validateChange({ ...noChange, ...change }, view)))
+    if (!repeated.has(path[2] ?? "")) errors.report(path, message, reason);
+}
+
+/** Reports unusable addresses as one error if they are too many to list. A large request then fails before its keys are generated. */
+function* checkManyAddresses(ips: readonly Ipv4[], { site }: InventoryView, report: Report): Steps<void> {
+  const messages = (yield* mapInSteps(ips, (ip) => addressError(ip, site))).filter(
+    (message) => message !== undefined,
+  );
+  if (messages.length > limits.errors)
+    report(
+      ["ip"],
+      `${messages.length} of the ${ips.length} addresses cannot be used, for example: ${messages.at(-1)}`,
+    );
+}
+
+/** Returns free addresses or, beside another DHCP server, the addresses that it gave to the discovered machines. */
+function* chooseAddresses(
+  macs: readonly Mac[],
+  count: number,
+  { site, directory, discovered }: InventoryView,
+  report: Report,
+): Steps<readonly Ipv4[] | undefined> {
+  const leased = new Map<Mac | undefined, Ipv4 | undefined>(discovered.map(({ mac, ip }) => [mac, ip]));
+  const current = Array.from({ length: count }, (_, index) => leased.get(macs[index]));
+  if (site.dhcp.mode === "server") {
+    const extra = yield* saidIps(directory.nodes(), directory);
+    return yield* freeIps(current, site, (ip) => directory.byIp(ip) !== undefined || extra.has(ip), report);
+  }
+  if (current.every((ip) => ip !== undefined)) return current;
+  report([], "is required in proxy mode; specify the address that the other DHCP server assigns to the node");
+  return undefined;
+}
+
+/** Returns the MAC of one discovered machine for each node. */
+function discoveredMacs(
+  { fromDiscovered: wanted }: AddNodesRequest,
+  count: number,
+  view: InventoryView,
+  report: Report,
+): Mac[] {
+  if (wanted === undefined) return [];
+  const unknown = view.discovered
+    .map(({ mac }) => mac)
+    .filter((mac) => view.directory.byMac(mac) === undefined);
+  if (wanted === true) {
+    if (unknown.length < count)
+      report([], `too few discovered machines: ${unknown.length} found, ${count} needed`);
+    else if (count === 1 && unknown.length > 1)
+      report([], `${unknown.length} machines were discovered; specify one of ${unknown.join(", ")}`);
+    return unknown.slice(0, count);
+  }
+  if (wanted.length !== count)
+    report([], `expected one MAC address per node (${count}), found ${wanted.length}`);
+  return wanted.filter((mac, index) => {
+    if (unknown.includes(mac)) return true;
+    const owner = view.directory.byMac(mac);
+    report(
+      [String(index)],
+      owner === undefined
+        ? `${mac} is not the MAC address of a discovered machine`
+        : `${mac} is already used by ${owner.name}`,
+    );
+    return false;
+  });
+}
+
+function validateGroupNames(
+  { groups = [] }: CommonFields,
+  { directory }: InventoryView,
+  report: Report,
+): void {
+  for (const group of groups.filter((name) => directory.group(name) === undefined).slice(0, limits.errors)) {
+    const known = directory.groups().map(({ name }) => name);
+    const existing = `existing groups: ${known.join(", ") || "none"}`;
+    const valid = nameError("group", group) === undefined ? group : toLabel(group);
+    const advice =
+      valid === undefined || nameError("group", valid) !== undefined
+        ? existing
+        : directory.group(valid) === undefined
+          ? `${existing} (create it with provision add-group ${valid})`
+          : `did you mean ${valid}?`;
+    report(["groups"], `there is no group ${group}; ${advice}`);
+  }
+}
+
+type CommonValues = Omit<Group, "name" | "groups">;
+
+/** Validates the fields that nodes and groups have in common, and returns a function that applies them. */
+function commonEditor(
+  request: CommonFields,
+  view: InventoryView,
+  report: Report,
+): (before: CommonValues) => CommonValues {
+  const newOptions =
+    request.options === undefined ? undefined : decodeOptions(request.options, below(report, ["options"]));
+  validateValues(request, view, report);
+  const editSettings = settingsEditor(request, report);
+  return (before) => {
+    const image = request.image === undefined ? before.image : (request.image ?? undefined);
+    const loader = request.loader === undefined ? before.loader : (request.loader ?? undefined);
+    const options = newOptions ?? before.options ?? [];
+    const settings = editSettings(before.settings);
+    return {
+      ...(image === undefined ? {} : { image }),
+      ...(loader === undefined ? {} : { loader }),
+      kernelArguments: request.kernelArguments ?? before.kernelArguments,
+      ...(options.length === 0 ? {} : { options }),
+      ...(settings === undefined ? {} : { settings }),
+    };
+  };
+}
+
+/** Returns the valid options, sorted by code. */
+function decodeOptions(values: readonly OptionValue[], report: Report): DhcpOption[] {
+  const options = new Map<number, DhcpOption>();
+  for (const [index, { code, hex }] of values.entries()) {
+    const option = { code, value: new Uint8Array(Buffer.from(hex, "hex")) };
+    const message = options.has(code) ? `option ${code} is set twice` : optionError(option);
+    if (message === undefined) options.set(code, option);
+    else report([String(index)], message);
+  }
+  return [...options.values()].sort((left, right) => left.code - right.code);
+}
+
+type Tree = { readonly [key: string]: unknown };
+
+/**
+ * Returns a function that applies `settings` and `settingEdits`. Nodes that shared one settings object share the result too. If the result
+ * is invalid, it is reported and the old settings are returned.
+ */
+export function settingsEditor(
+  { settings, settingEdits = [] }: Pick<CommonFields, "settings" | "settingEdits">,
+  report: Report,
+): (before: Settings | undefined) => Settings | undefined {
+  for (const [index, { op, path }] of settingEdits.entries()) {
+    if ((op === "unset" && shapeAt(path) === undefined) || path.length > limits.nesting)
+      report(["settingEdits", String(index), "path"], `there is no setting ${pathText(path)}`);
+  }
+  const apply = (before: Settings | undefined): Settings | undefined => {
+    let tree: Tree | undefined = (settings === undefined ? before : settings) ?? {};
+    const copies = new Set<Tree>();
+    for (const edit of settingEdits.filter(({ path }) => path.length <= limits.nesting))
+      tree = withValue(tree, edit.path, edit.op === "set" ? edit.value : undefined, copies);
+    const read = readSettings(tree ?? {});
+    if ("settings" in read) return Object.keys(read.settings).length === 0 ? undefined : read.settings;
+    for (const { path, message } of read.faults) report(["settings", ...path], message);
+    return before;
+  };
+  const results = new Map<Settings | undefined, Settings | undefined>();
+  return (before) => {
+    if (settings === undefined && settingEdits.length === 0) return before;
+    if (!results.has(before)) results.set(before, apply(before));
+    return results.get(before);
+  };
+}
+
+/** Returns a copy of the tree with the value at this path. An undefined value is removed, with the parents that become empty. `copies` holds the maps that earlier edits have copied; they are updated in place. */
+function withValue(
+  tree: Tree | undefined,
+  [key = "", ...rest]: readonly string[],
+  value: unknown,
+  copies: Set<Tree>,
+): Tree | undefined {
+  const inside = tree === undefined || !Object.hasOwn(tree, key) ? undefined : tree[key];
+  const below = typeof inside === "object" && inside !== null ? (inside as Tree) : undefined;
+  const next = rest.length === 0 ? value : withValue(below, rest, value, copies);
+  if (next !== undefined) {
+    const copy = tree !== undefined && copies.has(tree) ? tree : { ...tree };
+    copies.add(copy);
+    // An assignment would take the key `__proto__` for the prototype.
+    return Object.defineProperty(copy, key, {
+      value: next,
+      enumerable: true,
+      writable: true,
+      configurable: true,
+    });
+  }
+  if (tree === undefined || !Object.hasOwn(tree, key)) return tree;
+  const others = Object.entries(tree).filter(([each]) => each !== key);
+  return others.length === 0 ? undefined : Object.fromEntries(others);
+}

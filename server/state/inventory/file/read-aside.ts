@@ -1,0 +1,83 @@
+import { once } from "node:events";
+import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from "node:worker_threads";
+import type { ValidationError } from "../../../base/lib/errors.ts";
+import { inSlices, type Steps } from "../../../base/lib/steps.ts";
+import type { DescribedNode, Description } from "../../model/description.ts";
+import { workerEntryPoints } from "../../../paths.ts";
+import type { ReadDescription } from "../former.ts";
+import { checkFaults } from "./read-cluster.ts";
+
+/** What the thread is given; `found`: faults of the description, whose places in the text are wanted. */
+export type ReadRequest = {
+  text: string;
+  file: string;
+  found: readonly ValidationError[];
+  port: MessagePort;
+};
+
+/** `faults` has the errors to report, and `ownFaults` counts all errors of the text itself. */
+type Summary = Pick<Description, "groups" | "services"> & {
+  faults: readonly ValidationError[];
+  ownFaults: number;
+  warnings: readonly string[];
+};
+
+/** The thread sends one summary, and then the nodes in batches. */
+export type ReadMessage = Summary | Pick<Description, "nodes">;
+
+/** Errors beyond these are counted, but not located. */
+const mostLocated = 10_000;
+
+/**
+ * Parses a cluster file in a worker thread, because a thousand nodes would block the event loop for a third of a second.
+ * Errors found later are rare, so `check` parses the text again to locate them.
+ */
+export async function readClusterAside(text: string, file: string): Promise<ReadDescription> {
+  const {
+    groups,
+    nodes,
+    services = [],
+    faults,
+    ownFaults,
+    warnings,
+  } = await readInThread({ text, file, found: [] });
+  return {
+    description: { groups, nodes, ...(services.length === 0 ? {} : { services }) },
+    warnings,
+    check: async (found) => {
+      const placed =
+        found.length === 0
+          ? faults
+          : (await readInThread({ text, file, found: found.slice(0, mostLocated) })).faults;
+      checkFaults(file, placed, ownFaults + found.length);
+    },
+  };
+}
+
+async function readInThread(request: Omit<ReadRequest, "port">): Promise<Summary & Description> {
+  const { port1, port2: port } = new MessageChannel();
+  try {
+    await once(
+      new Worker(workerEntryPoints.clusterFileReader, {
+        workerData: { ...request, port },
+        transferList: [port],
+      }),
+      "exit",
+    );
+    return await inSlices(receive(port1));
+  } finally {
+    port1.close();
+  }
+}
+
+function* receive(port: MessagePort): Steps<Summary & Description> {
+  const summary = receiveMessageOnPort(port)?.message as Summary | undefined;
+  if (summary === undefined)
+    throw new Error("the worker thread that parses the cluster file exited without a result");
+  const nodes: DescribedNode[] = [];
+  for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port)) {
+    nodes.push(...(next.message as Pick<Description, "nodes">).nodes);
+    yield;
+  }
+  return { ...summary, nodes };
+}

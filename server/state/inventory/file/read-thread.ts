@@ -1,0 +1,26 @@
+import { setPriority } from "node:os";
+import { workerData } from "node:worker_threads";
+import { inBatches } from "../../../base/lib/steps.ts";
+import type { ReadMessage, ReadRequest } from "./read-aside.ts";
+import { firstFaults, readCluster } from "./read-cluster.ts";
+
+/** The main thread copies one message at a time, and serves requests in between. */
+const nodesPerMessage = 1000;
+
+/** A thread of its own: reads one cluster file, and ends. */
+function answer({ text, file, found, port }: ReadRequest): void {
+  const post = (message: ReadMessage): void => port.postMessage(message, []);
+  const { description, faults, warnings, placed } = readCluster(text, file);
+  post({
+    groups: description.groups,
+    services: description.services ?? [],
+    faults: firstFaults([...faults, ...found.map(placed)]),
+    ownFaults: faults.length,
+    warnings,
+  });
+  if (found.length === 0) for (const nodes of inBatches(description.nodes, nodesPerMessage)) post({ nodes });
+}
+
+// Of this thread alone (setpriority(2)): where there is one processor, packets go first.
+setPriority(10);
+answer(workerData as ReadRequest);

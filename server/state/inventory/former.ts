@@ -1,0 +1,88 @@
+import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
+import { inSlices, mapInSteps, pacer } from "../../base/lib/steps.ts";
+import type { DescribedNode, Description } from "../model/description.ts";
+import type { Directory } from "../model/directory.ts";
+import type { FormerNode, HistoryStore } from "../store/history-store.ts";
+import { describeNode } from "./merge.ts";
+
+/** A source of desired state: a cluster file or an earlier state from the history. */
+export type Described = {
+  /** What a plan is of: another text makes another plan. */
+  text: string;
+  /** `check` rejects with AppError("invalid") and every fault at its place, when there are any, of the text or of those found. */
+  read: () => Promise<ReadDescription>;
+};
+
+export type ReadDescription = {
+  description: Description;
+  warnings?: readonly string[];
+  check: (faults: readonly ValidationError[]) => Promise<void>;
+};
+
+/** Returns the inventory as it was after change `to`. @throws AppError("not-found") if the history does not cover it */
+export async function describeFormer(
+  to: number,
+  newest: number,
+  { directory, history }: { directory: Directory; history: HistoryStore },
+): Promise<Described> {
+  const oldest = await history.oldestState();
+  if (to > newest || to < oldest) {
+    const message =
+      newest === 0
+        ? "the history is empty: the inventory has not been changed yet"
+        : `cannot roll back to change ${to}: the history covers ${oldest} to ${newest}`;
+    throw new AppError("not-found", message, { hint: "provision history" });
+  }
+  const former = await history.before(to);
+  const description: Description = {
+    groups: restored(directory.groups(), former.groups),
+    services: restored(directory.services(), former.services),
+    nodes: await nodesOf(directory, former.nodes, history),
+    hasSecrets: true,
+    isFormer: true,
+  };
+  return {
+    text: `rollback ${to}`,
+    read: async () => ({ description, check: async (faults) => checkFormer(to, faults) }),
+  };
+}
+
+function restored<T extends { name: string }>(
+  now: readonly T[],
+  former: ReadonlyMap<string, T | undefined>,
+): T[] {
+  const kept = now.filter(({ name }) => !former.has(name));
+  return [...kept, ...[...former.values()].filter((each) => each !== undefined)];
+}
+
+async function nodesOf(
+  directory: Directory,
+  former: ReadonlyMap<string, FormerNode | undefined>,
+  history: HistoryStore,
+): Promise<DescribedNode[]> {
+  const here = new Set(directory.nodes().map((node) => node.machineId));
+  const unchanged = directory.nodes().filter(({ machineId }) => !former.has(machineId));
+  const kept = await inSlices(mapInSteps(unchanged, describeNode));
+  const back: DescribedNode[] = [];
+  const pause = pacer();
+  for (const node of former.values()) {
+    await pause();
+    if (node === undefined) continue;
+    const { addedAtMs: _added, ...values } = node;
+    const sshHostKey = here.has(node.machineId) ? undefined : await history.removedKey(node.machineId);
+    back.push(sshHostKey === undefined ? values : { ...values, sshHostKey });
+  }
+  return [...kept, ...back];
+}
+
+function checkFormer(to: number, faults: readonly ValidationError[]): void {
+  if (faults.length === 0) return;
+  throw new AppError(
+    "conflict",
+    `cannot roll back to change ${to}: that inventory is not valid with the current configuration and images`,
+    {
+      faults: limitErrors(faults),
+      hint: "run provision export, edit the file, then run provision apply",
+    },
+  );
+}

@@ -1,0 +1,70 @@
+import { type Ipv4, ipv4FromNumber, ipv4ToNumber, type Subnet } from "../../base/lib/ipv4.ts";
+import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
+import type { Directory } from "../model/directory.ts";
+import { networkOf, onWireOf, poolOf, subnetsText } from "../model/network.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
+import type { Site, SiteNetwork } from "./change.ts";
+import { saidAddresses } from "./validate/addresses.ts";
+import type { Report } from "./validate/report.ts";
+
+/**
+ * Returns the lowest free address outside the pools for each node. It is taken from the L2 segment of the node's address in
+ * `near`, where its machine was last seen, or else from the head's local segment.
+ */
+export function* freeIps(
+  near: readonly (Ipv4 | undefined)[],
+  { networks, address, memberAddresses = [] }: Site,
+  taken: (ip: Ipv4) => boolean,
+  report: Report,
+): Steps<Ipv4[]> {
+  const mayHave = (ip: Ipv4, { router, pools }: SiteNetwork): boolean =>
+    !taken(ip) &&
+    ip !== address &&
+    !memberAddresses.includes(ip) &&
+    ip !== router &&
+    poolOf(ip, { pools }) === undefined;
+  const free = new Map(
+    networks.map((network) => [network, hostsOf(network.subnet).filter((ip) => mayHave(ip, network))]),
+  );
+  const wanted = near.map(
+    (seen) => (seen === undefined ? undefined : networkOf(seen, networks)) ?? networks[0],
+  );
+  const chosen = yield* mapInSteps(wanted, (network) => {
+    if (network === undefined) return undefined;
+    for (const each of onWireOf(network, networks)) {
+      const next = free.get(each)?.next();
+      if (next?.done === false) return next.value;
+    }
+    return undefined;
+  });
+  for (const network of new Set(wanted.filter((_, index) => chosen[index] === undefined))) {
+    if (network === undefined) continue;
+    const needed = wanted.filter((each) => each === network).length;
+    const had = wanted.filter((each, index) => each === network && chosen[index] !== undefined).length;
+    const wire = subnetsText(onWireOf(network, networks));
+    report([], `${wire} has too few free addresses outside the DHCP pool: ${had} free, ${needed} needed`);
+  }
+  return chosen.filter((ip) => ip !== undefined);
+}
+
+/** The addresses that nodes have by their settings, besides their own. */
+export function* saidIps(
+  nodes: readonly Pick<ClusterNode, "groups" | "settings">[],
+  directory: Pick<Directory, "lineage">,
+): Steps<ReadonlySet<string>> {
+  // Nodes that set nothing themselves have the very same settings as others of their groups.
+  const settings = new Set(yield* mapInSteps(nodes, (node) => effectiveSettings(node, directory)));
+  return new Set(
+    [...settings].flatMap((each) => [
+      ...saidAddresses(each).map(({ ip }) => ip),
+      ...(each.bmc?.address === undefined ? [] : [each.bmc.address]),
+    ]),
+  );
+}
+
+/** In order, without the network's and the broadcast address. */
+function* hostsOf({ base, bits }: Subnet): Generator<Ipv4> {
+  const first = ipv4ToNumber(base);
+  for (let offset = 1; offset < 2 ** (32 - bits) - 1; offset += 1) yield ipv4FromNumber(first + offset);
+}

@@ -1,0 +1,287 @@
+import pLimit from "p-limit";
+import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
+import { filterInSteps, inSlices, mapInSteps } from "../../base/lib/steps.ts";
+import type { Description } from "../model/description.ts";
+import type { Directory } from "../model/directory.ts";
+import { rejection, similarityKey } from "../model/inventory-errors.ts";
+import { lineagesOf } from "../model/lineage.ts";
+import type { ClusterNode, SshHostKey } from "../model/node.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
+import type { Settings } from "../model/settings/settings.ts";
+import type { Author, HistoryStore } from "../store/history-store.ts";
+import type { NodeStore } from "../store/node-store.ts";
+import {
+  asNode,
+  beforeOf,
+  type Change,
+  type InventoryView,
+  linesKept,
+  noChange,
+  summaryOf,
+} from "./change.ts";
+import { LiveDirectory } from "./live-directory.ts";
+import { addressError } from "./validate/change.ts";
+import { inventoryFaults } from "./validate/inventory.ts";
+import { sizeErrors } from "./validate/size.ts";
+import { storedTextErrors } from "./validate/text.ts";
+
+export type InventoryDeps = {
+  store: NodeStore;
+  directory: LiveDirectory;
+  /** Everything a change is checked against, as it is now. */
+  view: () => InventoryView;
+  isUp: (node: ClusterNode) => boolean;
+  history: HistoryStore;
+  /** Renders what some nodes of a proposed inventory would get. */
+  renderFaults: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly ValidationError[]>;
+  /** Returns the new errors of nodes whose root file would not fit in their memory or on their disk. */
+  rootErrors?: (nodes: readonly ClusterNode[], proposed: Directory) => Promise<readonly ValidationError[]>;
+  /** Rejects if a server of the head could not run with a proposed inventory, which `proposed` builds on demand. */
+  checkServers?: (proposed: () => Promise<Directory>) => Promise<void>;
+};
+
+/**
+ * The only writer of nodes, groups and HTTP services. Services plan and commit a change inside `exclusive`, so two requests cannot take the same
+ * address. A change is on disk before the directory shows it.
+ */
+export class Inventory {
+  readonly isUp: InventoryDeps["isUp"];
+  readonly #deps: InventoryDeps;
+  readonly #listeners: (() => void)[] = [];
+  readonly #serially = pLimit(1);
+  #number = 0;
+
+  constructor(deps: InventoryDeps) {
+    this.#deps = deps;
+    this.isUp = deps.isUp;
+  }
+
+  /** The number of the newest change in the history. */
+  get changeNumber(): number {
+    return this.#number;
+  }
+
+  /** Loads the index from the database. Values that conflict with the configuration load too, so that they can be corrected. */
+  async load(): Promise<void> {
+    const { nodes, groups } = await this.#deps.store.load();
+    this.#deps.directory.apply(nodes);
+    this.#deps.directory.applyGroups(groups);
+    this.#deps.directory.applyServices(await this.#deps.store.loadServices());
+    this.#number = await this.#deps.history.newest();
+  }
+
+  /** @throws AppError("invalid") if DHCP would give a node the address of the head or of a router */
+  checkServable(site = this.#deps.view().site): void {
+    const { directory } = this.#deps;
+    const reserved = [site.address, ...site.networks.flatMap(({ router }) => router ?? [])];
+    const faults = reserved
+      .flatMap((ip) => directory.byIp(ip) ?? [])
+      .map(({ name, ip }) => ({ path: [`node ${name}`], message: addressError(ip, site) ?? ip }));
+    if (faults.length === 0) return;
+    throw new AppError(
+      "invalid",
+      "the configuration conflicts with the addresses of nodes in the inventory",
+      {
+        faults,
+        hint: "change the addresses of these nodes with provision set-node, or correct the configuration",
+      },
+    );
+  }
+
+  /** Returns the whole inventory, including secrets. */
+  async describe(): Promise<Description> {
+    const { directory, store } = this.#deps;
+    const [groups, stored] = [directory.groups(), directory.nodes()];
+    const keys = await store.sshHostKeys();
+    const nodes = await inSlices(
+      mapInSteps(stored, ({ id, sshPublicKey: _key, addedAtMs: _added, ...node }) => {
+        const sshHostKey = keys.get(id);
+        return sshHostKey === undefined ? node : { ...node, sshHostKey };
+      }),
+    );
+    const services = directory.services();
+    return { groups, nodes, ...(services.length === 0 ? {} : { services }) };
+  }
+
+  /** Returns the errors in stored addresses and settings that a later change of the configuration or of a template has caused. */
+  async faults(): Promise<readonly ValidationError[]> {
+    const { directory, view } = this.#deps;
+    const [groups, nodes, { lineage }] = [directory.groups(), directory.nodes(), directory];
+    const { site } = view();
+    const addresses = await inSlices(
+      mapInSteps(nodes, ({ name, ip }) => {
+        const message = addressError(ip, site);
+        return message === undefined ? [] : [{ path: ["node", name, "ip"], message }];
+      }),
+    );
+    const found = await inSlices(inventoryFaults({ groups, nodes, site, lineage }));
+    const refused = [
+      ...(await inSlices(sizeErrors({ groups, nodes }))),
+      ...(await inSlices(storedTextErrors(view()))),
+    ];
+    const rendered = await inSlices(
+      filterInSteps(nodes, (node) => usesHeadFiles(effectiveSettings(node, directory))),
+    );
+    return [
+      ...addresses.flat(),
+      ...found,
+      ...refused,
+      ...(await this.#deps.renderFaults(rendered, directory)),
+    ];
+  }
+
+  /** Returns the template errors that these nodes would have in a proposed inventory and do not have now. */
+  readonly newTemplateErrors = async (
+    nodes: readonly ClusterNode[],
+    proposed: Directory,
+  ): Promise<readonly ValidationError[]> => {
+    const { directory, renderFaults } = this.#deps;
+    const faults = await renderFaults(nodes, proposed);
+    if (faults.length === 0) return faults;
+    const stored = nodes.flatMap(({ id }) => directory.byId(id) ?? []);
+    const keyOf = ({ path, message }: ValidationError): string => JSON.stringify([path, message]);
+    const existing = new Set((await renderFaults(stored, directory)).map(keyOf));
+    return faults.filter((fault) => !existing.has(keyOf(fault)));
+  };
+
+  /** Runs a task after all earlier ones have finished. */
+  exclusive<T>(task: (view: InventoryView) => Promise<T>): Promise<T> {
+    return this.#serially(() => task(this.#deps.view()));
+  }
+
+  /**
+   * Renders the administrator's templates for every node that a change affects, so that an error is found now and not during a boot.
+   * @throws AppError("invalid") with file, line and variable
+   */
+  async checkTemplates(change: Partial<Change>): Promise<void> {
+    const { added = [], updated = [], savedGroups = [] } = change;
+    const { directory } = this.#deps;
+    const nodes = [...(await inSlices(mapInSteps(added, asNode))), ...updated.map(({ after }) => after)];
+    const groups = [...directory.groups(), ...savedGroups.map(({ after }) => after)];
+    if (![...groups, ...nodes].some(({ settings }) => usesHeadFiles(settings))) return;
+    const proposed = await this.#proposed(change);
+    const ids = new Set(nodes.map(({ id }) => id));
+    const names = new Set(savedGroups.map(({ after }) => after.name));
+    const isAffected = (node: ClusterNode): boolean =>
+      (ids.has(node.id) || proposed.lineage(node.groups).some(({ group }) => names.has(group.name))) &&
+      usesHeadFiles(effectiveSettings(node, proposed));
+    const affected = await inSlices(filterInSteps(proposed.nodes(), isAffected));
+    const faults = await this.newTemplateErrors(affected, proposed);
+    if (faults.length > 0)
+      throw new AppError("invalid", rejection.templates, { faults, reason: { code: "template-errors" } });
+  }
+
+  /** Returns the errors of nodes whose root file could no longer go where their `root` setting puts it. */
+  async rootErrors({
+    added = [],
+    updated = [],
+    savedGroups = [],
+  }: Partial<Change>): Promise<readonly ValidationError[]> {
+    const directory: Directory = this.#deps.directory;
+    const saved = new Map(savedGroups.map(({ after }) => [after.name, after]));
+    const lineage = lineagesOf((name) => saved.get(name) ?? directory.group(name));
+    const proposed = saved.size === 0 ? directory : { ...directory, lineage };
+    const replaced = new Set(updated.map(({ before }) => before));
+    const inheritsChange = (node: ClusterNode): boolean =>
+      !replaced.has(node) && lineage(node.groups).some(({ group }) => saved.has(group.name));
+    const affected = [
+      ...(await inSlices(mapInSteps(added, asNode))),
+      ...updated.map(({ after }) => after),
+      ...(saved.size === 0 ? [] : await inSlices(filterInSteps(directory.nodes(), inheritsChange))),
+    ];
+    const hasOwnRoot = (node: ClusterNode): boolean =>
+      ["ram", "disk"].includes(effectiveSettings(node, proposed).root ?? "");
+    const nodes = await inSlices(filterInSteps(affected, hasOwnRoot));
+    return nodes.length === 0 ? [] : ((await this.#deps.rootErrors?.(nodes, proposed)) ?? []);
+  }
+
+  /** @throws AppError("invalid") with the result of `rootErrors` */
+  async checkRoots(change: Partial<Change>): Promise<void> {
+    const faults = await this.rootErrors(change);
+    if (faults.length > 0)
+      throw new AppError("invalid", rejection.roots, {
+        faults: limitErrors(faults, similarityKey),
+        reason: { code: "invalid-values" },
+      });
+  }
+
+  /** @throws AppError("conflict") if a server of the head could not run after the change */
+  async checkServers(change: Partial<Change>): Promise<void> {
+    await this.#deps.checkServers?.(() => this.#proposed(change));
+  }
+
+  /** Returns the nodes and groups as they would be after a change. */
+  async #proposed(partial: Partial<Change>): Promise<Directory> {
+    const { directory } = this.#deps;
+    const { added, updated, removed, savedGroups } = { ...noChange, ...partial };
+    const nodes = [...(await inSlices(mapInSteps(added, asNode))), ...updated.map(({ after }) => after)];
+    const ids = new Set([...nodes, ...removed].map(({ id }) => id));
+    const proposed = new LiveDirectory();
+    proposed.applyGroups([...directory.groups(), ...savedGroups.map(({ after }) => after)]);
+    await inSlices(proposed.applyInSteps([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]));
+    return proposed;
+  }
+
+  /** Gives nodes new SSH host keys, by machine ID. The history does not record this, so a rollback cannot bring an old key back. */
+  replaceHostKeys(keys: ReadonlyMap<string, SshHostKey>): Promise<void> {
+    const { directory, store } = this.#deps;
+    return this.#serially(async () => {
+      const changed = directory.nodes().flatMap((node) => {
+        const key = keys.get(node.machineId);
+        return key === undefined
+          ? []
+          : [{ id: node.id, key, after: { ...node, sshPublicKey: key.publicKey } }];
+      });
+      await store.saveHostKeys(changed);
+      await inSlices(directory.applyInSteps(changed.map(({ after }) => after)));
+    });
+  }
+
+  onCommit(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Stores a validated change with its history record, then applies it to the directory. Call it inside `exclusive`. */
+  async commit(partial: Partial<Change>, lines: readonly string[], author: Author): Promise<void> {
+    const { directory, store, history, view } = this.#deps;
+    const change: Change = { ...noChange, ...partial };
+    const number = this.#number + 1;
+    const removedIds = change.removed.map((node) => node.id);
+    const savedGroups = change.savedGroups.map(({ after }) => after);
+    const record = await history.writesOf({
+      ...author,
+      number,
+      atMs: view().nowMs,
+      summary: summaryOf(change),
+      lines: lines.slice(0, linesKept),
+      before: await inSlices(beforeOf(change)),
+      removedIds,
+    });
+    const removedGroups = change.removedGroups.map(({ name }) => name);
+    const savedServices = change.savedServices.map(({ after }) => after);
+    const removedServices = change.removedServices.map(({ name }) => name);
+    const { added, updated } = change;
+    const numbered = await store.apply({
+      added,
+      updated,
+      removedIds,
+      savedGroups,
+      removedGroups,
+      savedServices,
+      removedServices,
+      record,
+    });
+    this.#number = number;
+    await inSlices(directory.applyInSteps([...updated.map(({ after }) => after), ...numbered], removedIds));
+    directory.applyGroups(savedGroups);
+    for (const name of removedGroups) directory.applyGroups([], name);
+    directory.applyServices(savedServices, removedServices);
+    for (const listener of this.#listeners) listener();
+  }
+}
+
+/** Returns true if only rendering shows whether the settings are valid, because they name a template or a time zone on the head. */
+function usesHeadFiles(settings: Settings | undefined): boolean {
+  if (settings?.timezone !== undefined) return true;
+  return Object.values(settings?.files ?? {}).some((file) => file?.template !== undefined);
+}

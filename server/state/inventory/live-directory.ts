@@ -1,0 +1,152 @@
+import type { Ipv4 } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
+import { eachInSteps, sortInSteps, type Steps } from "../../base/lib/steps.ts";
+import type { Directory } from "../model/directory.ts";
+import type { HttpService } from "../model/http-service.ts";
+import { type Lineage, lineagesOf } from "../model/lineage.ts";
+import type { Identifier } from "../model/machine-identity.ts";
+import { naturalOrder } from "../../../common/natural-order.ts";
+import type { ClusterNode, Group } from "../model/node.ts";
+import { bmcReservation } from "../model/settings/bmc.ts";
+
+/** A larger change builds a new index instead. */
+const appliedAtOnce = 2000;
+
+/** The in-memory index of the inventory. It is updated only after a change has been committed to the database. */
+export class LiveDirectory implements Directory {
+  #byId = new Map<number, ClusterNode>();
+  #byMac = new Map<Mac, ClusterNode>();
+  #byIdentifier = new Map<Identifier, ClusterNode>();
+  #byIp = new Map<Ipv4, ClusterNode>();
+  #byBmc = new Map<Mac | Ipv4, ClusterNode>();
+  #byName = new Map<string, ClusterNode>();
+  readonly #groups = new Map<string, Group>();
+  #sorted: readonly ClusterNode[] = [];
+  #services: readonly HttpService[] = [];
+  #revision = 0;
+
+  byMac = (mac: Mac): ClusterNode | undefined => this.#byMac.get(mac);
+  byIdentifier = (identifier: Identifier): ClusterNode | undefined => this.#byIdentifier.get(identifier);
+  byIp = (ip: Ipv4): ClusterNode | undefined => this.#byIp.get(ip);
+  byBmc = (key: Mac | Ipv4): ClusterNode | undefined => this.#byBmc.get(key);
+  byName = (name: string): ClusterNode | undefined => this.#byName.get(name);
+  byId = (id: number): ClusterNode | undefined => this.#byId.get(id);
+  count = (): number => this.#byId.size;
+  group = (name: string): Group | undefined => this.#groups.get(name);
+  #lineage: (groups: readonly string[]) => Lineage = lineagesOf(this.group);
+  groups = (): readonly Group[] => [...this.#groups.values()].sort((a, b) => naturalOrder(a.name, b.name));
+  lineage = (groups: readonly string[]): Lineage => this.#lineage(groups);
+
+  service = (name: string): HttpService | undefined => this.#services.find((each) => each.name === name);
+  services = (): readonly HttpService[] => this.#services;
+
+  nodes = (): readonly ClusterNode[] => this.#sorted;
+  /** Another number after every change of anything. */
+  revision = (): number => this.#revision;
+
+  /** All old places of the changed nodes are cleared before any new one is set: nodes may have swapped ports. */
+  apply(saved: readonly ClusterNode[], removedIds: readonly number[] = []): void {
+    this.#revision += 1;
+    const gone = new Set([...removedIds, ...saved.map((node) => node.id)]);
+    for (const id of gone) this.#forget(id);
+    for (const node of saved) this.#index(node);
+    this.#sorted = mergeByName(
+      this.#sorted.filter((node) => !gone.has(node.id)),
+      sortByName(saved),
+    );
+  }
+
+  /** Like `apply`, for changes of any size. Readers see the old nodes until the last step; nothing else may change them meanwhile. */
+  *applyInSteps(saved: readonly ClusterNode[], removedIds: readonly number[] = []): Steps<void> {
+    if (saved.length + removedIds.length <= appliedAtOnce) return this.apply(saved, removedIds);
+    const gone = new Set([...removedIds, ...saved.map((node) => node.id)]);
+    const nodes = [...this.#sorted.filter((node) => !gone.has(node.id)), ...saved];
+    const next = new LiveDirectory();
+    yield* eachInSteps(nodes, (node) => next.#index(node));
+    this.#sorted = yield* sortInSteps(nodes, (a, b) => naturalOrder(a.name, b.name));
+    this.#byId = next.#byId;
+    this.#byName = next.#byName;
+    this.#byIp = next.#byIp;
+    this.#byBmc = next.#byBmc;
+    this.#byMac = next.#byMac;
+    this.#byIdentifier = next.#byIdentifier;
+    this.#revision += 1;
+  }
+
+  applyGroups(saved: readonly Group[], removed?: string): void {
+    this.#revision += 1;
+    for (const group of saved) this.#groups.set(group.name, group);
+    if (removed !== undefined) this.#groups.delete(removed);
+    this.#lineage = lineagesOf(this.group);
+    // Files that list all nodes are cached by this array, and can depend on inherited settings.
+    this.#sorted = [...this.#sorted];
+  }
+
+  applyServices(saved: readonly HttpService[], removed: readonly string[] = []): void {
+    if (saved.length + removed.length === 0) return;
+    this.#revision += 1;
+    const replaced = new Set([...removed, ...saved.map(({ name }) => name)]);
+    const kept = this.#services.filter(({ name }) => !replaced.has(name));
+    this.#services = [...kept, ...saved].sort((a, b) => naturalOrder(a.name, b.name));
+  }
+
+  #index(node: ClusterNode): void {
+    this.#byId.set(node.id, node);
+    this.#byName.set(node.name, node);
+    this.#byIp.set(node.ip, node);
+    for (const mac of node.macs) this.#byMac.set(mac, node);
+    for (const key of bmcKeysOf(node)) this.#byBmc.set(key, node);
+    for (const identifier of identifiersOf(node)) this.#byIdentifier.set(identifier, node);
+  }
+
+  #forget(id: number): void {
+    const node = this.#byId.get(id);
+    if (node === undefined) return;
+    this.#byId.delete(id);
+    this.#byName.delete(node.name);
+    this.#byIp.delete(node.ip);
+    for (const mac of node.macs) this.#byMac.delete(mac);
+    for (const key of bmcKeysOf(node)) this.#byBmc.delete(key);
+    for (const identifier of identifiersOf(node)) this.#byIdentifier.delete(identifier);
+  }
+}
+
+function sortByName(nodes: readonly ClusterNode[]): ClusterNode[] {
+  return [...nodes].sort((a, b) => naturalOrder(a.name, b.name));
+}
+
+/** Two sorted lists in one: a change of one node among 100,000 does not sort them all again. */
+function mergeByName(left: readonly ClusterNode[], right: readonly ClusterNode[]): readonly ClusterNode[] {
+  const [first] = right;
+  if (first === undefined) return left;
+  const last = left.at(-1);
+  if (last === undefined || naturalOrder(last.name, first.name) <= 0) return [...left, ...right];
+  const merged: ClusterNode[] = [];
+  let next = 0;
+  for (const node of right) {
+    const place = placeOf(node, left, next);
+    for (; next < place; next += 1) merged.push(left[next] as ClusterNode);
+    merged.push(node);
+  }
+  return [...merged, ...left.slice(next)];
+}
+
+/** How many of the sorted nodes from `from` on come before this one. Binary search. */
+function placeOf(node: ClusterNode, sorted: readonly ClusterNode[], from: number): number {
+  let [low, high] = [from, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (naturalOrder((sorted[middle] as ClusterNode).name, node.name) <= 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function bmcKeysOf(node: ClusterNode): (Mac | Ipv4)[] {
+  const reservation = bmcReservation(node);
+  return reservation === undefined ? [] : [reservation.mac, reservation.ip];
+}
+
+function identifiersOf({ uuid, clientIds = [], relayPort }: ClusterNode): Identifier[] {
+  return [uuid, ...clientIds, relayPort].filter((identifier) => identifier !== undefined);
+}

@@ -1,0 +1,282 @@
+import type { FieldPath, ValidationError } from "../../../base/lib/errors.ts";
+import { formatIpv4Range, type Ipv4 } from "../../../base/lib/ipv4.ts";
+import type { Mac } from "../../../base/lib/mac.ts";
+import { filterInSteps, mapInSteps, type Steps } from "../../../base/lib/steps.ts";
+import { referenceLengthError } from "../../model/image-reference.ts";
+import type { Directory } from "../../model/directory.ts";
+import { type Lineage, lineagesOf } from "../../model/lineage.ts";
+import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
+import { namesText } from "../../model/names-text.ts";
+import { networkOf, poolOf, subnetsText } from "../../model/network.ts";
+import type { ClusterNode, Group } from "../../model/node.ts";
+import { bmcReservation } from "../../model/settings/bmc.ts";
+import { effectiveSettings } from "../../model/settings/effective.ts";
+import type { NewNode } from "../../store/node-store.ts";
+import type { Change, InventoryView, NodeUpdate, Site } from "../change.ts";
+import { isSameSettings } from "../diff.ts";
+import { type CheckedNode, inventoryFaults } from "./inventory.ts";
+import { below, ErrorList, type Report } from "./report.ts";
+import { checkMachine, checkSettings } from "./settings.ts";
+import { sizeErrors } from "./size.ts";
+import { validateKernelArguments, validateText } from "./text.ts";
+
+/**
+ * Validates a change, whether it comes from a request, a cluster file or a rollback: single values, then uniqueness, then effective
+ * settings. Error paths start with `node` or `group` and the name. What the change does not touch is not validated again.
+ *
+ * A cluster file describes the whole inventory and passes it as `result`. Then any of its nodes can be reported for a duplicate, and the
+ * settings of every updated node are validated. A rollback also passes `restores`: it may bring back text that was once accepted.
+ */
+export function* validateChange(
+  change: Change,
+  view: InventoryView,
+  result?: Directory,
+  restores = false,
+): Steps<ValidationError[]> {
+  const errors = new ErrorList();
+  const { report } = errors;
+  const proposed =
+    result === undefined
+      ? withChange(view.directory, change)
+      : { groups: result.groups(), nodes: result.nodes(), lineage: result.lineage };
+  const tooLarge = yield* sizeErrors(proposed, view.directory);
+  if (tooLarge.length > 0) return tooLarge;
+  for (const { before, after } of change.savedGroups) {
+    const own = below(report, ["group", after.name]);
+    if (after.settings?.bmc?.mac !== undefined) own(["settings", "bmc", "mac"], "can be set only on a node");
+    validateChangedValues(before, after, view, own);
+  }
+  const nodes = [...change.added.map((after) => ({ before: undefined, after })), ...change.updated];
+  yield* mapInSteps(nodes, ({ before, after }) => {
+    const own = below(report, ["node", after.name]);
+    const message = after.ip === before?.ip ? undefined : addressError(after.ip, view.site);
+    if (message !== undefined) own(["ip"], message);
+    validateBmcAddress(after, view.site, own);
+    validateChangedValues(before, after, view, own);
+  });
+  if (!restores) yield* validateText(change, view, proposed.lineage, report);
+  if (result === undefined) {
+    const moved = yield* filterInSteps(
+      change.updated,
+      ({ before, after }) => identityKey(before) !== identityKey(after),
+    );
+    const replaced = new Set(moved.map(({ before }) => before));
+    const claimants = [...change.added, ...moved.map(({ after }) => after)];
+    yield* validateUnique(claimants, { directory: view.directory, replaced }, report);
+  } else {
+    // Unchanged nodes claim their values first, so that a conflict is reported at the entry that causes it.
+    const changed = new Set(nodes.map(({ after }) => after.name));
+    const ordered = result
+      .nodes()
+      .toSorted((a, b) => Number(changed.has(a.name)) - Number(changed.has(b.name)));
+    yield* validateUnique(ordered, undefined, report);
+  }
+  return [...errors.list(), ...(yield* validateSettings(change, view, proposed, result !== undefined))];
+}
+
+/** Returns why no node may have this address. An empty address has already been reported as missing. */
+export function addressError(ip: Ipv4, site: Site): string | undefined {
+  if (ip === "") return undefined;
+  const network = networkOf(ip, site.networks);
+  if (network === undefined) return `${ip} is not a host address in ${subnetsText(site.networks)}`;
+  const pool = poolOf(ip, network);
+  if (pool !== undefined)
+    return `${ip} is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines; choose another address, or move or split the pool in the configuration`;
+  if (ip === site.address) return `${ip} is the head's own address`;
+  if (site.memberAddresses?.includes(ip) === true) return `${ip} is the address of a head or of the witness`;
+  return ip === network.router ? `${ip} is the router's address` : undefined;
+}
+
+/** A BMC may be on a network that the head does not serve. */
+function validateBmcAddress(node: Claimant, site: Site, report: Report): void {
+  const ip = bmcReservation(node)?.ip;
+  const message =
+    ip === undefined || networkOf(ip, site.networks) === undefined ? undefined : addressError(ip, site);
+  if (message !== undefined) report(["settings", "bmc", "address"], message);
+}
+
+/** Validates the values that both nodes and groups have. */
+export function validateValues(
+  { image, kernelArguments = [] }: { image?: string | null | undefined; kernelArguments?: readonly string[] },
+  view: InventoryView,
+  report: Report,
+): void {
+  if (typeof image === "string" && !view.hasImage(image))
+    report(["image"], referenceLengthError(image) ?? `there is no image ${image} (provision list-images)`);
+  validateKernelArguments(kernelArguments, [], report);
+}
+
+type Values = Pick<Group, "image">;
+
+function validateChangedValues(
+  before: Values | undefined,
+  after: Values,
+  view: InventoryView,
+  report: Report,
+): void {
+  const image = after.image === before?.image ? undefined : after.image;
+  validateValues({ image }, view, report);
+}
+
+function identityKey(node: ClusterNode): string {
+  const { name, ip, macs, uuid, clientIds = [], relayPort } = node;
+  return JSON.stringify([name, ip, macs, uuid, clientIds, relayPort, bmcReservation(node)]);
+}
+
+type Claimant = ClusterNode | NewNode;
+
+/** A value that only one node may have. `find` looks up the stored node that has it. */
+type Claim = { path: FieldPath; label: string; find?: (directory: Directory) => ClusterNode | undefined };
+
+function macClaim(path: FieldPath, mac: Mac): Claim {
+  return { path, label: `MAC ${mac}`, find: (all) => all.byMac(mac) ?? all.byBmc(mac) };
+}
+
+function addressClaim(path: FieldPath, ip: Ipv4): Claim {
+  return { path, label: `address ${ip}`, find: (all) => all.byIp(ip) ?? all.byBmc(ip) };
+}
+
+function* claims(node: Claimant): Generator<Claim> {
+  const { macs, uuid, clientIds = [], relayPort, ip, machineId } = node;
+  for (const [index, mac] of macs.entries()) yield macClaim(["macs", String(index)], mac);
+  if (uuid !== undefined)
+    yield { path: ["uuid"], label: `UUID ${uuid}`, find: (all) => all.byIdentifier(uuid) };
+  for (const [index, id] of clientIds.entries()) {
+    const label = `client identifier ${clientIdText(id)}`;
+    yield { path: ["clientIds", String(index)], label, find: (all) => all.byIdentifier(id) };
+  }
+  if (relayPort !== undefined) {
+    const label = `relay port ${relayPortText(relayPort)}`;
+    yield { path: ["relayPort"], label, find: (all) => all.byIdentifier(relayPort) };
+  }
+  if (ip !== "") yield addressClaim(["ip"], ip);
+  const bmc = bmcReservation(node);
+  if (bmc !== undefined) {
+    yield macClaim(["settings", "bmc", "mac"], bmc.mac);
+    yield addressClaim(["settings", "bmc", "address"], bmc.ip);
+  }
+  yield { path: ["machineId"], label: `machine id ${machineId}` };
+}
+
+/** Reports values that one of `nodes` shares with an earlier one, or with a stored node that is not replaced. */
+function* validateUnique(
+  nodes: readonly Claimant[],
+  stored: { directory: Directory; replaced: ReadonlySet<ClusterNode> } | undefined,
+  report: Report,
+): Steps<void> {
+  const storedOwner = (find: Claim["find"]): ClusterNode | undefined => {
+    const node = stored === undefined ? undefined : find?.(stored.directory);
+    return node === undefined || stored?.replaced.has(node) === true ? undefined : node;
+  };
+  const taken = new Set(nodes.flatMap(({ name }) => storedOwner((all) => all.byName(name))?.name ?? []));
+  if (taken.size > 0) report(["name"], `already in the inventory: ${namesText([...taken])}`);
+  const owners = new Map<string, Claimant>();
+  for (const node of nodes) {
+    if (taken.has(node.name)) continue;
+    const own = below(report, ["node", node.name]);
+    for (const { path, label, find } of claims(node)) {
+      const owner = storedOwner(find) ?? owners.get(label);
+      if (owner === undefined) owners.set(label, node);
+      else if (owner === node) own(path, `${label} is listed twice`, { code: "listed-twice", value: label });
+      else if (owner.name !== node.name)
+        own(path, `${label} is already used by ${owner.name}`, {
+          code: "already-used",
+          value: label,
+          owner: owner.name,
+        });
+    }
+    yield;
+  }
+}
+
+/** Validates the effective settings of nodes that are new, are updated, or inherit from a changed group. */
+function* validateSettings(
+  change: Change,
+  { directory, site }: InventoryView,
+  { groups, nodes, lineage }: ProposedInventory,
+  isWhole: boolean,
+): Steps<ValidationError[]> {
+  const updated = isWhole ? change.updated : yield* filterInSteps(change.updated, affectsSettings);
+  const changed = new Set([...change.added, ...updated.map(({ after }) => after)].map(({ name }) => name));
+  const groupsChanged =
+    change.removedGroups.length > 0 ||
+    change.savedGroups.some(
+      ({ before, after }) =>
+        (before?.groups ?? []).join() !== (after.groups ?? []).join() ||
+        !isSameSettings(before?.settings, after.settings),
+    );
+  // The rest takes time in proportion to the size of the inventory.
+  if (changed.size === 0 && !groupsChanged) return [];
+  const differs = new Map<Lineage, boolean>();
+  const inheritsChange = (node: CheckedNode): boolean => {
+    const after = lineage(node.groups);
+    const known = differs.get(after) ?? !isSameLineage(directory.lineage(node.groups), after);
+    differs.set(after, known);
+    return known;
+  };
+  const touched = (node: CheckedNode): boolean =>
+    changed.has(node.name) || (groupsChanged && inheritsChange(node));
+  return yield* inventoryFaults({
+    groups,
+    nodes,
+    site,
+    lineage,
+    touched,
+    isExisting: existingErrors(change, directory, site),
+  });
+}
+
+/** Returns a test for errors in effective settings that a node had before the change. */
+function existingErrors(
+  { updated }: Change,
+  directory: Directory,
+  site: Site,
+): (node: CheckedNode, error: ValidationError) => boolean {
+  const renamed = new Map(updated.map(({ before, after }) => [after.name, before]));
+  return ({ name }, { path, message }) => {
+    const before = renamed.get(name) ?? directory.byName(name);
+    if (before === undefined) return false;
+    const settings = effectiveSettings(before, directory);
+    return [...checkSettings(settings, site), ...checkMachine(settings, before)].some(
+      (error) => error.message === message && error.path.join() === path.join(),
+    );
+  };
+}
+
+/** A new image, for example, is no reason to validate a node's network settings again. */
+function affectsSettings({ before, after }: NodeUpdate): boolean {
+  return (
+    before.settings !== after.settings ||
+    before.ip !== after.ip ||
+    before.groups.join() !== after.groups.join() ||
+    before.macs.join() !== after.macs.join()
+  );
+}
+
+type ProposedInventory = {
+  groups: readonly Group[];
+  nodes: readonly Claimant[];
+  lineage: Directory["lineage"];
+};
+
+/** Returns the groups and nodes after a change that removes nothing, without building their indexes. */
+function withChange(directory: Directory, { added, updated, savedGroups }: Change): ProposedInventory {
+  const saved = new Map(savedGroups.map(({ after }) => [after.name, after]));
+  const replacements = new Map(updated.map(({ before, after }) => [before, after]));
+  return {
+    groups: [...saved.values(), ...directory.groups().filter(({ name }) => !saved.has(name))],
+    nodes: [...directory.nodes().map((node) => replacements.get(node) ?? node), ...added],
+    lineage:
+      saved.size === 0 ? directory.lineage : lineagesOf((name) => saved.get(name) ?? directory.group(name)),
+  };
+}
+
+function isSameLineage(before: Lineage, after: Lineage): boolean {
+  return (
+    before.length === after.length &&
+    before.every(({ group }, index) => {
+      const other = after[index]?.group;
+      return group.name === other?.name && isSameSettings(group.settings, other.settings);
+    })
+  );
+}

@@ -1,0 +1,30 @@
+import type { ValidationError } from "../../../base/lib/errors.ts";
+import { inheritedKeyErrors } from "../../../base/lib/reserved-keys.ts";
+import { authorizedKeyError, authorizedKeyLines } from "../../../base/lib/ssh-keys.ts";
+import { bmcAddressError } from "../../model/settings/bmc.ts";
+import { unclosedOption } from "../../model/settings/mount-options.ts";
+import type { Settings } from "../../model/settings/settings.ts";
+
+/** Returns the errors in settings that the schema accepts, because an earlier release may have stored them. */
+export function settingTextErrors(settings: Settings = {}): ValidationError[] {
+  const errors = inheritedKeyErrors(settings);
+  for (const section of ["mounts", "filesystems"] as const) {
+    for (const [name, entry] of Object.entries(settings[section] ?? {})) {
+      const index = unclosedOption(entry?.options ?? []);
+      if (index === -1) continue;
+      const message = "has an unclosed double quote, which would swallow the following options";
+      errors.push({ path: [section, name, "options", String(index)], message });
+    }
+  }
+  for (const [name, file] of Object.entries(settings.files ?? {})) {
+    if (!/\/authorized_keys2?$/.test(name) || typeof file?.content !== "string") continue;
+    for (const [index, line] of authorizedKeyLines(file.content).entries()) {
+      const error = authorizedKeyError(line);
+      if (error !== undefined)
+        errors.push({ path: ["files", name, "content"], message: `key ${index + 1}: ${error}` });
+    }
+  }
+  const message = bmcAddressError(settings.bmc?.address ?? "");
+  if (message !== undefined) errors.push({ path: ["bmc", "address"], message });
+  return errors;
+}

@@ -1,0 +1,141 @@
+import type { ValidationError } from "../../../base/lib/errors.ts";
+import { formatIpv4Range, formatSubnet, type Ipv4, isIpv4, subnetContains } from "../../../base/lib/ipv4.ts";
+import { mountsOf } from "../../model/mounts.ts";
+import { type Network, poolOf } from "../../model/network.ts";
+import type { EffectiveSettings } from "../../model/settings/settings.ts";
+import { checkAddresses, contains, type SaidAddress, saidAddresses } from "./addresses.ts";
+import { isDeafToFirmware } from "./bonds.ts";
+import { checkDisks } from "./disks.ts";
+import { checkFiles } from "./files.ts";
+import { checkFileSystems } from "./filesystems.ts";
+import { checkHealthChecks } from "./health-checks.ts";
+import { checkInfiniband } from "./infiniband.ts";
+import { entriesOf, type Report } from "./report.ts";
+import { checkLinks, portsOf } from "./links.ts";
+import { checkMounts, type ExportingSite } from "./mounts.ts";
+import { checkRootDisk } from "./root-disk.ts";
+
+/** What settings must fit besides themselves. */
+export type CheckedSite = ExportingSite & {
+  networks: readonly Pick<Network, "subnet" | "wire" | "pools" | "router">[];
+  /** The head's own. */
+  address: Ipv4;
+  memberAddresses?: readonly Ipv4[];
+};
+
+const kept = new WeakMap<CheckedSite, WeakMap<EffectiveSettings, readonly ValidationError[]>>();
+
+/** Validates effective settings, on their own and against the head's networks. The result is memoized per settings object. */
+export function checkSettings(settings: EffectiveSettings, site: CheckedSite): readonly ValidationError[] {
+  let ofSite = kept.get(site);
+  if (ofSite === undefined) kept.set(site, (ofSite = new WeakMap()));
+  let findings = ofSite.get(settings);
+  if (findings === undefined) ofSite.set(settings, (findings = findingsOf(settings, site)));
+  return findings;
+}
+
+function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationError[] {
+  const findings: ValidationError[] = [];
+  const report: Report = (path, message) => findings.push({ path, message });
+  checkLinks(settings, report);
+  checkInfiniband(settings, report);
+  checkAddresses(settings, report);
+  for (const address of saidAddresses(settings)) {
+    const fault = siteFault(address, site);
+    if (fault !== undefined) report(address.path, `${address.text} ${fault}`);
+  }
+  checkDisks(settings, report);
+  checkFileSystems(settings, report);
+  checkRootDisk(settings, report);
+  checkMounts(settings, site, report);
+  checkHealthChecks(settings, report);
+  checkFiles(settings, [...mountsOf(settings, site.exports ?? []).keys()], report);
+  return findings;
+}
+
+/** What keeps an address from being one of the networks that the head serves. */
+function siteFault(
+  address: SaidAddress,
+  { networks, address: head, memberAddresses }: CheckedSite,
+): string | undefined {
+  const { ip } = address;
+  if (!isIpv4(ip)) return undefined;
+  const network = networks.find(({ subnet }) => subnetContains(subnet, ip));
+  if (network === undefined) {
+    const inside = networks.find(({ subnet }) => contains(address, subnet.base));
+    return inside === undefined ? undefined : `overlaps the network ${formatSubnet(inside.subnet)}`;
+  }
+  if (address.bits !== network.subnet.bits)
+    return `is in the network ${formatSubnet(network.subnet)} but has a different prefix length; use ${ip}/${network.subnet.bits}`;
+  if (ip === head) return "is the head's own address";
+  if (memberAddresses?.includes(ip) === true) return "is the address of a head or of the witness";
+  if (ip === network.router) return "is the router's address";
+  const pool = poolOf(ip, network);
+  return pool === undefined
+    ? undefined
+    : `is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines`;
+}
+
+/** The node that has the settings. */
+export type CheckedMachine = { ip: Ipv4; macs: readonly string[] };
+
+/** Validates settings against one node's address and MAC addresses. */
+export function checkMachine(settings: EffectiveSettings, machine: CheckedMachine): ValidationError[] {
+  const findings: ValidationError[] = [];
+  const report: Report = (path, message, reason) =>
+    findings.push({ path, message, ...(reason === undefined ? {} : { reason }) });
+  const macs = new Set(machine.macs);
+  for (const [name, { mac }] of entriesOf(settings.interfaces)) {
+    if (mac !== undefined && !macs.has(mac.toLowerCase()))
+      report(
+        ["interfaces", name, "mac"],
+        `${mac} is not one of the node's MAC addresses; add it to the node`,
+        { code: "foreign-mac", mac },
+      );
+  }
+  checkBootPort(settings, machine, report);
+  checkOwnAddress(settings, machine, report);
+  return findings;
+}
+
+/** Firmware boots by some port: with all of them in bonds that are deaf to it the node would never come up again. */
+function checkBootPort(settings: EffectiveSettings, { macs }: CheckedMachine, report: Report): void {
+  const deaf = entriesOf(settings.bonds).filter(([, bond]) => isDeafToFirmware(bond));
+  if (deaf.length === 0) return;
+  const lost = new Set(deaf.flatMap(([, bond]) => portsOf(bond)));
+  const interfaces = entriesOf(settings.interfaces);
+  if (interfaces.some(([name]) => !lost.has(name))) return;
+  const described = new Set(interfaces.map(([, { mac }]) => mac?.toLowerCase()));
+  if (!described.has(undefined) && macs.some((mac) => !described.has(mac))) return;
+  for (const [name] of deaf) report(["bonds", name, "mode"], deafText);
+}
+
+const deafText =
+  "the node has no NIC left to boot from: 802.3ad requires LACP, which boot firmware does not support. Set lacpFallback: true if the switch forwards traffic before it receives LACP (Arista port-channel lacp fallback, Juniper force-up, Cisco no lacp suspend-individual), or leave one NIC out of the bond";
+
+/** The head knows a node by one address, and its root is mounted from there: some link has to have it. */
+function checkOwnAddress(settings: EffectiveSettings, { ip }: CheckedMachine, report: Report): void {
+  const { interfaces, bonds, vlans, bridges } = settings;
+  const parts = new Set([
+    ...entriesOf(bonds).flatMap(([, bond]) => portsOf(bond)),
+    ...entriesOf(bridges).flatMap(([, { ports = [] }]) => ports),
+  ]);
+  const tops = entriesOf({ interfaces, bonds, vlans, bridges }).flatMap(([kind, section]) =>
+    entriesOf<{ addresses?: readonly string[] }>(section)
+      .filter(([name]) => !parts.has(name))
+      .map(([name, { addresses }]) => ({ path: [kind, name, "addresses"], addresses })),
+  );
+  const [first] = tops;
+  if (first === undefined) return;
+  const has = tops.some(
+    ({ addresses }) =>
+      addresses === undefined ||
+      addresses.includes("dhcp") ||
+      addresses.some((text) => text.startsWith(`${ip}/`)),
+  );
+  if (!has)
+    report(
+      first.path,
+      "no interface has the node's inventory address; on one interface, bond, VLAN or bridge, add dhcp to addresses or leave addresses unset",
+    );
+}

@@ -1,0 +1,33 @@
+import type { Mac } from "../../base/lib/mac.ts";
+import type { Said } from "./identify.ts";
+
+/** One request that reached the head, whether or not it was answered. `provision why` shows a machine's latest requests. */
+export type Contact = {
+  protocol: "DHCP" | "proxyDHCP" | "DHCPv6" | "ICMPv6" | "TFTP" | "HTTP";
+  atMs: number;
+  mac: Mac | undefined;
+  /** The source address or, for DHCP, the address in the reply. */
+  address: string | undefined;
+  /** The message type or the path. */
+  request: string;
+  vendorClass?: string | undefined;
+  /** `ignored`: the request was not meant for the head. `failed`: it was refused, dropped or not completed. */
+  outcome: "answered" | "ignored" | "failed";
+  /** The type of the reply, or why there was none. For a dropped request, this is the name of a counter in `provision status`. */
+  detail: string;
+};
+
+/** Records a request. `identifiers` (such as the UUID) are used to find the node if the MAC address is unknown. Never throws. */
+export type NoteContact = (contact: Contact, identifiers?: Said) => void;
+
+const notMeantForTheHead: ReadonlySet<string> = new Set([
+  "other-server",
+  "not-booting",
+  "not-asked",
+  "no-router",
+]);
+
+/** Classifies the reason for which a server did not reply. */
+export function outcomeOfSilence(reason: string): Contact["outcome"] {
+  return notMeantForTheHead.has(reason) ? "ignored" : "failed";
+}

@@ -1,0 +1,190 @@
+import { AppError } from "../../base/lib/errors.ts";
+import type { JobsReport, RebootReport } from "../../../common/contract.ts";
+import type { Phase } from "./phase.ts";
+import type { JobRulesChange } from "./requests.ts";
+import type { NodeJobsResponse } from "./responses/jobs.ts";
+
+/**
+ * The rules for jobs from other nodes (remote jobs). The health checks set `unhealthy`, and the administrator sets the others. A node
+ * without rules accepts as many jobs as it has capacity for.
+ */
+export type JobRules = Pick<NodeJobsResponse, "drained" | "rebooting" | "unhealthy" | "blocked" | "limit">;
+
+/** The highest allowed limit on remote jobs, because the field in a gossip message (agent/gossip/entry.ts) holds no larger number. */
+export const mostGuestJobs = 1023;
+
+/** The job data in a node's report, if the report is newer than the node's JobRules. `jobs` is absent if the agent does not run jobs. */
+export type HeardJobs = { jobs?: JobsReport };
+
+/** Returns the rules after a change, or the same object if nothing changes. */
+export function changedRules(
+  rules: JobRules,
+  change: JobRulesChange,
+  { atMs, by }: { atMs: number; by: string },
+): JobRules {
+  switch (change.kind) {
+    case "drain": {
+      const before = rules.drained;
+      if (before !== undefined && (before.evicts || !change.now)) return rules;
+      // If the node was already drained, keep the time and author of the first request and update only `evicts`.
+      return { ...rules, drained: { atMs, by, ...before, evicts: change.now } };
+    }
+    case "reboot": {
+      // A further request can only add options, so that `now` can hurry a fast reboot.
+      const before = rules.rebooting;
+      const evicts = change.now || before?.evicts === true;
+      const addsFast = change.fast === true && before?.fast === undefined;
+      if (before?.evicts === evicts && !addsFast) return rules;
+      return { ...rules, rebooting: { atMs, by, ...before, evicts, ...(addsFast && { fast: true }) } };
+    }
+    case "undrain":
+      return without(rules, "drained");
+    case "cancel-reboot":
+      return rules.rebooting?.kexec === undefined ? without(rules, "rebooting") : rules;
+    case "block":
+      return rules.blocked ? rules : { ...rules, blocked: true };
+    case "unblock":
+      return without(rules, "blocked");
+    case "limit": {
+      if (change.limit === null) return without(rules, "limit");
+      return change.limit === rules.limit ? rules : { ...rules, limit: change.limit };
+    }
+  }
+}
+
+/** Returns the rules without `rule`, or the same object if that rule is not set. */
+export function without(rules: JobRules, rule: keyof JobRules): JobRules {
+  const { [rule]: taken, ...others } = rules;
+  return taken === undefined ? rules : others;
+}
+
+/** Describes a change in one line. */
+export function changeText(change: JobRulesChange): string {
+  switch (change.kind) {
+    case "drain":
+      return change.now
+        ? "drained: accepts no new remote jobs; running remote jobs are stopped"
+        : "drained: accepts no new remote jobs; running remote jobs are left to finish";
+    case "reboot": {
+      const verb = change.fast === true ? "will reboot with kexec" : "will reboot";
+      return change.now
+        ? `${verb} now; its running jobs are stopped`
+        : `${verb} when its jobs have finished; accepts no new remote jobs`;
+    }
+    case "cancel-reboot":
+      return "reboot cancelled, unless it has already started";
+    case "undrain":
+      return "no longer drained";
+    case "block":
+      return "blocked: accepts no remote jobs";
+    case "unblock":
+      return "no longer blocked";
+    case "limit":
+      return change.limit === null
+        ? "no limit on remote jobs"
+        : `accepts at most ${jobsOf(change.limit)} from other nodes`;
+  }
+}
+
+/** Validates a new job limit. @throws AppError("invalid") if the limit is too large for its field in a gossip message */
+export function checkChange(change: JobRulesChange): void {
+  if (change.kind !== "limit" || change.limit === null || change.limit <= mostGuestJobs) return;
+  throw new AppError("invalid", `the job limit must be a number from 0 to ${mostGuestJobs}, or none`);
+}
+
+/**
+ * Returns a node's job status. `settled` is true when a drain is complete: the node has confirmed it, and no jobs from other nodes are
+ * running or reserved there. A node that is not up, or whose agent runs no jobs, is settled at once.
+ */
+export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undefined): NodeJobsResponse {
+  const { drained } = rules;
+  const isUp = phase === "up";
+  const jobs = heard?.jobs;
+  const guests = isUp && jobs !== undefined ? { guests: jobs.guests } : {};
+  const reboot = isUp && jobs?.reboot !== undefined ? { reboot: jobs.reboot } : {};
+  if (drained === undefined) return { ...rules, ...guests, ...reboot };
+  const isEmpty = jobs === undefined || (jobs.drained && jobs.guests === 0);
+  return { ...rules, ...guests, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
+}
+
+/** How long a reboot may take. It includes the timeout of a hanging shutdown (overlay/files/shutdown.ts) and a large server's self-test. */
+const rebootPatienceMs = 20 * 60_000;
+
+/** The time that a node may be silent between two kernels. By then, the watchdog would have ended a hanging shutdown (overlay/files/shutdown.ts). */
+export const kexecPatienceMs = 11 * 60_000;
+
+export function fallbackText(reason: string): string {
+  return `normal reboot instead of kexec: ${reason}`;
+}
+
+/** Returns true if a node has stopped for a requested reboot, and should have sent a boot request by now. */
+export function isRebootOverdue(
+  { rebooting }: JobRules,
+  { phase, phaseSinceMs }: { phase: Phase; phaseSinceMs: number },
+  nowMs: number,
+): boolean {
+  if (rebooting === undefined || (phase !== "down" && phase !== "lost")) return false;
+  return nowMs - phaseSinceMs > rebootPatienceMs;
+}
+
+/** Adds a draining or rebooting node's open HTTP connections (from HAProxy) to its status. A drain is not complete while any are open. */
+export function withConnections(jobs: NodeJobsResponse, connections: number | undefined): NodeJobsResponse {
+  if (connections === undefined || (jobs.drained ?? jobs.rebooting) === undefined) return jobs;
+  return { ...jobs, connections, ...(jobs.drained === undefined ? {} : { settled: false }) };
+}
+
+/** Returns a short job status for tables, or undefined if the node has no rules. */
+export function jobsWord(jobs: NodeJobsResponse): string | undefined {
+  const [word, checks] = [administratorsRuleWord(jobs), jobs.unhealthy?.map(({ check }) => check)];
+  if (checks === undefined) return word;
+  return `${word === undefined ? "" : `${word}; `}unhealthy: ${checks.join(", ")}`;
+}
+
+function administratorsRuleWord({
+  drained,
+  rebooting,
+  reboot,
+  blocked,
+  limit,
+  guests = 0,
+  connections = 0,
+  settled,
+  slurmJobs,
+  overdue,
+}: NodeJobsResponse): string | undefined {
+  if (overdue) return "rebooting, has not come back";
+  if (connections > 0)
+    return `${rebooting === undefined ? "draining" : "rebooting"}, ${connectionsText(connections)} left`;
+  if (slurmJobs !== undefined)
+    return `${rebooting === undefined ? "draining" : "rebooting"}, ${slurmJobsText(slurmJobs)}`;
+  if (rebooting !== undefined) return reboot === undefined ? "rebooting" : `rebooting, ${rebootText(reboot)}`;
+  if (drained !== undefined) return settled === true ? "drained" : `draining, ${jobsOf(guests)} left`;
+  if (blocked === true) return "blocked";
+  return limit === undefined ? undefined : `at most ${limit}`;
+}
+
+/** Adds a node's running Slurm jobs to its status. A drain is not complete (`settled`) while any are running. */
+export function withSlurmJobs(
+  jobs: NodeJobsResponse,
+  slurmJobs: NodeJobsResponse["slurmJobs"],
+): NodeJobsResponse {
+  if (slurmJobs === undefined) return jobs;
+  return { ...jobs, slurmJobs, ...(jobs.drained === undefined ? {} : { settled: false }) };
+}
+
+export function slurmJobsText(jobs: number | "unknown"): string {
+  return jobs === "unknown" ? "waiting for Slurm" : `${jobs} Slurm job${jobs === 1 ? "" : "s"} left`;
+}
+
+export function rebootText({ jobsLeft, fault }: RebootReport): string {
+  if (jobsLeft > 0) return `${jobsOf(jobsLeft)} left`;
+  return fault === undefined ? "about to shut down" : `cannot shut down (${fault})`;
+}
+
+export function jobsOf(count: number): string {
+  return `${count} job${count === 1 ? "" : "s"}`;
+}
+
+export function connectionsText(count: number): string {
+  return `${count} HTTP connection${count === 1 ? "" : "s"}`;
+}

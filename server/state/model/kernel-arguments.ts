@@ -1,0 +1,45 @@
+import { clipped, exceedsLimit, limits } from "../../base/lib/limits.ts";
+
+/** Matches `name="two words"` and `"name=two words"`. The kernel removes the quotes from both forms (next_arg() in lib/cmdline.c). */
+const quoted = /^(?:[^ "=]+=)?"[^"]*"$/;
+
+/** Checks that the text is exactly one kernel argument that no loader would alter. Returns the error, or undefined if it is valid. */
+export function kernelArgumentError(text: string): string | undefined {
+  const reason = reasonAgainst(text);
+  return reason === undefined ? undefined : `${JSON.stringify(clipped(text, 80))} ${reason}`;
+}
+
+function reasonAgainst(text: string): string | undefined {
+  if (text.length > limits.kernelCommandLine)
+    return `${exceedsLimit(limits.kernelCommandLine, "characters")} for the kernel command line`;
+  if (!/^[ -~]+$/.test(text) || (text.includes(" ") && !quoted.test(text)))
+    return 'is not one kernel argument: use printable ASCII, with spaces only in the form name="two words"';
+  if (text.split('"').length % 2 === 0)
+    return "has an unmatched double quote, which would swallow the following arguments";
+  if (text === "--") return "would make the kernel ignore the following arguments";
+  // The remaining checks reject iPXE's script syntax, because iPXE has no way to quote or escape it (core/exec.c).
+  if (text.includes("${")) return "must not contain ${…}, which iPXE would expand";
+  if (text.includes("  ")) return "must not contain consecutive spaces, which iPXE would merge";
+  const words = text.split(" ");
+  if (words.some((word) => word.startsWith("#")))
+    return "must not have a word that starts with #, which iPXE would read as a comment";
+  const operator = words.find((word) => word === ";" || word === "||" || word === "&&");
+  return operator === undefined
+    ? undefined
+    : `must not have ${operator} as a word, which iPXE would read as the end of the command`;
+}
+
+/** Returns a warning for each invalid kernel argument that an earlier release stored. Such arguments are left out when a node boots. */
+export function ignoredArgumentErrors(stored: readonly string[]): string[] {
+  return stored.flatMap((text) => kernelArgumentError(text) ?? []).map((error) => `${error}; it is ignored`);
+}
+
+/** Returns an argument without the quotes that the kernel would remove. */
+export function withoutQuotes(argument: string): string {
+  return quoted.test(argument) ? argument.replaceAll('"', "") : argument;
+}
+
+/** Returns the number of characters that the arguments add to a command line, each with a space. */
+export function argumentsLength(list: readonly string[]): number {
+  return list.reduce((sum, argument) => sum + argument.length + 1, 0);
+}

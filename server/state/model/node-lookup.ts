@@ -1,0 +1,50 @@
+import { AppError } from "../../base/lib/errors.ts";
+import type { Directory } from "./directory.ts";
+import { expandRange } from "./node-range.ts";
+import type { ClusterNode } from "./node.ts";
+
+/** Returns the nodes in a range, in the range's order. A group includes the nodes of its child groups. @throws AppError "invalid" or "not-found" */
+export function nodesOfRange(range: string, directory: Directory): ClusterNode[] {
+  return selectNodes(range, directory, true);
+}
+
+/** Like `nodesOfRange`, but skips nodes and groups that do not exist. Use it for a stored range, whose nodes may have been removed. */
+export function existingNodesOfRange(range: string, directory: Directory): ClusterNode[] {
+  return selectNodes(range, directory, false);
+}
+
+function selectNodes(range: string, directory: Directory, strict: boolean): ClusterNode[] {
+  if (range === "all") return [...directory.nodes()];
+  let members: ReadonlyMap<string, readonly string[]> | undefined;
+  const names = expandRange(range, {
+    hasNode: (name) => !strict || directory.byName(name) !== undefined,
+    group: (name) => {
+      if (strict && directory.group(name) === undefined) return undefined;
+      members ??= membersByGroup(directory);
+      return members.get(name) ?? [];
+    },
+    all: () => directory.nodes().map((node) => node.name),
+    groupNames: () => directory.groups().map((group) => group.name),
+  });
+  return names.flatMap((name) => directory.byName(name) ?? []);
+}
+
+/** Returns the names of each group's nodes, in one pass over the inventory. */
+function membersByGroup(directory: Directory): Map<string, string[]> {
+  const members = new Map<string, string[]>();
+  for (const node of directory.nodes()) {
+    for (const { group } of directory.lineage(node.groups)) {
+      const names = members.get(group.name);
+      if (names === undefined) members.set(group.name, [node.name]);
+      else names.push(node.name);
+    }
+  }
+  return members;
+}
+
+/** Returns the node with this name. @throws AppError("not-found") */
+export function nodeNamed(name: string, directory: Directory): ClusterNode {
+  const node = directory.byName(name);
+  if (node !== undefined) return node;
+  throw new AppError("not-found", `there is no node ${name}`, { hint: "provision list-nodes" });
+}

@@ -1,0 +1,255 @@
+import { architectures } from "../../../common/architecture.ts";
+import type { Heartbeat } from "../../../common/heartbeat.ts";
+import { type IncidentBatch, incidentLimits } from "../../../common/incidents.ts";
+import type { CertificateRequest } from "../../../common/membership.ts";
+import type { NextBootRequest } from "../../../common/next-boot.ts";
+import { z } from "zod";
+import {
+  type CredentialRequest,
+  type Hardware,
+  type NodeProblem,
+  type NodeReport,
+  type OverlayRequest,
+  type PhaseReport,
+  problemLimits,
+  type StorageReport,
+  storageTextLimit,
+  type WipeRequest,
+} from "../../../common/contract.ts";
+
+// These schemas validate the agents' reports. Their types are declared separately in common/contract.ts, because the agent cannot import
+// zod. The `z.ZodType<…>` annotations make the compiler check that schemas and types agree.
+
+const count = z.int().min(0);
+const size = z.number().min(0);
+const word = z.string().max(200);
+
+export const phaseReportSchema: z.ZodType<PhaseReport> = z.strictObject({
+  phase: z.enum(["starting", "root", "waiting", "up", "stopping", "failed"]),
+  message: z.string().max(8000).exactOptional(),
+  uptimeSeconds: size.exactOptional(),
+});
+
+export const overlayRequestSchema: z.ZodType<OverlayRequest> = z.strictObject({
+  report: phaseReportSchema.exactOptional(),
+  identity: z.unknown().exactOptional(),
+});
+
+export const tpmChallengeRequestSchema = z.strictObject({ evidence: z.base64() });
+
+export const certificateRequestSchema: z.ZodType<CertificateRequest> = z.strictObject({
+  publicKey: z.string().max(1000),
+  architecture: z.enum(architectures).exactOptional(),
+  boot: z.int().positive().exactOptional(),
+});
+
+export const nextBootRequestSchema: z.ZodType<NextBootRequest> = z.strictObject({
+  architecture: z.enum(architectures),
+  obstacle: word.exactOptional(),
+});
+
+export const credentialRequestSchema: z.ZodType<CredentialRequest> = z.strictObject({
+  credentialDigest: z.string().regex(/^[0-9a-f]{64}$/, "expected a SHA-256 digest in lower-case hexadecimal"),
+});
+
+const nic = z.strictObject({
+  name: word,
+  mac: word,
+  driver: word,
+  pciAddress: word.exactOptional(),
+  pciId: word.exactOptional(),
+  pciSubsystemId: word.exactOptional(),
+  port: count.describe("The index of the NIC on a card that has several."),
+  linkUp: z.boolean(),
+  speedMbps: size.exactOptional(),
+});
+
+const disk = z.strictObject({
+  name: word,
+  bytes: size,
+  model: word.exactOptional(),
+  serial: word.exactOptional(),
+  rotational: z.boolean(),
+  path: word.exactOptional(),
+});
+
+const gpu = z.strictObject({
+  vendor: z.enum(["nvidia", "amd"]),
+  pciAddress: word,
+  pciId: word,
+  model: word.exactOptional(),
+  driver: word.exactOptional().describe("The kernel driver that is bound to the GPU."),
+  driverVersion: word.exactOptional(),
+  deviceFile: z
+    .string()
+    .regex(/^\/dev\/(?:nvidia|dri\/renderD)\d{1,7}$/, "expected /dev/nvidiaN or /dev/dri/renderDN")
+    .exactOptional()
+    .describe("The file through which jobs use the GPU. Absent if they cannot use it."),
+});
+
+export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
+  cpu: z.strictObject({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
+  memoryBytes: size,
+  nics: z.array(nic).max(256),
+  infinibandLinks: z.array(word).max(256).exactOptional().describe("The active InfiniBand ports."),
+  disks: z.array(disk).max(1024),
+  gpus: z.array(gpu).max(256).exactOptional(),
+  watchdogs: z.array(word).max(16).exactOptional().describe("The armed watchdogs with their timeouts."),
+  kernel: word,
+  uuid: word.exactOptional(),
+  vendor: word.exactOptional(),
+  product: word.exactOptional(),
+  firmware: z.enum(["bios", "uefi"]),
+});
+
+export const bondReportSchema = z.strictObject({
+  name: word,
+  mode: word,
+  active: word.exactOptional().describe("The NIC in use, in the modes that use one at a time."),
+  up: z.boolean(),
+  ports: z
+    .array(z.strictObject({ name: word, up: z.boolean(), failures: count }))
+    .max(256)
+    .readonly(),
+  failovers: count.describe("The changes of the active NIC since the agent started."),
+});
+
+const reason = z.string().max(storageTextLimit);
+
+export const diskContentSchema = z.strictObject({
+  name: word,
+  content: reason,
+  bytes: size,
+  serial: word.exactOptional(),
+  path: word.exactOptional(),
+});
+
+const rootDiskSchema = z.strictObject({
+  source: z.enum(["disk", "nfs"]).exactOptional().describe("The source of this boot's root file."),
+  notes: z.array(reason).max(16).describe("Why this boot does not use the disk, and any damage found."),
+  next: z
+    .strictObject({
+      image: word,
+      state: z.enum(["stored", "waiting", "fetching", "failed"]),
+      percent: z.number().min(0).max(100).exactOptional(),
+      error: reason.exactOptional(),
+    })
+    .describe("The disk's copy of the image version that the node would boot next."),
+});
+
+export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
+  arrays: z
+    .array(
+      z.strictObject({
+        name: word,
+        level: count,
+        state: z.enum([
+          "clean",
+          "building",
+          "degraded",
+          "rebuilding",
+          "checking",
+          "reshaping",
+          "failed",
+          "absent",
+        ]),
+        devices: count,
+        working: z.int(),
+        bytes: size,
+        percent: z.number().min(0).max(100).exactOptional(),
+        created: z.boolean(),
+      }),
+    )
+    .max(256),
+  filesystems: z
+    .array(z.strictObject({ target: reason, on: word, type: word, mounted: z.boolean() }))
+    .max(256),
+  refusals: z.array(z.strictObject({ subject: reason, reason })).max(256),
+  disks: z.array(diskContentSchema).max(1024),
+  done: z.array(reason).max(100).describe("What was done to the disks in this boot, in order."),
+  root: rootDiskSchema.exactOptional().describe("Present if the node has `root=disk`."),
+});
+
+export const wipeRequestSchema: z.ZodType<WipeRequest> = z.strictObject({
+  id: word,
+  nonce: z.string().min(16).max(100),
+});
+
+export const loadSchema = z.strictObject({
+  average: z.tuple([size, size, size]).describe("The load average over 1, 5 and 15 minutes."),
+  runnable: count,
+  memoryAvailableBytes: size,
+  cpuBusy: z.number().min(0).max(1).describe("The share of CPU time in use since the previous report."),
+});
+
+export const heartbeatSchema: z.ZodType<Heartbeat> = z.object({
+  run: word,
+  sequence: count,
+  basedOn: size,
+  uptimeSeconds: size,
+  load: loadSchema,
+  filesVersion: word.optional(),
+  clockMs: z.number().optional(),
+});
+
+export const rebootReportSchema = z.strictObject({ jobsLeft: count, fault: word.exactOptional() });
+
+export const problemsSchema: z.ZodType<readonly NodeProblem[]> = z
+  .array(
+    z.strictObject({
+      kind: z.string().max(problemLimits.kind),
+      subject: z.string().max(problemLimits.subject),
+      message: z.string().max(problemLimits.message),
+    }),
+  )
+  .max(problemLimits.count);
+
+export const incidentBatchSchema: z.ZodType<IncidentBatch> = z.strictObject({
+  id: z.uuid(),
+  incidents: z
+    .array(
+      z.strictObject({
+        kind: z.string().regex(/^[a-z-]{1,32}$/, "expected up to 32 lower-case letters and hyphens"),
+        message: z.string().max(incidentLimits.message),
+        count: z.int().min(1),
+        ageSeconds: size.max(2 ** 32),
+        endedBoot: z.literal(true).exactOptional(),
+      }),
+    )
+    .max(incidentLimits.count),
+});
+
+export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
+  uptimeSeconds: size,
+  load: loadSchema,
+  hardware: hardwareSchema.exactOptional(),
+  bonds: z.array(bondReportSchema).max(64).exactOptional(),
+  missingPorts: z.array(word).max(256).exactOptional(),
+  problems: problemsSchema.exactOptional(),
+  pendingChecks: z.array(word).max(256).exactOptional(),
+  updates: z
+    .strictObject({
+      version: word,
+      boot: z
+        .record(word, word)
+        .refine((boot) => Object.keys(boot).length <= 64, "has more than 64 subjects"),
+    })
+    .exactOptional(),
+  secrets: z
+    .strictObject({
+      hostKey: word.exactOptional(),
+      knownHosts: word.exactOptional(),
+      mungeKey: word.exactOptional(),
+      gossipKeys: word.exactOptional(),
+      authorities: word.exactOptional(),
+    })
+    .exactOptional(),
+  storage: storageReportSchema.exactOptional(),
+  jobs: z
+    .strictObject({
+      guests: count,
+      drained: z.boolean(),
+      reboot: rebootReportSchema.exactOptional(),
+    })
+    .exactOptional(),
+});

@@ -1,0 +1,54 @@
+import { z } from "zod";
+import { formatRoundedDuration } from "../../../common/time.ts";
+
+const range = z.string().max(100_000);
+const flag = z.boolean().exactOptional();
+
+const optionsSchema = z.strictObject({
+  accounting: flag.describe("Runs MariaDB and slurmdbd on the head."),
+  enforceLimits: flag.describe("Keeps each job to its memory and its GPUs."),
+  restrictLogins: flag.describe("Lets users log in only to nodes where they have a job."),
+  powerOffIdleSeconds: z
+    .int()
+    .min(0)
+    .max(365 * 86_400)
+    .exactOptional()
+    .describe("Powers off nodes that have been idle for this long. 0: never."),
+});
+
+/** The options of the whole cluster. An absent option is off. */
+export type SlurmOptions = z.output<typeof optionsSchema>;
+
+/** What `slurm enable` stores. `allNodes` is the default of the setting `slurm.enabled`. `mungeKey` is in base64. */
+export type SlurmSetup = SlurmOptions & { allNodes: boolean; mungeKey: string };
+
+/** An absent option keeps its value. Without `range`, the nodes stay as they are, or all nodes join if Slurm is disabled. */
+export const enableSlurmSchema = optionsSchema.extend({ range: range.exactOptional(), dryRun: flag });
+
+/** Describes each option that is given, such as `accounting: on`. */
+export function describeOptions({
+  accounting,
+  enforceLimits,
+  restrictLogins,
+  powerOffIdleSeconds,
+}: SlurmOptions): string[] {
+  const switches = {
+    accounting,
+    "limits on memory and GPUs": enforceLimits,
+    "logins only with a job": restrictLogins,
+  };
+  const idleTime = (seconds: number): string =>
+    seconds === 0 ? "off" : `after ${formatRoundedDuration(seconds * 1000)}`;
+  return [
+    ...Object.entries(switches).flatMap(([name, isOn]) =>
+      isOn === undefined ? [] : `${name}: ${isOn ? "on" : "off"}`,
+    ),
+    ...(powerOffIdleSeconds === undefined ? [] : [`power saving: ${idleTime(powerOffIdleSeconds)}`]),
+  ];
+}
+
+/** Without `range`, Slurm is disabled for the whole cluster. `force` disables it even if jobs exist. */
+export const disableSlurmSchema = z.strictObject({ range: range.exactOptional(), force: flag, dryRun: flag });
+
+export type EnableSlurmRequest = z.output<typeof enableSlurmSchema>;
+export type DisableSlurmRequest = z.output<typeof disableSlurmSchema>;

@@ -1,0 +1,79 @@
+import { statSync } from "node:fs";
+import { basename, join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { messageOf } from "../../../base/lib/errors.ts";
+import { keyDamage } from "../key-check.ts";
+import { appliedMigrations, unknownMigration } from "../migrations/migrate.ts";
+import { matchesChecksum } from "./checksum.ts";
+import { hasTable } from "./contents.ts";
+import { namesIn, oldestFirst, parseBackupName } from "./directory.ts";
+import { immutableUri, integrityError } from "./integrity.ts";
+
+export type Backup = {
+  file: string;
+  createdAtMs: number;
+  bytes: number;
+  /** `newer`: written by a newer Provision. */
+  state: "ok" | "damaged" | "newer";
+  /** Why the state is not `ok`. */
+  problem?: string;
+  /** Absent if the file cannot be read. */
+  nodes?: number;
+  /** The number of the last inventory change that the backup contains. */
+  change?: number;
+};
+
+/** Returns the `*.db` files of a directory, newest first, without verifying them. */
+export function backupFiles(directory: string): string[] {
+  return namesIn(directory)
+    .filter(
+      (name) => name.endsWith(".db") && statSync(join(directory, name), { throwIfNoEntry: false })?.isFile(),
+    )
+    .map((name) => {
+      const file = join(directory, name);
+      return { file, era: parseBackupName(name)?.era ?? 0, atMs: createdAtMs(file) };
+    })
+    .sort((one, other) => oldestFirst(other, one))
+    .map(({ file }) => file);
+}
+
+/** Reads and verifies a backup without changing it. */
+export async function inspectBackup(file: string): Promise<Backup> {
+  const known = { file, createdAtMs: createdAtMs(file), bytes: statSync(file).size };
+  const damaged = (problem: string): Backup => ({ ...known, state: "damaged", problem });
+  try {
+    if (known.bytes === 0) return damaged("the file is empty");
+    using backup = new DatabaseSync(immutableUri(file), { readOnly: true });
+    const applied = appliedMigrations(backup);
+    if (applied.length === 0) return damaged("it is not a Provision database");
+    const unknown = unknownMigration(applied);
+    if (unknown !== undefined) return { ...known, state: "newer", problem: `migration ${unknown}` };
+    if (!(await matchesChecksum(file))) return damaged("its checksum does not match");
+    const problem = (await integrityError(file)) ?? keyDamage(backup);
+    if (problem !== undefined) return damaged(problem);
+    const numberOf = (query: string): number => Number(backup.prepare(query).get()?.["n"] ?? 0);
+    return {
+      ...known,
+      state: "ok",
+      nodes: numberOf("SELECT count(*) AS n FROM nodes"),
+      change: hasTable(backup, "history") ? numberOf("SELECT max(number) AS n FROM history") : 0,
+    };
+  } catch (error) {
+    return damaged(messageOf(error));
+  }
+}
+
+/** Returns the creation time from the file name. Falls back to the time stored in the backup, then to the modification time. */
+function createdAtMs(file: string): number {
+  return parseBackupName(basename(file))?.atMs ?? storedTimeMs(file) ?? Math.round(statSync(file).mtimeMs);
+}
+
+function storedTimeMs(file: string): number | undefined {
+  try {
+    using backup = new DatabaseSync(immutableUri(file), { readOnly: true });
+    const time = backup.prepare("SELECT value FROM backup WHERE kind = 'time'").get()?.["value"];
+    return typeof time === "number" ? time : undefined;
+  } catch {
+    return undefined;
+  }
+}

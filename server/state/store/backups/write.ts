@@ -1,0 +1,147 @@
+import { randomBytes } from "node:crypto";
+import { mkdirSync, renameSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { AppError, messageOf } from "../../../base/lib/errors.ts";
+import { inSlices } from "../../../base/lib/steps.ts";
+import { flush, memoryDirectory } from "../../../base/os/files.ts";
+import { failureOf, writeFailure } from "../database-errors.ts";
+import type { DatabaseHealth } from "../database-health.ts";
+import { keyDamage } from "../key-check.ts";
+import { backupDirectory } from "../state-files.ts";
+import { addDump } from "./accounting-dump.ts";
+import { addChecksum } from "./checksum.ts";
+import { addHeadFiles, type HeadFiles } from "./contents.ts";
+import { copyTo } from "./copy.ts";
+import { backupNames, nextBackupName } from "./directory.ts";
+import { immutableUri, integrityError } from "./integrity.ts";
+import { memoryPrefix, removeLeftovers, removeStaleMemoryDirectories, unfinished } from "./leftovers.ts";
+
+/** Number of backups to retain. Automatic and manual backups are counted separately. */
+const backupsKept = 14;
+
+export type BackupOptions = {
+  /**
+   * Default: `automatic`. `temporary`: the caller copies the backup and then deletes it. `migration`: written before an upgrade; it is not
+   * verified, so that minor damage cannot block the upgrade, and it causes no deletion of older backups.
+   */
+  kind?: "automatic" | "manual" | "temporary" | "migration";
+  files?: HeadFiles;
+};
+
+type Source = { raw: DatabaseSync; stateDirectory: string; health: Pick<DatabaseHealth, "damaged"> };
+
+/** Writes a backup of an open database and returns its path. A copy that fails verification is discarded. @throws AppError */
+export async function writeBackup(
+  source: Source,
+  nowMs: number,
+  options: BackupOptions = {},
+): Promise<string> {
+  const { stateDirectory, health } = source;
+  const directory = backupDirectory(stateDirectory);
+  await removeStaleMemoryDirectories();
+  try {
+    mkdirSync(stateDirectory, { recursive: true, mode: 0o711 });
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    await removeLeftovers(directory);
+    return await writeInto(directory, source, nowMs, options);
+  } catch (error) {
+    if (error instanceof AppError) throw error;
+    if (failureOf(error) === "damaged") throw health.damaged(messageOf(error), error);
+    // A backup to another disk is needed most when the state disk is full or failing.
+    if (options.kind === "temporary") return await writeToMemory(source, nowMs, options);
+    throw writeFailure(`a backup to ${directory}`, stateDirectory, error);
+  }
+}
+
+async function writeToMemory(source: Source, nowMs: number, options: BackupOptions): Promise<string> {
+  let directory: string | undefined;
+  try {
+    directory = await mkdtemp(join(memoryDirectory, memoryPrefix));
+    return await writeInto(directory, source, nowMs, options);
+  } catch (error) {
+    if (directory !== undefined) await rm(directory, { recursive: true, force: true });
+    if (error instanceof AppError) throw error;
+    const places = `${source.stateDirectory} or ${memoryDirectory}`;
+    throw writeFailure(`a temporary backup to ${places}`, places, error);
+  }
+}
+
+async function writeInto(
+  directory: string,
+  { raw, stateDirectory, health }: Source,
+  nowMs: number,
+  { kind = "automatic", files = { files: [], omitted: [] } }: BackupOptions,
+): Promise<string> {
+  const draft = join(directory, `${randomBytes(8).toString("hex")}${unfinished}`);
+  try {
+    await copyTo(raw, draft);
+    const damage = kind === "migration" ? undefined : await damageOf(draft);
+    if (damage !== undefined) throw health.damaged(damage);
+    await finish(draft, files, nowMs, kind === "migration" ? undefined : stateDirectory);
+    const name =
+      kind === "temporary"
+        ? `${randomBytes(8).toString("hex")}.tmp`
+        : nextBackupName(directory, nowMs, kind === "manual");
+    renameSync(draft, join(directory, name));
+    await flush(directory);
+    if (kind === "automatic" || kind === "manual") await rotate(directory, name, kind === "manual");
+    return join(directory, name);
+  } finally {
+    await rm(draft, { force: true }).catch(() => undefined);
+  }
+}
+
+async function damageOf(file: string): Promise<string | undefined> {
+  const damage = await integrityError(file);
+  if (damage !== undefined) return damage;
+  using copy = new DatabaseSync(immutableUri(file), { readOnly: true });
+  return keyDamage(copy);
+}
+
+/** `dumpFrom` is the state directory whose dump of Slurm's accounting database is added. */
+async function finish(
+  draft: string,
+  files: HeadFiles,
+  nowMs: number,
+  dumpFrom: string | undefined,
+): Promise<void> {
+  {
+    using copy = new DatabaseSync(draft);
+    // SQLite need not flush here, because `addChecksum` flushes the file afterwards without blocking the event loop.
+    copy.exec("PRAGMA synchronous=OFF; PRAGMA journal_mode=MEMORY; BEGIN");
+    await inSlices(addHeadFiles(copy, files, nowMs));
+    if (dumpFrom !== undefined) await inSlices(addDump(copy, dumpFrom));
+    copy.exec("COMMIT");
+  }
+  await addChecksum(draft);
+}
+
+/**
+ * Deletes the oldest backups of the same kind (manual or automatic) as `latest`. Backups of an empty or different cluster never displace a
+ * backup that contains nodes, because it may be the only good copy. Unreadable files are not deleted.
+ */
+async function rotate(directory: string, latest: string, manual: boolean): Promise<void> {
+  const candidates = backupNames(directory).filter((backup) => backup.manual === manual);
+  if (candidates.length <= backupsKept) return;
+  const own = identityOf(join(directory, latest));
+  const replaceable = candidates.filter(({ name }) => {
+    const other = identityOf(join(directory, name));
+    if (own === undefined || other === undefined) return false;
+    return !other.hasNodes || (own.hasNodes && own.headKey === other.headKey);
+  });
+  for (const { name } of replaceable.slice(0, -backupsKept)) await rm(join(directory, name));
+}
+
+function identityOf(file: string): { headKey: unknown; hasNodes: boolean } | undefined {
+  try {
+    using backup = new DatabaseSync(immutableUri(file), { readOnly: true });
+    return {
+      headKey: backup.prepare("SELECT value FROM settings WHERE key = 'head-key'").get()?.["value"],
+      hasNodes: backup.prepare("SELECT 1 FROM nodes").get() !== undefined,
+    };
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,93 @@
+import { statfsSync, statSync } from "node:fs";
+import { AppError } from "../../base/lib/errors.ts";
+import { explainFailure, failureOf, lostDatabase } from "./database-errors.ts";
+import { databaseFile, probeFile } from "./state-files.ts";
+
+/** With less free space than this, the disk counts as full. */
+const minFreeBytes = 256 * 1024;
+
+/** Tracks what is wrong with an open database, for `status` and `doctor`. */
+export class DatabaseHealth {
+  readonly #stateDirectory: string;
+  /** The last observed inode and size of the database and its write-ahead log. */
+  readonly #files: { path: string; inode: number; size: number }[];
+  #lost: AppError | undefined;
+  #damage: AppError | undefined;
+  #failedWrite: { error: AppError; isFull: boolean; freeBytes: number } | undefined;
+
+  constructor(stateDirectory: string) {
+    this.#stateDirectory = stateDirectory;
+    const file = databaseFile(stateDirectory);
+    this.#files = [file, `${file}-wal`].map((path) => {
+      const { ino, size } = statSync(path);
+      return { path, inode: ino, size };
+    });
+  }
+
+  /**
+   * Returns an error if the database file or its write-ahead log was deleted, replaced or truncated. SQLite does not notice this and keeps
+   * writing to the old file, so the writes would be lost at the next start.
+   */
+  lostFile(): AppError | undefined {
+    for (const known of this.#files) {
+      if (this.#lost !== undefined) break;
+      const stat = probeFile(known.path);
+      if (stat === undefined) continue;
+      if (stat !== "missing" && stat.ino === known.inode && stat.size >= known.size) {
+        known.size = stat.size;
+        continue;
+      }
+      const what = stat === "missing" ? "deleted" : stat.ino === known.inode ? "truncated" : "replaced";
+      const subject = known.path.endsWith("-wal") ? `lost its log: ${known.path} was` : "was";
+      this.#lost = new AppError(
+        "environment",
+        `the database ${databaseFile(this.#stateDirectory)} ${subject} ${what} while it was in use; no changes can be saved`,
+        { hint: "stop the head, run provision restore, and start the head" },
+      );
+    }
+    return this.#lost;
+  }
+
+  /** Records that stored data is invalid, and returns the error to report. */
+  damaged(reason: string, cause?: unknown): AppError {
+    this.#damage = lostDatabase(this.#stateDirectory, `is damaged: ${reason}`, cause);
+    return this.#damage;
+  }
+
+  /** Records a SQLite error and returns the error to report instead. */
+  failed(error: unknown): unknown {
+    const explained = explainFailure(error, this.#stateDirectory);
+    if (explained === undefined) return error;
+    const failure = failureOf(error);
+    if (failure === "damaged") this.#damage = explained;
+    else this.#failedWrite = { error: explained, isFull: failure === "full", freeBytes: this.#freeBytes() };
+    return explained;
+  }
+
+  written(): void {
+    this.#failedWrite = undefined;
+  }
+
+  /** Returns the most serious current problem. */
+  problem(): AppError | undefined {
+    const lasting = this.lostFile() ?? this.#damage;
+    if (lasting !== undefined) return lasting;
+    const freeBytes = this.#freeBytes();
+    if (this.#failedWrite?.isFull === true && freeBytes > this.#failedWrite.freeBytes + minFreeBytes)
+      this.written();
+    if (this.#failedWrite !== undefined || freeBytes >= minFreeBytes) return this.#failedWrite?.error;
+    return new AppError("environment", `the disk of ${this.#stateDirectory} is full`, {
+      hint: `free up space in ${this.#stateDirectory}`,
+    });
+  }
+
+  #freeBytes(): number {
+    try {
+      const { bavail, bsize, blocks } = statfsSync(this.#stateDirectory);
+      // A file system without a fixed size, such as ramfs, reports no blocks.
+      return blocks === 0 ? Infinity : bavail * bsize;
+    } catch {
+      return Infinity;
+    }
+  }
+}

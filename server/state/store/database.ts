@@ -1,0 +1,144 @@
+import { chmodSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import type { DatabaseSync } from "node:sqlite";
+import { Kysely } from "kysely";
+import pLimit from "p-limit";
+import { systemClock } from "../../base/lib/clock.ts";
+import { copyTo } from "./backups/copy.ts";
+import { type BackupOptions, writeBackup } from "./backups/write.ts";
+import { explainFailure } from "./database-errors.ts";
+import { checkPresent, type Creation, displayedTables, firstDamage, openExclusive } from "./database-file.ts";
+import { DatabaseHealth } from "./database-health.ts";
+import { DurableWriter } from "./durable-writer.ts";
+import { keyDamage } from "./key-check.ts";
+import { appliedMigrations, migrate } from "./migrations/migrate.ts";
+import { type Replication, writeReplicated } from "./replication.ts";
+import { sqliteDialect } from "./sqlite-dialect.ts";
+import { backupDirectory, databaseFile } from "./state-files.ts";
+import type { Write } from "./statements.ts";
+import type { Tables } from "./tables.ts";
+
+export type Database = {
+  /** Use this for queries and migrations only. All other writes go through `write`. */
+  db: Kysely<Tables>;
+  /** Runs the writes in one transaction. Resolves when they are on disk, with the rows that each statement returned. */
+  write: (writes: readonly Write[]) => Promise<unknown[][]>;
+  file: string;
+  /** True if a write is saved only when a majority of the heads and the witness has it. */
+  isReplicated: boolean;
+  close: () => Promise<void>;
+  /** Writes and verifies a backup, deletes the oldest ones, and returns its path. Does not block the event loop. */
+  backup: (nowMs: number, options?: BackupOptions) => Promise<string>;
+  /** Writes a consistent copy to the named file in the state directory and returns its path. */
+  snapshot: (name: string) => Promise<string>;
+  health: Pick<DatabaseHealth, "problem" | "lostFile" | "damaged">;
+  /** Parses a JSON column. @throws AppError if it is damaged */
+  parse: (json: string, reviver?: (key: string, value: unknown) => unknown) => unknown;
+  /** @throws AppError if the head's key or the certificate authority is lost or invalid */
+  checkKeys: () => void;
+  /** Checks the tables that the startup check skips (`displayedTables`) and records any damage in `health`. Blocks the event loop. */
+  checkDisplayedTables: () => void;
+};
+
+/**
+ * Opens and migrates the database. SQLite's exclusive locking mode keeps other processes out until it is closed, and the
+ * kernel releases the lock if the process dies.
+ * @throws AppError("unavailable") if another process has it open, AppError("environment") if it is lost, damaged or newer
+ */
+export async function openDatabase(
+  stateDirectory: string,
+  creation: Creation = "if-unused",
+  replication?: Replication,
+): Promise<Database> {
+  let raw: DatabaseSync | undefined;
+  let database: Database | undefined;
+  try {
+    checkPresent(stateDirectory, creation);
+    // Mode 0711 lets users reach the agent's socket in this directory. Each secret file has its own restrictive mode.
+    mkdirSync(stateDirectory, { recursive: true, mode: 0o711 });
+    raw = openExclusive(stateDirectory, creation);
+    chmodSync(databaseFile(stateDirectory), 0o600);
+    const migrations = appliedMigrations(raw).length;
+    database = await prepare(raw, stateDirectory, replication);
+    await replication?.opened({
+      snapshot: database.snapshot,
+      wasMigrated: appliedMigrations(raw).length > migrations,
+    });
+    return database;
+  } catch (error) {
+    if (database === undefined) raw?.close();
+    else await database.close();
+    throw explainFailure(error, stateDirectory) ?? error;
+  }
+}
+
+async function prepare(
+  raw: DatabaseSync,
+  stateDirectory: string,
+  replication?: Replication,
+): Promise<Database> {
+  const file = databaseFile(stateDirectory);
+  const health = new DatabaseHealth(stateDirectory);
+  const db = new Kysely<Tables>({ dialect: sqliteDialect(raw, (error) => health.failed(error)) });
+  const source = { raw, stateDirectory, health };
+  await migrate(db, stateDirectory, () => writeBackup(source, systemClock.nowMs(), { kind: "migration" }));
+  mkdirSync(backupDirectory(stateDirectory), { recursive: true, mode: 0o700 });
+  const checkTables = (tables: readonly string[]): void => {
+    const damage = firstDamage(raw, tables);
+    if (damage !== undefined) health.damaged(damage);
+  };
+  // Check the history table at startup, because it is small. Damage does not stop the head, because nodes can boot without the history.
+  checkTables(["history"]);
+  const writer = new DurableWriter(raw, `${file}-wal`);
+  const afterOtherCopies = pLimit(1);
+  return {
+    db,
+    file,
+    isReplicated: replication !== undefined,
+    health: {
+      problem: () => health.lostFile() ?? writer.failure() ?? health.problem(),
+      lostFile: () => health.lostFile(),
+      damaged: (reason, cause) => health.damaged(reason, cause),
+    },
+    write: async (writes) => {
+      // This comes first, because a deposed head has replaced its database file on purpose.
+      replication?.check();
+      const lost = health.lostFile();
+      if (lost !== undefined) {
+        replication?.diskFailed(lost);
+        throw lost;
+      }
+      const written =
+        replication === undefined ? writer.write(writes) : writeReplicated(writer, replication, writes);
+      const rows = await written.catch((error: unknown) => {
+        throw health.failed(error);
+      });
+      health.written();
+      return rows;
+    },
+    close: async () => {
+      await Promise.allSettled([writer.close(), afterOtherCopies(() => undefined)]);
+      await db.destroy();
+    },
+    backup: (nowMs, options) => afterOtherCopies(() => writeBackup(source, nowMs, options)),
+    snapshot: (name) =>
+      afterOtherCopies(async () => {
+        const target = join(stateDirectory, name);
+        await copyTo(raw, target);
+        return target;
+      }),
+    parse: (json, reviver) => {
+      try {
+        return JSON.parse(json, reviver) as unknown;
+      } catch (error) {
+        // Do not include the parser's error message, because it quotes the stored text, which may be a secret.
+        throw health.damaged("a stored value is not valid JSON", error);
+      }
+    },
+    checkKeys: () => {
+      const damage = keyDamage(raw);
+      if (damage !== undefined) throw health.damaged(damage);
+    },
+    checkDisplayedTables: () => checkTables(displayedTables),
+  };
+}

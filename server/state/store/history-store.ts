@@ -1,0 +1,269 @@
+import { clipped } from "../../base/lib/limits.ts";
+import { inBatches, inSlices, mapInSlices, pacer, type Steps } from "../../base/lib/steps.ts";
+import type { HttpService } from "../model/http-service.ts";
+import type { ActionReport } from "../model/requests.ts";
+import type { ActionResponse, HistoryEntryResponse } from "../model/responses/changes.ts";
+import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
+import type { Database } from "./database.ts";
+import { insertInto, type SqlValue, type Write } from "./statements.ts";
+
+/** The user and command behind a change or an action. */
+export type Author = { user: string; command: string };
+
+/** A node as it was before a change. The SSH keys of removed nodes are stored separately, in `removed_nodes`. */
+export type FormerNode = Omit<ClusterNode, "id" | "sshPublicKey">;
+
+/** The data needed to undo one change: the previous value of each changed object, or undefined if it did not exist. */
+export type Before = {
+  nodes: readonly (readonly [machineId: string, node: FormerNode | undefined])[];
+  groups: readonly (readonly [name: string, group: Group | undefined])[];
+  /** The previous values of HTTP services. History records from earlier releases do not have this field. */
+  services?: readonly (readonly [name: string, service: HttpService | undefined])[];
+};
+
+export type HistoryRecord = Author & {
+  number: number;
+  atMs: number;
+  summary: string;
+  /** Human-readable description of the change. For secrets, it shows only that they changed. */
+  lines: readonly string[];
+  before: Before;
+  removedIds: readonly number[];
+};
+
+/** Limits on the size of the retained history. */
+export type HistoryLimits = { changes: number; bytes: number };
+
+export const defaultHistoryLimits: HistoryLimits = { changes: 1000, bytes: 64 * 1024 * 1024 };
+
+const addChange = insertInto("history", [
+  "number",
+  "bytes",
+  "at_ms",
+  "user",
+  "command",
+  "summary",
+  "lines",
+  "before",
+]);
+/** Saves the SSH keys of a removed node, so that a restored node gets the same keys. */
+const keepKeys =
+  "insert into removed_nodes (machine_id, ssh_private_key, ssh_public_key, change) " +
+  "select machine_id, ssh_private_key, ssh_public_key, ? from nodes where id = ? " +
+  "on conflict (machine_id) do update set ssh_private_key = excluded.ssh_private_key, " +
+  "ssh_public_key = excluded.ssh_public_key, change = excluded.change";
+const forgetMany = "delete from history where number <= ?";
+/** Deletes the oldest changes that exceed the byte limit. The newest change is always retained, even if it is too large. */
+const forgetLarge =
+  "delete from history where number < (select number from (select number, sum(bytes) over (order by number desc) as total from history) " +
+  "where total > ? order by number desc limit 1)";
+const forgetKeys = "delete from removed_nodes where change < (select min(number) from history)";
+
+const addAction = `${insertInto("actions", ["at_ms", "user", "command", "summary", "error"])} returning sequence`;
+const updateAction = "update actions set summary = ?, error = ? where sequence = ?";
+const forgetActions = "delete from actions where sequence <= (select max(sequence) from actions) - ?";
+const actionsKept = 10_000;
+const actionTextLength = 1000;
+
+/**
+ * Stores the history of inventory changes, and of actions on nodes and images. A change and its history record are written in one
+ * transaction.
+ * Actions have their own table, so that many actions cannot displace the changes that a rollback needs.
+ */
+export class HistoryStore {
+  readonly #database: Database;
+  readonly #limits: HistoryLimits;
+
+  constructor(database: Database, limits: HistoryLimits = defaultHistoryLimits) {
+    this.#database = database;
+    this.#limits = limits;
+  }
+
+  /** Returns the number of the newest change, or 0 if the history is empty. */
+  async newest(): Promise<number> {
+    const { db } = this.#database;
+    const row = await db
+      .selectFrom("history")
+      .select((each) => each.fn.max("number").as("number"))
+      .executeTakeFirst();
+    return row?.number ?? 0;
+  }
+
+  /** Returns the SQL writes that add a change to the history. Run them first, because they copy the SSH keys of nodes being removed. */
+  async writesOf({
+    number,
+    atMs,
+    user,
+    command,
+    summary,
+    lines,
+    before,
+    removedIds,
+  }: HistoryRecord): Promise<readonly Write[]> {
+    const text = await beforeText(before);
+    const linesJson = JSON.stringify(lines);
+    return [
+      {
+        sql: addChange,
+        rows: [[number, text.length + linesJson.length, atMs, user, command, summary, linesJson, text]],
+      },
+      { sql: keepKeys, rows: removedIds.map((id) => [number, id]) },
+      { sql: forgetMany, rows: [[number - this.#limits.changes]] },
+      { sql: forgetLarge, rows: [[this.#limits.bytes]] },
+      { sql: forgetKeys, rows: [[]] },
+    ];
+  }
+
+  /** Returns the newest changes with a number below `before`, newest first. */
+  async list(limit: number, before = Number.MAX_SAFE_INTEGER): Promise<HistoryEntryResponse[]> {
+    const rows = await this.#database.db
+      .selectFrom("history")
+      .select(["number", "at_ms", "user", "command", "summary", "lines"])
+      .where("number", "<", before)
+      .orderBy("number", "desc")
+      .limit(limit)
+      .execute();
+    return rows.map(({ at_ms, lines, ...row }) => ({
+      ...row,
+      atMs: at_ms,
+      lines: this.#database.parse(lines) as string[],
+    }));
+  }
+
+  /** Records an action. Resolves with its sequence number when it is on disk. */
+  async addAction({ atMs, user, command, ...report }: Omit<ActionResponse, "sequence">): Promise<number> {
+    const [added] = await this.#database.write([
+      { sql: addAction, rows: [[atMs, user, command, ...reportValues(report)]] },
+      { sql: forgetActions, rows: [[actionsKept]] },
+    ]);
+    const [{ sequence }] = added as [{ sequence: number }];
+    return sequence;
+  }
+
+  async updateAction(sequence: number, report: ActionReport): Promise<void> {
+    await this.#database.write([{ sql: updateAction, rows: [[...reportValues(report), sequence]] }]);
+  }
+
+  /** Returns the newest actions with a sequence number below `before`, newest first. */
+  async actions(limit: number, before = Number.MAX_SAFE_INTEGER): Promise<ActionResponse[]> {
+    const rows = await this.#database.db
+      .selectFrom("actions")
+      .selectAll()
+      .where("sequence", "<", before)
+      .orderBy("sequence", "desc")
+      .limit(limit)
+      .execute();
+    return rows.map(({ at_ms, error, ...row }) => ({
+      ...row,
+      atMs: at_ms,
+      ...(error === null ? {} : { error }),
+    }));
+  }
+
+  /** Returns the lowest change number that a rollback can return to: one less than the oldest change in the history. */
+  async oldestState(): Promise<number> {
+    const { db } = this.#database;
+    const row = await db
+      .selectFrom("history")
+      .select((each) => each.fn.min("number").as("number"))
+      .executeTakeFirst();
+    return (row?.number ?? 1) - 1;
+  }
+
+  /** Returns the combined data needed to undo all changes after change `number`. */
+  async before(number: number): Promise<{
+    nodes: Map<string, FormerNode | undefined>;
+    groups: Map<string, Group | undefined>;
+    services: Map<string, HttpService | undefined>;
+  }> {
+    const rows = await this.#database.db
+      .selectFrom("history")
+      .select("before")
+      .where("number", ">", number)
+      .orderBy("number", "desc")
+      .execute();
+    const pause = pacer();
+    const nodes = new Map<string, FormerNode | undefined>();
+    const groups = new Map<string, Group | undefined>();
+    const services = new Map<string, HttpService | undefined>();
+    for (const row of rows) {
+      const before = await inSlices(parseBefore(row.before)).catch((error: unknown) => {
+        throw this.#database.health.damaged("a change in the history is invalid", error);
+      });
+      // Rows are sorted newest first, so the oldest value wins for an object that changed several times.
+      for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
+      for (const [name, group] of before.groups) groups.set(name, group ?? undefined);
+      for (const [name, service] of before.services ?? []) services.set(name, service ?? undefined);
+      await pause();
+    }
+    return { nodes, groups, services };
+  }
+
+  /** Returns the number of the first change after `sinceMs` to this node or one of these groups, or undefined if there is none. */
+  async firstChangeOf(
+    machineId: string,
+    groups: readonly string[],
+    sinceMs: number,
+  ): Promise<number | undefined> {
+    // The undo data has a pair of key and former value for each changed object. Searching its text avoids parsing all changes.
+    const marks = [machineId, ...groups].flatMap((key) =>
+      ["{", "null"].map((value) => `[${JSON.stringify(key)},${value}`),
+    );
+    const row = await this.#database.db
+      .selectFrom("history")
+      .select((each) => each.fn.min("number").as("number"))
+      .where("at_ms", ">", sinceMs)
+      .where((each) =>
+        each.or(marks.map((mark) => each(each.fn("instr", ["before", each.val(mark)]), ">", 0))),
+      )
+      .executeTakeFirst();
+    return row?.number ?? undefined;
+  }
+
+  /** Returns the SSH host key of a removed node. */
+  async removedKey(machineId: string): Promise<SshHostKey | undefined> {
+    const row = await this.#database.db
+      .selectFrom("removed_nodes")
+      .select(["ssh_private_key", "ssh_public_key"])
+      .where("machine_id", "=", machineId)
+      .executeTakeFirst();
+    return row === undefined ? undefined : { privateKey: row.ssh_private_key, publicKey: row.ssh_public_key };
+  }
+}
+
+function reportValues({ summary, error }: ActionReport): SqlValue[] {
+  return [clipped(summary, actionTextLength), error === undefined ? null : clipped(error, actionTextLength)];
+}
+
+/** Serializes the undo data as JSON. Each batch of nodes has its own line, so that the event loop can run between batches. */
+async function beforeText({ nodes, groups, services = [] }: Before): Promise<string> {
+  const lines = await mapInSlices(inBatches(nodes, 50), (batch) =>
+    JSON.stringify(batch, asJson).slice(1, -1),
+  );
+  return `{"groups":${JSON.stringify(groups, asJson)},"services":${JSON.stringify(services)},"nodes":[\n${lines.join(",\n")}\n]}`;
+}
+
+/** Parses the result of `beforeText` in steps. It also accepts the single-line JSON that earlier releases wrote. */
+function* parseBefore(text: string): Steps<Before> {
+  const [first = "", ...lines] = text.split("\n");
+  const before = JSON.parse(first + (lines.pop() ?? ""), fromJson) as Before;
+  const nodes = [...before.nodes];
+  for (const line of lines) {
+    nodes.push(
+      ...(JSON.parse(`[${line.endsWith(",") ? line.slice(0, -1) : line}]`, fromJson) as Before["nodes"]),
+    );
+    yield;
+  }
+  return { ...before, nodes };
+}
+
+/** JSON replacer that encodes DHCP option bytes as hex. It reads `this[key]`, because `value` is already the result of `toJSON`. */
+function asJson(this: unknown, key: string, value: unknown): unknown {
+  const original = (this as Record<string, unknown>)[key];
+  return original instanceof Uint8Array ? { hex: Buffer.from(original).toString("hex") } : value;
+}
+
+function fromJson(key: string, value: unknown): unknown {
+  const hex = key === "value" ? (Object(value) as { hex?: unknown }).hex : undefined;
+  return typeof hex === "string" ? new Uint8Array(Buffer.from(hex, "hex")) : value;
+}

@@ -1,0 +1,94 @@
+import { createHash } from "node:crypto";
+import pLimit from "p-limit";
+import type { DiskIdentity, WipeOrder } from "../../../common/contract.ts";
+import type { WipeState } from "../model/wipe-orders.ts";
+
+export type WipeStore = {
+  saveOrder: (nodeId: number, order: WipeState) => Promise<void>;
+  removeOrder: (nodeId: number) => Promise<void>;
+  orders: () => Promise<Map<number, WipeState>>;
+};
+
+/**
+ * Pending disk wipes: at most one per node, valid for one boot. Each step is stored on disk before it takes effect:
+ *
+ *     requested ──overlay fetched──▶ bound to that boot ──node confirms──▶ consumed by that run
+ *
+ * If that boot does not perform the wipe, the request expires. It never applies to a later boot.
+ */
+export class WipeOrders {
+  readonly #store: WipeStore;
+  #orders = new Map<number, WipeState>();
+  readonly #serially = pLimit(1);
+
+  constructor(store: WipeStore) {
+    this.#store = store;
+  }
+
+  async load(): Promise<void> {
+    this.#orders = await this.#store.orders();
+  }
+
+  /** Returns the wipe request that the node's next boot will receive. */
+  pending(nodeId: number): WipeOrder | undefined {
+    const order = this.#orders.get(nodeId);
+    return order === undefined || order.boot !== undefined ? undefined : order;
+  }
+
+  /** Requests a wipe. Replaces any earlier request for the node. */
+  order(
+    nodeId: number,
+    { id, disks, nowMs }: { id: string; disks: readonly DiskIdentity[]; nowMs: number },
+  ): Promise<void> {
+    return this.#serially(() => this.#set(nodeId, { id, disks, orderedAtMs: nowMs }));
+  }
+
+  /** @returns false if the node had no wipe request */
+  cancel(nodeId: number): Promise<boolean> {
+    return this.#serially(async () => {
+      if (!this.#orders.has(nodeId)) return false;
+      await this.#store.removeOrder(nodeId);
+      return this.#orders.delete(nodeId);
+    });
+  }
+
+  /**
+   * Assigns the node's wipe request to the boot that has this boot token, and returns the request.
+   * Returns undefined if there is no request, if it was already used, or if it belongs to another boot.
+   */
+  carry(nodeId: number, token: string): Promise<WipeOrder | undefined> {
+    // Fast path: almost no node has a wipe request.
+    if (!this.#orders.has(nodeId)) return Promise.resolve(undefined);
+    return this.#serially(async () => {
+      const order = this.#orders.get(nodeId);
+      if (order === undefined) return undefined;
+      const boot = createHash("sha256").update(token).digest("hex");
+      if (order.boot === undefined) await this.#set(nodeId, { ...order, boot });
+      else if (order.boot !== boot || order.nonce !== undefined) return undefined;
+      return { id: order.id, disks: order.disks };
+    });
+  }
+
+  /**
+   * Marks the wipe request as used and returns it. Returns undefined if the node must not wipe.
+   * A repeated call succeeds only with the same `nonce`, so that the node can retry after a lost response.
+   */
+  spend(
+    nodeId: number,
+    request: { id: string; nonce: string; token: string },
+  ): Promise<WipeOrder | undefined> {
+    return this.#serially(async () => {
+      const order = this.#orders.get(nodeId);
+      const boot = createHash("sha256").update(request.token).digest("hex");
+      if (order === undefined || order.id !== request.id || order.boot !== boot) return undefined;
+      if (order.nonce !== undefined) return order.nonce === request.nonce ? order : undefined;
+      await this.#set(nodeId, { ...order, nonce: request.nonce });
+      return order;
+    });
+  }
+
+  async #set(nodeId: number, order: WipeState): Promise<void> {
+    await this.#store.saveOrder(nodeId, order);
+    this.#orders.set(nodeId, order);
+  }
+}

@@ -1,0 +1,54 @@
+import { parseConfigYaml } from "../../state/config/syntax.ts";
+import { renderConfigFile } from "../../state/config/template.ts";
+
+/** Paths that the sandbox head does not share with the real head. */
+export type SandboxPaths = { stateDirectory: string; socket: string };
+
+/** The network of machines that are made up: room for 60,000, and not the rack's. */
+export const inventedNetwork = {
+  interface: "sim0",
+  address: "10.77.0.1",
+  subnet: "10.77.0.0/16",
+  pool: "10.77.0.100-10.77.0.250",
+} as const;
+
+/** The first of the machines that are made up. */
+export const inventedFirst = { ip: "10.77.1.1+", mac: "52:54:00:77:00:00+" } as const;
+export const inventedLimit = 60_000;
+
+/** Returns the head's configuration adapted for the sandbox: separate paths, and no IPv6, NFS server, agent, network services or API port. */
+export function sandboxConfig(text: string, places: SandboxPaths): string {
+  const { document } = parseConfigYaml(text, "");
+  for (const [key, value] of Object.entries(places)) document.set(key, value);
+  // The simulated machines boot over IPv4, and the sandbox interface has no IPv6 address.
+  document.delete("ipv6");
+  document.set("api", { enabled: false });
+  document.delete("networkServices");
+  document.set("nfs", { backend: "none" });
+  document.setIn(["cluster", "agent"], false);
+  return document.toString();
+}
+
+/** Settings that say something about the rack's network, which the machines that are made up are not in. */
+const networkSettings = ["router", "dns", "networks", "dhcp", "ipv6", "networkServices"];
+
+/** A configuration for machines that are made up: the head's own, if there is one, in all that is not the network's. */
+export function inventedConfig(
+  text: string | undefined,
+  places: SandboxPaths & {
+    sharedDirectory: string;
+    imageStore: string;
+    loaderDirectory: string;
+    image: string;
+  },
+): string {
+  const values = { ...inventedNetwork, ...places };
+  if (text === undefined) return renderConfigFile({ ...values, nfsBackend: "none", headAgent: false });
+  const { document } = parseConfigYaml(text, "");
+  for (const key of networkSettings) document.delete(key);
+  for (const [key, value] of Object.entries(values)) document.set(key, value);
+  document.set("api", { enabled: false });
+  document.set("nfs", { backend: "none" });
+  document.setIn(["cluster", "agent"], false);
+  return document.toString();
+}

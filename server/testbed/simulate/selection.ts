@@ -1,0 +1,52 @@
+import { foldNames } from "../../../common/fold-names.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import { parseIpv4 } from "../../base/lib/ipv4.ts";
+import type { NodeResponse } from "../../state/model/responses/nodes.ts";
+import { networkOf, type Network, onWireOf } from "../../state/model/network.ts";
+import type { WalkFirmware } from "./effects.ts";
+import type { WalkMachine } from "./spec.ts";
+
+/** The machines that are walked, and which of the wanted are not. */
+export type Selection = { machines: readonly WalkMachine[]; notes: readonly string[] };
+
+/**
+ * Nodes as machines on the wire of the head's own interface. A relay is not played, so nodes of networks behind one are
+ * left out. @throws AppError("invalid") when a node has no port to boot by, or none is left
+ */
+export function selectNodes(
+  nodes: readonly Pick<NodeResponse, "name" | "macs" | "ip">[],
+  firmware: readonly WalkFirmware[],
+  networks: readonly [Network, ...Network[]],
+): Selection {
+  const without = nodes.filter(({ macs }) => macs.length === 0).map(({ name }) => name);
+  if (without.length > 0) {
+    throw new AppError("invalid", `cannot simulate ${foldNames(without)}: no MAC address in the inventory`, {
+      hint: `provision set-node ${without[0]} --mac …`,
+    });
+  }
+  const wire = onWireOf(networks[0], networks);
+  const near = nodes.filter(({ ip }) => {
+    const address = parseIpv4(ip);
+    return address !== undefined && networkOf(address, wire) !== undefined;
+  });
+  const far = foldNames(nodes.filter((node) => !near.includes(node)).map(({ name }) => name));
+  if (near.length === 0) {
+    throw new AppError("invalid", `cannot simulate ${far}: nodes behind a DHCP relay are not supported`, {
+      hint: "from a machine on that network: provision simulate --interface eth1 MAC",
+    });
+  }
+  return {
+    machines: near.map(({ name, macs }, index) => machineOf(name, macs[0] ?? "", firmware, index)),
+    notes: far === "" ? [] : [`skipped ${far}: nodes behind a DHCP relay are not simulated`],
+  };
+}
+
+/** Machines by the MACs of their ports. */
+export function selectPorts(macs: readonly string[], firmware: readonly WalkFirmware[]): Selection {
+  return { machines: macs.map((mac, index) => machineOf(mac, mac, firmware, index)), notes: [] };
+}
+
+/** The kinds of firmware in turn. */
+function machineOf(name: string, mac: string, firmware: readonly WalkFirmware[], index: number): WalkMachine {
+  return { name, mac, firmware: firmware[index % firmware.length] ?? "bios" };
+}

@@ -1,7 +1,0 @@
-import { type AppError, formatError } from "../lib/errors.ts";
-import { clipped } from "../lib/limits.ts";
-
-/** Returns an error for the partial `problem`. */
-export function problemView({ message, faults, hint }: AppError): object {
-  return { message: clipped(message), details: faults.map((fault) => clipped(formatError(fault))), hint };
-}

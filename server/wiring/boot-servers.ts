@@ -1,0 +1,268 @@
+import { basename, dirname, join } from "node:path";
+import { openConfined, openLoader } from "../netboot/boot/confined-file.ts";
+import { loaderDirectories } from "../netboot/boot/loader-directories.ts";
+import { Overlays } from "../netboot/boot/overlays.ts";
+import { tftpContact } from "../netboot/boot/tftp-contact.ts";
+import { createTftpFiles } from "../netboot/boot/tftp-files.ts";
+import type { Config } from "../state/config/config.ts";
+import type { LeaseStore } from "../netboot/dhcp/lease-writer.ts";
+import { createProxyServer } from "../netboot/dhcp/proxy-server.ts";
+import { createDhcpServer, type DhcpServer } from "../netboot/dhcp/server.ts";
+import { createDhcp6Server, type Dhcp6ServerOptions } from "../netboot/dhcp6/server.ts";
+import { HeartbeatServer } from "../admin/node-api/heartbeat-server.ts";
+import { UpdateChannel } from "../admin/node-api/update-channel.ts";
+import { noteHttpContacts } from "../netboot/http/contacts.ts";
+import { defaultNodeFacingLimits, nodeFacing } from "../admin/node-api/node-app.ts";
+import { createDeviceHttpServer } from "../netboot/http/server.ts";
+import { monotonicClock, systemClock as clock } from "../base/lib/clock.ts";
+import { type Ip, prefixOf } from "../base/lib/ipv6.ts";
+import type { Log } from "../base/lib/log.ts";
+import { nodeOfIdentity } from "../state/model/boot-identity.ts";
+import { hasTlsInitrd } from "../state/model/image.ts";
+import { bootsLocally } from "../state/model/settings/local-boot.ts";
+import { textFile } from "../nodes/overlay/files/overlay-file.ts";
+import { overlayArchive } from "../nodes/overlay/files/overlay.ts";
+import { isPublic } from "../nodes/overlay/files/public-part.ts";
+import { flatCounters, type Component, sumCounters } from "../state/host/components.ts";
+import { watchingRivals } from "../state/host/interface-binding.ts";
+import { fileInMemory } from "../netboot/tftp/served-file.ts";
+import { createTftpServer } from "../netboot/tftp/server.ts";
+import { shareOpens } from "../netboot/tftp/shared-open.ts";
+import type { Fetch } from "../netboot/tftp/transfers.ts";
+import { initrdSettings } from "../nodes/tpm/decide.ts";
+import type { Core } from "./core.ts";
+import { dhcp6Port, headAddresses, heartbeatListeners, httpListeners } from "./listeners.ts";
+
+// The servers that a node boots from, as components of the head.
+
+export function httpComponent(core: Core, log: Log): Component {
+  const { config, directory, catalog, tracker, bootScripts, liveUpdates } = core;
+  const { credentials, access, exchanges, refusals, registry, acceptTls } = core;
+  const { nodeReports } = core.useCases;
+  const heartbeats = new HeartbeatServer({ directory, credentials, nodeReports, refusals });
+  const app = nodeFacing(
+    {
+      directory,
+      catalog,
+      bootScripts,
+      caches: core.caches,
+      credentials,
+      access,
+      exchanges,
+      acceptTls,
+      identities: core.identities,
+      refusals,
+      registry,
+      nodeReports,
+      heartbeats,
+      clock,
+      log,
+      record: tracker.record,
+      loaderPlaces: (file) => loaderDirectories(config, catalog, file),
+      overlays: overlaysOf(core),
+    },
+    { ...defaultNodeFacingLimits, cacheBytes: config.boot.cacheMebibytes * 1024 * 1024 },
+  );
+  const updates = new UpdateChannel({ directory, credentials, registry, refusals, liveUpdates });
+  const http = createDeviceHttpServer(httpListeners(config), app.listener, (server) => {
+    app.watch(server);
+    updates.watch(server);
+    noteHttpContacts(server, tracker.contacts.note, clock);
+  });
+  return {
+    name: "http",
+    start: async () => {
+      await http.start();
+      await heartbeats.start(heartbeatListeners(config));
+    },
+    stop: () => {
+      heartbeats.stop();
+      updates.close();
+      return http.stop();
+    },
+    status: () => ({
+      detail: endpoint(config, config.ports.http),
+      counters: { ...app.counters(), ...updates.counters(), ...heartbeats.counters() },
+    }),
+  };
+}
+
+/** Runs one TFTP server for each address family. */
+export function tftpComponent(core: Core, log: Log): Component {
+  const { config, bootScripts, directory, tracker, credentials, catalog } = core;
+  const directories = (path: string): string[] =>
+    [...loaderDirectories(config, catalog, path), config.raspberryPiDirectory ?? []].flat();
+  const openSignedLoader = shareOpens(
+    (key) => openLoader(directories(basename(key)), basename(key), dirname(key)),
+    monotonicClock,
+  );
+  const files = createTftpFiles({
+    bootScripts,
+    directory,
+    clock,
+    record: tracker.record,
+    credentials,
+    access: core.access,
+    catalog,
+    firmwareOf: (machine) => {
+      const node = nodeOfIdentity(machine, directory);
+      return node === undefined
+        ? tracker.machineAt(machine.mac)?.firmware
+        : tracker.firmwareOf(node, machine.mac);
+    },
+    openLoader: shareOpens((path) => openLoader(directories(path), path), monotonicClock),
+    openSignedLoader: (name, imageRoot) => openSignedLoader(join(imageRoot, name)),
+    openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), monotonicClock),
+    fromBytes: fileInMemory,
+    overlays: overlaysOf(core),
+  });
+  const addresses = headAddresses(config);
+  const note = (fetch: Fetch): void => tracker.contacts.note(tftpContact(fetch, clock.nowMs()));
+  const servers = addresses.map((address) =>
+    createTftpServer({
+      device: config.interface,
+      address,
+      port: config.ports.tftp,
+      singlePort: config.tftp.singlePort,
+      open: files.open,
+      onRejected: note,
+      onFetched: (fetch) => {
+        const { path, peer, bytes, durationMs, outcome } = fetch;
+        note(fetch);
+        if (outcome === "done") files.fetched(path, peer, bytes, durationMs);
+      },
+      log,
+      clock: monotonicClock,
+    }),
+  );
+  return {
+    name: "tftp",
+    reads: ["mtu"],
+    start: async () => {
+      for (const server of servers) await server.start();
+    },
+    stop: async () => void (await Promise.all(servers.map((server) => server.stop()))),
+    status: () => ({
+      detail: addresses.map((address) => endpoint(config, config.ports.tftp, address)).join(", "),
+      counters: sumCounters(servers.map((server) => flatCounters(server.counters()))),
+    }),
+  };
+}
+
+export function dhcp6Component(core: Core, mac: Dhcp6ServerOptions["mac"], log: Log): Component {
+  const { config, directory, tracker } = core;
+  const { interface: device, ipv6 } = config;
+  const server = createDhcp6Server({
+    device,
+    mac,
+    site: ipv6Site(core),
+    isActive: core.fence?.holds,
+    directory,
+    record: tracker.record,
+    note: tracker.contacts.note,
+    log,
+    clock,
+  });
+  const detail =
+    ipv6 === undefined
+      ? `IPv6 is not configured; answering router solicitations on ${device} with "no router"`
+      : endpoint(config, dhcp6Port, ipv6.address);
+  return {
+    name: "dhcp6",
+    reads: ["mac"],
+    ...server,
+    status: () => ({ detail, counters: server.counters() }),
+  };
+}
+
+function ipv6Site({ config, loaderFor, urls6: urls }: Core): Dhcp6ServerOptions["site"] {
+  const { ipv6, networks, domain, unknownMachines } = config;
+  if (ipv6 === undefined || urls === undefined) return undefined;
+  const { address, dns } = ipv6;
+  // Addresses are valid for as long as those of the interface's own IPv4 network.
+  const [{ leaseSeconds }] = networks;
+  return { prefix: prefixOf(address), leaseSeconds, domain, dns, unknownMachines, loaderFor, urls };
+}
+
+export function proxyDhcpComponent(
+  { config, loaderFor, urls, directory, tracker }: Core,
+  log: Log,
+): Component {
+  const { ports } = config;
+  const { mode } = config.dhcp;
+  const server = createProxyServer({
+    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory), mode },
+    urls,
+    directory,
+    record: tracker.record,
+    note: tracker.contacts.note,
+    log,
+    clock,
+  });
+  const detail =
+    endpoint(config, ports.bootServer) +
+    (mode === "proxy" ? `, and port ${ports.dhcp} (boot information only, no addresses)` : "");
+  const component: Component = {
+    name: "proxy-dhcp",
+    ...server,
+    status: () => ({ detail, counters: server.counters() }),
+  };
+  return mode === "proxy"
+    ? watchingRivals(component, { device: config.interface, port: ports.dhcp }, log)
+    : component;
+}
+
+/** Creates the DHCP server that assigns addresses. There is none in proxy mode. */
+export function createAddressServer(
+  { config, loaderFor, urls, directory, tracker, fence }: Core,
+  store: LeaseStore,
+  log: Log,
+): DhcpServer {
+  return createDhcpServer({
+    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory) },
+    store,
+    isActive: fence?.holds,
+    urls,
+    directory,
+    record: tracker.record,
+    note: tracker.contacts.note,
+    log,
+    clock,
+  });
+}
+
+export function dhcpComponent(config: Config, server: DhcpServer, log: Log): Component {
+  const component: Component = {
+    name: "dhcp",
+    reads: ["mac"],
+    ...server,
+    status: () => ({ detail: endpoint(config, config.ports.dhcp), counters: server.counters() }),
+  };
+  return watchingRivals(component, { device: config.interface, port: config.ports.dhcp }, log);
+}
+
+function overlaysOf(core: Core): Overlays {
+  const { credentials, access, addresses, exchanges, bootScripts, nodeFiles, directory } = core;
+  return new Overlays({
+    credentials,
+    access,
+    addresses,
+    exchanges,
+    scriptedImage: (node) => bootScripts.scriptedImage(node),
+    identify: (node, { identity, ...caller }) => core.identities.admit(node, caller, identity),
+    publicArchive: (node, bootId, image) =>
+      overlayArchive([
+        ...nodeFiles.publicPart(node, directory, bootId, image),
+        { ...textFile("/provision/tpm.env", initrdSettings(core.identities.rulesOf(node))), place: "initrd" },
+      ]),
+    secretArchive: async (node, token, image) => {
+      const files = await core.overlay(node, token, image);
+      return overlayArchive(hasTlsInitrd(image) ? files.filter((file) => !isPublic(file)) : files);
+    },
+  });
+}
+
+/** Formats where a server listens: `10.0.0.1:69 on eth1`. */
+export function endpoint(config: Config, port: number, address: Ip = config.address): string {
+  return `${address.includes(":") ? `[${address}]` : address}:${port} on ${config.interface}`;
+}

@@ -1,0 +1,253 @@
+import { createApiListener } from "../admin/api/listener.ts";
+import { createNetworkApp } from "../admin/api/network-app.ts";
+import { createApi } from "../admin/api/server.ts";
+import { unversionedRoutes } from "../admin/api/unversioned/routes.ts";
+import { makeGrubImages } from "../netboot/boot/grub-image.ts";
+import { builtLoaders } from "../netboot/boot/loader-directories.ts";
+import type { Config } from "../state/config/config.ts";
+import { checkMachine } from "../state/config/machine.ts";
+import type { ActiveHead } from "../standby/member.ts";
+import type { Pair } from "../standby/pair.ts";
+import { createSocketHttpServer } from "../netboot/http/server.ts";
+import { onClockStep, systemClock as clock, watchClock } from "../base/lib/clock.ts";
+import { messageOf, toErrorDetail } from "../base/lib/errors.ts";
+import type { Log } from "../base/lib/log.ts";
+import { summarizeErrors } from "../state/model/inventory-errors.ts";
+import type { RunningHead } from "../admin/use-cases/deps.ts";
+import { neededRootFiles } from "../admin/use-cases/image-uses.ts";
+import type { HeadFault } from "../state/model/head-fault.ts";
+import type { Restart } from "../state/model/member.ts";
+import { createNfsServer } from "../netboot/nfs/server.ts";
+import { backupComponent, databaseComponent } from "../admin/schedules/database.ts";
+import { buildByCommand, createImageSchedules } from "../admin/schedules/image-builds.ts";
+import { rebootComponent } from "../admin/schedules/reboots.ts";
+import { rotationComponent } from "../admin/schedules/rotations.ts";
+import { type Lifecycle, type Component, Components, overlapping } from "../state/host/components.ts";
+import { boundToInterface, interfaceFaults, reachedByInterface } from "../state/host/interface-binding.ts";
+import { InterfaceMonitor } from "../state/host/interface-monitor.ts";
+import { createDashboard } from "../admin/dashboard/dashboard.ts";
+import {
+  createAddressServer,
+  dhcp6Component,
+  dhcpComponent,
+  httpComponent,
+  proxyDhcpComponent,
+  tftpComponent,
+} from "./boot-servers.ts";
+import { type Core, openCore } from "./core.ts";
+import { natComponent, serverComponents } from "./network-servers.ts";
+import { agentComponent, nfsComponent, nfsFaults, nfsNodes, slurmComponent } from "./programs.ts";
+import { recoveryComponent } from "./recovery.ts";
+
+/** Maximum number of invalid inventory values that are logged at the start. */
+const maxLoggedErrors = 20;
+
+/**
+ * After a takeover, an agent that reads its NFS root is blocked until the node's kernel has reconnected. The kernel's attempts are up to
+ * 12 s apart (nfs/exports.ts), which is longer than a node may normally be silent.
+ */
+const reconnectMs = 15_000;
+
+export type HeadOptions = {
+  log: Log;
+  searchPath: string;
+  /** How long the start waits for the interface and its addresses. */
+  interfaceTimeoutMs: number;
+  /** Ends that wait. */
+  signal: AbortSignal;
+  /** An inherited listening socket for the REST API and the dashboard. */
+  apiDescriptor?: number | undefined;
+  restart?: Restart;
+  /** These two are set for the active head of a pair. */
+  active?: ActiveHead;
+  pair?: Pair;
+  /** Receives the core when the head starts, and undefined when it stops. */
+  onServing?: (core: Core | undefined) => void;
+};
+
+/** Builds the head: the core and its network servers. */
+export async function createHead(
+  config: Config,
+  {
+    log,
+    searchPath,
+    interfaceTimeoutMs,
+    signal,
+    apiDescriptor,
+    restart,
+    active,
+    pair,
+    onServing,
+  }: HeadOptions,
+): Promise<Lifecycle> {
+  const link = new InterfaceMonitor(config, log);
+  if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
+  const stopWatchingClock = watchClock();
+  const core = await openCore(config, { log, purpose: "serve", searchPath, restart, active, pair });
+  const { accounts, database, directory, frontend, leaseLog, tracker, useCases } = core;
+  const nfs = createNfsServer({
+    config,
+    nodes: nfsNodes(core),
+    roots: { mounts: core.portableRoots, wanted: () => neededRootFiles(core) },
+    accounts,
+    log,
+    reachable: () => link.usable(),
+    searchPath,
+  });
+  const dhcp =
+    config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, active?.publisher ?? leaseLog, log);
+  const networkApp = createNetworkApp(useCases, log, {
+    pages: createDashboard(useCases, log),
+    adapter: unversionedRoutes,
+  });
+  // The other head's address or port may be unavailable on this machine, which must not prevent a takeover.
+  const listener = createApiListener(config.api, networkApp, log, {
+    descriptor: apiDescriptor,
+    mayFail: active !== undefined,
+  });
+  const slurm = slurmComponent(core, searchPath, log);
+  const recovery = recoveryComponent(core, log);
+  const nfsServer = reachedByInterface(nfsComponent(config, nfs), link);
+  // A takeover does not make DHCP and the agents wait for other programs.
+  const split = (component: Component): [Component, ...Component[]] =>
+    active === undefined ? [component] : overlapping(component);
+  const [startNfs, ...awaitNfs] = split(nfsServer);
+  const servers = serverComponents(core, dhcp, searchPath, log)
+    .map((component) => boundToInterface(component, link, log))
+    .map((component) => (component.name === "ntp" ? split(component) : ([component] as const)));
+  // In start order. The API is first, so that `status` works during the start. DHCP is the last server, so that a client with an
+  // address finds the others running. The tracker stops after the servers, and counts silence only once agents can reach them.
+  const components = new Components(
+    [
+      { name: "api", ...createSocketHttpServer(config.socket, createApi(useCases, log, unversionedRoutes)) },
+      databaseComponent({ database, leaseLog, backups: useCases.backups }, log),
+      { name: "mirror", start: async () => onServing?.(core), stop: async () => onServing?.(undefined) },
+      ...(pair === undefined ? [] : [pair.component(useCases.heads.site())]),
+      backupComponent(useCases, log),
+      imageBuildComponent(core, log),
+      ...(accounts === undefined ? [] : [componentOf("accounts", accounts)]),
+      componentOf("consoles", useCases.consoles),
+      {
+        name: "interface",
+        start: async () => {
+          link.start();
+          await link.configured(interfaceTimeoutMs, signal);
+        },
+        stop: async () => link.stop(),
+      },
+      { name: "metrics", start: () => useCases.metrics.start(), stop: async () => {} },
+      ...(config.api.enabled ? [{ name: "rack", start: useCases.rack.start, stop: useCases.rack.stop }] : []),
+      { name: "listener", start: listener.start, stop: listener.stop },
+      startNfs,
+      { ...componentOf("frontend", frontend), isShown: () => directory.services().length > 0 },
+      slurm.component,
+      { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
+      { name: "tracker", start: async () => {}, stop: () => tracker.stop() },
+      { ...componentOf("health", core.healthDrains), isShown: () => core.healthDrains.hasAlarms },
+      rebootComponent(core, log),
+      natComponent(config, searchPath, log),
+      ...servers.map(([start]) => start),
+      ...[
+        httpComponent(core, log),
+        tftpComponent(core, log),
+        dhcp6Component(core, () => link.network.macs[config.interface], log),
+        proxyDhcpComponent(core, log),
+        ...(dhcp === undefined ? [] : [dhcpComponent(config, dhcp, log)]),
+      ].map((component) => boundToInterface(component, link, log)),
+      ...(config.networks.some(({ cache }) => cache) ? [componentOf("caches", core.caches)] : []),
+      ...(config.cluster.agent ? [reachedByInterface(agentComponent(core, searchPath, log), link)] : []),
+      rotationComponent(useCases, log),
+      ...awaitNfs,
+      { name: "silence", start: async () => tracker.start(active && reconnectMs), stop: async () => {} },
+      recovery.component,
+      ...servers.flatMap(([, ...finish]) => finish),
+    ],
+    log,
+  );
+  const running: RunningHead = {
+    startedAtMs: clock.nowMs(),
+    leases: () => dhcp?.leases() ?? [],
+    listener: listener.status,
+    hasStarted: () => components.hasStarted,
+    faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(components, link)],
+    slurm: slurm.supervisor,
+    powerCycles: recovery.powerCycles,
+    components: () => components.statuses(),
+  };
+  core.setRunning(running);
+  onClockStep(({ byMs, move }) => {
+    running.startedAtMs = move(running.startedAtMs);
+    log.warn(
+      { seconds: Math.round(byMs / 1000) },
+      `the system clock was set ${byMs < 0 ? "back" : "forward"}`,
+    );
+  });
+  return {
+    start: async () => {
+      await components.start(core.close);
+      void logInvalidInventory(useCases, log);
+    },
+    stop: async () => {
+      stopWatchingClock();
+      await components.stop();
+      await core.close();
+    },
+  };
+}
+
+function imageBuildComponent({ config, catalog, useCases }: Core, log: Log): Component {
+  const builds = Object.entries(config.images).map(([name, { schedule }]) => `${name} (${schedule})`);
+  const { actions } = useCases;
+  return {
+    name: "image-builds",
+    ...createImageSchedules({ config, log, catalog, actions, build: buildByCommand(config) }),
+    status: () => ({ detail: builds.length === 0 ? "none scheduled" : builds.join(", ") }),
+  };
+}
+
+/** Returns an object with its own lifecycle and status as a component. */
+function componentOf(
+  name: string,
+  object: {
+    start: () => Promise<void> | void;
+    stop: () => Promise<void>;
+    status: NonNullable<Component["status"]>;
+  },
+): Component {
+  return {
+    name,
+    start: async () => object.start(),
+    stop: () => object.stop(),
+    status: () => object.status(),
+  };
+}
+
+/** Returns the boot servers that have failed although the interface is in order. */
+function socketFaults(components: Components, link: InterfaceMonitor): HeadFault[] {
+  if (link.problem !== undefined && link.problem.kind !== "warning") return [];
+  return components
+    .statuses()
+    .filter(({ name, state }) => state === "failed" && ["dhcp", "proxy-dhcp", "tftp", "http"].includes(name))
+    .map(({ name, detail }) => ({
+      stops: "offered",
+      message: `the head's ${name} service has failed: ${detail}`,
+      fix: "provision doctor",
+    }));
+}
+
+/** Logs inventory values that the current configuration has made invalid. The head serves regardless. */
+async function logInvalidInventory(useCases: Core["useCases"], log: Log): Promise<void> {
+  try {
+    const faults = summarizeErrors(await useCases.cluster.check());
+    for (const { place, message } of faults.slice(0, maxLoggedErrors).map(toErrorDetail)) {
+      log.warn({ place, message }, "an inventory value is invalid under the current configuration");
+    }
+    if (faults.length > maxLoggedErrors)
+      log.warn(
+        { faults: faults.length },
+        "more inventory values are invalid; run provision doctor to list them",
+      );
+  } catch (error) {
+    log.error({ error: messageOf(error) }, "cannot validate the inventory");
+  }
+}

@@ -1,0 +1,190 @@
+import { formatBytes } from "../../common/sizes.ts";
+import { equal } from "../netboot/boot/boot-number.ts";
+import type { Config } from "../state/config/config.ts";
+import { headName } from "../state/config/head-name.ts";
+import type { DhcpServer } from "../netboot/dhcp/server.ts";
+import { LiveHosts } from "../site/dns/hosts.ts";
+import { DnsServer } from "../site/dns/server.ts";
+import { SiteRecords } from "../site/dns/site-records.ts";
+import { systemResolvers } from "../site/dns/system-resolvers.ts";
+import { systemClock as clock } from "../base/lib/clock.ts";
+import { messageOf } from "../base/lib/errors.ts";
+import { formatSubnet, isIpv4, type Subnet, subnetContains } from "../base/lib/ipv4.ts";
+import { type Ip, isLinkLocal, parseIpv6, prefixOf } from "../base/lib/ipv6.ts";
+import type { Log } from "../base/lib/log.ts";
+import { JournalReceiver } from "../site/logs/receiver.ts";
+import { namesText } from "../state/model/names-text.ts";
+import { subnetsText } from "../state/model/network.ts";
+import { NatGateway } from "../site/nat/gateway.ts";
+import { readTable, removeNat } from "../site/nat/kernel.ts";
+import { natTable } from "../site/nat/ruleset.ts";
+import { chronyProgram } from "../site/ntp/chrony.ts";
+import { ntpPort } from "../site/ntp/probe.ts";
+import type { Component } from "../state/host/components.ts";
+import { optionalComponent } from "../state/host/optional-component.ts";
+import { findServerProgram, requireServerProgram } from "../state/host/server-programs.ts";
+import { supervisedComponent } from "../state/host/supervised-component.ts";
+import type { Core } from "./core.ts";
+import { dnsListeners, dnsPort, headAddresses, logListener } from "./listeners.ts";
+
+// DNS, NAT, NTP and the log receiver as components of the head.
+
+/** Single queries also fail when a remote domain is broken. */
+const failuresUntilDegraded = 5;
+
+/** Returns the optional servers that are switched on and listen on the interface. */
+export function serverComponents(
+  core: Core,
+  dhcp: DhcpServer | undefined,
+  searchPath: string,
+  log: Log,
+): Component[] {
+  const { dns, ntp, logs } = core.config.networkServices;
+  return [
+    ...(logs ? [logsComponent(core, log)] : []),
+    ...(ntp ? [ntpComponent(core.config, searchPath, log)] : []),
+    ...(dns ? [dnsComponent(core, dhcp, log)] : []),
+  ];
+}
+
+function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined, log: Log): Component {
+  const { interface: device, address, domain, ipv6, networks } = config;
+  const head = { name: headName(config), addresses: headAddresses(config) };
+  const { dnsForwarders, dnsRecords = {} } = config.networkServices;
+  const hosts = new LiveHosts({
+    head,
+    directory,
+    records: new SiteRecords(dnsRecords, domain),
+    leases: () => dhcp?.names(),
+    nowMs: () => clock.nowMs(),
+  });
+  const firstSerial = Math.floor(clock.nowMs() / 1000);
+  const server = new DnsServer({
+    listeners: dnsListeners(config),
+    zones: {
+      domains: [domain, ...networks.map((network) => network.domain).filter((other) => other !== domain)],
+      // In proxy mode, the site's DNS knows the other hosts of these networks.
+      subnets: config.dhcp.mode === "proxy" ? [] : networks.map(({ subnet }) => subnet),
+      prefix: ipv6 === undefined ? undefined : prefixOf(ipv6.address),
+      headName: head.name,
+      hosts,
+      serial: () => firstSerial + directory.revision(),
+    },
+    isServed: servedClients(config),
+    forwarding: {
+      servers: dnsForwarders === undefined ? systemResolvers(head.addresses) : () => dnsForwarders,
+    },
+    log,
+  });
+  const status: Component["status"] = () => {
+    const servers = server.forwarder.servers().join(", ");
+    const isFailing = server.forwarder.failures >= failuresUntilDegraded;
+    const forwarding = isFailing ? `no response from the forwarders ${servers}` : `forwarding to ${servers}`;
+    const detail = `${address}:${dnsPort} on ${device}, ${domain}; ${servers === "" ? "no forwarders" : forwarding}`;
+    const taken = Object.keys(dnsRecords).filter((name) => hosts.recordOf(name) === undefined);
+    const ignored = `; ignoring the dnsRecords ${namesText(taken)}, because a node or the head has the same name`;
+    return {
+      detail: taken.length === 0 ? detail : detail + ignored,
+      counters: server.counters(),
+      ...((isFailing && servers !== "") || taken.length > 0 ? { state: "degraded" } : {}),
+    };
+  };
+  return optionalComponent(
+    { name: "dns", start: () => server.start(), stop: () => server.stop(), status },
+    log,
+  );
+}
+
+function servedSubnets({ networks, boot }: Config): Subnet[] {
+  return [...networks.map(({ subnet }) => subnet), ...boot.natAddresses];
+}
+
+function servedClients(config: Config): (client: Ip) => boolean {
+  const subnets = servedSubnets(config);
+  const prefix = config.ipv6 === undefined ? undefined : prefixOf(config.ipv6.address).base;
+  return (client) => {
+    if (isIpv4(client)) return subnets.some((subnet) => subnetContains(subnet, client));
+    const address = parseIpv6(client.replace(/%.*/, ""));
+    return address !== undefined && (isLinkLocal(address) || prefixOf(address).base === prefix);
+  };
+}
+
+/** With NAT switched off, the component only removes what a crashed head has left, and is not shown. */
+export function natComponent(config: Config, searchPath: string, log: Log): Component {
+  const { interface: device, networks } = config;
+  if (!config.networkServices.nat)
+    return { name: "nat", start: () => removeLeftoverNat(device, searchPath, log), stop: async () => {} };
+  let gateway: NatGateway | undefined;
+  return optionalComponent(
+    {
+      name: "nat",
+      start: async () => {
+        const subnets = networks.map(({ subnet }) => subnet);
+        gateway ??= new NatGateway(requireServerProgram("nat", searchPath), { device, subnets });
+        await gateway.update();
+      },
+      check: async () => gateway?.update(),
+      stop: async () => gateway?.remove(),
+      status: () => {
+        const uplinks = gateway?.uplinks().join(", ") ?? "";
+        const route = uplinks === "" ? ", but the head has no other network" : ` through ${uplinks}`;
+        return {
+          detail: `${subnetsText(networks)}${route}; table ${natTable}`,
+          counters: gateway?.counters ?? {},
+        };
+      },
+    },
+    log,
+  );
+}
+
+async function removeLeftoverNat(device: string, searchPath: string, log: Log): Promise<void> {
+  const nft = findServerProgram("nat", searchPath);
+  // A head that cannot read the table cannot have created it.
+  const table = nft === undefined ? undefined : await readTable(nft).catch(() => undefined);
+  if (nft === undefined || table?.device !== device) return;
+  await removeNat(nft, table.enabled).catch((error: unknown) =>
+    log.error({ error: messageOf(error) }, "cannot remove the NAT table of a previous run"),
+  );
+}
+
+function ntpComponent(config: Config, searchPath: string, log: Log): Component {
+  const program = chronyProgram(config.address, servedSubnets(config).map(formatSubnet), searchPath);
+  return supervisedComponent("ntp", program, `chronyd at ${config.address}:${ntpPort}`, log);
+}
+
+/** Receives the nodes' journals. */
+function logsComponent(core: Core, log: Log): Component {
+  const { config, directory, journals, credentials, access, exchanges, acceptTls } = core;
+  const { interface: device, address, ports } = config;
+  const receiver = new JournalReceiver({
+    listener: logListener(config),
+    store: journals,
+    acceptTls,
+    authenticate: (nodeId, token, client, overTls) => {
+      const node = directory.byId(nodeId);
+      if (node === undefined || !equal(token, credentials.logToken(node, overTls))) return undefined;
+      if (!overTls && exchanges.plainObstacle(node) !== undefined) return undefined;
+      return access.isNode(node, { address: client }) ? node : undefined;
+    },
+    exists: ({ id, machineId }) => directory.byId(id)?.machineId === machineId,
+    log,
+  });
+  const status: Component["status"] = () => {
+    const { writeError, connectedNodes } = receiver;
+    const counters = receiver.counters();
+    if (writeError !== undefined)
+      return { state: "degraded", detail: `cannot write to ${journals.directory}: ${writeError}`, counters };
+    const senders = `${connectedNodes} node${connectedNodes === 1 ? "" : "s"} connected`;
+    const space = `up to ${formatBytes(journals.bytesPerNode)} each`;
+    return { detail: `${address}:${ports.logs} on ${device}; ${senders}, ${space}`, counters };
+  };
+  const start = async (): Promise<void> => {
+    await journals.prune();
+    await receiver.start();
+  };
+  return optionalComponent(
+    { name: "logs", start, check: () => journals.prune(), stop: () => receiver.stop(), status },
+    log,
+  );
+}

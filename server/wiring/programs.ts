@@ -1,0 +1,115 @@
+import type { Config } from "../state/config/config.ts";
+import { headName } from "../state/config/head-name.ts";
+import { agentProgram, agentSocket } from "../workload/local-agent/head-agent.ts";
+import { systemClock as clock } from "../base/lib/clock.ts";
+import type { Log } from "../base/lib/log.ts";
+import type { HeadFault } from "../state/model/head-fault.ts";
+import { exportedPaths } from "../state/model/mounts.ts";
+import { mayBeRunning } from "../state/model/root-readers.ts";
+import { pausesSlurm } from "../state/model/rotation.ts";
+import type { NfsNodes } from "../netboot/nfs/clients.ts";
+import type { NfsServer } from "../netboot/nfs/server.ts";
+import { SlurmSupervisor } from "../workload/slurm/supervisor.ts";
+import type { Component } from "../state/host/components.ts";
+import { supervisedComponent } from "../state/host/supervised-component.ts";
+import { endpoint } from "./boot-servers.ts";
+import type { Core } from "./core.ts";
+
+// NFS, Slurm and the head's agent as components of the head.
+
+export function nfsNodes({ directory, addresses, tracker }: Core): NfsNodes {
+  return {
+    inputs: () => [directory.revision(), addresses.revision()],
+    addresses: () => addresses.systemAddresses(),
+    count: directory.count,
+    anyRunning: () => directory.nodes().some((node) => mayBeRunning(tracker.stateOf(node), clock.nowMs())),
+  };
+}
+
+export function nfsComponent(config: Config, nfs: NfsServer): Component {
+  return {
+    name: "nfs",
+    ...nfs,
+    status: () => {
+      const { state, restarts, backend, message, unconfined } = nfs.status();
+      const server = `${backend ?? "no server"} at ${endpoint(config, config.ports.nfs)}`;
+      const restarted = restarts === 0 ? "" : `, restarted ${restarts} time${restarts === 1 ? "" : "s"}`;
+      const detail = `${server}${restarted}${message === undefined ? "" : `: ${message}`}`;
+      return { state, detail, counters: { restarts, ...(unconfined ? { unconfined: 1 } : {}) } };
+    },
+  };
+}
+
+export function nfsFaults(nfs: NfsServer): HeadFault[] {
+  const { state, message } = nfs.status();
+  if (state === "running") return [];
+  return [
+    {
+      stops: "root",
+      message: `NFS is unavailable (state: ${state})${message === undefined ? "" : `: ${message}`}`,
+      fix: "provision status",
+    },
+  ];
+}
+
+export function agentComponent(
+  { config, registry, nodeFiles, frontend }: Core,
+  searchPath: string,
+  log: Log,
+): Component {
+  const program = agentProgram({
+    config,
+    exports: exportedPaths(config),
+    registry,
+    programs: nodeFiles.programs,
+    loadLink: frontend.loadLink,
+    name: headName(config),
+    searchPath,
+    clock,
+    log,
+  });
+  const component = supervisedComponent("agent", program, agentSocket(config), log);
+  // The first start compiles mexec, and the head does not wait for that.
+  return { ...component, start: async () => void component.start() };
+}
+
+/** Returns the component of the head that runs Slurm's controller, and its supervisor. */
+export function slurmComponent(
+  { slurm, catalog, jobRules, tracker, accounts, fence, nodeChecks, rotationStore, useCases }: Core,
+  searchPath: string,
+  log: Log,
+): { component: Component; supervisor: SlurmSupervisor } {
+  const supervisor = new SlurmSupervisor({
+    cluster: slurm,
+    catalog,
+    hardwareInputs: () => [tracker.hardwareRevision(), nodeChecks.gpuRevision()],
+    accounts: () => accounts?.current(),
+    rulesOf: jobRules.of,
+    isUp: (node) => tracker.stateOf(node).phase === "up",
+    isActive: fence?.holds,
+    mustPause: () => pausesSlurm(rotationStore.of("munge-key")),
+    // These requests are in each node's events. In the history of actions, they would displace those of administrators.
+    switchPower: async (range, action, signal) =>
+      (await useCases.power.change({ range, action }, "Slurm's power saving", signal)).nodes[0] ?? {
+        changed: false,
+      },
+    searchPath,
+    log,
+  });
+  const component: Component = {
+    name: "slurm",
+    start: async () => supervisor.start(),
+    stop: () => supervisor.stop(),
+    status: () => {
+      if (slurm.setup === undefined) return { detail: "disabled" };
+      const { running, detail } = supervisor.status();
+      if (!running) return { state: "degraded", detail };
+      if (slurm.confError !== undefined) return { state: "degraded", detail: slurm.confError };
+      const accounting = slurm.setup.accounting === true ? supervisor.accountingStatus() : undefined;
+      return accounting?.running === false
+        ? { state: "degraded", detail: `jobs start, but accounting is not running: ${accounting.detail}` }
+        : { detail };
+    },
+  };
+  return { component, supervisor };
+}

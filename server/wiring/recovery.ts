@@ -1,0 +1,94 @@
+import { agentSocket } from "../workload/local-agent/head-agent.ts";
+import { monotonicClock, systemClock } from "../base/lib/clock.ts";
+import type { Log } from "../base/lib/log.ts";
+import type { ClusterNode } from "../state/model/node.ts";
+import { recoveryAuthor } from "../state/model/recovery.ts";
+import { PowerCycles, type PowerCyclesDeps } from "../nodes/recovery/power-cycles.ts";
+import { recoveryStatus } from "../nodes/recovery/report.ts";
+import { aliveInGossip, respondingAddresses } from "../nodes/recovery/signs-of-life.ts";
+import { powerObstacle } from "../workload/slurm/drains.ts";
+import { nodeStates } from "../workload/slurm/queries.ts";
+import type { Component } from "../state/host/components.ts";
+import type { Core } from "./core.ts";
+
+const advanceMs = 1000;
+
+/** Returns the component that power-cycles silent nodes. It also counts the time after which a drain for crashes ends. */
+export function recoveryComponent(core: Core, log: Log): { component: Component; powerCycles: PowerCycles } {
+  const powerCycles = new PowerCycles(powerCyclesDeps(core, log));
+  const status = () => recoveryStatus(powerCycles.standings(), powerCycles.counters);
+  let timer: NodeJS.Timeout | undefined;
+  let unsubscribe: (() => void) | undefined;
+  const component: Component = {
+    name: "recovery",
+    start: async () => {
+      unsubscribe = core.tracker.subscribe(powerCycles.observe);
+      timer = setInterval(() => powerCycles.advance(), advanceMs);
+    },
+    stop: async () => {
+      clearInterval(timer);
+      unsubscribe?.();
+      await powerCycles.stop();
+    },
+    status,
+    isShown: () => Object.values(status().counters).some((count) => count > 0),
+  };
+  return { component, powerCycles };
+}
+
+export function powerCyclesDeps(core: Core, log: Log): PowerCyclesDeps {
+  const { directory, tracker, jobRules, recoveryHistory, useCases } = core;
+  const { power } = useCases;
+  return {
+    history: recoveryHistory,
+    directory,
+    phaseOf: (node) => tracker.stateOf(node).phase,
+    rulesOf: jobRules.of,
+    // Wake-on-LAN can neither read nor cut the power.
+    hasBmc: (node) => (power.driverOf(node) ?? "wol") !== "wol",
+    headProblem: () => headProblem(core),
+    responding: (nodes) => responding(core, nodes),
+    slurmObstacle: (node) => slurmObstacle(core, node),
+    readPower: async ({ name }, signal) => (await power.status(name, { signal })).nodes[0],
+    switchPower: async ({ name }, action, signal) =>
+      (await power.change({ range: name, action }, recoveryAuthor, signal)).nodes[0],
+    record: (node, change, message) => {
+      const subject = tracker.subjectOf(node);
+      if (subject !== undefined)
+        tracker.record({ kind: "recovery", ...subject, atMs: systemClock.nowMs(), change, message });
+    },
+    clock: monotonicClock,
+    log,
+  };
+}
+
+function headProblem({ fence, running }: Core): string | undefined {
+  if (fence?.holds() === false) return "the head has no majority";
+  // A hint, such as a missing carrier, needs no rule here: no other node is up then either.
+  return running()
+    ?.faults()
+    .find(({ severity }) => severity !== "hint")?.message;
+}
+
+async function responding(core: Core, nodes: readonly ClusterNode[]): Promise<Set<number>> {
+  const { config, addresses, registry } = core;
+  const [found, alive] = await Promise.all([
+    respondingAddresses(config.interface, [...new Set(nodes.flatMap(addresses.systemAddressesOf))]),
+    config.cluster.agent
+      ? aliveInGossip(agentSocket(config), nodes, (id) => registry.numberOf(id))
+      : undefined,
+  ]);
+  const responds = (node: ClusterNode): boolean =>
+    alive?.has(node.id) === true || addresses.systemAddressesOf(node).some((address) => found.has(address));
+  return new Set(nodes.filter(responds).map(({ id }) => id));
+}
+
+/** @throws if Slurm cannot be queried, because the node may then be drained there */
+async function slurmObstacle({ slurm, running }: Core, node: ClusterNode): Promise<string | undefined> {
+  const supervisor = running()?.slurm;
+  if (supervisor === undefined || supervisor.lacksImage || !slurm.isMember(node)) return undefined;
+  const states = await nodeStates(supervisor.run).catch((cause: unknown) => {
+    throw new Error("the node's state in Slurm cannot be read", { cause });
+  });
+  return powerObstacle(states.get(node.name));
+}

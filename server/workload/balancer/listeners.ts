@@ -1,0 +1,126 @@
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { messageOf, type ValidationError } from "../../base/lib/errors.ts";
+import { endpointsOverlap, type HttpService, parseListen } from "../../state/model/http-service.ts";
+import { readJson, readOrEmpty, replaceFile } from "../../base/os/files.ts";
+import { readCertificate } from "./certificate.ts";
+import { type Listener, renderConfig } from "./haproxy-config.ts";
+import { checkConfig } from "./haproxy-process.ts";
+import { type HeadPorts, listenError } from "./ports.ts";
+
+/** The listeners that HAProxy last loaded. */
+const lastGoodFile = "listeners.json";
+
+/** `heldPorts` are those of the running HAProxy. */
+export type HeadState = { program: string; heldPorts: readonly number[] };
+
+type Prepared = { listener: Listener; pem?: string; errors: ValidationError[] };
+
+/** Turns services into listeners that HAProxy can load. A service with a problem keeps its last good listener, and never affects the others. */
+export class Listeners {
+  readonly #directory: string;
+  readonly #head: HeadPorts;
+
+  constructor(directory: string, head: HeadPorts) {
+    this.#directory = directory;
+    this.#head = head;
+  }
+
+  /** Returns why HAProxy could not serve a service. Error paths are fields of the service. */
+  async check(service: HttpService, state: HeadState): Promise<ValidationError[]> {
+    return (await this.#prepare(service, state)).errors;
+  }
+
+  /** Returns the listeners to load, and the problem of each service that cannot be served as described. */
+  async resolve(
+    services: readonly HttpService[],
+    state: HeadState,
+  ): Promise<{ listeners: Listener[]; problems: Map<string, string> }> {
+    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    const listeners: Listener[] = [];
+    const problems = new Map<string, string>();
+    for (const service of services) {
+      const { listener, pem, errors } = await this.#prepare(service, state);
+      if (errors.length > 0) problems.set(service.name, errors.map(({ message }) => message).join("; "));
+      else listeners.push(listener);
+      if (errors.length === 0 && listener.pemFile !== undefined) this.#write(listener.pemFile, pem ?? "");
+    }
+    for (const former of this.lastGood()) {
+      const problem = problems.get(former.name);
+      if (problem === undefined || !(await this.#isUsable(former, listeners, state))) continue;
+      listeners.push(former);
+      problems.set(former.name, `${problem}; the last good configuration is in use`);
+    }
+    return { listeners: listeners.toSorted((a, b) => (a.name < b.name ? -1 : 1)), problems };
+  }
+
+  /** Records what HAProxy has loaded, and deletes the copies of other certificates. */
+  loaded(listeners: readonly Listener[]): void {
+    if (!existsSync(this.#directory)) return;
+    this.#write(lastGoodFile, JSON.stringify(listeners));
+    for (const name of readdirSync(this.#directory)) {
+      if (name.endsWith(".pem") && !listeners.some(({ pemFile }) => pemFile === name))
+        rmSync(join(this.#directory, name));
+    }
+  }
+
+  async #prepare(service: HttpService, { program, heldPorts }: HeadState): Promise<Prepared> {
+    const { nodes: _nodes, listen, certificate, key, ...fields } = service;
+    const endpoint = parseListen(listen);
+    if (endpoint === undefined) throw new Error(`the stored service ${service.name} has an invalid address`);
+    const message = await listenError(endpoint, this.#head, heldPorts);
+    const errors: ValidationError[] = message === undefined ? [] : [{ path: ["listen"], message }];
+    const plain = { ...fields, endpoint };
+    if (certificate === undefined) return { listener: plain, errors };
+    const reading = await readCertificate(certificate, key);
+    if ("error" in reading) return { listener: plain, errors: [...errors, reading.error] };
+    const { pem } = reading;
+    // A renewed certificate gets a new name, which changes the configuration and causes a reload.
+    const pemFile = `${createHash("sha256").update(pem).digest("hex").slice(0, 32)}.pem`;
+    const listener = { ...plain, pemFile };
+    const isKnown = existsSync(join(this.#directory, pemFile));
+    return {
+      listener,
+      pem,
+      errors: [...errors, ...(isKnown ? [] : await tlsErrors(program, listener, pem))],
+    };
+  }
+
+  async #isUsable(former: Listener, others: readonly Listener[], { heldPorts }: HeadState): Promise<boolean> {
+    if (others.some(({ endpoint }) => endpointsOverlap(endpoint, former.endpoint))) return false;
+    if (former.pemFile !== undefined && !existsSync(join(this.#directory, former.pemFile))) return false;
+    return (await listenError(former.endpoint, this.#head, heldPorts)) === undefined;
+  }
+
+  /** Returns the listeners that HAProxy last loaded. */
+  lastGood(): Listener[] {
+    const listeners = readJson(join(this.#directory, lastGoodFile));
+    return Array.isArray(listeners) ? (listeners as Listener[]) : [];
+  }
+
+  #write(name: string, text: string): void {
+    const file = join(this.#directory, name);
+    if (readOrEmpty(file) !== text) replaceFile(file, text, { mode: 0o600 });
+  }
+}
+
+/** Lets HAProxy load a certificate, because its TLS library has rules of its own, such as a minimum key size. */
+async function tlsErrors(
+  program: string,
+  listener: Listener & { pemFile: string },
+  pem: string,
+): Promise<ValidationError[]> {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "provision-frontend-"));
+  writeFileSync(join(directory.path, listener.pemFile), pem, { mode: 0o600 });
+  return await checkConfig(
+    program,
+    directory.path,
+    renderConfig([listener], () => [], undefined),
+  ).then(
+    () => [],
+    (error: unknown) => [{ path: ["certificate"], message: messageOf(error) }],
+  );
+}

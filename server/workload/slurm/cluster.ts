@@ -1,0 +1,217 @@
+import type { Hardware } from "../../../common/contract.ts";
+import type { GpuReport } from "../../../common/gpus.ts";
+import type { Config } from "../../state/config/config.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { inherited } from "../../state/model/inherited.ts";
+import type { JobRules } from "../../state/model/job-rules.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { bmcOf } from "../../state/model/settings/bmc.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import { reservedMemory } from "../../state/model/settings/limits.ts";
+import type { SlurmSetup } from "../../state/model/slurm.ts";
+import type { Contribution, FileSource } from "../../nodes/overlay/files/file-sources.ts";
+import { cgroupConf } from "./conf-options.ts";
+import { isDefaultsName } from "./conf-syntax.ts";
+import { SlurmDrains } from "./drains.ts";
+import { describesGpus, type GpuNode, gresConf, gresProblems, parametersWithGpus } from "./gres.ts";
+import { furtherFiles, type LastGood } from "./last-good.ts";
+import { type SlurmLayout, slurmLayout } from "./layout.ts";
+import { withRestrictedLogins } from "./logins.ts";
+import { slurmNodeFiles } from "./node-files.ts";
+import { type Site, textFile } from "./site.ts";
+import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
+
+export type SlurmClusterDeps = {
+  config: Config;
+  headName: string;
+  directory: Directory;
+  store: {
+    load: () => Promise<SlurmSetup | undefined>;
+    save: (setup: SlurmSetup | undefined) => Promise<void>;
+  };
+  hardwareOf: (nodeIds: readonly number[]) => Promise<Map<number, Hardware>>;
+  /** Returns the usable GPUs that a node is expected to have. */
+  acceptedGpus: (nodeId: number) => readonly GpuReport[];
+  /** Returns the nodes that HTTP services use. */
+  backendIds: () => ReadonlySet<number>;
+  /** True if the head can switch nodes without a BMC, as in a lab. */
+  hasLabDriver: boolean;
+};
+
+/** Which nodes belong to Slurm, and the configuration that they get. `SlurmSupervisor` keeps that configuration current. */
+export class SlurmCluster {
+  readonly layout: SlurmLayout;
+  readonly head: { name: string; address: string };
+  /** True if this machine is one of two heads. */
+  readonly hasTwoHeads: boolean;
+  readonly drains = new SlurmDrains();
+  /** Why the configuration is not current. */
+  confError: string | undefined;
+  /** Describes the nodes that do not get the GPUs which their settings state. */
+  gpuProblems: readonly string[] = [];
+  /** True while `slurm disable` removes the settings of all nodes, when the controller's needs no longer matter. */
+  isBeingDisabled = false;
+  readonly #deps: SlurmClusterDeps;
+  #setup: SlurmSetup | undefined;
+  #configuration: LastGood | undefined;
+  #published: Contribution | undefined;
+
+  constructor(deps: SlurmClusterDeps) {
+    this.#deps = deps;
+    this.layout = slurmLayout(deps.config);
+    this.hasTwoHeads = deps.config.isMember === true;
+    this.head = { name: deps.headName, address: deps.config.address };
+  }
+
+  async load(): Promise<void> {
+    this.#setup = await this.#deps.store.load();
+  }
+
+  /** Undefined while Slurm is disabled. */
+  get setup(): SlurmSetup | undefined {
+    return this.#setup;
+  }
+
+  /** Returns the inputs that the members and their settings depend on. */
+  memberInputs(): readonly unknown[] {
+    return [this.#setup, this.#deps.directory.revision()];
+  }
+
+  async save(setup: SlurmSetup | undefined): Promise<void> {
+    await this.#deps.store.save(setup);
+    const hasNewKey = setup?.mungeKey !== this.#setup?.mungeKey;
+    this.#setup = setup;
+    if (setup === undefined) this.#configuration = this.#published = undefined;
+    else if (hasNewKey && this.#configuration !== undefined) this.publish(this.#configuration);
+    this.confError = undefined;
+  }
+
+  /** Returns true if a node's settings make it a Slurm node. */
+  isEnabled(node: ClusterNode, directory = this.#deps.directory): boolean {
+    if (this.#setup === undefined) return false;
+    const { slurm, boot } = effectiveSettings(node, directory);
+    return boot !== "local" && (slurm?.enabled ?? this.#setup.allNodes);
+  }
+
+  /** An earlier release has accepted a node whose name Slurm reserves. It stays in the inventory, but out of Slurm. */
+  isMember(node: ClusterNode): boolean {
+    return this.isEnabled(node) && !isDefaultsName(node.name);
+  }
+
+  members(): ClusterNode[] {
+    return this.#setup === undefined
+      ? []
+      : this.#deps.directory.nodes().filter((node) => this.isMember(node));
+  }
+
+  /** Returns the reference of the image that a node boots. */
+  imageOf(node: ClusterNode): string {
+    return inherited("image", node, this.#deps.directory, this.#deps.config).value;
+  }
+
+  /** Returns a node's rules for mexec. Slurm assumes that it has the node to itself, so the node is blocked unless it allows remote jobs. */
+  mexecRules(nodeId: number, rules: JobRules): JobRules {
+    const { directory } = this.#deps;
+    const node = this.#setup === undefined ? undefined : directory.byId(nodeId);
+    if (node === undefined || !this.isMember(node)) return rules;
+    return effectiveSettings(node, directory).slurm?.allowMexec === true
+      ? rules
+      : { ...rules, blocked: true };
+  }
+
+  /** Returns the Slurm jobs that a drain or reboot of the node waits for. Undefined if there are none; `unknown` until Slurm has responded. */
+  jobsOn(node: ClusterNode, rules: JobRules): number | "unknown" | undefined {
+    if ((rules.drained ?? rules.rebooting) === undefined || !this.isMember(node)) return undefined;
+    const jobs = this.drains.jobsOn(node.name, rules) ?? "unknown";
+    return jobs === 0 ? undefined : jobs;
+  }
+
+  /** Renders the configuration for `members`, with the site's own lines. */
+  async render(
+    members: readonly ClusterNode[],
+    site: Site,
+    { hasPmix, hasAccounting }: { hasPmix: boolean; hasAccounting: boolean },
+  ): Promise<Pick<LastGood, "conf" | "generated" | "hasAccounting">> {
+    const { directory, hardwareOf, acceptedGpus } = this.#deps;
+    const hardware = await hardwareOf(members.map(({ id }) => id));
+    const detectsGpus = describesGpus(site, this.#setup ?? {});
+    const gpuNodes: GpuNode[] = [];
+    const nodes = await mapInSlices(members, (node): SlurmNode => {
+      const { slurm: { parameters = [] } = {}, files, limits = {} } = effectiveSettings(node, directory);
+      const described = {
+        name: node.name,
+        address: node.ip,
+        groups: directory.lineage(node.groups).map(({ group }) => group.name),
+        hardware: hardware.get(node.id),
+        reservedMemory:
+          (limits.enabled ?? this.#deps.config.recovery.limits)
+            ? reservedMemory(limits.reservedMemory)
+            : undefined,
+        parameters,
+      };
+      if (!detectsGpus || files?.["/etc/slurm/gres.conf"] !== undefined) return described;
+      const withGpus = {
+        ...described,
+        reported: described.hardware?.gpus ?? [],
+        accepted: acceptedGpus(node.id),
+      };
+      // A node that has never reported has no GPUs yet, which is not a problem.
+      if (described.hardware !== undefined) gpuNodes.push(withGpus);
+      return { ...described, parameters: parametersWithGpus(withGpus) };
+    });
+    this.gpuProblems = gresProblems(gpuNodes);
+    const { enforceLimits = false, restrictLogins, powerOffIdleSeconds = 0 } = this.#setup ?? {};
+    const options = {
+      accountingHost: hasAccounting ? this.head.address : undefined,
+      restrictsLogins: restrictLogins,
+      powerSaving:
+        powerOffIdleSeconds === 0
+          ? undefined
+          : {
+              idleSeconds: powerOffIdleSeconds,
+              keptOn: members.filter((node) => this.whyKeptOn(node) !== undefined).map(({ name }) => name),
+            },
+    };
+    const generated = [
+      textFile("cgroup.conf", cgroupConf(enforceLimits)),
+      ...(detectsGpus ? [textFile("gres.conf", gresConf(gpuNodes))] : []),
+    ];
+    const conf = slurmConf({ head: this.head, nodes, site: site.conf, hasPmix, options });
+    return { conf, generated, hasAccounting };
+  }
+
+  /** Returns why power saving must not switch a node off. Slurm does not know about other work on it. */
+  whyKeptOn(node: ClusterNode): string | undefined {
+    const { directory, hasLabDriver, backendIds } = this.#deps;
+    const { slurm } = effectiveSettings(node, directory);
+    const { driver } = bmcOf(node, directory);
+    if (driver === "wol" || (driver === undefined && !hasLabDriver)) return "no BMC";
+    if (slurm?.allowMexec === true) return "slurm.allowMexec";
+    if (slurm?.allowLogins === true) return "slurm.allowLogins";
+    return backendIds().has(node.id) ? "HTTP service" : undefined;
+  }
+
+  /** Gives the nodes a configuration. Call it only with one that the controller has responded with. */
+  publish(configuration: LastGood): void {
+    if (this.#setup === undefined) return;
+    this.#configuration = configuration;
+    const key = Buffer.from(this.#setup.mungeKey, "base64");
+    this.#published = slurmNodeFiles(Buffer.from(configuration.conf), furtherFiles(configuration), key);
+  }
+
+  readonly fileSource: FileSource = {
+    name: "slurm",
+    inputs: () => [this.#setup, this.#published],
+    of: (node, directory) => {
+      if (!this.isMember(node)) return undefined;
+      // A running node then keeps the files that it has.
+      if (this.#published === undefined)
+        throw new Error(this.confError ?? "the controller has not started yet");
+      const isRestricted =
+        this.#setup?.restrictLogins === true &&
+        effectiveSettings(node, directory).slurm?.allowLogins !== true;
+      return isRestricted ? withRestrictedLogins(this.#published) : this.#published;
+    },
+  };
+}

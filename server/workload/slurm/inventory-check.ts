@@ -1,0 +1,107 @@
+import { foldNames } from "../../../common/fold-names.ts";
+import { AppError, orUndefined } from "../../base/lib/errors.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { hostArchitecture } from "../../state/model/image-architecture.ts";
+import type { ImageCatalog } from "../../state/model/image.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import { readOrEmpty } from "../../base/os/files.ts";
+import { syntaxError } from "./client.ts";
+import type { SlurmCluster } from "./cluster.ts";
+import { expandHostList, isDefaultsName, parseConf } from "./conf-syntax.ts";
+import { controllerImage } from "./images.ts";
+import { lastGoodSite } from "./last-good.ts";
+import { slurmConf } from "./slurm-conf.ts";
+
+type Deps = { cluster: SlurmCluster; directory: Directory; catalog: ImageCatalog };
+
+/**
+ * Refuses an inventory with which the controller would not start. It looks only at what differs from the present
+ * inventory, so that an existing problem blocks no other change.
+ * @throws AppError("conflict")
+ */
+export async function checkSlurmInventory(deps: Deps, propose: () => Promise<Directory>): Promise<void> {
+  const { cluster, directory } = deps;
+  if (cluster.setup === undefined || cluster.isBeingDisabled) return;
+  const proposed = await propose();
+  const enabledIn = (each: Directory): ClusterNode[] =>
+    each.nodes().filter((node) => cluster.isEnabled(node, each));
+  const [before, after] = [enabledIn(directory), enabledIn(proposed)];
+  const names = (nodes: readonly ClusterNode[]): Set<string> => new Set(nodes.map(({ name }) => name));
+  checkJoining(cluster, names(after).difference(names(before)));
+  checkLeaving(cluster, names(before).difference(names(after)));
+  const known = new Set(before.flatMap((node) => parametersOf(node, directory)));
+  const unknown = new Set(after.flatMap((node) => parametersOf(node, proposed))).difference(known);
+  if (unknown.size > 0) await checkParameters(deps, [...unknown]);
+}
+
+/** @throws AppError("conflict") if Slurm cannot have nodes with these names */
+export function checkJoining(cluster: SlurmCluster, names: ReadonlySet<string>): void {
+  const hint = "choose another name, or give the node the setting slurm.enabled=false";
+  const reserved = [...names].find(isDefaultsName);
+  if (reserved !== undefined) throw new AppError("conflict", reservedNameProblem(reserved), { hint });
+  const taken = namedInSite(cluster, names, ["nodename", "nodeset"]);
+  if (taken === undefined) return;
+  const message = `${cluster.layout.siteConf} already defines ${taken} with NodeName or NodeSet, so the Slurm controller would not start`;
+  throw new AppError("conflict", message, { hint: `remove that line, ${hint}` });
+}
+
+export function reservedNameProblem(name: string): string {
+  return `the node ${name} cannot be a Slurm node, because Slurm reserves that name`;
+}
+
+function checkLeaving(cluster: SlurmCluster, names: ReadonlySet<string>): void {
+  const named = namedInSite(cluster, names, ["nodes", "downnodes", "suspendexcnodes"]);
+  if (named === undefined) return;
+  const { layout, confError } = cluster;
+  const files = `${layout.siteConf}${confError === undefined ? "" : " or its last good version"}`;
+  throw new AppError("conflict", `cannot take ${named} out of Slurm while ${files} names it`, {
+    hint: `remove ${named} from that file first, and check provision slurm status`,
+  });
+}
+
+/** Returns those of `names` that the site lists under one of these keys, as a range. */
+function namedInSite(
+  { layout, confError }: SlurmCluster,
+  names: ReadonlySet<string>,
+  keys: readonly string[],
+): string | undefined {
+  if (names.size === 0) return undefined;
+  const texts = [readOrEmpty(layout.siteConf), confError === undefined ? "" : lastGoodSite(layout).conf];
+  const lists = texts
+    .map(parseConf)
+    .flatMap(({ settings, records }) => [settings, ...records])
+    .flatMap((pairs) => keys.flatMap((key) => pairs.get(key) ?? []));
+  // An entry of SuspendExcNodes can end with a count, and a list can have functions such as feature{gpu}.
+  const plain = lists.map((list) => list.replaceAll(/:\d+|\w+\{[^}]*\}/g, ""));
+  const found = new Set(plain.flatMap((list) => orUndefined(() => expandHostList(list)) ?? [])).intersection(
+    names,
+  );
+  return found.size === 0 ? undefined : foldNames([...found]);
+}
+
+function parametersOf(node: ClusterNode, directory: Directory): readonly string[] {
+  return effectiveSettings(node, directory).slurm?.parameters ?? [];
+}
+
+/** Lets Slurm parse each parameter on the line of an invented node. */
+async function checkParameters({ cluster, catalog }: Deps, parameters: readonly string[]): Promise<void> {
+  const references = new Set(cluster.members().map((node) => cluster.imageOf(node)));
+  const source = controllerImage(
+    [...references].flatMap((each) => catalog.find(each, hostArchitecture) ?? []),
+  );
+  if (source === undefined) return;
+  const { head, layout } = cluster;
+  const nodes = parameters.map((parameter, index) => ({
+    name: `n${index}`,
+    address: `n${index}`,
+    groups: [],
+    hardware: undefined,
+    parameters: [parameter],
+  }));
+  const error = await syntaxError(layout, source.image, slurmConf({ head, nodes, site: "" }));
+  if (error !== undefined)
+    throw new AppError("conflict", `Slurm rejects the setting slurm.parameters: ${error}`, {
+      hint: "see NODE CONFIGURATION in slurm.conf(5)",
+    });
+}

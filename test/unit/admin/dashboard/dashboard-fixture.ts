@@ -1,0 +1,97 @@
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import type { Core } from "../../../../server/wiring/core.ts";
+import { silentLog } from "../../../../server/base/lib/log.ts";
+import type { Role } from "../../../../server/state/model/access.ts";
+import { createDashboard } from "../../../../server/admin/dashboard/dashboard.ts";
+import { LivePages, liveLimits } from "../../../../server/admin/dashboard/live-pages.ts";
+import { Sessions } from "../../../../server/admin/dashboard/sessions.ts";
+import { serveHead, type ServedHead } from "../../../support/served-head.ts";
+import { serveOverTcp } from "../api/network-fixture.ts";
+
+export type Fields = Record<string, string>;
+export type Answer = { status: number; headers: Headers; text: string };
+
+/** A client with a session. */
+export type Visitor = {
+  headers: Fields;
+  get: (path: string) => Promise<Answer>;
+  post: (path: string, fields?: Fields | string[][], headers?: Fields) => Promise<Answer>;
+};
+
+export type ServedDashboard = ServedHead & {
+  url: string;
+  /** The clock of the sessions, in milliseconds ahead of the real one. */
+  time: { aheadMs: number };
+  send: (path: string, options?: { fields?: Fields | string[][]; headers?: Fields }) => Promise<Answer>;
+  /** Submits the login form. */
+  logInWith: (fields: Fields) => Promise<Visitor>;
+  /** Logs in as `anna` with a link. */
+  logIn: (role?: Role) => Promise<Visitor>;
+};
+
+/** Serves the dashboard of a head with the nodes n1 to n3 on a free loopback port. `extra` is more configuration. */
+export async function serveDashboard(t: TestContext, extra = ""): Promise<ServedDashboard> {
+  const head = await serveHead(t, extra);
+  const { core } = head;
+  const time = { aheadMs: 0 };
+  const pages = createDashboard(core.useCases, silentLog, {
+    sessions: new Sessions({ nowMs: () => Date.now() + time.aheadMs }),
+    live: new LivePages(silentLog, { ...liveLimits, intervalMs: 20 }),
+  });
+  const { url } = await serveOverTcp(t, core, { pages });
+  const running = {
+    startedAtMs: 0,
+    hasStarted: () => true,
+    components: () => [],
+    leases: () => [],
+    faults: () => [],
+  };
+  core.setRunning({ ...running, listener: () => ({ url }) });
+  await core.useCases.rack.start();
+  t.after(core.useCases.rack.stop);
+  await head.run("add-node", "n[1-3]", "--mac", "52:54:00:00:00:01+", "--group", "compute");
+
+  const send: ServedDashboard["send"] = async (path, { fields, headers = {} } = {}) => {
+    const body = fields === undefined ? {} : { method: "POST", body: new URLSearchParams(fields) };
+    const response = await fetch(url + path, { redirect: "manual", headers, ...body });
+    return { status: response.status, headers: response.headers, text: await response.text() };
+  };
+  const logInWith: ServedDashboard["logInWith"] = async (form) => {
+    const login = await send("/login", { fields: form });
+    assert.equal(login.status, 303, login.text);
+    const cookie = login.headers.get("set-cookie")?.split(";")[0] ?? "";
+    const token =
+      /data-csrf="([\w-]+)"/.exec((await send("/history", { headers: { cookie } })).text)?.[1] ?? "";
+    const headers = { cookie, "x-csrf-token": token, "hx-request": "true" };
+    return {
+      headers,
+      get: (path) => send(path, { headers: { cookie } }),
+      post: (path, fields = {}, more = {}) => send(path, { fields, headers: { ...headers, ...more } }),
+    };
+  };
+  return {
+    ...head,
+    url,
+    time,
+    send,
+    logInWith,
+    logIn: (role = "admin") => logInWith({ code: newCode(core, role) }),
+  };
+}
+
+export function newCode({ useCases }: Core, role: Role = "admin"): string {
+  return new URL(useCases.logins.createLink({ name: "anna", role }).url).searchParams.get("code") ?? "";
+}
+
+/** Returns the hidden fields of a dialog, as a browser would submit them. */
+export function hiddenFields({ text }: Answer): Fields {
+  const inputs = [...text.matchAll(/<input type="hidden" name="([^"]*)" value="([^"]*)"/g)];
+  const entities: Fields = { "&#x3D;": "=", "&quot;": '"', "&amp;": "&" };
+  return Object.fromEntries(
+    inputs.map(([, name, value = ""]) => [
+      name,
+      value.replaceAll(/&[#\w]+;/g, (entity) => entities[entity] ?? entity),
+    ]),
+  ) as Fields;
+}

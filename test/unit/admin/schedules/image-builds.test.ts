@@ -1,0 +1,104 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { moveTag } from "../../../../server/nodes/image/tags.ts";
+import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
+import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
+import { createImageSchedules } from "../../../../server/admin/schedules/image-builds.ts";
+import { type Log, silentLog } from "../../../../server/base/lib/log.ts";
+import { writeImageVersions } from "../../../support/image-versions.ts";
+import { temporaryDirectory } from "../../../support/temporary.ts";
+
+const nightly = { schedule: "0 3 * * *", tag: "canary", keep: 2 };
+
+function scheduled(
+  build: (name: string, tag: string, signal: AbortSignal) => Promise<void>,
+  store = "/nonexistent",
+) {
+  const told: string[] = [];
+  const architectures: string[] = [];
+  const tasks = new Map<string, () => Promise<void>>();
+  const log: Log = { ...silentLog, error: (fields) => void told.push(`error ${JSON.stringify(fields)}`) };
+  const schedules = createImageSchedules({
+    config: { images: { "debian-13": nightly, tiny: { ...nightly, schedule: "0 4 * * *" } } },
+    actions: {
+      collectImages: async ({ name, keep }, { user }) => {
+        assert.equal(user, "schedule");
+        told.push(`collect ${name} ${keep}`);
+        return { dryRun: false, lines: [], changed: [], freedBytes: 0 };
+      },
+    },
+    catalog: createImageCatalog(store),
+    build: async (name, tag, signal, architecture) => {
+      told.push(`build ${name} ${tag}`);
+      architectures.push(`${name} ${architecture}`);
+      await build(name, tag, signal);
+      told.push(`built ${name}`);
+    },
+    log,
+    schedule: (expression, task) => {
+      tasks.set(expression, task);
+      return { destroy: () => void tasks.delete(expression) };
+    },
+  });
+  return { schedules, told, tasks, architectures };
+}
+
+describe("scheduled builds", () => {
+  it("come one after the other, each followed by the removal of what nobody needs", async () => {
+    const { schedules, told, tasks } = scheduled(() => new Promise((resolve) => setImmediate(resolve)));
+    await schedules.start();
+    await Promise.all([...tasks.values()].map((task) => task()));
+    assert.deepEqual(told, [
+      "build debian-13 canary",
+      "built debian-13",
+      "collect debian-13 2",
+      "build tiny canary",
+      "built tiny",
+      "collect tiny 2",
+    ]);
+    await schedules.stop();
+    assert.equal(tasks.size, 0);
+  });
+
+  it("that fail remove nothing, are told, and keep no other from its turn", async () => {
+    const { schedules, told, tasks } = scheduled(async (name) => {
+      if (name === "debian-13") throw new Error("the mirror is away");
+    });
+    await schedules.start();
+    await Promise.all([...tasks.values()].map((task) => task()));
+    assert.match(told[1] ?? "", /^error .*the mirror is away/);
+    assert.deepEqual(told.slice(2), ["build tiny canary", "built tiny", "collect tiny 2"]);
+    await schedules.stop();
+  });
+
+  it("cover every architecture of the image, even after one has failed", async (t) => {
+    const store = temporaryDirectory(t);
+    for (const [version, architecture] of [
+      ["20260101-aaaaaaaa", "amd64"],
+      ["20260101-bbbbbbbb", "arm64"],
+    ] as const) {
+      writeImageVersions(store, [version], architecture);
+      moveTag(store, "debian-13", { atMs: 1, tag: "current", version });
+    }
+    const { schedules, tasks, architectures } = scheduled(() => Promise.reject(new Error("failed")), store);
+    await schedules.start();
+    await Promise.all([...tasks.values()].map((task) => task()));
+    assert.deepEqual(architectures, ["debian-13 amd64", "debian-13 arm64", `tiny ${hostArchitecture}`]);
+    await schedules.stop();
+  });
+
+  it("are ended with the head, and it waits for their end", async () => {
+    const { schedules, told, tasks } = scheduled(
+      (_, __, signal) =>
+        new Promise((_resolve, reject) =>
+          signal.addEventListener("abort", () => setImmediate(() => reject(new Error("ended")))),
+        ),
+    );
+    await schedules.start();
+    const running = tasks.get("0 3 * * *")?.();
+    await Promise.resolve();
+    await schedules.stop();
+    await running;
+    assert.deepEqual(told, ["build debian-13 canary"]);
+  });
+});

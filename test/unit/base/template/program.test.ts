@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { atOnce } from "../../../../server/base/lib/steps.ts";
+import { compileProgram } from "../../../../server/base/template/program.ts";
+
+test("a sample reads the same number of nodes in any inventory, and finds errors in the loop", () => {
+  let reads = 0;
+  const node = {
+    get name(): string {
+      reads += 1;
+      return "n";
+    },
+  };
+  const view = { nodes: Array.from({ length: 4000 }, () => node) };
+  compileProgram("{{#each nodes}}{{name}}{{/each}}").sample(view);
+  assert.ok(reads > 0 && reads < 10, String(reads));
+  assert.throws(
+    () => compileProgram("{{#each nodes}}{{#if @last}}{{nome}}{{/if}}{{/each}}").sample(view),
+    /nome/,
+  );
+});
+
+test("rendering in steps gives the same text", () => {
+  const view = { a: "A", none: [], nodes: [{ name: "x" }, { name: "y" }, { name: "z" }] };
+  const program = compileProgram(
+    "{{#if a}}{{#each nodes}}{{@index}}{{../a}}{{#each ../nodes}}{{name}}{{@../first}}{{/each}}{{/each}}{{/if}}|{{#nodes}}{{name}}{{/nodes}}|{{#each none}}?{{else}}{{a}}{{/each}}",
+  );
+  assert.equal(program.render(view), "0Axtrueytrueztrue1Axfalseyfalsezfalse2Axfalseyfalsezfalse|xyz|A");
+  assert.equal(atOnce(program.renderInSteps(view)), program.render(view));
+});
+
+test("a real rendering stops at the limit on output", () => {
+  const program = compileProgram(`{{#each list}}{{#each ../list}}${"x".repeat(10_000)}{{/each}}{{/each}}`);
+  assert.throws(() => program.render({ list: Array.from({ length: 10_000 }, () => 1) }), /limit of 64 MiB/);
+});

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { kernelArguments } from "../../../../server/netboot/boot/boot-plan.ts";
+import { ScriptCache } from "../../../../server/netboot/boot/script-cache.ts";
+import { lineagesOf } from "../../../../server/state/model/lineage.ts";
+import type { Group } from "../../../../server/state/model/node.ts";
+import { directoryOf, nodeOf } from "../../../support/dhcp-scene.ts";
+
+const groups: Record<string, Group> = {
+  compute: { name: "compute", groups: ["rack1"], kernelArguments: ["compute"] },
+  rack1: { name: "rack1", kernelArguments: ["rack1"] },
+};
+const node = { ...nodeOf("n1", "10.77.0.5", []), groups: ["compute"], kernelArguments: ["own"] };
+const image = { kernelArguments: ["image"] } as never;
+
+test("kernel arguments are ordered from general to specific, with a group after its parents", () => {
+  const directory = { ...directoryOf([node]), lineage: lineagesOf((name) => groups[name]) };
+  const list = kernelArguments({
+    node,
+    image,
+    directory,
+    siteArguments: ["site"],
+    rebootsByDefault: false,
+    rootArguments: ["root=x"],
+  });
+  assert.deepEqual(
+    list.filter((word) => !word.includes("=")),
+    ["image", "site", "rack1", "compute", "own"],
+  );
+});
+
+test("a script is rendered again when a group that the node inherits from has changed", () => {
+  const cache = new ScriptCache();
+  const script = (lineage: ReturnType<ReturnType<typeof lineagesOf>>, text: string): string =>
+    cache.script(
+      "n1",
+      { node, image, lineage, template: script },
+      { text: "7", placeholder: "#" },
+      () => text,
+    ).text;
+  const lineage = lineagesOf((name) => groups[name])(["compute"]);
+  assert.equal(script(lineage, "one #"), "one 7");
+  assert.equal(script(lineage, "two #"), "one 7");
+  assert.equal(script(lineagesOf((name) => groups[name])(["compute"]), "two #"), "two 7");
+});

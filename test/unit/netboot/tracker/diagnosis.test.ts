@@ -1,0 +1,262 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
+import type { Mac } from "../../../../server/base/lib/mac.ts";
+import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
+import type { ClusterNode } from "../../../../server/state/model/node.ts";
+import type { Phase } from "../../../../server/state/model/phase.ts";
+import { type Case, diagnose } from "../../../../server/netboot/tracker/diagnosis.ts";
+
+const mac = "52:54:00:00:00:01" as Mac;
+
+const node: ClusterNode = {
+  id: 1,
+  name: "n1",
+  macs: [mac],
+  ip: "10.0.1.11" as Ipv4,
+  groups: [],
+  kernelArguments: [],
+  machineId: "0".repeat(32),
+  sshPublicKey: "",
+  addedAtMs: 0,
+};
+
+const steps: object[] = [
+  { kind: "offered", client: "firmware", firmware: "bios", ip: "10.0.1.11" },
+  { kind: "loader", file: "undionly.kpxe", bytes: 70_000, durationMs: 100, via: "tftp" },
+  { kind: "script", bytes: 900, known: true },
+  { kind: "kernel", file: "k", bytes: 12_000_000, durationMs: 900, via: "http" },
+  { kind: "initrd", file: "i", bytes: 26_000_000, durationMs: 1900, via: "http" },
+  { kind: "overlay", file: "o", bytes: 30_000, durationMs: 10, via: "http" },
+  { kind: "starting", uptimeSeconds: 12 },
+  { kind: "root", uptimeSeconds: 20 },
+  { kind: "up", uptimeSeconds: 60 },
+];
+
+/** Returns the first `count` steps of a boot followed by the events in `more`, ten seconds apart. */
+function timeline(count: number, ...more: object[]): BootEvent[] {
+  return [...steps.slice(0, count), ...more].map(
+    (event, index) => ({ mac, atMs: index * 10_000, ...event }) as BootEvent,
+  );
+}
+
+function caseOf(phase: Phase, events: BootEvent[], silentMs: number, change: Partial<Case> = {}): Case {
+  const lastMs = events.at(-1)?.atMs ?? 0;
+  return {
+    subject: "n1",
+    node,
+    phase,
+    phaseSinceMs: lastMs,
+    events,
+    headFaults: [],
+    unknownMachines: [],
+    headRuns: true,
+    nowMs: lastMs + silentMs,
+    ...change,
+  };
+}
+
+test("a healthy node shows its boot time, its last heartbeat and every step with its size", () => {
+  const events = timeline(9);
+  const answer = diagnose(caseOf("up", events, 5000, { lastHeartbeatMs: 84_000 }));
+  assert.match(answer.summary, /^n1 is up: it booted 5\.0 s ago in 80 s; last heartbeat 1\.0 s ago$/);
+  assert.deepEqual(
+    answer.steps.map((step) => step.state),
+    Array.from({ length: 9 }, () => "done"),
+  );
+  assert.equal(answer.steps[3]?.bytes, 12_000_000);
+  assert.equal(answer.steps[3]?.sinceStartMs, 30_000);
+  assert.deepEqual(answer.tryNext, []);
+});
+
+test("a node that is making progress is booting, not stalled", () => {
+  const answer = diagnose(caseOf("kernel", timeline(4), 3000));
+  assert.match(
+    answer.summary,
+    /^n1 is booting: fetched the kernel of k via HTTP, 11\.4 MiB in 0\.9 s, 3\.0 s ago \(step 4 of 9\)$/,
+  );
+  assert.deepEqual(
+    answer.steps.slice(4, 6).map((step) => step.state),
+    ["waiting", "missing"],
+  );
+});
+
+for (const [count, phase, expected] of [
+  [1, "offered", /another DHCP server answered, a firewall blocks TFTP/],
+  [2, "loader", /Secure Boot/],
+  [4, "kernel", /did not finish its downloads/],
+  [6, "overlay", /kernel panic, or no driver/],
+  [7, "starting", /has not mounted the root/],
+  [8, "root", /agent has not contacted the head/],
+] as const) {
+  test(`a stall after the step "${phase}" is reported with its usual causes`, () => {
+    const answer = diagnose(caseOf(phase, timeline(count), 600_000));
+    assert.match(answer.summary, new RegExp(`^n1 stalled after boot step "${phase}", 10 min ago`));
+    assert.match(answer.summary, expected);
+    assert.ok(answer.tryNext.length > 0);
+    assert.doesNotMatch(answer.tryNext.join("\n"), /\bNODE\b/, "commands name the node");
+    assert.equal(answer.steps[count]?.state, "failed");
+  });
+}
+
+test("an unknown machine that waits in its loader gets the command to add it", () => {
+  const machine = { mac, firstSeenMs: 0, lastSeenMs: 8000, firmware: "uefi-x64", ip: "10.0.1.200" as Ipv4 };
+  const { node: _, ...rest } = caseOf("script", timeline(3), 0, { subject: mac, machine, nowMs: 10_000 });
+  const answer = diagnose(rest);
+  assert.match(
+    answer.summary,
+    /not in the inventory: it sent a boot request 2\.0 s ago and was offered 10\.0\.1\.200; it is waiting/,
+  );
+  assert.match(answer.tryNext[0] ?? "", /^provision add-node NAME --from-discovered 52:54:00:00:00:01/);
+});
+
+test("a MAC that was never seen is reported as having sent no request", () => {
+  const { node: _, ...rest } = caseOf("new", [], 0, { subject: mac });
+  assert.match(diagnose(rest).summary, /no record of a request from it/);
+});
+
+test("for a node that never booted, unknown machines are suggested as its hardware", () => {
+  const machine = { mac: "52:54:00:00:00:99" as Mac, firstSeenMs: 0, lastSeenMs: 0 };
+  const answer = diagnose(caseOf("new", [], 60_000, { unknownMachines: [machine] }));
+  assert.match(answer.summary, /no record of a request from n1/);
+  assert.ok(answer.tryNext.some((line) => line.includes("set-node n1 --add-mac 52:54:00:00:00:99")));
+});
+
+test("a node without a MAC gets the command to set one", () => {
+  const answer = diagnose(caseOf("new", [], 0, { node: { ...node, macs: [] } }));
+  assert.match(answer.tryNext[0] ?? "", /set-node n1 --mac/);
+});
+
+test("a kernel that is missing on the head is reported with the refusal and its fix", () => {
+  const refused = { kind: "refused", step: "kernel", message: "/store/vmlinuz is missing" };
+  const fault = {
+    stops: "kernel",
+    message: "the kernel /store/vmlinuz is missing",
+    fix: "provision build-image debian-13 --force",
+  } as const;
+  const answer = diagnose(caseOf("script", timeline(3, refused), 2000, { headFaults: [fault] }));
+  assert.match(answer.summary, /^n1 cannot boot: \/store\/vmlinuz is missing$/);
+  assert.equal(answer.tryNext[0], fault.fix);
+});
+
+test("a refusal is no longer reported once the boot has passed that step", () => {
+  const refused = { kind: "refused", step: "kernel", message: "gone" };
+  const events = timeline(3, refused, steps[3] ?? {}, steps[4] ?? {});
+  assert.match(diagnose(caseOf("initrd", events, 1000)).summary, /is booting/);
+});
+
+test("a refused credential is not reported as the cause of a failed boot", () => {
+  const refused = { kind: "refused", step: "credential", message: "somebody sent a wrong token" };
+  assert.match(diagnose(caseOf("starting", timeline(7, refused), 1000)).summary, /is booting/);
+});
+
+test("for a failed root mount, the summary prefers the head's problem and the findings include the node's error", () => {
+  const failed = { kind: "failed", message: "mount.nfs4: Connection refused\nmore" };
+  const fault = {
+    stops: "root",
+    message: "the NFS server is failed: died ten times",
+    fix: "provision status",
+  } as const;
+  const answer = diagnose(caseOf("failed", timeline(7, failed), 3000, { headFaults: [fault] }));
+  assert.match(answer.summary, /failed to mount its root file system 3\.0 s ago: the NFS server is failed/);
+  assert.ok(answer.findings.some((finding) => finding.includes("mount.nfs4: Connection refused")));
+  assert.equal(answer.steps.find((step) => step.step === "root")?.state, "failed");
+  const without = diagnose(caseOf("failed", timeline(7, failed), 3000));
+  assert.match(without.summary, /: mount\.nfs4: Connection refused$/);
+});
+
+test("a lost node is distinguished from one that reported a shutdown", () => {
+  const lost = diagnose(
+    caseOf("lost", timeline(9, { kind: "lost", silentMs: 9000 }), 30_000, { lastHeartbeatMs: 81_000 }),
+  );
+  assert.match(
+    lost.summary,
+    /last heartbeat was 39 s ago: it is powered off, has crashed, or is disconnected/,
+  );
+  const down = diagnose(caseOf("down", timeline(9, { kind: "stopping" }), 30_000));
+  assert.match(down.summary, /began to shut down 30 s ago$/);
+  assert.deepEqual(down.findings, []);
+});
+
+test("a node that shut down for a reboot is reported as not back, and as stuck after 20 minutes", () => {
+  const rules = { rebooting: { atMs: 0, by: "anna", evicts: false } };
+  const after = (ms: number) => diagnose(caseOf("down", timeline(9, { kind: "stopping" }), ms, { rules }));
+  assert.match(after(30_000).summary, /for a reboot 30 s ago, and has not come back yet$/);
+  assert.doesNotMatch(after(30_000).tryNext.join(), /power/);
+  assert.match(after(21 * 60_000).summary, /and has not come back$/);
+  assert.match(after(21 * 60_000).tryNext.join(), /provision power cycle/);
+});
+
+test("a stopped head is reported as the cause", () => {
+  const answer = diagnose(caseOf("up", timeline(9), 0, { headRuns: false }));
+  assert.match(answer.summary, /the head is not running/);
+  assert.deepEqual(answer.tryNext, ["provision serve"]);
+});
+
+test("the loader step is omitted for an iPXE in ROM, which fetches no loader", () => {
+  const events = timeline(9).filter((event) => event.kind !== "loader");
+  assert.deepEqual(
+    diagnose(caseOf("up", events, 0)).steps.map((step) => step.step),
+    ["offered", "script", "kernel", "initrd", "overlay", "starting", "root", "up"],
+  );
+});
+
+test("an address from another DHCP server that differs from the inventory is reported in any phase", () => {
+  const taken = (ip: string) => ({
+    kind: "offered",
+    client: "firmware",
+    firmware: "bios",
+    ip,
+    server: "10.0.1.254",
+  });
+  const advice =
+    /10\.0\.1\.254 assigned 10\.0\.1\.57, but the inventory has 10\.0\.1\.11: reserve .* --ip 10\.0\.1\.57/;
+  for (const phase of ["up", "overlay"] as const) {
+    const { findings } = diagnose(caseOf(phase, timeline(6, taken("10.0.1.57")), 1000));
+    assert.match(findings.join("\n"), advice, phase);
+  }
+  const { findings } = diagnose(caseOf("up", timeline(9, taken("10.0.1.57"), taken("10.0.1.11")), 1000));
+  assert.deepEqual(findings, [], "the last word counts");
+});
+
+test("a machine that matches two nodes is reported, whether the node is booting or up", () => {
+  const message = "52:54:00:00:00:99 is not guessed to be any of them: MAC … is n1's, UUID … is n2's";
+  const refused = { kind: "refused", step: "offered", message };
+  assert.equal(diagnose(caseOf("new", timeline(0, refused), 1000)).summary, `n1 cannot boot: ${message}`);
+  const up = diagnose(caseOf("up", timeline(9, refused), 1000));
+  assert.match(up.summary, /is up/);
+  assert.deepEqual(up.findings, [`DHCP reported a problem 1.0 s ago: ${message}`]);
+});
+
+test("a running node's lost link and its fallback to the boot NIC are reported", () => {
+  const message =
+    "the described network (bond0) did not lead to the root within 90 s: this boot goes on by the port that booted alone; network up on lan2";
+  const events = timeline(9, { kind: "starting", message });
+  const up = diagnose(caseOf("up", events, 1000, { linkTroubles: ["bond bond1: no link on zn2"] }));
+  const fallback =
+    "the root file system was not reachable over bond0 within 90 s, so this boot ignores the network settings and uses only the boot NIC";
+  assert.deepEqual(up.findings, ["bond bond1: no link on zn2", fallback]);
+  const step = up.steps.find(({ step: name }) => name === "starting");
+  assert.equal(step?.text, `initrd is running: ${fallback}; network up on lan2`);
+  assert.deepEqual(up.tryNext, ["check these NICs, their cables and their switch ports"]);
+  assert.deepEqual(diagnose(caseOf("up", timeline(9), 1000, { linkTroubles: [] })).tryNext, []);
+});
+
+test("a boot that hangs or fails in the initrd is explained with the initrd's own report", () => {
+  const message = "waiting: no response to /sbin/mount.nfs4 10.0.1.1:/images /sysroot";
+  const hanging = diagnose(caseOf("starting", timeline(7, { kind: "starting", message }), 100_000));
+  assert.ok(hanging.summary.endsWith(`; the initrd reported: ${message}`), hanging.summary);
+  const recovered = diagnose(
+    caseOf("root", timeline(7, { kind: "starting", message }, { kind: "root" }), 200_000),
+  );
+  assert.doesNotMatch(recovered.summary, /initrd reported/);
+  const failed = diagnose(caseOf("failed", timeline(8, { kind: "failed", message: "no init" }), 3000));
+  assert.match(failed.summary, /failed to start its image 3\.0 s ago: no init$/);
+});
+
+test("GRUB is suggested if iPXE stalls on arm64", () => {
+  const advice = (file: string): string =>
+    diagnose(caseOf("loader", timeline(1, { ...steps[1], file }), 600_000)).tryNext.join("\n");
+  assert.match(advice("ipxe-arm64.efi"), /^provision set-node n1 --loader grub /);
+  assert.doesNotMatch(advice("snponly.efi"), /--loader grub/);
+});

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { WipeOrders } from "../../../../server/state/store/wipe-orders.ts";
+import type { WipeState } from "../../../../server/state/model/wipe-orders.ts";
+
+/** Creates an in-memory store. Calling `open` again simulates a restart of the head. */
+function memory(): { rows: Map<number, WipeState>; open: () => Promise<WipeOrders>; failing: boolean } {
+  const rows = new Map<number, WipeState>();
+  const place = {
+    rows,
+    failing: false,
+    open: async () => {
+      const orders = new WipeOrders({
+        saveOrder: async (nodeId, order) => {
+          if (place.failing) throw new Error("disk full");
+          rows.set(nodeId, order);
+        },
+        removeOrder: async (nodeId) => void rows.delete(nodeId),
+        orders: async () => new Map(rows),
+      });
+      await orders.load();
+      return orders;
+    },
+  };
+  return place;
+}
+
+const disks = [{ bytes: 1000, serial: "d1" }];
+const order = { id: "1", disks, nowMs: 5 };
+
+test("one boot can fetch a wipe request repeatedly, but a later boot never gets it", async () => {
+  const place = memory();
+  const orders = await place.open();
+  await orders.order(7, order);
+  assert.deepEqual(orders.pending(7)?.disks, disks);
+  assert.deepEqual(await orders.carry(7, "boot one"), { id: "1", disks });
+  assert.deepEqual(await orders.carry(7, "boot one"), { id: "1", disks });
+  assert.equal(orders.pending(7), undefined);
+  assert.equal(await orders.carry(7, "boot two"), undefined);
+  assert.equal(await (await place.open()).carry(7, "boot two"), undefined);
+  assert.equal(await orders.carry(8, "boot one"), undefined);
+});
+
+test("a wipe request is consumed only by one run, with the matching boot token and request ID", async () => {
+  const place = memory();
+  const orders = await place.open();
+  await orders.order(7, order);
+  const request = { id: "1", nonce: "n".repeat(16), token: "boot one" };
+  assert.equal(await orders.spend(7, request), undefined, "no boot has it yet");
+  await orders.carry(7, "boot one");
+  assert.equal(await orders.spend(7, { ...request, token: "boot two" }), undefined);
+  assert.equal(await orders.spend(7, { ...request, id: "2" }), undefined);
+  assert.equal(await orders.spend(8, request), undefined);
+  assert.equal((await orders.spend(7, request))?.id, "1");
+  assert.equal((await orders.spend(7, request))?.id, "1", "the answer may have been lost");
+  assert.equal(await orders.spend(7, { ...request, nonce: "m".repeat(16) }), undefined);
+  const restarted = await place.open();
+  assert.equal(await restarted.spend(7, { ...request, nonce: "m".repeat(16) }), undefined);
+  assert.equal(
+    await restarted.carry(7, "boot one"),
+    undefined,
+    "a boot that begins again in the middle has nothing to wipe",
+  );
+});
+
+test("a wipe request is not released or consumed if the write to disk fails", async () => {
+  const place = memory();
+  const orders = await place.open();
+  await orders.order(7, order);
+  place.failing = true;
+  await assert.rejects(orders.carry(7, "boot one"), /disk full/);
+  place.failing = false;
+  await orders.carry(7, "boot one");
+  place.failing = true;
+  await assert.rejects(orders.spend(7, { id: "1", nonce: "n".repeat(16), token: "boot one" }), /disk full/);
+  place.failing = false;
+  assert.equal((await orders.spend(7, { id: "1", nonce: "m".repeat(16), token: "boot one" }))?.id, "1");
+});
+
+test("a wipe request can be cancelled, and a new one replaces an unused one", async () => {
+  const orders = await memory().open();
+  assert.equal(await orders.cancel(7), false);
+  await orders.order(7, order);
+  await orders.order(7, { ...order, id: "2" });
+  assert.equal(orders.pending(7)?.id, "2");
+  assert.equal(await orders.cancel(7), true);
+  assert.equal(await orders.carry(7, "boot one"), undefined);
+});

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import pino from "pino";
+import { LoadLink } from "../../../../server/workload/balancer/load-link.ts";
+import { agentProgram } from "../../../../server/workload/local-agent/head-agent.ts";
+import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
+import { supervisedComponent } from "../../../../server/state/host/supervised-component.ts";
+import { temporaryDirectory } from "../../../support/temporary.ts";
+
+test("without a C compiler, the agent's status and the log show what to do", async (t) => {
+  const directory = temporaryDirectory(t);
+  const logged: string[] = [];
+  const nothing = new Uint8Array();
+  const fault = "cannot compile mexec: cc: not found; run scripts/setup, which installs the compiler";
+  const never = (): never => assert.fail("nobody is certified");
+  const log = pino({}, { write: (line: string) => void logged.push(line) });
+  const program = agentProgram({
+    loadLink: new LoadLink(),
+    config: { address: "10.0.1.254" as Ipv4, socket: join(directory, "api.sock"), stateDirectory: directory },
+    exports: [],
+    registry: { certify: never, membership: never, version: never },
+    name: "pc1",
+    programs: async () => ({
+      agent: nothing,
+      storage: nothing,
+      mon: nothing,
+      migration: nothing,
+      head: nothing,
+      fault,
+    }),
+    searchPath: "",
+    clock: { nowMs: () => 1 },
+    log,
+  });
+  const agent = supervisedComponent("agent", program, "", log);
+  await agent.start();
+  assert.deepEqual(agent.status?.(), { state: "failed", detail: fault, counters: { restarts: 0 } });
+  assert.match(logged.join(""), /cannot start the head's agent/);
+  assert.match(logged.join(""), /run scripts\/setup/);
+  assert.equal(existsSync(join(directory, "native")), false);
+  await agent.stop();
+  assert.equal(agent.status?.().state, "stopped");
+});

@@ -1,0 +1,164 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import type { JobRules } from "../../../../server/state/model/job-rules.ts";
+import { expandHostList } from "../../../../server/workload/slurm/conf-syntax.ts";
+import { type DrainedNode, SlurmDrains } from "../../../../server/workload/slurm/drains.ts";
+
+const drain = { atMs: 1, by: "root", evicts: false };
+const ours = "provision drain or reboot";
+const node = (name: string, rules: JobRules = {}, isUp = true): DrainedNode => ({ name, rules, isUp });
+
+/** Stands in for Slurm. Each node is "FLAGS|REASON", as sinfo prints it. test/boot/one-core/slurm-jobs.full.test.ts uses the real one. */
+function slurmWith(nodes: Record<string, string>, squeue = "") {
+  const drains = new SlurmDrains();
+  const slurm = { drains, nodes, commands: [] as string[], ignoresUpdates: false, nowMs: 0, apply };
+  const run = async (command: string, ...args: string[]): Promise<string> => {
+    slurm.commands.push([command, ...args].join(" "));
+    if (command === "squeue") return squeue;
+    if (command === "sinfo")
+      return Object.entries(nodes)
+        .map(([name, state]) => `${name}|-|${state}`)
+        .join("\n");
+    const [names = "", state, reason] = args.slice(1).map((each) => each.split("=")[1]);
+    if (command === "scontrol" && !slurm.ignoresUpdates)
+      for (const name of expandHostList(names))
+        nodes[name] = state === "DRAIN" ? `idle+drain|${reason}` : "idle|none";
+    return "";
+  };
+  /** Returns the commands that change something. */
+  async function apply(...wanted: DrainedNode[]): Promise<string[]> {
+    slurm.commands = [];
+    await drains.apply(wanted, run, slurm.nowMs);
+    return slurm.commands.filter((line) => !/^(?:sinfo|squeue)/.test(line));
+  }
+  return slurm;
+}
+
+it("drains nodes and counts their jobs, but not pending ones", async () => {
+  const { drains, apply } = slurmWith(
+    { n1: "mixed|none", n2: "allocated|none", n3: "mixed|none" },
+    "7|n[1-3]\n8|n1\n9|",
+  );
+  const nodes = [node("n1", { drained: drain }), node("n2", { rebooting: drain }), node("n3")];
+  const counts = () => nodes.slice(0, 2).map(({ name, rules }) => drains.jobsOn(name, rules));
+  assert.deepEqual(counts(), [undefined, undefined]);
+  assert.deepEqual(await apply(...nodes), [`scontrol update NodeName=n[1-2] State=DRAIN Reason=${ours}`]);
+  assert.deepEqual(counts(), [2, 1]);
+  assert.equal(drains.jobsOn("n1", { drained: drain }), undefined, "a later drain needs a new count");
+});
+
+it("does not confirm a drain that Slurm does not show", async () => {
+  const slurm = slurmWith({ n1: "idle|none" });
+  const wanted = node("n1", { drained: drain });
+  slurm.ignoresUpdates = true;
+  await slurm.apply(wanted);
+  assert.equal(slurm.drains.jobsOn("n1", wanted.rules), undefined);
+  assert.match(slurm.drains.problem ?? "", /has not changed the drain of n1/);
+  slurm.ignoresUpdates = false;
+  await slurm.apply(wanted);
+  assert.deepEqual([slurm.drains.jobsOn("n1", wanted.rules), slurm.drains.problem], [0, undefined]);
+});
+
+it("cancels only the jobs on nodes that are drained with --now", async () => {
+  const { apply } = slurmWith({ n1: `mixed+drain|${ours}`, n2: `mixed+drain|${ours}` }, "7_1|n1\n7_0|n2");
+  const nodes = [node("n1", { drained: { ...drain, evicts: true } }), node("n2", { drained: drain })];
+  assert.deepEqual(await apply(...nodes), ["scancel --quiet 7_1"]);
+});
+
+it("undoes only its own drains, and only for nodes that are up", async () => {
+  const { apply } = slurmWith({
+    n1: `idle+drain|${ours} : Not responding`,
+    n2: "idle+drain|bad fan",
+    n3: `idle+drain+not_responding|${ours}`,
+    n4: "idle+drain|bad disk",
+    n5: "idle+fail|bad disk",
+    n6: `down+drain|${ours} : Not responding`,
+  });
+  const drained = [node("n4", { drained: drain }), node("n5", { drained: drain })];
+  assert.deepEqual(await apply(node("n1"), node("n2"), node("n3", {}, false), ...drained, node("n6")), [
+    "scontrol update NodeName=n[1,6] State=UNDRAIN",
+  ]);
+});
+
+it("releases a node whose hardware matches its line again", async () => {
+  const { apply } = slurmWith({
+    n1: "idle+drain|Low socket*core*thread count, Low CPUs",
+    n2: "idle+drain|Low RealMemory (reported:900 < 100.00% of configured:1936)",
+    n3: "idle+drain|gres/gpu count reported lower than configured (0 < 8)",
+    n4: "idle+drain+invalid_reg|Low CPUs",
+    n5: "idle+drain|Low RealMemory, replace the module",
+  });
+  assert.deepEqual(await apply(...["n1", "n2", "n3", "n4", "n5"].map((name) => node(name))), [
+    "scontrol update NodeName=n[1-3] State=UNDRAIN",
+  ]);
+});
+
+it("restores an administrator's drain whose reason Slurm has replaced", async () => {
+  const slurm = slurmWith({ n1: "" });
+  for (const state of ["idle+drain|bad fan", "idle+drain+invalid_reg|Low CPUs", "idle+drain|Low CPUs"]) {
+    slurm.nodes["n1"] = state;
+    slurm.nowMs += 10_000;
+    await slurm.apply(node("n1"));
+  }
+  assert.equal(slurm.nodes["n1"], "idle+drain|bad fan");
+});
+
+it("keeps a drain that an administrator sets while the node is invalid", async () => {
+  const slurm = slurmWith({ n1: "" });
+  for (const state of ["+invalid_reg|bad fan", "+invalid_reg|Low CPUs", "|Low CPUs"]) {
+    slurm.nodes["n1"] = `idle+drain${state}`;
+    slurm.nowMs += 10_000;
+    await slurm.apply(node("n1"));
+  }
+  assert.equal(slurm.nodes["n1"], "idle+drain|bad fan");
+});
+
+it("asks Slurm only every ten seconds while nothing drains", async () => {
+  const slurm = slurmWith({ n1: "idle|none" });
+  const counts = [];
+  for (const nowMs of [0, 9000, 10_000]) {
+    slurm.nowMs = nowMs;
+    await slurm.apply(node("n1"));
+    counts.push(slurm.commands.length);
+  }
+  assert.deepEqual(counts, [1, 0, 1]);
+});
+
+const failing = (message: string): JobRules => ({ unhealthy: [{ check: "fans", message, sinceMs: 1 }] });
+
+it("drains an unhealthy node with its reason, keeps the reason current, and releases the node", async () => {
+  const slurm = slurmWith({ n1: "idle|none" });
+  await slurm.apply(node("n1", failing("fan 2 has stopped")));
+  assert.equal(slurm.nodes["n1"], "idle+drain|provision health: fans: fan 2 has stopped");
+  await slurm.apply(node("n1", failing("fan 2 has stopped")));
+  assert.deepEqual(
+    slurm.commands,
+    [],
+    "a node that stays unhealthy does not make the head poll Slurm faster",
+  );
+  await slurm.apply(node("n1", failing("fan 3 has stopped")));
+  assert.equal(slurm.nodes["n1"], "idle+drain|provision health: fans: fan 3 has stopped");
+  await slurm.apply(node("n1", { drained: drain }));
+  assert.equal(slurm.nodes["n1"], `idle+drain|${ours}`);
+  await slurm.apply(node("n1", failing("again")));
+  await slurm.apply(node("n1"));
+  assert.equal(slurm.nodes["n1"], "idle|none");
+});
+
+it("neither replaces nor releases an administrator's drain of an unhealthy node", async () => {
+  const slurm = slurmWith({ n1: "idle+drain|new board on Monday" });
+  assert.deepEqual(await slurm.apply(node("n1", failing("stopped"))), []);
+  assert.deepEqual(await slurm.apply(node("n1")), []);
+});
+
+it("passes a check's output to Slurm as plain text of limited length", async () => {
+  const slurm = slurmWith({ n1: "idle|none" });
+  const unhealthy = node("n1", failing(`"a" : b|c State=RESUME ${"x ".repeat(200)}`));
+  await slurm.apply(unhealthy);
+  assert.match(
+    slurm.nodes["n1"] ?? "",
+    /^idle\+drain\|provision health: fans: \?a\?: b\?c State\?RESUME( x){1,80}$/,
+  );
+  slurm.nowMs += 10_000;
+  assert.deepEqual(await slurm.apply(unhealthy), []);
+});

@@ -1,0 +1,21 @@
+import { test } from "node:test";
+import { slurmComponent } from "../../../../server/wiring/programs.ts";
+import { silentLog } from "../../../../server/base/lib/log.ts";
+import { serveHead } from "../../../support/served-head.ts";
+import { until } from "../../../support/until.ts";
+
+test("one of two heads runs no controller while it has no majority", async (t) => {
+  const { core } = await serveHead(t);
+  await core.slurm.save({ allNodes: false, mungeKey: "a2V5" });
+  let holds = false;
+  const fence = { holds: () => holds, confirm: async () => {} };
+  const { supervisor } = slurmComponent({ ...core, fence }, "", silentLog);
+  supervisor.start();
+  try {
+    await until("the controller is stopped", () => supervisor.status().detail === "the head has no majority");
+    holds = true;
+    await until("the supervisor continues", () => supervisor.status().detail === "there are no Slurm nodes");
+  } finally {
+    await supervisor.stop();
+  }
+});
