@@ -46,7 +46,7 @@ import { StorageWatch } from "../../server/netboot/tracker/storage-watch.ts";
 import { Tracker } from "../../server/netboot/tracker/tracker.ts";
 import { headTls } from "../../server/nodes/trust/head-tls.ts";
 import { Registry } from "../../server/nodes/trust/registry.ts";
-import { FastRebootUseCases } from "../../server/admin/use-cases/fast-reboots.ts";
+import { FastRebootUseCases } from "../../server/nodes/rollouts/fast-reboots.ts";
 import { NodeReportUseCases } from "../../server/admin/use-cases/node-reports.ts";
 import { openInventory } from "./inventory.ts";
 import { temporaryDirectory } from "./temporary.ts";

@@ -18,14 +18,14 @@ import {
 } from "../../state/model/slurm.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
 import type { DiskWipeUseCases } from "./disk-wipes.ts";
-import type { HealthUseCases } from "./health.ts";
-import type { IdentityUseCases } from "./identities.ts";
+import type { HealthUseCases } from "../../nodes/health/use-cases.ts";
+import type { IdentityUseCases } from "../../nodes/tpm/use-cases.ts";
 import type { ImageUseCases } from "./images.ts";
 import type { JobRuleUseCases } from "./job-rules.ts";
-import type { PowerUseCases } from "./power.ts";
-import type { RolloutUseCases } from "./rollouts/rollouts.ts";
-import type { RotationUseCases } from "./rotations/rotations.ts";
-import type { SlurmUseCases } from "./slurm.ts";
+import type { PowerUseCases } from "../../nodes/power/use-cases.ts";
+import type { RolloutUseCases } from "../../nodes/rollouts/rollouts.ts";
+import type { RotationUseCases } from "../../nodes/rotations/rotations.ts";
+import type { SlurmUseCases } from "../../workload/slurm/use-cases.ts";
 
 type Deps = {
   history: HistoryStore;

@@ -28,7 +28,7 @@ import { withIncidentFindings } from "../../netboot/tracker/incident-findings.ts
 import { withNodeFindings } from "../../netboot/tracker/node-findings.ts";
 import { withUpdateFindings } from "../../netboot/tracker/update-findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
-import type { PowerLookup, PowerUseCases } from "./power.ts";
+import type { PowerLookup, PowerUseCases } from "../../nodes/power/use-cases.ts";
 
 type Deps = Pick<
   UseCaseDeps,

@@ -12,7 +12,7 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { WipeOrders } from "../../state/store/wipe-orders.ts";
 import { Allowance } from "../../netboot/tracker/allowance.ts";
 import type { UseCaseDeps } from "./deps.ts";
-import type { FastRebootUseCases } from "./fast-reboots.ts";
+import type { FastRebootUseCases } from "../../nodes/rollouts/fast-reboots.ts";
 
 type Deps = Pick<
   UseCaseDeps,

@@ -2,18 +2,18 @@ import { systemClock } from "../../base/lib/clock.ts";
 import { ActionUseCases } from "./actions.ts";
 import { BackupUseCases } from "./backups.ts";
 import { ClusterUseCases } from "./cluster.ts";
-import { ConsoleUseCases } from "./consoles.ts";
+import { ConsoleUseCases } from "../../nodes/power/consoles.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { DiagnoseUseCases } from "./diagnose.ts";
 import { DiscoveryUseCases } from "./discovery.ts";
 import { DiskWipeUseCases } from "./disk-wipes.ts";
 import { EventUseCases } from "./events.ts";
-import { FastRebootUseCases } from "./fast-reboots.ts";
+import { FastRebootUseCases } from "../../nodes/rollouts/fast-reboots.ts";
 import { GroupUseCases } from "./groups.ts";
 import { HeadUseCases } from "./heads.ts";
-import { HealthUseCases } from "./health.ts";
-import { HttpServiceUseCases } from "./http-services.ts";
-import { IdentityUseCases } from "./identities.ts";
+import { HealthUseCases } from "../../nodes/health/use-cases.ts";
+import { HttpServiceUseCases } from "../../workload/balancer/use-cases.ts";
+import { IdentityUseCases } from "../../nodes/tpm/use-cases.ts";
 import { ImageUseCases } from "./images.ts";
 import { InventoryQueryUseCases } from "./inventory-queries.ts";
 import { JobRuleUseCases } from "./job-rules.ts";
@@ -23,15 +23,15 @@ import { MetricsUseCases } from "./metrics/metrics.ts";
 import { NodeLogUseCases } from "./node-logs.ts";
 import { NodeReportUseCases } from "./node-reports.ts";
 import { NodeUseCases } from "./nodes.ts";
-import { PowerTargets } from "./power-targets.ts";
-import { PowerUseCases } from "./power.ts";
+import { PowerTargets } from "../../nodes/power/targets.ts";
+import { PowerUseCases } from "../../nodes/power/use-cases.ts";
 import { PlainNodeUseCases } from "./plain-nodes.ts";
 import { RackUseCases } from "./rack.ts";
 import { RenderUseCases } from "./render.ts";
-import { RolloutUseCases } from "./rollouts/rollouts.ts";
-import { RotationUseCases } from "./rotations/rotations.ts";
+import { RolloutUseCases } from "../../nodes/rollouts/rollouts.ts";
+import { RotationUseCases } from "../../nodes/rotations/rotations.ts";
 import { RunningJobUseCases } from "./running-jobs.ts";
-import { SlurmUseCases } from "./slurm.ts";
+import { SlurmUseCases } from "../../workload/slurm/use-cases.ts";
 import { SnapshotUseCases } from "./snapshots.ts";
 import { StatusUseCases } from "./status.ts";
 import { StoredDataUseCases } from "./stored-data.ts";
@@ -48,7 +48,9 @@ export function createUseCases(deps: UseCaseDeps) {
   const tokens = new TokenUseCases(deps);
   const images = new ImageUseCases(deps);
   const jobRules = new JobRuleUseCases(deps);
-  const slurm = new SlurmUseCases(deps);
+  const nodes = new NodeUseCases(deps);
+  const groups = new GroupUseCases(deps);
+  const slurm = new SlurmUseCases(deps, { nodes, groups });
   const diskWipes = new DiskWipeUseCases(deps);
   const identities = new IdentityUseCases(deps);
   const diagnose = new DiagnoseUseCases(deps, power);
@@ -72,8 +74,8 @@ export function createUseCases(deps: UseCaseDeps) {
   return {
     actions,
     heads: new HeadUseCases(deps, actions),
-    nodes: new NodeUseCases(deps),
-    groups: new GroupUseCases(deps),
+    nodes,
+    groups,
     frontend: new HttpServiceUseCases(deps),
     cluster: new ClusterUseCases(deps),
     queries: new InventoryQueryUseCases(deps),

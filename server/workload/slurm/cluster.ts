@@ -18,6 +18,7 @@ import { describesGpus, type GpuNode, gresConf, gresProblems, parametersWithGpus
 import { furtherFiles, type LastGood } from "./last-good.ts";
 import { type SlurmLayout, slurmLayout } from "./layout.ts";
 import { withRestrictedLogins } from "./logins.ts";
+import { newMungeKey } from "./munge-key.ts";
 import { slurmNodeFiles } from "./node-files.ts";
 import { type Site, textFile } from "./site.ts";
 import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
@@ -76,6 +77,10 @@ export class SlurmCluster {
   /** Returns the inputs that the members and their settings depend on. */
   memberInputs(): readonly unknown[] {
     return [this.#setup, this.#deps.directory.revision()];
+  }
+
+  async replaceMungeKey(): Promise<void> {
+    if (this.#setup !== undefined) await this.save({ ...this.#setup, mungeKey: newMungeKey() });
   }
 
   async save(setup: SlurmSetup | undefined): Promise<void> {

@@ -1,25 +1,24 @@
 import pLimit from "p-limit";
-import { type Clock, monotonicClock } from "../../../base/lib/clock.ts";
-import { AppError } from "../../../base/lib/errors.ts";
-import { namesText } from "../../../state/model/names-text.ts";
-import { nodesOfRange } from "../../../state/model/node-lookup.ts";
+import { type Clock, monotonicClock } from "../../base/lib/clock.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import { namesText } from "../../state/model/names-text.ts";
+import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type {
   NodesBehind,
   RotationResponse,
   RotationStartResponse,
-} from "../../../state/model/responses/rotations.ts";
+} from "../../state/model/responses/rotations.ts";
 import {
   type RotatedSecret,
   type Rotation,
   type RotationRequest,
   secretNames,
-} from "../../../state/model/rotation.ts";
-import type { Author } from "../../../state/store/history-store.ts";
-import type { UseCaseDeps } from "../deps.ts";
+} from "../../state/model/rotation.ts";
+import type { HistoryStore, Author } from "../../state/store/history-store.ts";
 import { NodeSurvey, type SurveyDeps } from "./node-survey.ts";
 import { type Step, type StepDeps, type StepTable, stepTable } from "./steps.ts";
 
-type Deps = StepDeps & SurveyDeps & Pick<UseCaseDeps, "history">;
+type Deps = StepDeps & SurveyDeps & { history: HistoryStore };
 
 /** How long a step lasts. */
 export const stepLimits = {

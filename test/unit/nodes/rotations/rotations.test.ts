@@ -12,8 +12,8 @@ import {
 } from "../../../../server/state/model/rotation.ts";
 import type { SlurmSupervisor } from "../../../../server/workload/slurm/supervisor.ts";
 import { RotationStore } from "../../../../server/state/store/rotation-store.ts";
-import { RotationUseCases, stepLimits } from "../../../../server/admin/use-cases/rotations/rotations.ts";
-import { longestSlurmPauseMs } from "../../../../server/admin/use-cases/rotations/steps.ts";
+import { RotationUseCases, stepLimits } from "../../../../server/nodes/rotations/rotations.ts";
+import { longestSlurmPauseMs } from "../../../../server/nodes/rotations/steps.ts";
 import { updateScene } from "../../agent/updates/scene.ts";
 
 const author = { user: "ada", command: "provision rotate" };

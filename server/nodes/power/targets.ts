@@ -1,16 +1,23 @@
 import { AppError } from "../../base/lib/errors.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { Fence } from "../../state/model/member.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { PowerDriver, PowerTarget } from "../../state/model/power.ts";
 import { type Bmc, bmcOf } from "../../state/model/settings/bmc.ts";
 import { parseBmcAddress, systemId } from "../../state/model/settings/bmc-address.ts";
-import { powerTiming } from "../../nodes/power/timing.ts";
-import type { UseCaseDeps } from "./deps.ts";
+import { powerTiming } from "./timing.ts";
 
-export type PowerDeps = Pick<
-  UseCaseDeps,
-  "config" | "directory" | "tracker" | "labDriver" | "fence" | "recoveryHistory"
->;
+export type PowerDeps = {
+  config: Config;
+  directory: Directory;
+  tracker: Tracker;
+  labDriver: (() => Promise<PowerDriver>) | undefined;
+  fence: Fence | undefined;
+  recoveryHistory: { commanded: (node: ClusterNode) => Promise<void> };
+};
 
 /** Chooses the driver for a node, and gives it what it needs to know. */
 export class PowerTargets {
@@ -52,9 +59,7 @@ export class PowerTargets {
   async #driverOf(node: ClusterNode): Promise<PowerDriver> {
     const { config, labDriver } = this.#deps;
     const name = this.driverName(node) ?? "";
-    this.#drivers ??= import("../../nodes/power/drivers.ts").then((module) =>
-      module.createPowerDrivers(config, powerTiming),
-    );
+    this.#drivers ??= import("./drivers.ts").then((module) => module.createPowerDrivers(config, powerTiming));
     const driver = name === "lab" ? await labDriver?.() : (await this.#drivers)[name];
     if (driver === undefined) {
       throw new AppError("invalid", "no BMC is set", {

@@ -1,10 +1,12 @@
+import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { AcceptHardwareRequest } from "../../state/model/requests.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import { mapInSlices } from "../../base/lib/steps.ts";
-import type { UseCaseDeps } from "./deps.ts";
+import type { HealthDrains } from "./drains.ts";
+import type { NodeChecks } from "./node-checks.ts";
 
-type Deps = Pick<UseCaseDeps, "directory" | "nodeChecks" | "healthDrains">;
+type Deps = { directory: Directory; nodeChecks: NodeChecks; healthDrains: HealthDrains };
 
 /** The administrator's actions on health checks. */
 export class HealthUseCases {

@@ -7,11 +7,11 @@ import { recoveryAuthor } from "../../state/model/recovery.ts";
 import type { PowerRequest } from "../../state/model/requests.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
-import { BmcQueue, type Turn } from "../../nodes/power/bmc-queue.ts";
-import { fenced } from "../../nodes/power/fenced.ts";
-import { errorFields, type PowerOutcome, PowerSwitch } from "../../nodes/power/switching.ts";
-import { powerTiming, TimeLimit } from "../../nodes/power/timing.ts";
-import type { PowerDeps, PowerTargets } from "./power-targets.ts";
+import { BmcQueue, type Turn } from "./bmc-queue.ts";
+import { fenced } from "./fenced.ts";
+import { errorFields, type PowerOutcome, PowerSwitch } from "./switching.ts";
+import { powerTiming, TimeLimit } from "./timing.ts";
+import type { PowerDeps, PowerTargets } from "./targets.ts";
 import { narrowedByPower } from "../../netboot/tracker/silent-node.ts";
 
 /** `why` waits this long for a BMC, and reuses its answer for as long. */

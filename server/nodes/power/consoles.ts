@@ -2,15 +2,16 @@ import { join } from "node:path";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { ConsoleLink, ConsoleOptions } from "../../state/model/power.ts";
 import type { ConsoleOutput } from "../../state/model/responses/power.ts";
-import { appendConsoleLog, readConsoleLog } from "../../nodes/power/console-log.ts";
-import { ConsoleSession } from "../../nodes/power/console-session.ts";
-import { noResponse } from "../../nodes/power/failures.ts";
-import { TimeLimit } from "../../nodes/power/timing.ts";
-import type { UseCaseDeps } from "./deps.ts";
-import type { PowerTargets } from "./power-targets.ts";
+import { appendConsoleLog, readConsoleLog } from "./console-log.ts";
+import { ConsoleSession } from "./console-session.ts";
+import { noResponse } from "./failures.ts";
+import { TimeLimit } from "./timing.ts";
+import type { PowerTargets } from "./targets.ts";
 
 const connectLimitMs = 20_000;
 const readWaitMs = 10_000;
@@ -19,7 +20,12 @@ const idleMs = 20_000;
 const sweepMs = 10_000;
 const reconnectMs = 60_000;
 
-type Deps = Pick<UseCaseDeps, "config" | "directory" | "running">;
+type Deps = {
+  config: Config;
+  directory: Directory;
+  /** Returns undefined if no head is running. */
+  running: () => object | undefined;
+};
 type Connection = { session: ConsoleSession; opened: Promise<void>; startedAtMs: number; bmc: string };
 
 /** Connects to the serial consoles of nodes, shares each among its clients, and logs the output. */

@@ -1,13 +1,23 @@
-import type { Clock } from "../../../base/lib/clock.ts";
-import type { RotatedSecret, Rotation, RotationStep } from "../../../state/model/rotation.ts";
-import { newMungeKey } from "../../../workload/slurm/munge-key.ts";
-import { usingNextKey, withNextKey, withoutFormerKeys } from "../../../nodes/trust/gossip-keys.ts";
-import type { UseCaseDeps } from "../deps.ts";
+import type { Clock } from "../../base/lib/clock.ts";
+import type { Inventory } from "../../state/inventory/inventory.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { RotatedSecret, Rotation, RotationStep } from "../../state/model/rotation.ts";
+import type { SlurmSetup } from "../../state/model/slurm.ts";
+import type { RotationStore } from "../../state/store/rotation-store.ts";
+import { usingNextKey, withNextKey, withoutFormerKeys } from "../trust/gossip-keys.ts";
+import type { Registry } from "../trust/registry.ts";
 
-export type StepDeps = Pick<
-  UseCaseDeps,
-  "directory" | "inventory" | "registry" | "rotationStore" | "running" | "slurm"
->;
+type SlurmController = { isPaused: boolean; lacksImage: boolean; usesKey: (mungeKey: string) => boolean };
+
+export type StepDeps = {
+  directory: Directory;
+  inventory: Inventory;
+  registry: Registry;
+  rotationStore: RotationStore;
+  /** Returns undefined if no head is running. */
+  running: () => { slurm?: SlurmController } | undefined;
+  slurm: { setup: SlurmSetup | undefined; replaceMungeKey: () => Promise<void> };
+};
 
 export type Step = {
   name: RotationStep;
@@ -87,9 +97,7 @@ export function stepTable(deps: StepDeps, clock: Clock): StepTable {
       {
         name: "switch",
         text: "munged and slurmd on the nodes restart with the new key",
-        apply: async () => {
-          if (slurm.setup !== undefined) await slurm.save({ ...slurm.setup, mungeKey: newMungeKey() });
-        },
+        apply: () => slurm.replaceMungeKey(),
         longestMs: longestSlurmPauseMs,
       },
       {

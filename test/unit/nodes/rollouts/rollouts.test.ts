@@ -8,7 +8,7 @@ import { openCore } from "../../../../server/wiring/core.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
 import { rolloutLimits, waveSizeOf } from "../../../../server/state/model/rollout.ts";
-import { rebootComponent } from "../../../../server/admin/schedules/reboots.ts";
+import { rebootComponent } from "../../../../server/nodes/rollouts/component.ts";
 import { cancelRequests } from "../../../../server/state/store/backups/contents.ts";
 import { configIn } from "../../../support/head-config.ts";
 import { writeImageVersions } from "../../../support/image-versions.ts";

@@ -1,5 +1,6 @@
 import { AppError } from "../../base/lib/errors.ts";
 import { mapInSlices } from "../../base/lib/steps.ts";
+import type { Directory } from "../../state/model/directory.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -7,9 +8,9 @@ import type { EnrolTpmRequest } from "../../state/model/requests.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import type { IdentitySummary } from "../../state/model/responses/identities.ts";
 import { fingerprintForm, fingerprintPattern } from "../../state/model/settings/tpm-fingerprint.ts";
-import type { UseCaseDeps } from "./deps.ts";
+import type { Identities } from "./identities.ts";
 
-type Deps = Pick<UseCaseDeps, "directory" | "identities">;
+type Deps = { directory: Directory; identities: Identities };
 
 /** What a request does to one node. A `fingerprint` of undefined removes the enrolment. */
 type Outcome =

@@ -1,5 +1,6 @@
 import type { InventoryView } from "../../state/inventory/change.ts";
 import { diffService, isEmptyDiff } from "../../state/inventory/diff.ts";
+import type { Inventory } from "../../state/inventory/inventory.ts";
 import { linesOf } from "../../state/inventory/plan-response.ts";
 import { planServices } from "../../state/inventory/service-change.ts";
 import { ErrorList } from "../../state/inventory/validate/report.ts";
@@ -11,9 +12,9 @@ import type { Directory } from "../../state/model/directory.ts";
 import type { DescribedService, HttpService } from "../../state/model/http-service.ts";
 import type { ServiceResponse } from "../../state/model/responses/services.ts";
 import type { Author } from "../../state/store/history-store.ts";
-import type { UseCaseDeps } from "./deps.ts";
+import type { Frontend } from "./frontend.ts";
 
-type Deps = Pick<UseCaseDeps, "inventory" | "frontend">;
+type Deps = { inventory: Inventory; frontend: Frontend };
 
 /** Lists, adds, updates and removes HTTP services. An invalid request changes nothing; error paths are fields of the request. */
 export class HttpServiceUseCases {

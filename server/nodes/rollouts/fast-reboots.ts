@@ -1,17 +1,28 @@
 import type { NextBoot, NextBootRequest } from "../../../common/next-boot.ts";
 import { formatRoundedDuration } from "../../../common/time.ts";
+import type { BootAccess } from "../../netboot/boot/access.ts";
+import type { AddressBook } from "../../netboot/boot/address-book.ts";
 import { sequenceOf } from "../../netboot/boot/boot-number.ts";
 import { type Clock, monotonicClock } from "../../base/lib/clock.ts";
+import type { BootScripts } from "../../netboot/boot/boot-scripts.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { Directory } from "../../state/model/directory.ts";
 import { type JobRules, kexecPatienceMs } from "../../state/model/job-rules.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { stepIndex } from "../../state/model/phase.ts";
-import type { UseCaseDeps } from "./deps.ts";
-import type { PowerUseCases } from "./power.ts";
+import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
+import type { WipeOrders } from "../../state/store/wipe-orders.ts";
+import type { PowerUseCases } from "../power/use-cases.ts";
 
-type Deps = Pick<
-  UseCaseDeps,
-  "directory" | "tracker" | "jobRules" | "wipeOrders" | "bootScripts" | "access" | "addresses"
->;
+type Deps = {
+  directory: Directory;
+  tracker: Tracker;
+  jobRules: JobRulesTable;
+  wipeOrders: WipeOrders;
+  bootScripts: BootScripts;
+  access: BootAccess;
+  addresses: AddressBook;
+};
 
 type Order = NonNullable<JobRules["rebooting"]>;
 

@@ -1,11 +1,17 @@
 import { monotonicClock } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../../base/lib/log.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Component } from "../../state/host/components.ts";
-import type { UseCaseDeps } from "../use-cases/deps.ts";
-import type { UseCases } from "../use-cases/use-cases.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { FastRebootUseCases } from "./fast-reboots.ts";
+import type { RolloutUseCases } from "./rollouts.ts";
 
-type Deps = Pick<UseCaseDeps, "directory" | "tracker"> & { useCases: UseCases };
+type Deps = {
+  directory: Directory;
+  tracker: Tracker;
+  useCases: { rollouts: RolloutUseCases; fastReboots: FastRebootUseCases };
+};
 
 const checkMs = 1000;
 

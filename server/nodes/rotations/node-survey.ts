@@ -1,16 +1,24 @@
-import type { NodeReport } from "../../../../common/contract.ts";
-import type { Clock } from "../../../base/lib/clock.ts";
-import { pacer } from "../../../base/lib/steps.ts";
-import type { ClusterNode } from "../../../state/model/node.ts";
-import { stepIndex } from "../../../state/model/phase.ts";
-import type { NodesBehind } from "../../../state/model/responses/rotations.ts";
-import type { RotatedSecret, Rotation } from "../../../state/model/rotation.ts";
-import type { UseCaseDeps } from "../deps.ts";
+import type { NodeReport } from "../../../common/contract.ts";
+import type { Clock } from "../../base/lib/clock.ts";
+import { pacer } from "../../base/lib/steps.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { stepIndex } from "../../state/model/phase.ts";
+import type { NodesBehind } from "../../state/model/responses/rotations.ts";
+import type { RotatedSecret, Rotation } from "../../state/model/rotation.ts";
+import type { LiveUpdates } from "../overlay/live-updates.ts";
+import type { Registry } from "../trust/registry.ts";
 
-export type SurveyDeps = Pick<
-  UseCaseDeps,
-  "config" | "directory" | "tracker" | "registry" | "liveUpdates" | "slurm"
->;
+export type SurveyDeps = {
+  config: Config;
+  directory: Directory;
+  tracker: Tracker;
+  registry: Registry;
+  liveUpdates: LiveUpdates;
+  slurm: { members: () => ClusterNode[] };
+};
 
 /** The nodes that have a secret or can take it, and the others by reason. */
 export type Survey = { current: string[]; behind: NodesBehind[] };

@@ -1,27 +1,29 @@
 import pLimit from "p-limit";
-import { foldNames } from "../../../../common/fold-names.ts";
-import { lacking } from "../../../netboot/boot/boot-plan.ts";
-import type { Clock } from "../../../base/lib/clock.ts";
-import { AppError } from "../../../base/lib/errors.ts";
-import type { RecordedEvent } from "../../../state/model/boot-record.ts";
-import { namesText } from "../../../state/model/names-text.ts";
-import { nodesOfRange } from "../../../state/model/node-lookup.ts";
-import type { ClusterNode } from "../../../state/model/node.ts";
-import type { JobRulesChange, JobRulesRequest, RolloutRequest } from "../../../state/model/requests.ts";
-import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
-import type { RolloutResponse, RolloutStartResponse } from "../../../state/model/responses/rollouts.ts";
-import { type Rollout, type WaveNode, waveSizeOf } from "../../../state/model/rollout.ts";
-import { bootsLocally } from "../../../state/model/settings/local-boot.ts";
-import type { Author } from "../../../state/store/history-store.ts";
-import type { UseCaseDeps } from "../deps.ts";
-import type { DiagnoseUseCases } from "../diagnose.ts";
-import type { JobRuleUseCases } from "../job-rules.ts";
+import { foldNames } from "../../../common/fold-names.ts";
+import { lacking } from "../../netboot/boot/boot-plan.ts";
+import type { Clock } from "../../base/lib/clock.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import type { RecordedEvent } from "../../state/model/boot-record.ts";
+import { namesText } from "../../state/model/names-text.ts";
+import { nodesOfRange } from "../../state/model/node-lookup.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { JobRulesChange, JobRulesRequest, RolloutRequest } from "../../state/model/requests.ts";
+import type { WhyResponse } from "../../state/model/responses/boots.ts";
+import type { ChangeResponse } from "../../state/model/responses/changes.ts";
+import type { RolloutResponse, RolloutStartResponse } from "../../state/model/responses/rollouts.ts";
+import { type Rollout, type WaveNode, waveSizeOf } from "../../state/model/rollout.ts";
+import { bootsLocally } from "../../state/model/settings/local-boot.ts";
+import type { Author } from "../../state/store/history-store.ts";
+import type { RolloutStore } from "../../state/store/rollout-store.ts";
 import { type HealthDeps, NodeHealth } from "./node-health.ts";
 import { rollbackAdvice, type RollbackDeps } from "./rollback-advice.ts";
 
-type Deps = HealthDeps & RollbackDeps & Pick<UseCaseDeps, "rolloutStore">;
+type Deps = HealthDeps & RollbackDeps & { rolloutStore: RolloutStore };
 
-type Others = { jobRules: JobRuleUseCases; diagnose: DiagnoseUseCases };
+type Others = {
+  jobRules: { change: (request: JobRulesRequest, by: string) => Promise<ChangeResponse> };
+  diagnose: { why: (node: string) => Promise<WhyResponse> };
+};
 
 /** Reboots nodes in waves. Each step is stored, so a rollout depends neither on its client nor on one run of the head. */
 export class RolloutUseCases {

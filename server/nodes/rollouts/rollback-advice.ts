@@ -1,16 +1,25 @@
 import { isDeepStrictEqual } from "node:util";
-import { inherited } from "../../../state/model/inherited.ts";
-import { lineagesOf } from "../../../state/model/lineage.ts";
-import type { ClusterNode } from "../../../state/model/node.ts";
-import type { RolloutFailure } from "../../../state/model/responses/rollouts.ts";
-import type { WaveNode } from "../../../state/model/rollout.ts";
-import { imageRollback } from "../../../netboot/tracker/image-rollback.ts";
-import type { UseCaseDeps } from "../deps.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { Inventory } from "../../state/inventory/inventory.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { ImageCatalog } from "../../state/model/image.ts";
+import { inherited } from "../../state/model/inherited.ts";
+import { lineagesOf } from "../../state/model/lineage.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { RolloutFailure } from "../../state/model/responses/rollouts.ts";
+import type { WaveNode } from "../../state/model/rollout.ts";
+import { imageRollback } from "../../netboot/tracker/image-rollback.ts";
+import type { BootStore } from "../../state/store/boot-store.ts";
+import type { HistoryStore } from "../../state/store/history-store.ts";
 
-export type RollbackDeps = Pick<
-  UseCaseDeps,
-  "config" | "directory" | "inventory" | "history" | "bootStore" | "catalog"
->;
+export type RollbackDeps = {
+  config: Config;
+  directory: Directory;
+  inventory: Inventory;
+  history: HistoryStore;
+  bootStore: BootStore;
+  catalog: ImageCatalog;
+};
 
 type Advice = RolloutFailure["rollback"];
 

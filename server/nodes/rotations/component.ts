@@ -2,12 +2,14 @@ import { monotonicClock } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../../base/lib/log.ts";
 import type { Component } from "../../state/host/components.ts";
-import type { UseCases } from "../use-cases/use-cases.ts";
+import type { RotationUseCases } from "./rotations.ts";
+
+type Deps = { rotations: RotationUseCases; backups: { create: (kind: "automatic") => Promise<unknown> } };
 
 const checkMs = 1000;
 
 /** Drives the rotations of secrets. `provision status` shows it while one is running. */
-export function rotationComponent({ rotations, backups }: UseCases, log: Log): Component {
+export function rotationComponent({ rotations, backups }: Deps, log: Log): Component {
   const retryLog = withoutRepeatedErrors(log, monotonicClock);
   let advancing: Promise<void> | undefined;
   let timer: NodeJS.Timeout | undefined;

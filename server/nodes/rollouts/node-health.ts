@@ -1,21 +1,32 @@
-import { problemText } from "../../../../common/contract.ts";
-import { isEnabled, settingsOfCheck, siteCheckDefaults } from "../../../../common/health-checks.ts";
-import { type Clock, onClockStep } from "../../../base/lib/clock.ts";
-import type { RecordedEvent } from "../../../state/model/boot-record.ts";
-import { checkBehind } from "../../../state/model/health.ts";
-import type { ClusterNode } from "../../../state/model/node.ts";
-import { type Phase, stepIndex } from "../../../state/model/phase.ts";
-import { crashCheck } from "../../../state/model/recovery.ts";
-import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../../state/model/rollout.ts";
-import { effectiveSettings } from "../../../state/model/settings/effective.ts";
-import { storageFindings } from "../../../state/model/storage-word.ts";
-import { linkTroubles } from "../../../netboot/tracker/bond-changes.ts";
-import type { UseCaseDeps } from "../deps.ts";
+import { problemText } from "../../../common/contract.ts";
+import { isEnabled, settingsOfCheck, siteCheckDefaults } from "../../../common/health-checks.ts";
+import { type Clock, onClockStep } from "../../base/lib/clock.ts";
+import type { BootScripts } from "../../netboot/boot/boot-scripts.ts";
+import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { RecordedEvent } from "../../state/model/boot-record.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { checkBehind } from "../../state/model/health.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { type Phase, stepIndex } from "../../state/model/phase.ts";
+import { crashCheck } from "../../state/model/recovery.ts";
+import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../state/model/rollout.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import { storageFindings } from "../../state/model/storage-word.ts";
+import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
+import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
+import type { NodeChecks } from "../health/node-checks.ts";
 
-export type HealthDeps = Pick<
-  UseCaseDeps,
-  "directory" | "nodeChecks" | "tracker" | "storage" | "jobRules" | "bootScripts" | "running"
->;
+export type HealthDeps = {
+  directory: Directory;
+  nodeChecks: NodeChecks;
+  tracker: Tracker;
+  storage: StorageWatch;
+  jobRules: JobRulesTable;
+  bootScripts: BootScripts;
+  /** Returns undefined if no head is running. */
+  running: () => { startedAtMs: number } | undefined;
+};
 
 type Watched = {
   /** The boots that have fetched an overlay. */

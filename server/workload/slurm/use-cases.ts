@@ -1,10 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 import { foldNames } from "../../../common/fold-names.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
-import type { SettingEdit } from "../../state/model/change-requests.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { GroupRequest, UpdateNodesRequest, SettingEdit } from "../../state/model/change-requests.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { ImageCatalog } from "../../state/model/image.ts";
 import { jobsOf } from "../../state/model/job-rules.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
+import type { ChangeResult } from "../../state/model/responses/changes.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import type { Settings } from "../../state/model/settings/settings.ts";
 import type { SlurmChangeResponse, SlurmStatusResponse } from "../../state/model/responses/slurm.ts";
@@ -14,22 +19,28 @@ import {
   type EnableSlurmRequest,
   type SlurmOptions,
 } from "../../state/model/slurm.ts";
-import { isDefaultsName } from "../../workload/slurm/conf-syntax.ts";
-import { checkOptions, plannedImages } from "../../workload/slurm/enable-plan.ts";
-import { inspectImages, versionProblems } from "../../workload/slurm/images.ts";
-import { checkJoining, reservedNameProblem } from "../../workload/slurm/inventory-check.ts";
-import { newMungeKey } from "../../workload/slurm/munge-key.ts";
-import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "../../workload/slurm/queries.ts";
+import type { SlurmCluster } from "./cluster.ts";
+import { isDefaultsName } from "./conf-syntax.ts";
+import { checkOptions, plannedImages } from "./enable-plan.ts";
+import { inspectImages, versionProblems } from "./images.ts";
+import { checkJoining, reservedNameProblem } from "./inventory-check.ts";
+import { newMungeKey } from "./munge-key.ts";
+import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "./queries.ts";
 import type { Author } from "../../state/store/history-store.ts";
-import type { UseCaseDeps } from "./deps.ts";
-import { GroupUseCases } from "./groups.ts";
-import { NodeUseCases } from "./nodes.ts";
+import type { SlurmSupervisor } from "./supervisor.ts";
 
-type Deps = Pick<
-  UseCaseDeps,
-  "config" | "directory" | "inventory" | "catalog" | "tracker" | "slurm" | "running"
->;
+type Deps = {
+  config: Config;
+  directory: Directory;
+  catalog: ImageCatalog;
+  tracker: Tracker;
+  slurm: SlurmCluster;
+  /** Returns undefined if no head is running. */
+  running: () => { slurm?: SlurmSupervisor } | undefined;
+};
 
+type Editor<Request> = { update: (request: Request, author: Author) => Promise<ChangeResult> };
+type Editors = { nodes: Editor<UpdateNodesRequest>; groups: Editor<GroupRequest> };
 type Edit = { author: Author; dryRun: boolean };
 
 const enabledPath = ["slurm", "enabled"];
@@ -37,13 +48,11 @@ const enabledPath = ["slurm", "enabled"];
 /** Adds nodes to Slurm, removes them, and reports Slurm's state. */
 export class SlurmUseCases {
   readonly #deps: Deps;
-  readonly #nodes: NodeUseCases;
-  readonly #groups: GroupUseCases;
+  readonly #editors: Editors;
 
-  constructor(deps: Deps) {
+  constructor(deps: Deps, editors: Editors) {
     this.#deps = deps;
-    this.#nodes = new NodeUseCases(deps);
-    this.#groups = new GroupUseCases(deps);
+    this.#editors = editors;
   }
 
   /** The ranges `all` and `@GROUP` also cover nodes that are added later. */
@@ -232,11 +241,11 @@ export class SlurmUseCases {
   ): Promise<string[]> {
     if (nodes.length === 0) return [];
     const range = foldNames(nodes.map(({ name }) => name));
-    return [...(await this.#nodes.update({ range, settingEdits: [change], dryRun }, author)).lines];
+    return [...(await this.#editors.nodes.update({ range, settingEdits: [change], dryRun }, author)).lines];
   }
 
   async #editGroup(name: string, change: SettingEdit, { author, dryRun }: Edit): Promise<string[]> {
-    return [...(await this.#groups.update({ name, settingEdits: [change], dryRun }, author)).lines];
+    return [...(await this.#editors.groups.update({ name, settingEdits: [change], dryRun }, author)).lines];
   }
 
   /** @throws AppError("conflict") if jobs would be lost, or if that cannot be ruled out */
