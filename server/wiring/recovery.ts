@@ -4,7 +4,7 @@ import type { Log } from "../base/lib/log.ts";
 import type { ClusterNode } from "../state/model/node.ts";
 import { recoveryAuthor } from "../state/model/recovery.ts";
 import { PowerCycles, type PowerCyclesDeps } from "../nodes/recovery/power-cycles.ts";
-import { recoveryStatus } from "../nodes/recovery/report.ts";
+import { recoveryStatus } from "../nodes/recovery/findings.ts";
 import { aliveInGossip, respondingAddresses } from "../nodes/recovery/signs-of-life.ts";
 import { powerObstacle } from "../workload/slurm/drains.ts";
 import { nodeStates } from "../workload/slurm/queries.ts";

@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { Check } from "../../server/admin/doctor/check.ts";
+import type { Check } from "../../server/state/model/check.ts";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import { commonImageFiles } from "../../server/paths.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";

@@ -6,7 +6,7 @@ import { silentLog } from "../../server/base/lib/log.ts";
 import type { BootEvent } from "../../server/state/model/boot-event.ts";
 import type { PowerDriver } from "../../server/state/model/power.ts";
 import { PowerCycles } from "../../server/nodes/recovery/power-cycles.ts";
-import { recoveryStatus } from "../../server/nodes/recovery/report.ts";
+import { recoveryStatus } from "../../server/nodes/recovery/findings.ts";
 import { powerTiming } from "../../server/nodes/power/timing.ts";
 import { configIn } from "./head-config.ts";
 import { healthScene } from "./health-scene.ts";

@@ -1,5 +1,5 @@
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
-import { type Check, ok, warn } from "./check.ts";
+import { type Check, ok, warn } from "../../state/model/check.ts";
 
 /** Reports the accounts that a running head does not copy to the nodes. Its status has them after the summary. */
 export function accountChecks(components: readonly ComponentStatus[]): Check[] {

@@ -4,7 +4,7 @@ import {
   imageArchitectures,
 } from "../../state/model/image-architecture.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
-import { type Check, ok, warn } from "./check.ts";
+import { type Check, ok, warn } from "../../state/model/check.ts";
 
 /** Checks the packages for nodes of another architecture than the head's. They are optional until the store has an image for it. */
 export async function architectureChecks(

@@ -10,11 +10,11 @@ import {
 import { addressCommand, type MachineNetwork, machineFaults } from "../../state/config/machine.ts";
 import { type AppError, type ErrorDetail, formatError, messageOf } from "../../base/lib/errors.ts";
 import type { ComponentStatus, StatusResponse, StoredProblem } from "../../state/model/responses/head.ts";
-import type { HeadFault } from "../../state/model/head-fault.ts";
+import type { HeadFault } from "../../state/model/problem.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { rivalAmong } from "../../base/net/port-rivals.ts";
 import type { UdpListener } from "../../base/net/udp-listeners.ts";
-import { type Check, fail, ok, warn } from "./check.ts";
+import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 import { kernelArgumentChecks } from "./kernel-argument-checks.ts";
 import { exportChecks, nfsAccessChecks } from "./nfs-checks.ts";
 import type { DhcpSearch } from "./other-servers.ts";

@@ -2,7 +2,7 @@ import type { Config } from "../../state/config/config.ts";
 import { exportObstacle } from "../../state/config/export-directory.ts";
 import { maxNfsLeaseSeconds } from "../../state/config/exports.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
-import { type Check, fail, ok, warn } from "./check.ts";
+import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 
 /** Warns if NFS gives access to more than the nodes need. `component` is the NFS server's status, if the head is running. */
 export function nfsAccessChecks({ nfs, file }: Config, component: ComponentStatus | undefined): Check[] {

@@ -4,7 +4,7 @@ import { formatSubnet } from "../../base/lib/ipv4.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { droppingChains } from "../../site/nat/kernel.ts";
 import { findServerProgram } from "../../state/host/server-programs.ts";
-import { type Check, fail, ok, warn } from "./check.ts";
+import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 import { type ServerName, serverNames, startObstacle } from "./server-obstacles.ts";
 
 /** Checks DNS, NAT, NTP and node logs. `components` is the status of the running head, and empty if none is running. */

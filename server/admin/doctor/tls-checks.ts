@@ -1,7 +1,7 @@
 import type { Config } from "../../state/config/config.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { PlainNodeResponse } from "../../state/model/responses/plain-nodes.ts";
-import { type Check, fail, ok, warn } from "./check.ts";
+import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 
 const name = "node tls";
 

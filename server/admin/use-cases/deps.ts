@@ -15,7 +15,7 @@ import type { ListenerStatus, ComponentStatus } from "../../state/model/response
 import type { JournalStore } from "../../site/logs/store.ts";
 import type { LoaderKind } from "../../state/model/arch.ts";
 import type { Directory } from "../../state/model/directory.ts";
-import type { HeadFault } from "../../state/model/head-fault.ts";
+import type { HeadFault } from "../../state/model/problem.ts";
 import type { ImageCatalog, ImageVersion } from "../../state/model/image.ts";
 import type { Fence, Restart } from "../../state/model/member.ts";
 import type { ClusterNode, Lease } from "../../state/model/node.ts";

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { placesOfLoader, shim } from "../../state/model/arch.ts";
-import type { HeadFault } from "../../state/model/head-fault.ts";
+import type { HeadFault } from "../../state/model/problem.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 
 /** A signature is at the end of a PE file, and takes a few KiB. */

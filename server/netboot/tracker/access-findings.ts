@@ -17,7 +17,7 @@ export function withAccessFindings(
   events: readonly BootEvent[],
   nowMs: number,
 ): WhyResponse {
-  // identity-findings.ts explains the refusals that concern a TPM.
+  // nodes/tpm/findings.ts explains the refusals that concern a TPM.
   const refusals = events
     .filter(isAccessRefusal)
     .filter(({ step }) => step !== "tpm")

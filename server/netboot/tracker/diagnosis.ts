@@ -2,7 +2,7 @@ import { formatRoundedDuration } from "../../../common/time.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
 import type { Contact } from "../../state/model/contact.ts";
-import type { HeadFault } from "../../state/model/head-fault.ts";
+import type { HeadFault } from "../../state/model/problem.ts";
 import { isRebootOverdue, type JobRules, kexecPatienceMs } from "../../state/model/job-rules.ts";
 import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import { type Phase, stepIndex } from "../../state/model/phase.ts";

@@ -1,5 +1,5 @@
 import type { BootEvent } from "../../state/model/boot-event.ts";
-import type { HeadFault } from "../../state/model/head-fault.ts";
+import type { HeadFault } from "../../state/model/problem.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
 

@@ -23,7 +23,7 @@ import {
 } from "./decide.ts";
 import type { RecoveryHistory } from "./history.ts";
 import { togetherMs } from "./records.ts";
-import { attemptText, type Standing, standingText } from "./report.ts";
+import { attemptText, type Standing, standingText } from "./findings.ts";
 
 export type RecoveryChange = Extract<BootEvent, { kind: "recovery" }>["change"];
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import type { Check } from "../../../server/admin/doctor/check.ts";
+import type { Check } from "../../../server/state/model/check.ts";
 import { fakeHead, headDirectory, page, provision } from "./fake-head.ts";
 import { image, status } from "./fixtures.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseConfig } from "../../../../server/state/config/load.ts";
-import type { Check } from "../../../../server/admin/doctor/check.ts";
+import type { Check } from "../../../../server/state/model/check.ts";
 import { type HeadFacts, headChecks } from "../../../../server/admin/doctor/head-checks.ts";
 import { readRequirements } from "../../../../server/state/host/requirements.ts";
 import { machineChecks, type MachineFacts } from "../../../../server/admin/doctor/machine-checks.ts";

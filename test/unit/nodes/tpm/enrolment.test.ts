@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { identityChecks } from "../../../../server/admin/doctor/identity-checks.ts";
+import { identityChecks } from "../../../../server/nodes/tpm/doctor.ts";
 import { decodeEvidence } from "../../../../server/nodes/tpm/evidence.ts";
 import { serveHead } from "../../../support/served-head.ts";
 import { recordedEvidence } from "../../../support/tpm-evidence.ts";

@@ -11,7 +11,7 @@ import {
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { markInitialized } from "../../../../server/state/config/load.ts";
-import type { Check } from "../../../../server/admin/doctor/check.ts";
+import type { Check } from "../../../../server/state/model/check.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import type { WhyResponse } from "../../../../server/state/model/responses/boots.ts";
 import type { ImagesResponse } from "../../../../server/state/model/responses/images.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assignsAddress } from "../../../../server/admin/doctor/pair-checks.ts";
+import { assignsAddress } from "../../../server/standby/doctor.ts";
 
 test("the moving address is found in the files of each network manager", () => {
   for (const line of [

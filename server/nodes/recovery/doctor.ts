@@ -1,5 +1,5 @@
 import type { Config } from "../../state/config/config.ts";
-import { type Check, warn } from "./check.ts";
+import { type Check, warn } from "../../state/model/check.ts";
 
 const risks: readonly (readonly [key: keyof Config["recovery"], risk: string])[] = [
   ["limits", "a user can exhaust a node's memory or processes"],

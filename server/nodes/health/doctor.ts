@@ -1,7 +1,7 @@
 import { namesText } from "../../state/model/names-text.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
-import { type Check, warn } from "./check.ts";
+import { type Check, warn } from "../../state/model/check.ts";
 
 /** Warns about the nodes' health checks. `status` is undefined if the database cannot be read. */
 export function healthWarnings(

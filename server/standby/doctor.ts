@@ -1,9 +1,9 @@
 import { globSync } from "node:fs";
-import type { Config } from "../../state/config/config.ts";
-import type { HeadsResponse } from "../../state/model/responses/heads.ts";
-import { readOrEmpty } from "../../base/os/files.ts";
-import { findServerProgram, serverPrograms } from "../../state/host/server-programs.ts";
-import { type Check, fail, ok, warn } from "./check.ts";
+import type { Config } from "../state/config/config.ts";
+import type { HeadsResponse } from "../state/model/responses/heads.ts";
+import { readOrEmpty } from "../base/os/files.ts";
+import { findServerProgram, serverPrograms } from "../state/host/server-programs.ts";
+import { type Check, fail, ok, warn } from "../state/model/check.ts";
 
 const networkFiles = [
   "/etc/network/interfaces",
