@@ -113,7 +113,8 @@ test("an unavailable source keeps its users, even across a restart of the head, 
     /account source "extrausers": it is unavailable/.test(await why()),
   );
   await head.stop();
-  await onHead("userdel bob");
+  // Without --force, userdel refuses while another test runs a process with the same user ID.
+  await onHead("userdel --force bob");
   await head.start({ prefix });
   await until("bob is removed", () => !hasUser("bob"));
   assert.deepEqual(["grace", "linus"].map(hasUser), [true, true]);
