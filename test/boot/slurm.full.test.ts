@@ -17,14 +17,13 @@ import { inNamespace } from "../../server/state/host/namespace.ts";
 import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { mpiPackages, mpiProgram, twoRanks } from "../support/mpi-program.ts";
-import { privateStore } from "../support/private-store.ts";
+import { storeWithPackages } from "../support/private-store.ts";
 import { ansibleCommand, writeInventoryScript } from "../support/ssh-packages.ts";
 import { testSupervision } from "../support/supervisor-contract.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 const { lab, on, json, provision, paths, waitForPhase } = bootLab(`slurm-${process.pid}`);
-const images = await privateStore("debian-13");
-await images.create(["build-image", "debian-13", "--package", [...mpiPackages, "python3"].join(",")]);
+const images = await storeWithPackages([...mpiPackages, "python3"]);
 const currentImage = (): string => readlinkSync(join(images.store, "debian-13/current"));
 const plainImage = currentImage();
 /** Stands for the head's root file system, so that nothing is installed on this machine. */

@@ -5,19 +5,17 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { labKernelArguments } from "../../server/testbed/lab/kernel-arguments.ts";
 import { pinnedNode } from "../../server/paths.ts";
-import { missingSlurmPackages } from "../../server/workload/slurm/installation.ts";
 import { checkout } from "../support/boot-lab.ts";
 import { documentedCommands, mpiWalkThrough } from "../support/documented-commands.ts";
 import { treeChanges } from "../support/file-tree.ts";
 import { headAddress, HeadVm, siteAddress } from "../support/head-vm.ts";
-import { mpiPackages } from "../support/mpi-program.ts";
-import { privateStore } from "../support/private-store.ts";
+import { slurmStore } from "../support/slurm-rack.ts";
 
 /**
  * The walk-through of docs/install.md on a Debian 13 head with systemd, and then every service of the head under its unit. The machine
  * has no Internet access, so the package and the image are built here. Each test continues from the one before.
  */
-const images = await privateStore("debian-13");
+const images = await slurmStore();
 const limit = { timeout: 2_400_000 };
 let vm: HeadVm;
 let cleanSystem: Record<string, string>;
@@ -32,8 +30,6 @@ const asAda = (script: string): string => `su - ada <<'SCRIPT'\nset -e\n${script
 
 before(async () => {
   mkdirSync(images.files);
-  const added = [...missingSlurmPackages(undefined, ["accounting"]), ...mpiPackages];
-  await images.create(["build-image", "debian-13", "--package", added.join()]);
   const version = readlinkSync(join(images.store, "debian-13/current"));
   const { stdout: deb } = await execa(join(checkout, "scripts/package"), ["--fast", "--out", images.files]);
   const packages = `nfs-kernel-server ipxe libatomic1 libstdc++6 nftables

@@ -27,7 +27,7 @@ test(
   "Slurm's jobs continue through a crash of the active head and a handover back",
   { timeout: 1_800_000 },
   async (t) => {
-    const images = await slurmStore([]);
+    const images = await slurmStore();
     const slurmDirectory = temporaryDirectory(t);
     const { rack, heads, ready } = await createHeadPair(t, { nfsBackend: "none", slurmDirectory });
     t.after(images.remove);

@@ -4,10 +4,11 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { execute } from "./execute.ts";
 import { planRun } from "./plan.ts";
+import { openRecord, sourceDigest } from "./record.ts";
 import { outcomeText, summaryText } from "./report.ts";
-import { runJobs } from "./schedule.ts";
+import { type Outcome, runJobs } from "./schedule.ts";
 
-const usage = `Usage: scripts/test [--full] [--list] [--verbose] [PATTERN...]
+const usage = `Usage: scripts/test [--full | --release] [--restart] [--list] [--verbose] [PATTERN...]
 
 Installs what the tests need, then runs the static checks, the unit, fuzz and compatibility tests, the
 servers against real clients, and boots in QEMU. Everything except static checks and unit tests needs root.
@@ -16,6 +17,9 @@ servers against real clients, and boots in QEMU. Everything except static checks
               images they need; the static checks are static/types, static/lint, static/format and
               static/unused
   --full      add the long scenarios
+  --release   also add the scenarios that take more than 15 minutes each
+  --restart   run all files again; without it, --full and --release continue an earlier run of the
+              same sources and leave out the files that have passed, unless a PATTERN selects them
   --list      print what would run
   --verbose   also print the output of files that pass
 
@@ -35,7 +39,14 @@ function parseCommandLine(): { patterns: string[]; flags: Partial<Record<string,
   const flag = { type: "boolean" } as const;
   try {
     const { positionals, values } = parseArgs({
-      options: { full: flag, list: flag, verbose: flag, help: { ...flag, short: "h" } },
+      options: {
+        full: flag,
+        release: flag,
+        restart: flag,
+        list: flag,
+        verbose: flag,
+        help: { ...flag, short: "h" },
+      },
       allowPositionals: true,
     });
     return { patterns: positionals, flags: values };
@@ -44,9 +55,14 @@ function parseCommandLine(): { patterns: string[]; flags: Partial<Record<string,
   }
 }
 
+function later(outcome: Outcome, ms: number): Outcome {
+  return { ...outcome, startMs: outcome.startMs + ms, endMs: outcome.endMs + ms };
+}
+
 async function main(): Promise<number> {
   const { patterns, flags } = parseCommandLine();
-  const { full = false, list = false, verbose = false, help = false } = flags;
+  const { restart = false, list = false, verbose = false, help = false } = flags;
+  const level = flags["release"] === true ? "release" : flags["full"] === true ? "full" : "default";
   if (help) {
     console.log(usage);
     return 0;
@@ -55,12 +71,22 @@ async function main(): Promise<number> {
   const files = globSync("test/**/*.test.ts").toSorted(
     (left, right) => statSync(right).size - statSync(left).size,
   );
-  const { jobs, unmatched } = planRun(files, { patterns, full });
+  const { jobs, unmatched } = planRun(files, { patterns, level });
   if (unmatched.length > 0) usageError(`no test file matches ${unmatched.join(", ")}`);
+  const digest = level === "default" ? undefined : sourceDigest(".", process.env);
+  const record = digest === undefined ? undefined : openRecord("dist/test-records", digest, restart && !list);
+  const continued = patterns.length === 0 && !restart ? record : undefined;
+  const earlier = jobs.flatMap((job) => continued?.outcomeOf(job) ?? []);
+  const remaining = jobs.filter((job) => continued?.outcomeOf(job) === undefined);
   if (list) {
-    for (const { name } of jobs) console.log(name);
+    for (const { name } of remaining) console.log(name);
     return 0;
   }
+  if (earlier.length > 0)
+    console.log(
+      `Continuing: ${earlier.length} of ${jobs.length} files and checks have passed with these sources.`,
+    );
+  const offsetMs = record?.elapsedMs ?? 0;
 
   const interruption = new AbortController();
   const { signal } = interruption;
@@ -70,9 +96,9 @@ async function main(): Promise<number> {
     // Boot tests act while firmware starts or an array rebuilds, which KVM would finish too soon.
     PROVISION_LAB_ACCELERATOR: "tcg",
     ...process.env,
-    ...(full ? { PROVISION_TEST_FULL: "1" } : {}),
+    ...(level === "default" ? {} : { PROVISION_TEST_FULL: "1" }),
   };
-  const outcomes = await runJobs(jobs, {
+  const outcomes = await runJobs(remaining, {
     cores: availableParallelism(),
     signal,
     run: (job) => {
@@ -84,14 +110,20 @@ async function main(): Promise<number> {
       return execute(job, { ...env, ...cache }, signal);
     },
     onOutcome: (outcome) => {
-      if (!signal.aborted) console.log(outcomeText(outcome, verbose));
+      if (signal.aborted) return;
+      console.log(outcomeText(outcome, verbose));
+      // A file that ran while the sources were being edited proves nothing about either state.
+      if (digest !== undefined && sourceDigest(".", process.env) === digest)
+        record?.add(later(outcome, offsetMs));
     },
   });
   if (signal.aborted) {
-    console.error("test: interrupted");
+    console.error(`test: interrupted${record === undefined ? "" : `; scripts/test --${level} continues`}`);
     return 130;
   }
-  console.log(summaryText(outcomes, performance.now()));
+  const sinceMs = earlier.length > 0 ? offsetMs : 0;
+  const all = [...earlier, ...outcomes.map((outcome) => later(outcome, sinceMs))];
+  console.log(summaryText(all, sinceMs + performance.now()));
   return outcomes.some(({ failed }) => failed > 0) ? 1 : 0;
 }
 

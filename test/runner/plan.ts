@@ -15,7 +15,10 @@ export type Job = {
   timeoutMinutes?: number;
 };
 
-export type Selection = { patterns: readonly string[]; full: boolean };
+/** Each level includes the ones before it. A file's name gives its level: `*.full.test.ts`, `*.release.test.ts`. */
+const levels = ["default", "full", "release"] as const;
+
+export type Selection = { patterns: readonly string[]; level: (typeof levels)[number] };
 
 export type Plan = { jobs: readonly Job[]; unmatched: readonly string[] };
 
@@ -56,7 +59,7 @@ const imageNames = images.map(({ name }) => name);
  * test's time limit. The build runs alone, because other tests build images in the same store.
  */
 const arm64: { test: string; jobs: readonly Job[] } = {
-  test: "test/boot/arm64.full.test.ts",
+  test: "test/boot/arm64.release.test.ts",
   jobs: [
     {
       name: "image/arm64-lab-packages",
@@ -97,7 +100,11 @@ const pairFaults = "test/interop/pair-faults/";
 /** The longest scenario boots sixteen emulated machines, which takes more than an hour on two slow cores. */
 const longTimeoutMinutes = 150;
 
-const isLong = ({ name }: Job): boolean => name.endsWith(".full.test.ts");
+const rankOf = ({ name }: Job): number =>
+  Math.max(
+    0,
+    levels.findIndex((level) => name.endsWith(`.${level}.test.ts`)),
+  );
 
 function matches({ name }: Job, pattern: string): boolean {
   const relative = pattern.replace(/^\.\//, "");
@@ -106,10 +113,10 @@ function matches({ name }: Job, pattern: string): boolean {
 
 /**
  * Returns the selected jobs and the jobs they need, in starting order. `files` keep their order within a suite.
- * A pattern that matches only long scenarios selects them even without `full`.
+ * A pattern that matches only files above the level selects the lowest of them.
  * @throws Error if a file belongs to no suite, as it would never run
  */
-export function planRun(files: readonly string[], { patterns, full }: Selection): Plan {
+export function planRun(files: readonly string[], { patterns, level }: Selection): Plan {
   const stray = files.filter((file) => !suites.some((suite) => matchesGlob(file, suite.files)));
   if (stray.length > 0) throw new Error(`no suite in test/runner/plan.ts includes ${stray.join(", ")}`);
   const tests = suites.flatMap(({ files: glob, ...suite }) =>
@@ -126,13 +133,17 @@ export function planRun(files: readonly string[], { patterns, full }: Selection)
       .filter(({ name }) => name === storm)
       .map((job) => Object.assign(job, { step: "boot storm", cores: Infinity })),
   ];
-  const wanted = (jobs: readonly Job[]): readonly Job[] =>
-    full || jobs.every(isLong) ? jobs : jobs.filter((job) => !isLong(job));
+  const wanted = (jobs: readonly Job[]): readonly Job[] => {
+    const highest = Math.max(levels.indexOf(level), Math.min(...jobs.map(rankOf)));
+    return jobs.filter((job) => rankOf(job) <= highest);
+  };
   const matching = (pattern: string): readonly Job[] => wanted(all.filter((job) => matches(job, pattern)));
   const selected = patterns.length === 0 ? wanted(all) : patterns.flatMap(matching);
-  // With `full`, the files of the default run also contain long scenarios.
+  // From the level `full` on, the files of the default run also contain long scenarios.
   const withTimeout = (job: Job): Job =>
-    full || isLong(job) || arm64.jobs.includes(job) ? { ...job, timeoutMinutes: longTimeoutMinutes } : job;
+    level !== "default" || rankOf(job) > 0 || arm64.jobs.includes(job)
+      ? { ...job, timeoutMinutes: longTimeoutMinutes }
+      : job;
   const names = new Set(selected.flatMap(({ name, needs }) => [name, ...needs]));
   return {
     jobs: [...arm64.jobs, ...all].filter(({ name }) => names.has(name)).map(withTimeout),

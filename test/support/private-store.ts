@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { execa } from "execa";
@@ -17,14 +18,47 @@ export type PrivateStore = {
   remove: () => void;
 };
 
-/** Creates a store with hard links to the current version of the image `name`. */
-export async function privateStore(name: string): Promise<PrivateStore> {
+/** Stores of images that tests need but do not examine the build of. They are kept between runs. */
+const keptStores = join(dirname(imageStore), "test-images");
+
+/**
+ * Returns the kept store `name`, after the shell script `build` has run on it. The script gets the store as $1, and `words`. Only one
+ * test file builds at a time, and `build-image` returns at once if the image's inputs have not changed.
+ */
+export async function keptStore(name: string, build: string, ...words: string[]): Promise<string> {
+  const store = join(keptStores, name);
+  mkdirSync(store, { recursive: true });
+  await execa("flock", [store, "sh", "-ec", build, "sh", store, ...words]);
+  return store;
+}
+
+/** Creates a store whose debian-13 has these packages too. Only the first test that asks for them builds the image. */
+export async function storeWithPackages(packages: readonly string[]): Promise<PrivateStore> {
+  const version = readlinkSync(join(imageStore, "debian-13/current"));
+  const list = [...new Set(packages)].toSorted().join(",");
+  // Images that derive from an earlier base are of no further use.
+  const build = `if [ ! -e "$1/base-$3" ]; then
+      rm -rf "$1"/*; mkdir "$1/debian-13"; cp -al "$2/debian-13/$3" "$1/debian-13"; touch "$1/base-$3"
+    fi
+    "$4" build-image debian-13 --package "$5" --image-store "$1"`;
+  const name = `packages-${hash("sha256", list).slice(0, 8)}`;
+  const images = await privateStore(
+    "debian-13",
+    await keptStore(name, build, imageStore, version, command, list),
+  );
+  // A test that adds further packages builds on the base again.
+  await execa("cp", ["-al", join(imageStore, "debian-13", version), join(images.store, "debian-13")]);
+  return images;
+}
+
+/** Creates a store with hard links to the current version of the image `name` in the store `source`. */
+export async function privateStore(name: string, source = imageStore): Promise<PrivateStore> {
   removeOldStores();
   const place = join(dirname(imageStore), `images-of-test-${process.pid}`);
   const store = join(place, "store");
-  const version = readlinkSync(join(imageStore, name, "current"));
+  const version = readlinkSync(join(source, name, "current"));
   mkdirSync(join(store, name), { recursive: true });
-  await execa("cp", ["-al", join(imageStore, name, version), join(store, name, version)]);
+  await execa("cp", ["-al", join(source, name, version), join(store, name, version)]);
   symlinkSync(version, join(store, name, "current"));
   const run: PrivateStore["run"] = (words, input = "") =>
     execa(command, [...words, "--image-store", store], { reject: false, input });

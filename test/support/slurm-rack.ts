@@ -6,13 +6,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ResultPromise } from "execa";
 import type { GpuReport } from "../../common/gpus.ts";
 import type { ConfigValues } from "../../server/state/config/template.ts";
-import { createImageCatalog, manifestOf } from "../../server/nodes/image/versions.ts";
+import { missingSlurmPackages } from "../../server/workload/slurm/installation.ts";
 import type { SlurmStatusResponse } from "../../server/state/model/responses/slurm.ts";
 import { createHeadProcess } from "./head-process.ts";
 import { readFromHead } from "./head-socket.ts";
 import { mpiPackages } from "./mpi-program.ts";
 import { createRack } from "./netns.ts";
-import { type PrivateStore, privateStore } from "./private-store.ts";
+import { type PrivateStore, storeWithPackages } from "./private-store.ts";
 import { startReportingNodes } from "./reporting-nodes.ts";
 import { until } from "./until.ts";
 
@@ -68,15 +68,10 @@ function topologyXml({ fast, efficient }: Processor): string {
   return `<?xml version="1.0" encoding="UTF-8"?>\n<!DOCTYPE topology SYSTEM "hwloc2.dtd">\n<topology version="2.0">${machine}${kinds}</topology>\n`;
 }
 
-/** Returns a store whose debian-13 has Slurm and the packages `more`. It is not built if the tests' image has them already. */
-export async function slurmStore(more: readonly string[]): Promise<PrivateStore> {
-  const images = await privateStore("debian-13");
-  const base = createImageCatalog(images.store).find("debian-13");
-  const installed = (base && manifestOf(base)?.packages) ?? {};
-  const packages = ["munge", "slurm-client", "slurmctld", "slurmd", ...more];
-  if (packages.some((name) => !(name in installed)))
-    await images.create(["build-image", "debian-13", "--package", packages.join(",")]);
-  return images;
+/** Returns a store whose debian-13 has Slurm with accounting and the PAM module, and MPI. All tests share that one build. */
+export function slurmStore(): Promise<PrivateStore> {
+  const slurm = missingSlurmPackages(undefined, ["accounting"]);
+  return storeWithPackages([...slurm, "libpam-slurm-adopt", ...mpiPackages]);
 }
 
 /** Returns the command that runs a script as the node `name`, in the tree `root` and with Slurm's files from `directory`. */
@@ -90,14 +85,10 @@ export function inTree(
 }
 
 /**
- * Starts a real head with the real slurmctld in a network namespace. The nodes n1 and n2 can run the real slurmd. Their image
- * has Slurm and the packages `more`.
+ * Starts a real head with the real slurmctld in a network namespace. The nodes n1 and n2 can run the real slurmd.
  */
-export async function startSlurmRack(
-  more: readonly string[] = mpiPackages,
-  config: Partial<ConfigValues> = {},
-) {
-  const images = await slurmStore(more);
+export async function startSlurmRack(config: Partial<ConfigValues> = {}) {
+  const images = await slurmStore();
   const root = realpathSync(join(images.store, "debian-13/current/rootfs"));
   const directory = mkdtempSync(join(tmpdir(), "provision-slurm-rack-"));
   chmodSync(directory, 0o755);

@@ -6,6 +6,7 @@ import { execa } from "execa";
 import { writeFiles } from "../../support/apt-repository.ts";
 import { bootLab, command, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 import { assertGetsLiveUpdate, assertNoFailedUnit, assertRunsJob } from "../../support/foreign-node.ts";
+import { keptStore, privateStore } from "../../support/private-store.ts";
 import { checkOut } from "../../support/release-checkout.ts";
 
 const release = "6fbfaa9";
@@ -23,7 +24,11 @@ test(
   { timeout: 1_200_000 },
   async () => {
     await checkOut(release, join(place, "release"));
-    await execa(join(place, "release/scripts/provision"), ["build-image", "debian-13", ...store]);
+    const build = '"$2" build-image debian-13 --image-store "$1"';
+    await privateStore(
+      "debian-13",
+      await keptStore(release, build, join(place, "release/scripts/provision")),
+    );
     expectSuccess(await lab("up", "--nodes", "1", ...store), ["lab up"]);
     await assertNoFailedUnit(rack, "n001");
     await assertRunsJob(rack, "n001");

@@ -18,7 +18,7 @@ import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
 import { until } from "../../support/until.ts";
 
 // The real MariaDB, slurmdbd, slurmctld and slurmd run in network namespaces. Each test continues from the one before.
-const rack = await startSlurmRack(["slurmdbd", "mariadb-server-core", "mariadb-client"]);
+const rack = await startSlurmRack();
 const { head, provision, slurm, shows, directory } = rack;
 const processor = { fast: 1, efficient: 0 };
 const accounting = join(directory, "state/slurm-accounting");

@@ -8,7 +8,7 @@ import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
 import { until } from "../../support/until.ts";
 
 // The real slurmctld, slurmd and sshd run in network namespaces. n1 has GPUs and a power switch, whose state is a file.
-const rack = await startSlurmRack(["libpam-slurm-adopt"]);
+const rack = await startSlurmRack();
 const { provision, slurm, shows, directory } = rack;
 const processor = { fast: 2, efficient: 0 };
 const gpus = [0, 1].map((minor): GpuReport => ({

@@ -17,7 +17,7 @@ const files = [
   "test/boot/one-core/proxy-http.test.ts",
 ];
 const planned = (patterns: string[], full = false) =>
-  planRun(files, { patterns, full }).jobs.map(({ name }) => name);
+  planRun(files, { patterns, level: full ? "full" : "default" }).jobs.map(({ name }) => name);
 const images = ["image/debian-13", "image/busybox"];
 const { signal } = new AbortController();
 const job = (name: string, cores = 1, needs: string[] = []): Job => ({ name, step: "step", cores, needs });
@@ -38,20 +38,28 @@ test("a pattern selects matching files and the images they need", () => {
   assert.deepEqual(planned(["proxy"]), [...images, files[4]]);
   assert.deepEqual(planned(["proxy"], true), [...images, files[3], files[4]]);
   assert.deepEqual(planned(["proxy.full"]), [...images, files[3]]);
-  assert.deepEqual(planRun(files, { patterns: ["rack", "typo"], full: false }).unmatched, ["typo"]);
+  assert.deepEqual(planRun(files, { patterns: ["rack", "typo"], level: "default" }).unmatched, ["typo"]);
+});
+
+test("the longest scenarios run only with --release, or if a pattern matches nothing else", () => {
+  const longest = "test/boot/proxy-storm.release.test.ts";
+  const runs = (patterns: string[], level) =>
+    planRun([...files, longest], { patterns, level }).jobs.some(({ name }) => name === longest);
+  assert.deepEqual([runs([], "default"), runs([], "full"), runs(["proxy"], "full")], [false, false, false]);
+  assert.deepEqual([runs([], "release"), runs(["storm"], "default")], [true, true]);
 });
 
 test("the arm64 image is built only for the test that boots it", () => {
-  const withArm = [...files, "test/boot/arm64.full.test.ts"];
-  const isBuilt = (patterns: string[], full: boolean): boolean =>
-    planRun(withArm, { patterns, full }).jobs.some(({ name }) => name === "image/debian-13-arm64");
-  assert.deepEqual([isBuilt([], false), isBuilt(["proxy"], true)], [false, false]);
-  assert.deepEqual([isBuilt([], true), isBuilt(["arm64"], false)], [true, true]);
+  const withArm = [...files, "test/boot/arm64.release.test.ts"];
+  const isBuilt = (patterns: string[], level): boolean =>
+    planRun(withArm, { patterns, level }).jobs.some(({ name }) => name === "image/debian-13-arm64");
+  assert.deepEqual([isBuilt([], "full"), isBuilt(["proxy"], "release")], [false, false]);
+  assert.deepEqual([isBuilt([], "release"), isBuilt(["arm64"], "default")], [true, true]);
 });
 
 test("long scenarios get a longer time limit, and a job that passes its limit fails", async () => {
   const limit = (pattern: string, full: boolean) =>
-    planRun(files, { patterns: [pattern], full }).jobs.at(-1)?.timeoutMinutes;
+    planRun(files, { patterns: [pattern], level: full ? "full" : "default" }).jobs.at(-1)?.timeoutMinutes;
   assert.deepEqual(
     [limit("rack", false), limit("rack", true), limit("proxy.full", false)],
     [undefined, 150, 150],
@@ -66,7 +74,7 @@ test("long scenarios get a longer time limit, and a job that passes its limit fa
 
 test("a test file outside every suite is an error", () => {
   assert.throws(
-    () => planRun(["test/new/a.test.ts"], { patterns: [], full: false }),
+    () => planRun(["test/new/a.test.ts"], { patterns: [], level: "default" }),
     /test\/new\/a\.test\.ts/,
   );
 });

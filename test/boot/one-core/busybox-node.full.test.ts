@@ -1,0 +1,15 @@
+import { after, before } from "node:test";
+import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
+import { testLostMemory } from "./busybox-node/health.ts";
+import { testTpm } from "./busybox-node/tpm.ts";
+
+// The long scenarios that need one node with busybox share this lab, in this order.
+const rack = bootLab();
+const machine = ["--nodes", "1", "--firmware", "bios", "--memory", "768", "--tpm", "--image", "busybox"];
+before(async () => expectSuccess(await rack.lab("up", ...machine, "--image-store", imageStore), ["lab up"]), {
+  timeout: 900_000,
+});
+after(() => rack.lab("down"));
+
+testTpm(rack);
+testLostMemory(rack);

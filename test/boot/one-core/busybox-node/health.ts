@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type BootLab, eventually, expectSuccess } from "../../../support/boot-lab.ts";
+import { labJobs } from "../../../support/lab-jobs.ts";
+
+/** Registers the test of a change of hardware. n001 must be up with more than 512 MB. */
+export function testLostMemory(rack: BootLab): void {
+  const { lab, provision, nodeOf, waitForPhase } = rack;
+  test(
+    "a node that reboots with less memory takes no jobs until the change is accepted",
+    { timeout: 900_000 },
+    async () => {
+      const jobs = labJobs(rack);
+      const story = async (): Promise<string> => (await provision("why", "n001")).stdout;
+      const mexec = () => jobs.run("mexec", ["-n", "n001", "true"]);
+      const waitForJob = () =>
+        eventually("n001 runs a job", 120, async () => (await mexec()).exitCode === 0 || undefined, story);
+      await waitForJob();
+      expectSuccess(await lab("gpus", "n001", "1"), ["lab gpus"]);
+      await eventually(
+        "the head has the GPU",
+        60,
+        async () => (await nodeOf("n001")).hardware?.gpus?.[0]?.deviceFile,
+        story,
+      );
+
+      expectSuccess(await lab("resize", "n001", "--memory", "512"), ["lab resize"]);
+      expectSuccess(await provision("power", "off", "n001"), ["power off"]);
+      expectSuccess(await provision("power", "on", "n001"), ["power on"]);
+      await waitForPhase("n001", 400, "up");
+      await jobs.prepare(["n001"]);
+      const refused = await mexec();
+      assert.notEqual(refused.exitCode, 0);
+      assert.match(refused.stderr, /drained/);
+      assert.match(await story(), /hardware memory: \d+ MiB instead of \d+ MiB/);
+      assert.match((await provision("list-nodes")).stdout, /unhealthy: gpus, memory/);
+
+      expectSuccess(await provision("accept-hardware", "n001"), ["accept-hardware"]);
+      await waitForJob();
+    },
+  );
+}

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
+
+const { lab, on, provision } = bootLab();
+after(() => lab("down"));
+
+const reboot = async () => expectSuccess(await provision("reboot", "n001", "--timeout", "500"), ["reboot"]);
+
+test("a node is up", { timeout: 900_000 }, async () => {
+  expectSuccess(await lab("up", "--nodes", "1", "--firmware", "bios", "--image-store", imageStore), [
+    "lab up",
+  ]);
+});
+
+test(
+  "thirty reboots, each issued as soon as the node is up, all come back",
+  { timeout: 7_200_000 },
+  async () => {
+    // Without the time limits, a shutdown that hangs fails the test.
+    const settings = [
+      "files./etc/systemd/system/reboot.target.d/test.conf.content=[Unit]\nJobTimeoutSec=infinity\n",
+      "services.provision-reboot-watchdog.service=off",
+    ];
+    expectSuccess(await provision("set-node", "n001", ...settings.flatMap((each) => ["--setting", each])), [
+      "set-node",
+    ]);
+    await reboot();
+    for (let count = 0; count < 30; count += 1) await reboot();
+    assert.equal(await on("n001", "systemctl show -P JobTimeoutUSec reboot.target"), "infinity");
+  },
+);

@@ -1,0 +1,102 @@
+import assert from "node:assert/strict";
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { execa } from "execa";
+import { openRecord, sourceDigest } from "../../runner/record.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
+import { until } from "../../support/until.ts";
+
+/** Creates a repository with the runner's static checks, which pass, and three test files that log each of their runs. */
+async function repository(directory: string): Promise<void> {
+  for (const folder of ["test/unit", "node_modules/.bin", "dist"])
+    mkdirSync(join(directory, folder), { recursive: true });
+  writeFileSync(join(directory, ".gitignore"), "dist\n.node\n");
+  mkdirSync(join(directory, "scripts"));
+  for (const file of ["tsc", "oxlint", "oxfmt", "knip", "../../scripts/provision"])
+    writeFileSync(join(directory, "node_modules/.bin", file), "#!/bin/sh\n", { mode: 0o755 });
+  const bodies = {
+    passes: "",
+    fails: 'if (fs.existsSync("dist/broken")) throw new Error("broken");',
+    hangs: 'if (fs.existsSync("dist/broken")) await new Promise((done) => setTimeout(done, 120_000));',
+  };
+  for (const [name, body] of Object.entries(bodies))
+    writeFileSync(
+      join(directory, `test/unit/${name}.test.ts`),
+      `import fs from "node:fs"; import { test } from "node:test";
+      test("it", async () => { fs.appendFileSync("dist/ran", "${name} "); ${body} });`,
+    );
+  const commit = "git init; git add .; git -c user.name=t -c user.email=t@example.org commit -m first";
+  await execa("sh", ["-ec", commit], { cwd: directory });
+}
+
+test("an interrupted --full continues with the files that have not passed, and counts them all", async (t) => {
+  const cwd = temporaryDirectory(t);
+  await repository(cwd);
+  const main = join(import.meta.dirname, "../../runner/main.ts");
+  const run = (...words: string[]) =>
+    execa(process.execPath, [main, "--full", ...words], {
+      cwd,
+      reject: false,
+      env: { NODE_TEST_CONTEXT: undefined },
+    });
+  const log = join(cwd, "dist/ran");
+  const ran = () => (existsSync(log) ? readFileSync(log, "utf8").trim().split(" ").toSorted() : []);
+
+  writeFileSync(join(cwd, "dist/broken"), "");
+  const first = run();
+  let output = "";
+  first.stdout.on("data", (text) => (output += text));
+  await until("two files have ended", () => /fails\.test/.test(output) && /passes\.test/.test(output));
+  first.kill("SIGINT");
+  assert.equal((await first).exitCode, 130);
+
+  for (const file of [join(cwd, "dist/broken"), log]) rmSync(file);
+  const second = await run();
+  assert.deepEqual([second.exitCode, ran()], [0, ["fails", "hangs"]]);
+  assert.match(
+    second.stdout,
+    /^Continuing: [^]*Slowest:[^]*passes\.test[^]*\n9 passed, 0 failed, 0 skipped$/,
+  );
+
+  rmSync(log);
+  await run("passes");
+  assert.deepEqual(ran(), ["passes"]);
+  assert.match((await run("--restart", "--list")).stdout, /hangs/);
+  assert.doesNotMatch((await run("--list")).stdout, /test\/unit/);
+});
+
+test("an edit, a new file and another seed each begin a new record", async (t) => {
+  const cwd = temporaryDirectory(t);
+  assert.equal(sourceDigest(cwd, {}), undefined);
+  await repository(cwd);
+  const digests = [sourceDigest(cwd, {}), sourceDigest(cwd, { PROVISION_TEST_SEED: "2" })];
+  for (const file of ["test/unit/passes.test.ts", "new", "new", "dist/ignored"]) {
+    appendFileSync(join(cwd, file), "\n");
+    digests.push(sourceDigest(cwd, {}));
+  }
+  assert.equal(new Set(digests).size, 5);
+  assert.equal(digests.at(-1), digests.at(-2));
+});
+
+test("a record survives an incomplete line, and a later failure cancels a pass", (t) => {
+  const directory = temporaryDirectory(t);
+  const job = (name: string) => ({ name, step: "step", cores: 1, needs: [] });
+  const add = (name: string, failed: number) =>
+    openRecord(directory, "d", false).add({
+      job: job(name),
+      passed: 1,
+      failed,
+      skipped: 0,
+      startMs: 0,
+      endMs: 5,
+      output: "",
+    });
+  add("a", 0);
+  appendFileSync(join(directory, "d.jsonl"), '\n{"name":');
+  add("b", 0);
+  add("a", 1);
+  const passed = (restart: boolean) =>
+    ["a", "b"].filter((name) => openRecord(directory, "d", restart).outcomeOf(job(name)));
+  assert.deepEqual([passed(false), passed(true)], [["b"], []]);
+});
