@@ -1,7 +1,9 @@
 import type { Command } from "commander";
 import { helpText as monHelp } from "../agent/mon/options.ts";
-import { commandTree, fullName, helpOf, mpmakeVariables, nativeHelp } from "../docs/generator/cli-page.ts";
+import { commandTree, helpOf, mpmakeVariables, nativeHelp } from "../docs/generator/cli-page.ts";
 import { helpTopics } from "../server/cli/help-topics.ts";
+import { renamedCommands } from "../server/cli/command-table.ts";
+import { fullName } from "../server/cli/root-command.ts";
 
 /** `body` is roff. */
 type Page = { name: string; section: number; summary: string; body: string };
@@ -17,19 +19,24 @@ ${Object.entries(mpmakeVariables)
 /** Returns the manual pages by path below `man/`, made from the help texts. `footer` names the version, and `date` is YYYY-MM-DD. */
 export function manPages(footer: string, date: string): Map<string, string> {
   const program = commandTree();
+  const topics = ["commands", "environment"].map((topic) => helpTopics.get(topic)?.text(program));
+  // The page of `cache config` has the name that its alias `cache-config` would get.
+  const commands = program.commands.filter(
+    (command) => renamedCommands.get(command.name())?.replace(" ", "-") !== command.name(),
+  );
   const pages: Page[] = [
     {
       name: "provision",
       section: 1,
       summary: "boot and manage a cluster of diskless machines",
-      body: helpToRoff(helpOf(program)),
+      body: helpToRoff([helpOf(program), ...topics].join("\n\n")),
     },
-    ...program.commands.flatMap(commandPages),
-    ...[...helpTopics].map(([topic, text]) => ({
+    ...commands.flatMap(commandPages),
+    ...[...helpTopics].map(([topic, { summary, text }]) => ({
       name: `provision-${topic}`,
       section: 7,
-      summary: `reference for ${topic} in provision commands`,
-      body: `.SH DESCRIPTION\n${topicToRoff(text)}`,
+      summary,
+      body: `.SH DESCRIPTION\n${topicToRoff(text(program))}`,
     })),
     programPage("mexec", "run a command on the best node of the cluster", nativeHelp("mexec")),
     programPage("mps", "list the jobs of the cluster", nativeHelp("mps")),

@@ -1,8 +1,10 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { helpText as monHelp } from "../../agent/mon/options.ts";
+import { bySubject, leavesOf } from "../../server/cli/help-overview.ts";
 import { helpTopics } from "../../server/cli/help-topics.ts";
 import { createProgram } from "../../server/cli/program.ts";
+import { fullName } from "../../server/cli/root-command.ts";
 import { codeBlock, page, table } from "./markdown.ts";
 
 /** Returns the command tree, detached from the terminal and the environment. */
@@ -28,7 +30,9 @@ export const mpmakeVariables: Readonly<Record<string, string>> = {
 /** Renders `docs/cli.md`: the help of every command, help topic and job program. */
 export function renderCliPage(): string {
   const program = commandTree();
-  const groups = Map.groupBy(program.commands, (command) => command.helpGroup().replace(/:$/, ""));
+  const groups = [...bySubject(program)].map(
+    ([heading, commands]) => [heading.replace(/:$/, ""), commands] as const,
+  );
   const programs = {
     mexec: nativeHelp("mexec"),
     mps: nativeHelp("mps"),
@@ -36,7 +40,7 @@ export function renderCliPage(): string {
     mon: monHelp,
   };
   const index = [
-    ...[...groups].map(([group, commands]) => [
+    ...groups.map(([group, commands]) => [
       group,
       commands.map((command) => link(command.name(), fullName(command))).join(", "),
     ]),
@@ -49,9 +53,12 @@ export function renderCliPage(): string {
     ...generalOptionsSection(program),
     "## provision",
     codeBlock("text", ownHelpOf(program)),
-    ...[...groups].flatMap(([group, commands]) => [`## ${group}`, ...commands.flatMap(commandSections)]),
+    ...groups.flatMap(([group, commands]) => [`## ${group}`, ...commands.flatMap(commandSections)]),
     "## Help topics",
-    ...[...helpTopics].flatMap(([topic, text]) => [`### Topic ${topic}`, codeBlock("text", text)]),
+    ...[...helpTopics].flatMap(([topic, { text }]) => [
+      `### Topic ${topic}`,
+      codeBlock("text", text(program)),
+    ]),
     "## Other programs",
     ...Object.entries(programs).flatMap(([name, text]) => [`### ${name}`, codeBlock("text", text)]),
     "### mpmake",
@@ -71,9 +78,9 @@ function ownHelpOf(command: Command): string {
 }
 
 function generalOptionsSection(program: Command): string[] {
-  const commands = leavesOf(program);
+  const commands = [...bySubject(program).values()].flat().flatMap(leavesOf);
   const hasJson = (command: Command): boolean => command.options.some(({ long }) => long === "--json");
-  const example = commands.find((command) => command.name() === "status") ?? program;
+  const example = program.commands.find((command) => command.name() === "status") ?? program;
   const withoutJson = commands.filter((command) => !hasJson(command));
   return [
     "## General options",
@@ -82,20 +89,12 @@ function generalOptionsSection(program: Command): string[] {
   ];
 }
 
-function leavesOf(command: Command): Command[] {
-  return command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
-}
-
 function commandSections(command: Command): string[] {
   return [
     `### ${fullName(command)}`,
     codeBlock("text", ownHelpOf(command)),
     ...command.commands.flatMap(commandSections),
   ];
-}
-
-export function fullName(command: Command): string {
-  return command.parent === null ? command.name() : `${fullName(command.parent)} ${command.name()}`;
 }
 
 function link(text: string, heading: string): string {

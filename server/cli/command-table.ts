@@ -1,12 +1,9 @@
-import type { Command } from "commander";
-import type { CliContext } from "./run.ts";
+import { type AddCommand, asAlias, type CommandGroup, defineSubsystem } from "./root-command.ts";
 
-type AddCommand = (program: Command, context: CliContext) => void;
-
-/** Commands under one heading of `provision --help`. */
-export type CommandGroup = { heading: string; commands: readonly AddCommand[] };
-
-/** Every command by heading and name, in the order of the help. Modules load on demand, so that a command starts without the others. */
+/**
+ * Every command by heading and name, in the order of the help. Modules load on demand, so that a command starts without the others.
+ * A name of two words belongs to one of the `subsystems` below, and its module defines only the second word.
+ */
 const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promise<AddCommand>>>>> = {
   "Setup:": {
     setup: async () => (await import("./commands/setup/setup.ts")).addSetup,
@@ -15,7 +12,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     doctor: async () => (await import("./commands/setup/doctor.ts")).addDoctor,
     serve: async () => (await import("./commands/setup/serve.ts")).addServe,
     status: async () => (await import("./commands/setup/status.ts")).addStatus,
-    "cache-config": async () => (await import("./commands/setup/cache-config.ts")).addCacheConfig,
+    "cache config": async () => (await import("./commands/setup/cache-config.ts")).addCacheConfig,
     head: async () => (await import("./commands/head/head.ts")).addHead,
     uninstall: async () => (await import("./commands/setup/uninstall.ts")).addUninstall,
   },
@@ -26,13 +23,13 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "list-nodes": async () => (await import("./commands/nodes/list-nodes.ts")).addListNodes,
     "show-node": async () => (await import("./commands/nodes/show-node.ts")).addShowNode,
     reboot: async () => (await import("./commands/nodes/reboot.ts")).addReboot,
-    "show-rollout": async () => (await import("./commands/nodes/show-rollout.ts")).addShowRollout,
+    "rollout status": async () => (await import("./commands/nodes/show-rollout.ts")).addShowRollout,
     power: async () => (await import("./commands/power/power.ts")).addPower,
     console: async () => (await import("./commands/power/console.ts")).addConsole,
     exec: async () => (await import("./commands/nodes/exec.ts")).addExec,
     "wipe-disks": async () => (await import("./commands/nodes/wipe-disks.ts")).addWipeDisks,
-    "accept-hardware": async () => (await import("./commands/nodes/accept-hardware.ts")).addAcceptHardware,
-    "enrol-tpm": async () => (await import("./commands/nodes/enrol-tpm.ts")).addEnrolTpm,
+    "health accept": async () => (await import("./commands/nodes/accept-hardware.ts")).addAcceptHardware,
+    "tpm enroll": async () => (await import("./commands/nodes/enrol-tpm.ts")).addEnrolTpm,
     "add-group": async () => (await import("./commands/nodes/add-group.ts")).addAddGroup,
     "set-group": async () => (await import("./commands/nodes/set-group.ts")).addSetGroup,
     "remove-group": async () => (await import("./commands/nodes/remove-group.ts")).addRemoveGroup,
@@ -54,7 +51,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "remove-service": async () => (await import("./commands/services/remove-service.ts")).addRemoveService,
     "list-services": async () => (await import("./commands/services/list-services.ts")).addListServices,
   },
-  "Cluster file and history:": {
+  "Cluster file:": {
     export: async () => (await import("./commands/cluster/export.ts")).addExport,
     plan: async () => (await import("./commands/cluster/plan.ts")).addPlan,
     apply: async () => (await import("./commands/cluster/apply.ts")).addApply,
@@ -77,7 +74,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "remove-image": async () => (await import("./commands/images/remove-image.ts")).addRemoveImage,
     "collect-images": async () => (await import("./commands/images/collect-images.ts")).addCollectImages,
   },
-  "Monitoring and troubleshooting:": {
+  "Troubleshooting:": {
     dashboard: async () => (await import("./commands/inspect/dashboard.ts")).addDashboard,
     why: async () => (await import("./commands/inspect/why.ts")).addWhy,
     events: async () => (await import("./commands/inspect/events.ts")).addEvents,
@@ -87,13 +84,13 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "list-discovered": async () => (await import("./commands/inspect/list-discovered.ts")).addListDiscovered,
     "list-leases": async () => (await import("./commands/inspect/list-leases.ts")).addListLeases,
   },
-  "API tokens and secrets:": {
+  "Secrets:": {
     "add-token": async () => (await import("./commands/tokens/add-token.ts")).addAddToken,
     "list-tokens": async () => (await import("./commands/tokens/list-tokens.ts")).addListTokens,
     "remove-token": async () => (await import("./commands/tokens/remove-token.ts")).addRemoveToken,
     rotate: async () => (await import("./commands/rotate/rotate.ts")).addRotate,
   },
-  "Testing without hardware:": {
+  "Testing:": {
     simulate: async () => (await import("./commands/simulate/simulate.ts")).addSimulate,
     lab: async () => (await import("./commands/lab/lab.ts")).addLab,
     vagrant: async () => (await import("./commands/vagrant/vagrant.ts")).addVagrant,
@@ -104,27 +101,87 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
   },
 };
 
-/** The names of all commands. */
-export const commandNames: readonly string[] = Object.values(commandTable).flatMap((group) =>
-  Object.keys(group),
-);
+const subsystems: Readonly<Record<string, readonly [summary: string, description: string]>> = {
+  cache: [
+    "set up rack caches",
+    "A rack cache serves kernels, initrds and root files to the nodes of a network.",
+  ],
+  rollout: [
+    "follow reboots in waves",
+    "A rollout reboots nodes in waves. Start one with `provision reboot --batch`.",
+  ],
+  health: [
+    "respond to failed health checks",
+    "Health checks find faulty nodes. `provision why` explains a failure.",
+  ],
+  tpm: [
+    "manage the TPMs that identify nodes",
+    "A node's secrets go only to the machine with its enrolled TPM.",
+  ],
+};
 
-/** Loads the named commands. */
-export function loadCommands(names: readonly string[]): Promise<CommandGroup[]> {
+/** The present name of each renamed command, by its released name. The released name remains as an alias. */
+export const renamedCommands: ReadonlyMap<string, string> = new Map([
+  ["cache-config", "cache config"],
+  ["show-rollout", "rollout status"],
+  ["accept-hardware", "health accept"],
+  ["enrol-tpm", "tpm enroll"],
+]);
+
+const fullNames = Object.values(commandTable).flatMap((group) => Object.keys(group));
+
+/** Every word that can follow `provision`. */
+export const commandNames: readonly string[] = [
+  ...new Set(fullNames.map(firstWord)),
+  ...renamedCommands.keys(),
+];
+
+function firstWord(name: string): string {
+  return name.replace(/ .*/, "");
+}
+
+/** Loads the commands that start with one of the given words. */
+export function loadCommands(words: readonly string[]): Promise<CommandGroup[]> {
   return Promise.all(
     Object.entries(commandTable).map(async ([heading, group]) => {
-      const wanted = Object.entries(group).filter(([name]) => names.includes(name));
-      return { heading, commands: await Promise.all(wanted.map(([, load]) => load())) };
+      const commands = Object.entries(group).flatMap(([name, load]) => {
+        const aliases = words.filter((word) => renamedCommands.get(word) === name);
+        return [
+          ...(words.includes(firstWord(name)) ? [load().then((add) => inSubsystem(name, add))] : []),
+          ...aliases.map(async (alias) => asAlias(alias, name, await load())),
+        ];
+      });
+      return { heading, commands: await Promise.all(commands) };
     }),
   );
 }
 
+function inSubsystem(name: string, add: AddCommand): AddCommand {
+  const noun = firstWord(name);
+  const text = subsystems[noun];
+  if (text === undefined) return add;
+  return (program, context) => {
+    const parent = program.commands.find((command) => command.name() === noun);
+    add(parent ?? defineSubsystem(program, noun, ...text), context);
+  };
+}
+
+/** Returns a command line without the general options that precede the command. */
+function fromCommand(words: readonly string[]): readonly string[] {
+  const option = /^--(?:config|color|remote)(=|$)/.exec(words[0] ?? "");
+  return option === null ? words : fromCommand(words.slice(option[1] === "=" ? 1 : 2));
+}
+
+/** Returns the name under which the table or an alias has the command of a command line. */
+export function commandOf(words: readonly string[]): string | undefined {
+  const [first, second] = fromCommand(words);
+  return [...fullNames, ...commandNames].find((name) => name === `${first} ${second}` || name === first);
+}
+
 /** Returns the commands that must be loaded to run a command line, or "all" if it may print or search the whole command tree. */
 export function commandsNeeded(words: readonly string[]): readonly string[] | "all" {
-  const [first = "", ...rest] = words;
+  const [first = "", second] = fromCommand(words);
   if (first === "--version") return [];
-  if (/^--(?:config|color|remote)$/.test(first)) return commandsNeeded(rest.slice(1));
-  if (/^--(?:config|color|remote)=/.test(first)) return commandsNeeded(rest);
-  const showsTree = first === "help" || (first === "completion" && rest[0] !== "words");
+  const showsTree = first === "help" || (first === "completion" && second !== "words");
   return commandNames.includes(first) && !showsTree ? [first] : "all";
 }

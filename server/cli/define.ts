@@ -1,11 +1,12 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { addGeneralOptions } from "./general-options.ts";
 import { isLocalCommand, localCommandError } from "./head-choice.ts";
+import { fullName } from "./root-command.ts";
 import { Run, type SharedOptions, type CliContext } from "./run.ts";
 
 /** The help text of a command, apart from its arguments and options. */
 export type CommandText = {
-  /** One line of `provision --help`. */
+  /** One line of `provision help commands`. */
   summary: string;
   /** The full description, in paragraphs. */
   description: string;
@@ -32,6 +33,16 @@ const usualExitStatus: Readonly<Record<CommandKind, readonly string[]>> = {
   other: ["0  success", "1  failure", "2  usage error or invalid value"],
 };
 
+/** Releases have stored the commands of these subsystems in the history without their first word. */
+const recordedByLastWord: ReadonlySet<string> = new Set([
+  "head",
+  "lab",
+  "power",
+  "rotate",
+  "slurm",
+  "vagrant",
+]);
+
 /** Creates a subcommand of `parent`. Add its options to the result, then call `act`. */
 export function define(parent: Command, nameAndArguments: string, text: CommandText): Command {
   return parent.command(nameAndArguments).summary(text.summary).description(text.description);
@@ -55,16 +66,13 @@ export function act<Options extends object>(
   command.action(async (...args: unknown[]) => {
     if (kind === "changes") context.finishUnread();
     const named = args.slice(0, command.registeredArguments.length).flat();
-    const run = new Run<Options>(context, command.optsWithGlobals<Options & SharedOptions>(), command.name());
-    const name = topLevelName(command);
+    const [, name = "", ...rest] = fullName(command).split(" ");
+    const recorded = recordedByLastWord.has(name) ? command.name() : [name, ...rest].join(" ");
+    const run = new Run<Options>(context, command.optsWithGlobals<Options & SharedOptions>(), recorded);
     if (run.remote() !== undefined && isLocalCommand(name)) throw localCommandError(name);
     const status = await handler(run, ...(named as string[]));
     if (status !== undefined) context.setExitStatus(status);
   });
-}
-
-function topLevelName(command: Command): string {
-  return command.parent?.parent ? topLevelName(command.parent) : command.name();
 }
 
 function endOfHelp(text: CommandText, kind: CommandKind): string {

@@ -1,8 +1,9 @@
+import type { Command } from "commander";
 import { settableOptionNames } from "../state/dhcp-options/option-text.ts";
 import { type Shape, settingsShape } from "../state/model/settings/shape.ts";
+import { commandList } from "./help-overview.ts";
 
-/** `provision help ranges`, and a part of `provision --help`. */
-export const rangesHelp = `Node ranges:
+const rangesHelp = `Node ranges:
   Commands that act on several nodes take a range. The syntax follows ClusterShell:
 
     n001                  one node
@@ -20,8 +21,7 @@ export const rangesHelp = `Node ranges:
   If a node or group does not exist, the command fails and changes nothing. A range cannot start with an
   exclusion: write 'all,!n005', not '!n005'. Output uses the same syntax, so you can paste it into a command.`;
 
-/** `provision help options` */
-export const optionsHelp = `DHCP options:
+const optionsHelp = `DHCP options:
   Set an option for a node or group with --option NAME=VALUE (add-node, set-node, add-group, set-group).
   Set it for one network or for all nodes with \`options:\` in the configuration file.
   NAME is an option number or one of these names:
@@ -43,8 +43,7 @@ ${settableNames()}
   Options that the protocol itself manages (lease times, message types, identifiers) cannot be set.
   \`provision render NODE\` shows every option that a node receives and where its value is set.`;
 
-/** `provision help settings` */
-export const settingsHelp = `Settings of nodes and groups:
+const settingsHelp = `Settings of nodes and groups:
   Settings configure the network, disks, files and services of a node. Set one with --setting PATH=VALUE
   (add-node, set-node, add-group, set-group) and remove one with --unset PATH (set-node, set-group).
   These are the paths. NAME is a name that you choose, or a path for filesystems, mounts and files, or a
@@ -97,15 +96,7 @@ function settableNames(): string {
   return lines.join("\n");
 }
 
-/** Topics of `provision help` that are not commands. */
-export const helpTopics: ReadonlyMap<string, string> = new Map([
-  ["ranges", rangesHelp],
-  ["options", optionsHelp],
-  ["settings", settingsHelp],
-]);
-
-/** The closing sections of `provision --help`. */
-export const quickStartHelp = `Quick start:
+const quickStartHelp = `Quick start:
   Without hardware: boot two QEMU machines on an isolated network. The last command removes them.
     sudo provision build-image debian-13
     sudo provision lab up --nodes 2 --firmware bios,uefi
@@ -123,9 +114,9 @@ export const quickStartHelp = `Quick start:
     provision add-node n015 --from-discovered
     provision list-nodes
     provision why n001                        (how far its last boot got, and what to try)
-    provision events --follow
+    provision events --follow`;
 
-Exit status:
+const environmentHelp = `Exit status:
   0      success
   1      failure, for some or all of the targets
   2      usage error or invalid value; nothing was changed
@@ -139,3 +130,14 @@ Environment:
   PROVISION_CA_FILE     certificate authority of the remote head, instead of the system's
   NO_COLOR              disables color, like --color never
   PROVISION_DEBUG       set to 1 to print stack traces and debug logs`;
+
+/** Topics of `provision help` that are not commands. */
+export const helpTopics: ReadonlyMap<string, { summary: string; text: (program: Command) => string }> =
+  new Map([
+    ["start", { summary: "the first steps in full, with and without hardware", text: () => quickStartHelp }],
+    ["commands", { summary: "every command with a summary, and former names", text: commandList }],
+    ["ranges", { summary: "how to select nodes, as in 'n[001-016]' or @compute", text: () => rangesHelp }],
+    ["settings", { summary: "the network, disks, files and services of a node", text: () => settingsHelp }],
+    ["options", { summary: "DHCP options", text: () => optionsHelp }],
+    ["environment", { summary: "exit statuses and environment variables", text: () => environmentHelp }],
+  ]);

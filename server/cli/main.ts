@@ -2,7 +2,7 @@ import { fstatSync, writeFileSync } from "node:fs";
 import { CommanderError } from "commander";
 import { escapeControlsInLines } from "../../common/escape-controls.ts";
 import { AppError, errnoOf, messageOf } from "../base/lib/errors.ts";
-import { commandsNeeded, loadCommands } from "./command-table.ts";
+import { commandOf, commandsNeeded, loadCommands } from "./command-table.ts";
 import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
 import { createRootCommand } from "./root-command.ts";
 import type { CliContext } from "./run.ts";
@@ -71,7 +71,7 @@ function printError(error: unknown, words: readonly string[]): number {
 }
 
 function usageHint(error: CommanderError, words: readonly string[]): string {
-  const command = words.find((word) => !word.startsWith("-"));
+  const command = commandOf(words);
   if (command === undefined || error.code === "commander.unknownCommand") return "provision --help";
   // A shell that finds files named like nodes puts their names in the place of an unquoted range.
   const quotes =

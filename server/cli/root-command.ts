@@ -1,8 +1,13 @@
 import { Command } from "commander";
 import { provisionVersion } from "../paths.ts";
-import type { CommandGroup } from "./command-table.ts";
 import { addGeneralOptions } from "./general-options.ts";
 import type { CliContext } from "./run.ts";
+
+/** Defines one command on `parent`. */
+export type AddCommand = (parent: Command, context: CliContext) => void;
+
+/** Commands under one heading of the help. */
+export type CommandGroup = { heading: string; commands: readonly AddCommand[] };
 
 /** Builds the `provision` command with the given subcommands. Usage errors are thrown as CommanderError; they are not printed and do not exit the process. */
 export function createRootCommand(context: CliContext, groups: readonly CommandGroup[]): Command {
@@ -34,12 +39,43 @@ export function createRootCommand(context: CliContext, groups: readonly CommandG
   return program;
 }
 
+/** Creates a command that only groups other commands, such as `provision head`. */
+export function defineSubsystem(
+  program: Command,
+  name: string,
+  summary: string,
+  description: string,
+): Command {
+  const command = program.command(name).summary(summary).description(description);
+  return command.usage("COMMAND [ARGUMENTS] [OPTIONS]").helpCommand(false);
+}
+
+/** Defines the command `name` once more, as the hidden top-level command `alias`. Commander's own aliases cannot cross levels. */
+export function asAlias(alias: string, name: string, add: AddCommand): AddCommand {
+  return (program, context) => {
+    // The last word of the name may be taken at the top level, as `status` is.
+    const parent = new Command().copyInheritedSettings(program);
+    add(parent, context);
+    for (const command of parent.commands) {
+      const description = `Alias of \`provision ${name}\`.\n\n${command.description()}`;
+      program.addCommand(command.name(alias).summary(`alias of ${name}`).description(description), {
+        hidden: true,
+      });
+    }
+  };
+}
+
+/** Returns the words of a command, such as `provision lab up`. */
+export function fullName(command: Command): string {
+  return command.parent === null ? command.name() : `${fullName(command.parent)} ${command.name()}`;
+}
+
 /** Long lines are hard to read, however wide the terminal is. */
-function helpWidth(columns: number | undefined): number {
+export function helpWidth(columns: number | undefined): number {
   return Math.min(columns ?? 100, 110);
 }
 
-function argumentsOf(command: Command): string {
+export function argumentsOf(command: Command): string {
   return command.registeredArguments
     .map((argument) => (argument.required ? ` <${argument.name()}>` : ` [${argument.name()}]`))
     .join("");

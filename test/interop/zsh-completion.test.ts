@@ -31,6 +31,8 @@ const cases: Readonly<Record<string, string>> = {
   "provision set-node n001 --loader g": "provision set-node n001 --loader grub ",
   "provision lab men": "provision lab mend ",
   "provision lab up --firm": "provision lab up --firmware=",
+  "provision tpm enroll n001 --fo": "provision tpm enroll n001 --forget ",
+  "provision enrol-tpm n001 --fo": "provision enrol-tpm n001 --forget ",
   "provision plan zshr": "provision plan zshrc ",
 };
 

@@ -4,14 +4,16 @@ import { basename, join } from "node:path";
 import { describe, it } from "node:test";
 import type { Command } from "commander";
 import { parseOptions } from "../../../agent/mon/options.ts";
+import { renamedCommands } from "../../../server/cli/command-table.ts";
 import { createProgram } from "../../../server/cli/program.ts";
 import type { CliContext } from "../../../server/cli/run.ts";
 import { provision } from "./fake-head.ts";
 
 /** The command line in this process, and what it writes. */
-function commandLine(): { program: Command; written: () => string } {
+function commandLine(columns?: number): { program: Command; written: () => string } {
   let text = "";
   const stream = {
+    columns,
     write: (part: string) => {
       text += part;
     },
@@ -41,7 +43,10 @@ const commands = everyCommand(commandLine().program);
 describe("help", { concurrency: 2 }, () => {
   it("every command has a file of its name", () => {
     const files = globSync("*/*.ts", { cwd: join(import.meta.dirname, "../../../server/cli/commands") });
-    const names = commands.filter(({ path }) => path.length === 1).map(({ path }) => `${path[0]}.ts`);
+    const renamed = new Set([...renamedCommands].flat().map((name) => name.split(" ")[0]));
+    const names = commands
+      .filter(({ path }) => path.length === 1 && !renamed.has(path[0]))
+      .map(({ path }) => `${path[0]}.ts`);
     assert.deepEqual(
       names.filter((name) => !files.some((file) => basename(file) === name)),
       [],
@@ -62,7 +67,10 @@ describe("help", { concurrency: 2 }, () => {
       }
       for (const argument of command.registeredArguments) assert.ok(argument.description.length > 3);
       if (command.commands.length > 0) return; // its commands have the examples
-      assert.match(help, new RegExp(`\\nExamples:\\n( .*)?provision .*${path[0]}`));
+      assert.match(
+        help,
+        new RegExp(`\\nExamples:\\n( .*)?provision .*${renamedCommands.get(path[0] ?? "") ?? path[0]}`),
+      );
       if (path[0] !== "help") {
         assert.match(help, /\nExit status:\n {2}0(?:-254)? +.*\n(?:.*\n)* {2}130 {4}interrupted/);
       }
@@ -92,7 +100,7 @@ describe("help", { concurrency: 2 }, () => {
       return text.slice(text.indexOf("\nExamples:")).split("\n");
     });
     const { program, written } = commandLine();
-    program.outputHelp();
+    program.parse(["help", "start"], { from: "user" });
     const examples = [...lines, ...written().split("\n")].filter((line) =>
       /^ {2,6}(?:sudo )?provision /.test(line),
     );
@@ -124,21 +132,45 @@ describe("help", { concurrency: 2 }, () => {
     }
   });
 
-  it("provision --help: groups, node ranges, a quick start", async () => {
-    const { status, stdout, stderr } = await provision(["--help"]);
-    assert.equal(status, 0);
-    assert.equal(stderr, "");
-    for (const heading of [
-      "Setup:",
-      "Nodes:",
-      "Images:",
-      "Monitoring and troubleshooting:",
-      "Node ranges:",
-      "Quick start:",
-      "Exit status:",
-    ]) {
-      assert.ok(stdout.includes(`\n${heading}\n`), heading);
+  it("provision --help and its topics: groups, node ranges, a quick start", async () => {
+    for (const [words, headings] of [
+      ["--help", ["First steps, as root:", "Commands:"]],
+      ["help commands", ["Setup:", "Nodes:", "Images:", "Troubleshooting:", "Former names:"]],
+      ["help ranges", ["Node ranges:"]],
+      ["help start", ["Quick start:"]],
+      ["help environment", ["Exit status:", "Environment:"]],
+    ] as const) {
+      const { status, stdout, stderr } = await provision(words.split(" "));
+      assert.deepEqual({ status, stderr }, { status: 0, stderr: "" });
+      for (const heading of headings) assert.ok(stdout.split("\n").includes(heading), heading);
     }
+  });
+
+  for (const columns of [80, 90, 100]) {
+    it(`provision --help fits on two screens of ${columns} columns, first steps first`, () => {
+      const { program, written } = commandLine(columns);
+      program.outputHelp();
+      const lines = written().trimEnd().split("\n");
+      assert.ok(lines.length <= 48, `${lines.length} lines`);
+      for (const line of lines) assert.ok(line.length <= columns, line);
+      assert.equal(
+        lines.find((line) => line.endsWith(":")),
+        "First steps, as root:",
+      );
+      const words = written().split(/[\s,]+/);
+      for (const {
+        path: [name = ""],
+      } of commands)
+        assert.equal(words.includes(name), !renamedCommands.has(name), name);
+    });
+  }
+
+  it("help commands lists every command that can be run", () => {
+    const { program, written } = commandLine();
+    program.parse(["help", "commands"], { from: "user" });
+    for (const { path, command } of commands)
+      if (command.commands.length === 0)
+        assert.ok(written().includes(`\n  ${path.join(" ")} `), path.join(" "));
   });
 
   it("help ranges", async () => {

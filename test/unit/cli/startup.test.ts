@@ -27,6 +27,8 @@ test("only the command that runs is loaded, unless the whole tree may be shown",
     ["--version", []],
     ["list-nodes --help", ["list-nodes"]],
     ["--config status --color=never why n001", ["why"]],
+    ["health accept n001", ["health"]],
+    ["accept-hardware n001", ["accept-hardware"]],
     ["completion words", ["completion"]],
     ["completion bash", "all"],
     ["help why", "all"],
@@ -41,7 +43,9 @@ test("the command table lists each command under its own name", async () => {
   const { commandNames } = await import("../../../server/cli/command-table.ts");
   const { commandTree } = await import("../../../docs/generator/cli-page.ts");
   assert.deepEqual(
-    commandTree().commands.map((command) => command.name()),
-    commandNames,
+    commandTree()
+      .commands.map((command) => command.name())
+      .toSorted(),
+    commandNames.toSorted(),
   );
 });

@@ -8,18 +8,16 @@ import { nearestName } from "../../../state/model/nearest-name.ts";
 export function addHelp(program: Command, { streams }: CliContext): void {
   program
     .command("help")
-    .summary("print help for a command or a topic (ranges, options, settings)")
-    .description(
-      "Prints help for a command or a topic. The topics are `ranges` (selecting nodes), `options` (DHCP options) and `settings` (the network, disks, files and services of a node).",
-    )
+    .summary("print help for a command or a topic")
+    .description(`Prints help for a command or a topic. The topics are ${[...helpTopics.keys()].join(", ")}.`)
     .argument("[words...]", "a command, such as `add-node` or `lab up`, or a topic")
     .addHelpText(
       "after",
-      "\nExamples:\n  provision help add-node\n  provision help lab up\n  provision help ranges\n  provision help options\n  provision help settings\n",
+      "\nExamples:\n  provision help add-node\n  provision help lab up\n  provision help ranges\n",
     )
     .action((words: readonly string[]) => {
       const topic = words.length === 1 ? helpTopics.get(words[0] ?? "") : undefined;
-      if (topic !== undefined) streams.stdout.write(`${topic}\n`);
+      if (topic !== undefined) streams.stdout.write(`${topic.text(program)}\n`);
       else findCommand(program, words).outputHelp();
     });
 }

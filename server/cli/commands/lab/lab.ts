@@ -15,6 +15,7 @@ import {
 } from "./hardware-flags.ts";
 import { actOnLab, labContext, labName, type LabOptions, storeOf } from "./lab-context.ts";
 import { describeLab } from "./lab-report.ts";
+import { defineSubsystem } from "../../root-command.ts";
 import type { Run, CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
 import { addLabMachineCommands } from "./lab-machines.ts";
@@ -22,16 +23,14 @@ import { addLabUserCommands } from "./lab-users.ts";
 
 /** `provision lab …` */
 export function addLab(program: Command, cli: CliContext): void {
-  const lab = program
-    .command("lab")
-    .summary("run a virtual test cluster: a head and QEMU machines on an isolated network")
-    .description(
-      `A lab is a virtual cluster on this machine: a network namespace with a head and QEMU machines that run real firmware and boot only from the network. Use it to try out Provision, an image or a configuration change before using real hardware.
+  const lab = defineSubsystem(
+    program,
+    "lab",
+    "run a virtual test cluster: a head and QEMU machines on an isolated network",
+    `A lab is a virtual cluster on this machine: a network namespace with a head and QEMU machines that run real firmware and boot only from the network. Use it to try out Provision, an image or a configuration change before using real hardware.
 
 If this machine has no configuration file, all other commands (list-nodes, why, add-node, events, ...) connect to the head of the unnamed lab. For a named lab, pass --config /run/provision-lab-NAME/provision.yaml.`,
-    )
-    .usage("COMMAND [ARGUMENTS] [OPTIONS]")
-    .helpCommand(false);
+  );
   addUp(lab, cli);
   addStatus(lab, cli);
   addLabMachineCommands(lab, cli);

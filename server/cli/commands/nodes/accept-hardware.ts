@@ -5,18 +5,18 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "accept that nodes have less memory or fewer CPUs, GPUs or links",
-  description: `A node that has less memory or fewer CPUs, GPUs or network links than at its last good boot fails a health check. This command makes the hardware that the node reported last the expected one. The node then takes work again, unless it fails another check or was drained with provision drain.
+  description: `A node fails a health check if it has less memory or fewer CPUs, GPUs or network links than expected. Each is compared with the highest value seen, so several small losses of memory add up. This command makes the hardware that the node reported last the expected one. The node then takes work again, unless it fails another check or was drained with provision drain.
 
 Added hardware needs no command.`,
   examples: [
-    ["provision accept-hardware n003", "return n003 to service after a memory module was removed"],
-    ["provision accept-hardware all --dry-run", "show what is missing on which nodes"],
+    ["provision health accept n003", "return n003 to service after a memory module was removed"],
+    ["provision health accept all --dry-run", "show what is missing on which nodes"],
   ],
 };
 
-/** `provision accept-hardware` */
-export function addAcceptHardware(program: Command, context: CliContext): void {
-  const command = define(program, "accept-hardware", text).argument(
+/** `provision health accept` */
+export function addAcceptHardware(health: Command, context: CliContext): void {
+  const command = define(health, "accept", text).argument(
     "<range>",
     "nodes whose hardware has changed (see provision help ranges)",
   );

@@ -13,20 +13,20 @@ Without options, the command approves the TPMs that the nodes have presented und
 After --forget, the node is identified by its address again, until a TPM is enrolled.`,
   examples: [
     [
-      "provision enrol-tpm n001 --fingerprint FINGERPRINT",
+      "provision tpm enroll n001 --fingerprint FINGERPRINT",
       "enrol a new mainboard, as provision why suggests",
     ],
-    ["provision enrol-tpm 'n[001-016]' --dry-run", "list the TPMs that wait for approval"],
-    ["provision enrol-tpm 'n[001-016]'", "approve them"],
-    ["provision enrol-tpm n001 --forget", "remove the enrolment before a repair"],
+    ["provision tpm enroll 'n[001-016]' --dry-run", "list the TPMs that wait for approval"],
+    ["provision tpm enroll 'n[001-016]'", "approve them"],
+    ["provision tpm enroll n001 --forget", "remove the enrolment before a repair"],
   ],
 };
 
 type Options = { fingerprint?: string; forget?: boolean };
 
-/** `provision enrol-tpm` */
-export function addEnrolTpm(program: Command, context: CliContext): void {
-  const command = define(program, "enrol-tpm", text)
+/** `provision tpm enroll` */
+export function addEnrolTpm(tpm: Command, context: CliContext): void {
+  const command = define(tpm, "enroll", text)
     .argument("<range>", "nodes to enrol (see provision help ranges)")
     .option("--fingerprint <fingerprint>", "enrol this TPM for one node, in place of any other")
     .option("--forget", "remove the enrolment");

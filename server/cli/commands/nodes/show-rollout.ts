@@ -13,8 +13,8 @@ const text: CommandText = {
   summary: "show the progress or the result of a reboot in waves",
   description: `Shows a rollout that provision reboot --batch has started: which nodes have rebooted, which have not, and why it stopped. The head retains the last ten rollouts.`,
   examples: [
-    ["provision show-rollout", "show the newest rollout"],
-    ["provision show-rollout 7 --wait", "follow rollout 7 until it ends"],
+    ["provision rollout status", "show the newest rollout"],
+    ["provision rollout status 7 --wait", "follow rollout 7 until it ends"],
   ],
   exitStatus: [
     "0  the rollout was shown; with --wait, all its nodes have rebooted and are healthy",
@@ -23,9 +23,9 @@ const text: CommandText = {
   ],
 };
 
-/** `provision show-rollout` */
-export function addShowRollout(program: Command, context: CliContext): void {
-  const command = define(program, "show-rollout", text)
+/** `provision rollout status` */
+export function addShowRollout(parent: Command, context: CliContext): void {
+  const command = define(parent, "status", text)
     .argument("[number]", "number of the rollout (default: the newest)")
     .option("--wait", "show its progress until it ends");
   act<{ wait?: boolean; timeout?: number }>(command, text, "reads", context, async (run, number?: string) => {

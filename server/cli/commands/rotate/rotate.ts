@@ -5,6 +5,7 @@ import { type RotatedSecret, rotatedSecrets } from "../../../state/model/rotatio
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { followOnHead } from "../../follow.ts";
+import { defineSubsystem } from "../../root-command.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { isComplete, planText, progressText, rotationText } from "./rotation-report.ts";
 
@@ -58,12 +59,7 @@ const statusText: CommandText = {
 
 /** `provision rotate …` */
 export function addRotate(program: Command, context: CliContext): void {
-  const rotate = program
-    .command("rotate")
-    .summary("replace a secret that may have leaked")
-    .description(description)
-    .usage("COMMAND [ARGUMENTS] [OPTIONS]")
-    .helpCommand(false);
+  const rotate = defineSubsystem(program, "rotate", "replace a secret that may have leaked", description);
   for (const secret of rotatedSecrets) addSecret(rotate, secret, context);
   act(define(rotate, "status", statusText), statusText, "reads", context, async (run) => {
     const rotations = await run.head((head) => head.list("GET /api/v1/rotations"));

@@ -19,10 +19,10 @@ const text: CommandText = {
 Nodes of that network then download kernels, initrds and root files from the cache. Boot scripts and overlays still come from the head, so the cache holds no secret. If the cache fails, nodes download from the head.`,
   examples: [
     [
-      "provision cache-config 10.0.2.5:8080 | ssh root@10.0.2.5 'cat >/etc/nginx/nginx.conf && systemctl restart nginx'",
+      "provision cache config 10.0.2.5:8080 | ssh root@10.0.2.5 'cat >/etc/nginx/nginx.conf && systemctl restart nginx'",
       "set up a cache on a machine that has nginx",
     ],
-    ["provision cache-config --directory /srv/cache --max-size 500GB", "store the files on another disk"],
+    ["provision cache config --directory /srv/cache --max-size 500GB", "store the files on another disk"],
   ],
 };
 
@@ -30,9 +30,9 @@ type Options = { directory?: string; maxSize?: number };
 
 const defaultMaxBytes = 100e9;
 
-/** `provision cache-config` */
-export function addCacheConfig(program: Command, context: CliContext): void {
-  const command = define(program, "cache-config", text)
+/** `provision cache config` */
+export function addCacheConfig(parent: Command, context: CliContext): void {
+  const command = define(parent, "config", text)
     .argument("[cache]", "address of the cache, such as 10.0.2.5:8080 (default: the only one)")
     .option(
       "--directory <path>",

@@ -1,20 +1,19 @@
 import type { Command } from "commander";
+import { defineSubsystem } from "../../root-command.ts";
 import type { CliContext } from "../../run.ts";
 import { addSlurmDisable, addSlurmEnable } from "./slurm-enable.ts";
 import { addSlurmStatus } from "./slurm-status.ts";
 
 /** `provision slurm …` */
 export function addSlurm(program: Command, context: CliContext): void {
-  const slurm = program
-    .command("slurm")
-    .summary("set up the Slurm batch system on the head and the nodes")
-    .description(
-      `Sets up Slurm for batch queues and MPI jobs. The head runs the controller, and keeps slurm.conf in step with the inventory and the hardware that nodes report.
+  const slurm = defineSubsystem(
+    program,
+    "slurm",
+    "set up the Slurm batch system on the head and the nodes",
+    `Sets up Slurm for batch queues and MPI jobs. The head runs the controller, and keeps slurm.conf in step with the inventory and the hardware that nodes report.
 
 Start with \`provision slurm enable all\`, reboot the nodes once, then use sinfo, srun and sbatch.`,
-    )
-    .usage("COMMAND [ARGUMENTS] [OPTIONS]")
-    .helpCommand(false);
+  );
   addSlurmEnable(slurm, context);
   addSlurmDisable(slurm, context);
   addSlurmStatus(slurm, context);

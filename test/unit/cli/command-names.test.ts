@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Command } from "commander";
+import { commandTree } from "../../../docs/generator/cli-page.ts";
+import { manPages } from "../../../packaging/man-pages.ts";
+import { renamedCommands } from "../../../server/cli/command-table.ts";
+import { bySubject, leavesOf } from "../../../server/cli/help-overview.ts";
+import { fullName } from "../../../server/cli/root-command.ts";
+import { provision } from "./fake-head.ts";
+import { provisionInProcess } from "./in-process.ts";
+
+const storedObjects = /^[a-z]+-(?:(?:node|group|service|image|token|backup|lease)s?|discovered)$/;
+
+/** Prefer a command of a subsystem to a longer list. */
+const everydayActions =
+  `setup install init doctor serve status uninstall reboot console exec wipe-disks drain undrain migrate
+  block unblock limit export plan apply history rollback import backup restore dashboard why events logs mon render simulate
+  help completion`.split(/\s+/);
+
+/** `rotate` is an everyday action whose second word is the secret. */
+const subsystems = "cache head health lab power rollout rotate slurm tpm vagrant".split(" ");
+
+const britishSpelling =
+  /enrol(?!l)|colour|licence|centre|catalogue|(?:ali|ori|ani|imi|oni|ogni)s(?:e|ation)|yse\b/;
+
+const commands = [...bySubject(commandTree()).values()].flat();
+
+test("a name is verb-noun for a stored object, a subsystem with commands, or an everyday action", () => {
+  const follows = (command: Command): boolean =>
+    command.commands.length > 0
+      ? subsystems.includes(command.name())
+      : storedObjects.test(command.name()) || everydayActions.includes(command.name());
+  assert.deepEqual(commands.filter((command) => !follows(command)).map(fullName), []);
+  for (const old of renamedCommands.keys()) assert.doesNotMatch(old, storedObjects);
+});
+
+test("commands and flags use American spelling", () => {
+  assert.match("enrol-tpm", britishSpelling);
+  for (const command of commands.flatMap(leavesOf))
+    assert.doesNotMatch(
+      [fullName(command), ...command.options.map(({ flags }) => flags)].join(" "),
+      britishSpelling,
+    );
+});
+
+for (const [old, name] of renamedCommands) {
+  test(`${old} has the help, arguments and flags of ${name}`, async () => {
+    const present = await provisionInProcess(["help", ...name.split(" ")]);
+    const expected = present.stdout.replace(
+      new RegExp(`^Usage: provision ${name}(.*\\n\\n)`),
+      `Usage: provision ${old}$1Alias of \`provision ${name}\`.\n\n`,
+    );
+    assert.equal((await provisionInProcess(["help", old])).stdout, expected);
+    assert.deepEqual(await provision([old, "--help"]), {
+      status: 0,
+      signal: null,
+      stdout: expected,
+      stderr: "",
+    });
+  });
+}
+
+test("a usage error points to the help of the name that was typed", async () => {
+  for (const name of ["accept-hardware", "health accept"]) {
+    const { status, stderr } = await provision(["--color", "never", ...name.split(" ")]);
+    assert.equal(stderr, `provision: missing required argument 'range'\ntry: provision help ${name}\n`);
+    assert.equal(status, 2);
+  }
+});
+
+test("both names have a manual page", () => {
+  const pages = manPages("Provision", "2000-01-01");
+  for (const name of [...renamedCommands].flat())
+    assert.ok(pages.has(`man1/provision-${name.replace(" ", "-")}.1`), name);
+  assert.match(pages.get("man1/provision-cache-config.1") ?? "", /SYNOPSIS\nprovision cache config /);
+  assert.match(pages.get("man1/provision.1") ?? "", /head invite[^]*PROVISION_REMOTE/);
+});
