@@ -53,7 +53,7 @@ const allowed = {
   "They compare with times that onClockStep moves.": [
     "server/nodes/trust/registry.ts",
     "server/admin/use-cases/diagnose.ts",
-    "server/admin/use-cases/image-uses.ts",
+    "server/nodes/image/uses.ts",
     "server/admin/use-cases/metrics/head-metrics.ts",
   ],
 };

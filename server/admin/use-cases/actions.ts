@@ -17,11 +17,11 @@ import {
   type EnableSlurmRequest,
 } from "../../state/model/slurm.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
-import type { DiskWipeUseCases } from "./disk-wipes.ts";
+import type { DiskWipeUseCases } from "../../nodes/disks/use-cases.ts";
 import type { HealthUseCases } from "../../nodes/health/use-cases.ts";
 import type { IdentityUseCases } from "../../nodes/tpm/use-cases.ts";
-import type { ImageUseCases } from "./images.ts";
-import type { JobRuleUseCases } from "./job-rules.ts";
+import type { ImageUseCases } from "../../nodes/image/use-cases.ts";
+import type { JobRuleUseCases } from "../../workload/jobs/use-cases.ts";
 import type { PowerUseCases } from "../../nodes/power/use-cases.ts";
 import type { RolloutUseCases } from "../../nodes/rollouts/rollouts.ts";
 import type { RotationUseCases } from "../../nodes/rotations/rotations.ts";

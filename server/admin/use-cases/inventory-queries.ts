@@ -13,7 +13,7 @@ import type { NodeUpdates } from "../../state/model/node-updates.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { existingGroup } from "./groups.ts";
-import { jobsOfNode } from "./job-rules.ts";
+import { jobsOfNode } from "../../workload/jobs/use-cases.ts";
 import { briefNodeResponse, groupResponse, nodeResponse } from "./node-responses.ts";
 import { nodeOrigins } from "./origins.ts";
 import { nodeWithoutQuotations, originsWithoutFileContents, withoutFileContents } from "./redaction.ts";

@@ -5,7 +5,7 @@ import type { ClusterNode } from "../../../state/model/node.ts";
 import { bootSteps, type Phase } from "../../../state/model/phase.ts";
 import { bondTrouble } from "../../../netboot/tracker/bond-changes.ts";
 import type { UseCaseDeps } from "../deps.ts";
-import { jobsOfNode } from "../job-rules.ts";
+import { jobsOfNode } from "../../../workload/jobs/use-cases.ts";
 import type { Family, Sample } from "./family.ts";
 
 /** The state of one node at the time of a scrape. */

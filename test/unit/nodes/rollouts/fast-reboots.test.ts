@@ -4,7 +4,7 @@ import { test, type TestContext } from "node:test";
 import type { NextBoot } from "../../../../common/next-boot.ts";
 import { changedRules, kexecPatienceMs } from "../../../../server/state/model/job-rules.ts";
 import type { JobRulesChange } from "../../../../server/state/model/requests.ts";
-import { imageUses } from "../../../../server/admin/use-cases/image-uses.ts";
+import { imageUses } from "../../../../server/nodes/image/uses.ts";
 import { openBootRack } from "../../../support/boot-rack.ts";
 import { settableClock } from "../../../support/settable-clock.ts";
 

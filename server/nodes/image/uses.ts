@@ -1,19 +1,30 @@
-import { type ImageUses, usersText } from "../../nodes/image/library.ts";
+import type { BootScripts } from "../../netboot/boot/boot-scripts.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
+import { type ImageUses, usersText } from "./library.ts";
 import { systemClock } from "../../base/lib/clock.ts";
 import { loaderImage } from "../../state/model/arch.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
-import { cachedFind, type ImageUsers, type ImageVersion } from "../../state/model/image.ts";
+import {
+  type ImageCatalog,
+  cachedFind,
+  type ImageUsers,
+  type ImageVersion,
+} from "../../state/model/image.ts";
 import { parseReference, currentTag } from "../../state/model/image-reference.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { needsItsImage } from "../../state/model/root-readers.ts";
-import type { UseCaseDeps } from "./deps.ts";
 
-export type ImageUseDeps = Pick<
-  UseCaseDeps,
-  "config" | "directory" | "tracker" | "catalog" | "bootScripts"
-> & {
-  jobRules: Pick<UseCaseDeps["jobRules"], "of">;
-  slurm: Pick<UseCaseDeps["slurm"], "isMember">;
+export type ImageUseDeps = {
+  config: Config;
+  directory: Directory;
+  tracker: Tracker;
+  catalog: ImageCatalog;
+  bootScripts: BootScripts;
+  jobRules: Pick<JobRulesTable, "of">;
+  slurm: { isMember: (node: ClusterNode) => boolean };
 };
 
 /** Who uses which image: what the site, groups and nodes name, and what the record of boots says that nodes have booted. */

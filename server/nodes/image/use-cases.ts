@@ -1,4 +1,4 @@
-import { ImageLibrary } from "../../nodes/image/library.ts";
+import { ImageLibrary } from "./library.ts";
 import { systemClock } from "../../base/lib/clock.ts";
 import type {
   CollectImagesRequest,
@@ -9,7 +9,7 @@ import type {
 import type { ImageResponse, ImageChangeResponse } from "../../state/model/responses/images.ts";
 import type { UnreadableImage } from "../../state/model/image.ts";
 import { currentTag } from "../../state/model/image-reference.ts";
-import { type ImageUseDeps, imageUses } from "./image-uses.ts";
+import { type ImageUseDeps, imageUses } from "./uses.ts";
 
 /** Number of untagged versions of each image that `collect` retains by default. */
 const defaultKeep = 3;

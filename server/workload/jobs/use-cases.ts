@@ -1,5 +1,9 @@
 import { systemClock } from "../../base/lib/clock.ts";
 import { pacer, mapInSlices } from "../../base/lib/steps.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { HealthDrains } from "../../nodes/health/drains.ts";
+import type { RecoveryHistory } from "../../nodes/recovery/history.ts";
+import type { Directory } from "../../state/model/directory.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import {
   changedRules,
@@ -17,12 +21,21 @@ import type { JobStatusResponse, NodeJobsResponse } from "../../state/model/resp
 import type { ClusterNode } from "../../state/model/node.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import { isMountWait } from "../../netboot/tracker/node-findings.ts";
-import type { UseCaseDeps } from "./deps.ts";
+import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
+import type { Frontend } from "../balancer/frontend.ts";
+import type { SlurmCluster } from "../slurm/cluster.ts";
 
-type Deps = Pick<
-  UseCaseDeps,
-  "directory" | "tracker" | "jobRules" | "frontend" | "slurm" | "running" | "recoveryHistory" | "healthDrains"
->;
+type Deps = {
+  directory: Directory;
+  tracker: Tracker;
+  jobRules: JobRulesTable;
+  frontend: Frontend;
+  slurm: SlurmCluster;
+  /** Returns undefined if no head is running. */
+  running: () => object | undefined;
+  recoveryHistory: RecoveryHistory;
+  healthDrains: HealthDrains;
+};
 
 /** Controls which nodes accept remote jobs, and orders reboots. */
 export class JobRuleUseCases {

@@ -4,7 +4,7 @@ import {
   hostArchitecture,
   type ImageArchitecture,
 } from "../../../../server/state/model/image-architecture.ts";
-import { imageUses, neededRootFiles } from "../../../../server/admin/use-cases/image-uses.ts";
+import { imageUses, neededRootFiles } from "../../../../server/nodes/image/uses.ts";
 import { openBootRack } from "../../../support/boot-rack.ts";
 
 test("an image is used by whom it is set for, and by nodes from their kernel to their end", async (t) => {

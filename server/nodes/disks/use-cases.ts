@@ -2,14 +2,22 @@ import { randomBytes } from "node:crypto";
 import type { DiskContent, DiskIdentity } from "../../../common/contract.ts";
 import { systemClock } from "../../base/lib/clock.ts";
 import { AppError } from "../../base/lib/errors.ts";
+import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { Directory } from "../../state/model/directory.ts";
 import type { WipeDisksRequest } from "../../state/model/requests.ts";
 import type { WipeDisksResponse } from "../../state/model/responses/jobs.ts";
 import type { StorageChange } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { nodeNamed } from "../../state/model/node-lookup.ts";
-import type { UseCaseDeps } from "./deps.ts";
+import type { WipeOrders } from "../../state/store/wipe-orders.ts";
 
-type Deps = Pick<UseCaseDeps, "directory" | "tracker" | "storage" | "wipeOrders">;
+type Deps = {
+  directory: Directory;
+  tracker: Tracker;
+  storage: StorageWatch;
+  wipeOrders: WipeOrders;
+};
 
 /** Schedules a node's disks to be wiped at its next boot. */
 export class DiskWipeUseCases {
