@@ -1,21 +1,8 @@
+import type { z } from "zod";
 import { configSchema } from "../../server/state/config/schema.ts";
 import { settingsSchema } from "../../server/state/model/settings/schema.ts";
-import { configDescriptions } from "./config-descriptions.ts";
 import { codeBlock, page, table } from "./markdown.ts";
 import { keysOf, type SchemaKey } from "./schema-keys.ts";
-import { settingDescriptions } from "./setting-descriptions.ts";
-
-/** The keys of a schema and their descriptions, by path. */
-export type Reference = { keys: readonly SchemaKey[]; descriptions: Readonly<Record<string, string>> };
-
-export function configReference(): Reference {
-  const keys = keysOf(configSchema);
-  return { keys, descriptions: configDescriptions(keys.map(({ path }) => path)) };
-}
-
-export function settingsReference(): Reference {
-  return { keys: keysOf(settingsSchema), descriptions: settingDescriptions };
-}
 
 const example = `
 interface: eth1
@@ -32,41 +19,47 @@ export function renderConfigurationPage(): string {
     "## Head configuration",
     codeBlock("yaml", example),
     "`provision init` writes `/etc/provision/provision.yaml`. Check your changes with `provision doctor`, then restart the head to apply them.\nValues can be [written in several ways](import.md#values-in-yaml-files).\nIn the table, a dot denotes a nested key, `[]` an item of a list, and `NAME` a name of your choice.",
-    configTable(configReference()),
+    configTable(),
     "## Node settings",
     codeBlock(
       "sh",
       "provision set-group compute --setting root=ram\nprovision set-node n001 --setting 'files./etc/motd.content=Reserved for tests'\nprovision show-node n001 --origins",
     ),
     "Set these on a node or a group with `--setting PATH=VALUE`, or under `settings` in a cluster file. A node's own value takes precedence\nover those of its groups, and `null` removes an inherited entry. [Nodes](nodes.md) explains inheritance.",
-    settingsTable(settingsReference()),
+    settingsTable(),
   ]);
 }
 
-function configTable(reference: Reference): string {
+function configTable(): string {
   return table(
     ["Key", "Type", "Default", "Description"],
-    rowsOf(reference).map((key) => [`\`${key.path}\``, key.type ?? "", defaultOf(key), key.description]),
+    rowsOf(configSchema).map((key) => [
+      `\`${key.path}\``,
+      key.type ?? "",
+      defaultOf(key),
+      descriptionOf(key),
+    ]),
   );
 }
 
-function settingsTable(reference: Reference): string {
+function settingsTable(): string {
   return table(
     ["Setting", "Type", "Description"],
-    rowsOf(reference).map((key) => [`\`${key.path}\``, key.type ?? "", key.description]),
+    rowsOf(settingsSchema).map((key) => [`\`${key.path}\``, key.type ?? "", descriptionOf(key)]),
   );
 }
 
 /** Omits keys that only contain other keys, unless they have a description. */
-function rowsOf({ keys, descriptions }: Reference): (SchemaKey & { description: string })[] {
-  return keys
-    .filter(({ path, type }) => type !== undefined || path in descriptions)
-    .map((key) => Object.assign({ description: descriptions[key.path] ?? "" }, key));
+function rowsOf(schema: z.ZodObject): SchemaKey[] {
+  return keysOf(schema).filter(({ type, description }) => (type ?? description) !== undefined);
 }
 
-function defaultOf({ type, required, defaultValue: value }: SchemaKey): string {
+function descriptionOf({ description = "" }: SchemaKey): string {
+  return description.replaceAll(/\n */g, "<br>");
+}
+
+function defaultOf({ required, defaultValue: value }: SchemaKey): string {
   if (required) return "required";
-  if (type === undefined || value === undefined || (Array.isArray(value) && value.length === 0)) return "";
-  // The only default that is an object is the range of `cluster.users`, written FIRST-LAST.
-  return `\`${(typeof value === "object" && value !== null ? Object.values(value) : [value]).join("-")}\``;
+  if (value === undefined || typeof value === "object") return "";
+  return `\`${typeof value === "string" ? value : JSON.stringify(value)}\``;
 }

@@ -1,5 +1,7 @@
 import { z } from "zod";
-import { settingHints } from "../../server/state/model/settings/schema.ts";
+import { defaultOf, documentationOf } from "../../server/base/lib/described.ts";
+import { unwrap } from "../../server/base/lib/yaml-by-schema.ts";
+import { settingHints } from "../../server/state/model/settings/field-types.ts";
 
 /** A key of a schema. In `path`, `NAME` stands for any name and `[]` for any item of a list. */
 export type SchemaKey = {
@@ -7,8 +9,8 @@ export type SchemaKey = {
   /** Markdown. Undefined for a key that only contains other keys. */
   type: string | undefined;
   required: boolean;
-  /** The parsed value of an absent key. */
   defaultValue: unknown;
+  description: string | undefined;
 };
 
 const notations = {
@@ -23,35 +25,25 @@ const notations = {
 export function keysOf(schema: z.ZodObject, prefix = ""): SchemaKey[] {
   return Object.entries<z.core.$ZodType>(schema.shape).flatMap(([name, field]) => {
     const path = prefix + name;
-    const absent = z.safeParse(field, undefined);
-    const required = !absent.success && !(field instanceof z.ZodExactOptional);
-    const inner = innerKeys(unwrap(field), path);
+    const required = !z.safeParse(field, undefined).success && !(field instanceof z.ZodExactOptional);
+    const inner = innerKeys(field, path);
     const type = inner.length > 0 ? undefined : typeOf(field);
-    return [{ path, type, required, defaultValue: absent.data }, ...inner];
+    const description = documentationOf(field)?.description;
+    return [{ path, type, required, defaultValue: defaultOf(field), description }, ...inner];
   });
 }
 
-function innerKeys(schema: z.core.$ZodType, path: string): SchemaKey[] {
+function innerKeys(field: z.core.$ZodType, path: string): SchemaKey[] {
+  const { schema } = unwrap(field);
   if (settingHints.get(schema)?.notation !== undefined) return [];
   if (schema instanceof z.ZodObject) return keysOf(schema, `${path}.`);
-  if (schema instanceof z.ZodArray) return innerKeys(unwrap(schema.element), `${path}[]`);
-  if (schema instanceof z.ZodRecord) return innerKeys(unwrap(schema.valueType), `${path}.NAME`);
+  if (schema instanceof z.ZodArray) return innerKeys(schema.element, `${path}[]`);
+  if (schema instanceof z.ZodRecord) return innerKeys(schema.valueType, `${path}.NAME`);
   return [];
 }
 
-/** Returns the schema of what the user writes, without defaults and transformations. */
-function unwrap(schema: z.core.$ZodType): z.core.$ZodType {
-  if (schema instanceof z.ZodPipe) return unwrap(schema.in);
-  const wraps =
-    schema instanceof z.ZodExactOptional ||
-    schema instanceof z.ZodNullable ||
-    schema instanceof z.ZodDefault ||
-    schema instanceof z.ZodPrefault;
-  return wraps ? unwrap(schema.unwrap()) : schema;
-}
-
 function typeOf(field: z.core.$ZodType): string {
-  const schema = unwrap(field);
+  const { schema } = unwrap(field);
   const notation = settingHints.get(schema)?.notation;
   if (notation !== undefined) return notations[notation];
   if (schema instanceof z.ZodString) return "string";
@@ -62,7 +54,9 @@ function typeOf(field: z.core.$ZodType): string {
   if (schema instanceof z.ZodArray) return `list of ${typeOf(schema.element)}s`;
   if (schema instanceof z.ZodUnion) return schema.options.map(typeOf).join(" or ");
   if (schema instanceof z.ZodRecord)
-    return unwrap(schema.valueType) instanceof z.ZodEnum ? `map to ${typeOf(schema.valueType)}` : "map";
+    return unwrap(schema.valueType).schema instanceof z.ZodEnum
+      ? `map to ${typeOf(schema.valueType)}`
+      : "map";
   throw new Error(`docs/generator/schema-keys.ts cannot describe the type ${schema._zod.def.type}`);
 }
 

@@ -1,4 +1,4 @@
-import { bondModes } from "../../state/model/settings/schema.ts";
+import { bondModes } from "../../state/model/settings/link-schema.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import { readIpv4, readPrefixLength } from "../../base/lib/read-address.ts";
 import { type EffectiveSettings, readSettings, type Settings } from "../../state/model/settings/settings.ts";

@@ -48,7 +48,7 @@ export function readBySchema(node: unknown, outer: Schema, unclear: UnclearComma
 }
 
 /** Returns the schema of what is written, without defaults and transformations. */
-function unwrap(schema: Schema, isNullable = false): { schema: Schema; isNullable: boolean } {
+export function unwrap(schema: Schema, isNullable = false): { schema: Schema; isNullable: boolean } {
   const definition = schema._zod.def as { type: string; innerType?: Schema; in?: Schema };
   const inner = definition.innerType ?? definition.in;
   return inner === undefined

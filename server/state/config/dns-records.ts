@@ -1,8 +1,9 @@
 import { z } from "zod";
+import { described, optional } from "../../base/lib/described.ts";
 import type { ValidationError } from "../../base/lib/errors.ts";
-import type { Ip } from "../../base/lib/ipv6.ts";
 import { type DnsRecord, type DnsRecords, localTarget } from "../model/dns-records.ts";
 import { nameClash } from "../model/node.ts";
+import { anyAddress, port } from "./field-types.ts";
 
 const maxRecords = 1000;
 const maxValues = 64;
@@ -20,24 +21,34 @@ const target = z
     "expected a host name such as n001 or ldap.example.org, of at most 253 characters and 62 in each label",
   );
 const rankText = "expected a number from 0 to 65535";
-const rank = z.int(rankText).min(0, rankText).max(65_535, rankText).default(0);
+const rank = z.int(rankText).min(0, rankText).max(65_535, rankText);
 const values = <T extends z.ZodType>(item: T, what: string) =>
   z
     .array(item, `expected a list of ${what}`)
     .min(1, "must not be empty")
-    .max(maxValues, `must have at most ${maxValues} ${what}`)
-    .exactOptional();
+    .max(maxValues, `must have at most ${maxValues} ${what}`);
 
-export function dnsRecordsSchema(address: z.ZodType<Ip, string>, port: z.ZodType<number, number>) {
-  const srv = z.strictObject({ target, port, priority: rank, weight: rank }, "expected a target and a port");
-  const record = z.strictObject(
-    { addresses: values(address, "addresses"), cname: target.exactOptional(), srv: values(srv, "servers") },
-    "expected a map with addresses, cname or srv",
-  );
-  return z
-    .record(z.string(), record, "expected a map of records, keyed by name")
-    .refine((records) => Object.keys(records).length <= maxRecords, `must have at most ${maxRecords} names`);
-}
+const server = z.strictObject(
+  {
+    target: described(target.clone(), "The server's host name. A name without a dot is in `domain`."),
+    port: described(port.clone(), "The server's port."),
+    priority: described(rank.default(0), "Clients try the lowest priority first."),
+    weight: described(rank.default(0), "The share of clients among servers with the same priority."),
+  },
+  "expected a target and a port",
+);
+const recordSchema = z.strictObject(
+  {
+    addresses: optional(values(anyAddress, "addresses"), "The IPv4 and IPv6 addresses of the name."),
+    cname: optional(target, "Makes the name an alias of another host in `domain`."),
+    srv: optional(values(server, "servers"), "The servers of a name such as `_ldap._tcp`."),
+  },
+  "expected a map with addresses, cname or srv",
+);
+
+export const dnsRecordsSchema = z
+  .record(z.string(), recordSchema, "expected a map of records, keyed by name")
+  .refine((records) => Object.keys(records).length <= maxRecords, `must have at most ${maxRecords} names`);
 
 /** Yields the errors in the names of records, and in what they refer to. `domains` starts with the cluster's own. */
 export function* dnsRecordErrors(

@@ -1,11 +1,11 @@
 import { z } from "zod";
 import { isWithin, pathsOverlap } from "../../../common/paths.ts";
+import { described, optional } from "../../base/lib/described.ts";
 import type { ValidationError } from "../../base/lib/errors.ts";
 import { systemPlace } from "../model/mount-points.ts";
 import { headAlias, type HeadExport, parseNfsSource } from "../model/mounts.ts";
 import { isCleanPath, pathLengthError } from "../model/settings/words.ts";
-
-const flag = z.boolean({ error: "expected true or false" });
+import { toggle } from "./field-types.ts";
 
 /** An export of a file server, which nodes mount in place of a directory of the head. */
 export const nfsSourceSchema = z.string().refine((text) => {
@@ -14,16 +14,19 @@ export const nfsSourceSchema = z.string().refine((text) => {
 }, "expected a file server's export as HOST:/PATH, such as 10.0.1.5:/export/home");
 
 const entry = z.strictObject({
-  access: z.enum(["rw", "ro"], { error: "expected rw or ro" }).default("rw"),
-  mountPoint: z
-    .string()
-    .refine((text) => text === "none" || isCleanPath(text), {
+  access: described(z.enum(["rw", "ro"], "expected rw or ro").default("rw"), "`rw` or `ro`."),
+  mountPoint: optional(
+    z.string().refine((text) => text === "none" || isCleanPath(text), {
       error: ({ input }) => pathLengthError(String(input)) ?? "expected a normalized absolute path, or none",
-    })
-    .exactOptional(),
-  required: flag.default(true),
-  rootSquash: flag.default(true),
-  source: nfsSourceSchema.exactOptional(),
+    }),
+    "Where nodes mount the directory. The default is its path on the head. With `none`, only nodes that name it in their `mounts` setting mount it.",
+  ),
+  required: toggle(true, "Whether a node is `up` only once it has mounted the directory."),
+  rootSquash: toggle(true, "Whether root on a node is mapped to `nobody`."),
+  source: optional(
+    nfsSourceSchema,
+    "A file server's export, as HOST:/PATH, that nodes mount instead. The head then does not export the directory.",
+  ),
 });
 
 /** The `exports` key: a map from directories to their options, which may be empty. */

@@ -4,9 +4,10 @@ import { AppError, errnoOf, messageOf, type ValidationError } from "../../base/l
 import { newerFormatError } from "../../base/lib/newer-format.ts";
 import { authorizedKeyError } from "../../base/lib/ssh-keys.ts";
 import { parseConfigYaml } from "./syntax.ts";
+import { checkConfig } from "./check.ts";
 import type { Config } from "./config.ts";
 import { salvageConfig } from "./salvage.ts";
-import { checkConfig, configVersion } from "./schema.ts";
+import { configVersion } from "./schema.ts";
 import { witnessDirectoryIn, witnessError } from "./witness.ts";
 
 /** Default path of the configuration file. */

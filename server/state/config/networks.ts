@@ -11,35 +11,13 @@ import {
   subnetContains,
 } from "../../base/lib/ipv4.ts";
 import type { Network } from "../model/network.ts";
-import type { DhcpOption } from "../model/node.ts";
-import type { RackCache } from "../model/rack-cache.ts";
+import type { ConfigKeys } from "./config.ts";
 
 /** The configuration keys of one network. `subnet` is absent only if it failed validation. */
-type NetworkSettings = {
-  subnet?: Subnet;
-  sharedNetwork?: string;
-  /** Alias of `sharedNetwork`. */
-  wire?: string;
-  pool?: readonly Ipv4Range[];
-  router?: Ipv4;
-  dns?: readonly Ipv4[];
-  domain?: string;
-  leaseSeconds?: number;
-  options?: readonly DhcpOption[];
-  cache?: RackCache;
-};
+type NetworkSettings = Partial<ConfigKeys["networks"][number]>;
 
-/** The configuration keys that define the head's networks. */
-export type NetworkFields = Required<
-  Omit<NetworkSettings, "pool" | "router" | "cache" | "sharedNetwork" | "wire">
-> & {
-  interface: string;
-  address: Ipv4;
-  pool?: readonly Ipv4Range[];
-  router?: Ipv4;
-  cache?: RackCache;
-  networks: readonly NetworkSettings[];
-};
+/** The configuration with as much of each additional network as is valid. */
+export type NetworkFields = Omit<ConfigKeys, "networks"> & { networks: readonly NetworkSettings[] };
 
 /**
  * Returns the head's networks, the local one first. Additional networks inherit `dns`, `domain` and `leaseSeconds`.

@@ -1,8 +1,8 @@
 import { ipv4FromNumber, ipv4ToNumber, parseSubnet } from "../../base/lib/ipv4.ts";
 import { parseConfigYaml } from "./syntax.ts";
 import { nearestName } from "../model/nearest-name.ts";
+import { checkConfig } from "./check.ts";
 import type { Config } from "./config.ts";
-import { checkConfig } from "./schema.ts";
 
 /** Keys that select the cluster. With a default in place of one, a command could change another cluster. */
 const vitalKeys = ["version", "stateDirectory", "socket"];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { foldNames } from "../../../common/fold-names.ts";
 import { readGrubConfig, readOwnPath, readPxelinuxConfig } from "../../../server/netboot/boot/boot-urls.ts";
-import { checkConfig } from "../../../server/state/config/schema.ts";
+import { checkConfig } from "../../../server/state/config/check.ts";
 import { AppError, DecodeError } from "../../../server/base/lib/errors.ts";
 import { optionText, readOptionText } from "../../../server/state/dhcp-options/option-text.ts";
 import {

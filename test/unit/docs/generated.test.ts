@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { configReference, settingsReference } from "../../../docs/generator/configuration-page.ts";
 import { generatedPages } from "../../../docs/generator/pages.ts";
+import { keysOf } from "../../../docs/generator/schema-keys.ts";
+import { configSchema } from "../../../server/state/config/schema.ts";
+import { settingsSchema } from "../../../server/state/model/settings/schema.ts";
 import { root } from "./markdown.ts";
 
 for (const [name, render] of Object.entries(generatedPages)) {
@@ -13,30 +15,27 @@ for (const [name, render] of Object.entries(generatedPages)) {
   });
 }
 
-for (const [subject, { keys, descriptions }] of [
-  ["configuration key", configReference()],
-  ["node setting", settingsReference()],
+for (const [subject, keys] of [
+  ["configuration key", keysOf(configSchema)],
+  ["node setting", keysOf(settingsSchema)],
 ] as const) {
   test(`every ${subject} has a description`, () => {
     assert.ok(keys.length > 40, `${keys.length} keys`);
-    const undescribed = keys.filter(({ path, type }) => type !== undefined && !descriptions[path]);
+    const undescribed = keys.filter(({ type, description }) => type !== undefined && !description);
     assert.deepEqual(
       undescribed.map(({ path }) => path),
-      [],
-    );
-  });
-
-  test(`every description of a ${subject} has a key`, () => {
-    const paths = new Set(keys.map(({ path }) => path));
-    assert.deepEqual(
-      Object.keys(descriptions).filter((path) => !paths.has(path)),
       [],
     );
   });
 }
 
 test("types and defaults come from the schema", () => {
-  const keys = new Map(configReference().keys.map(({ path, ...key }) => [path, key]));
+  const keys = new Map(
+    keysOf(configSchema).map(({ path, type, required, defaultValue }) => [
+      path,
+      { type, required, defaultValue },
+    ]),
+  );
   assert.deepEqual(keys.get("interface"), { type: "string", required: true, defaultValue: undefined });
   assert.deepEqual(keys.get("ports.http"), {
     type: "integer, 1 to 65535",

@@ -92,9 +92,9 @@ function keysOf(values: readonly string[]): string[] {
 }
 
 /** Parses `DIRECTORY`, `DIRECTORY:ro` or `DIRECTORY:rw`. */
-function exportEntry(text: string): [string, { access: string }] {
-  const [, directory = text, access = "rw"] = /^(.*):(r[ow])$/.exec(text) ?? [];
-  return [directory, { access }];
+function exportEntry(text: string): [string, { access: "ro" | "rw" }] {
+  const [, directory = text, access] = /^(.*):(r[ow])$/.exec(text) ?? [];
+  return [directory, { access: access === "ro" ? "ro" : "rw" }];
 }
 
 /** Derives the pool from --subnet when --pool is not given. */

@@ -1,5 +1,6 @@
 import { parseSize } from "../../../../common/sizes.ts";
-import { flag, read, thing, whole } from "./field-types.ts";
+import { optional } from "../../../base/lib/described.ts";
+import { flag, read, seconds, thing, whole } from "./field-types.ts";
 
 /** An amount of memory: a fixed part plus a percentage of a total that only the node knows. */
 export type Amount = { kibibytes: number; percent: number };
@@ -14,22 +15,26 @@ export function parseAmount(text: string): Amount | undefined {
 const amount = read(parseAmount, "a size of at least 1MiB, such as 2GiB, or a percentage from 1% to 90%");
 
 export const limitSettings = thing({
-  /** Applies these limits. Default: `recovery.limits` of the head's configuration. */
-  enabled: flag.exactOptional(),
-  /** The memory that users cannot take. Default: 192 MiB plus 2%. */
-  reservedMemory: amount.exactOptional(),
-  /** The processes and threads of one user's logins, or of one job. Default: an eighth of what the kernel allows. */
-  processes: whole(32, 1_000_000, "a number of processes").exactOptional(),
-  /** The size of /tmp. A percentage refers to the users' memory. Default: 25%. */
-  tmp: amount.exactOptional(),
-  /** The size of /var/tmp. Default: 10%. */
-  varTmp: amount.exactOptional(),
-  /** The size of /dev/shm. Default: 55%. */
-  shm: amount.exactOptional(),
-  /** Removes the files of absent users from these three file systems. Default: true. */
-  removeFiles: flag.exactOptional(),
-  /** How long a user must have had no process on the node before that. Default: 600. */
-  keepFilesSeconds: whole(10, 31_536_000, "a number of seconds").exactOptional(),
+  enabled: optional(flag, "Applies these limits. Default: `recovery.limits` of the configuration."),
+  reservedMemory: optional(
+    amount,
+    "The memory that users cannot take: a size such as `2GiB`, or a percentage of the node's memory. Default: 192 MiB plus 2%.",
+  ),
+  processes: optional(
+    whole(32, 1_000_000, "a number of processes"),
+    "The processes and threads of one user's logins, or of one `mexec` job. Default: an eighth of what the kernel allows.",
+  ),
+  tmp: optional(amount, "The size of `/tmp`: a size, or a percentage of the users' memory. Default: `25%`."),
+  varTmp: optional(amount, "The size of `/var/tmp`. Default: `10%`."),
+  shm: optional(amount, "The size of `/dev/shm`. Default: `55%`."),
+  removeFiles: optional(
+    flag,
+    "Removes the large files of a user who has no process on the node from these three file systems. Default: `true`.",
+  ),
+  keepFilesSeconds: optional(
+    seconds(10, 31_536_000),
+    "How long the user must have been absent before that. In a full file system, it is at most 30 s. Default: 600.",
+  ),
 });
 
 const defaultReserve: Amount = { kibibytes: 192 * 1024, percent: 2 };

@@ -1,16 +1,10 @@
 import type { z } from "zod";
 import type { ValidationError } from "../../../base/lib/errors.ts";
+import type { Immutable } from "../../../base/lib/immutable.ts";
 import { protoKeyErrors } from "../../../base/lib/reserved-keys.ts";
 import { plainMessages } from "../../../base/lib/schema-messages.ts";
 import { contentOf } from "./file-content.ts";
 import { settingsSchema } from "./schema.ts";
-
-/** Makes a type deeply read-only, and removes `Removed` from all its values. */
-type Immutable<T, Removed = never> = T extends Removed
-  ? never
-  : T extends object
-    ? { readonly [Key in keyof T]: Immutable<T[Key], Removed> }
-    : T;
 
 /**
  * The configuration of a node apart from its identity: network, disks, files, services. `schema.ts` defines the fields. Nodes, groups, the

@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { settingHints, settingsSchema } from "./schema.ts";
+import { settingHints } from "./field-types.ts";
+import { settingsSchema } from "./schema.ts";
 
 /** The structure of a setting, derived from the schema, for code that works by path: inheritance, parsing, printing. */
 export type Shape =

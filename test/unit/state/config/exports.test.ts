@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkConfig } from "../../../../server/state/config/schema.ts";
+import { checkConfig } from "../../../../server/state/config/check.ts";
 
 const base = { interface: "eth1", address: "10.0.1.1", subnet: "10.0.1.0/24", pool: "10.0.1.200-10.0.1.250" };
 
