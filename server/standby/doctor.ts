@@ -13,6 +13,17 @@ const networkFiles = [
   "/etc/netplan/*.yaml",
 ];
 
+/** `heads` is set if a running head has reported it, and `ownAddress` if this machine is one of two heads. */
+export type StandbyFacts = { heads?: HeadsResponse | undefined; ownAddress?: string | undefined };
+
+export function standbyChecks(facts: StandbyFacts & { config: Config; searchPath: string }): Check[] {
+  const { config, heads, ownAddress, searchPath } = facts;
+  return [
+    ...(heads === undefined ? [] : failoverChecks(heads)),
+    ...(ownAddress === undefined ? [] : memberChecks(config, ownAddress, searchPath)),
+  ];
+}
+
 /** Reports whether a failover would work, and what the members have found. A single head has no such checks. */
 export function failoverChecks({ members, active, canFailOver, problems }: HeadsResponse): Check[] {
   if (members.length === 0) return [];
@@ -26,7 +37,7 @@ export function failoverChecks({ members, active, canFailOver, problems }: Heads
 }
 
 /** Checks what only this machine knows about its fitness as one of two heads. */
-export function memberChecks(config: Config, ownAddress: string, searchPath: string): Check[] {
+function memberChecks(config: Config, ownAddress: string, searchPath: string): Check[] {
   const missing = (["nat", "ntp"] as const)
     .filter((server) => config.networkServices[server] && findServerProgram(server, searchPath) === undefined)
     .map((server) => serverPrograms[server]);

@@ -231,7 +231,7 @@ function socketFaults(components: Components, link: InterfaceMonitor): HeadFault
     .map(({ name, detail }) => ({
       stops: "offered",
       message: `the head's ${name} service has failed: ${detail}`,
-      fix: "provision doctor",
+      hint: "provision doctor",
     }));
 }
 

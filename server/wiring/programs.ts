@@ -47,7 +47,7 @@ export function nfsFaults(nfs: NfsServer): HeadFault[] {
     {
       stops: "root",
       message: `NFS is unavailable (state: ${state})${message === undefined ? "" : `: ${message}`}`,
-      fix: "provision status",
+      hint: "provision status",
     },
   ];
 }

@@ -64,10 +64,10 @@ export function powerCyclesDeps(core: Core, log: Log): PowerCyclesDeps {
 
 function headProblem({ fence, running }: Core): string | undefined {
   if (fence?.holds() === false) return "the head has no majority";
-  // A hint, such as a missing carrier, needs no rule here: no other node is up then either.
+  // A notice, such as a missing carrier, needs no rule here: no other node is up then either.
   return running()
     ?.faults()
-    .find(({ severity }) => severity !== "hint")?.message;
+    .find(({ severity }) => severity !== "notice")?.message;
 }
 
 async function responding(core: Core, nodes: readonly ClusterNode[]): Promise<Set<number>> {

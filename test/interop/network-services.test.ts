@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { parse } from "yaml";
-import type { Check } from "../../server/state/model/check.ts";
+import type { CheckJson } from "../../server/state/model/check.ts";
 import type { ComponentStatus, StatusResponse } from "../../server/state/model/responses/head.ts";
 import { pinnedNode, provisionCommand } from "../../server/paths.ts";
 import { processesIn } from "../../server/state/host/namespace.ts";
@@ -38,14 +38,14 @@ async function part(name: string): Promise<ComponentStatus | undefined> {
   return parts.find((each) => each.name === name);
 }
 
-async function doctor(): Promise<Record<string, Check>> {
+async function doctor(): Promise<Record<string, CheckJson>> {
   const { stdout } = await rack.exec(
     rack.head,
     [provisionCommand, "--config", head.config, "doctor", "--json"],
     { reject: false },
   );
   return Object.fromEntries(
-    (JSON.parse(stdout) as { checks: Check[] }).checks.map((check) => [check.name, check]),
+    (JSON.parse(stdout) as { checks: CheckJson[] }).checks.map((check) => [check.name, check]),
   );
 }
 

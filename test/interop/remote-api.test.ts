@@ -102,7 +102,7 @@ test("doctor reports a certificate that expires soon, or whose key is missing or
   const result = (key: string, days = 0): string => {
     const api = { enabled: true, address: "0.0.0.0", tls: { ...tls, key } };
     return apiChecks(api, undefined, Date.now() + days * 86_400_000)
-      .map(({ state, detail }) => `${state}: ${detail}`)
+      .map(({ state, message }) => `${state}: ${message}`)
       .join();
   };
   assert.match(result(tls.key), /^ok: valid until/);

@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { Check } from "../../server/state/model/check.ts";
+import type { CheckJson } from "../../server/state/model/check.ts";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import { commonImageFiles } from "../../server/paths.ts";
 import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
@@ -179,7 +179,9 @@ test("the initrd waits for a head that is down, and accepts the new certificate 
 
 test("a node that has used TLS boots an old image only with allowPlainBoot, and none does with requireTls", async () => {
   const doctor = async (): Promise<string[]> => {
-    const { checks } = JSON.parse((await head.provision("doctor", "--json")).stdout) as { checks: Check[] };
+    const { checks } = JSON.parse((await head.provision("doctor", "--json")).stdout) as {
+      checks: CheckJson[];
+    };
     return checks
       .filter(({ name, detail }) => name === "node tls" && detail.includes("n002"))
       .map(({ state, detail }) => `${state} ${detail}`);

@@ -2,7 +2,7 @@ import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { type Check, ok, warn } from "../../state/model/check.ts";
 
 /** Reports the accounts that a running head does not copy to the nodes. Its status has them after the summary. */
-export function accountChecks(components: readonly ComponentStatus[]): Check[] {
+export function accountChecks({ components }: { components: readonly ComponentStatus[] }): Check[] {
   const detail = components.find(({ name }) => name === "accounts")?.detail;
   if (detail === undefined) return [];
   const lines = detail.split("; ");

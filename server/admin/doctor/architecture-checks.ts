@@ -8,12 +8,15 @@ import { type Check, ok, warn } from "../../state/model/check.ts";
 
 /** Checks the packages for nodes of another architecture than the head's. They are optional until the store has an image for it. */
 export async function architectureChecks(
-  images: readonly Pick<ImageVersion, "architecture">[],
-  missingPackages: (architecture: ImageArchitecture) => Promise<readonly string[]>,
+  images: readonly ImageVersion[],
+  searchPath: string,
 ): Promise<Check[]> {
+  const { missingEmulationPackages } = await import("../../nodes/image/emulation.ts");
+  const { missingCrossPackages } = await import("../../state/host/cross-compiler.ts");
   const check = async (architecture: ImageArchitecture): Promise<Check> => {
     const name = `${architecture} nodes`;
-    const missing = (await missingPackages(architecture)).join(", ");
+    const emulation = await missingEmulationPackages(architecture, searchPath);
+    const missing = [...emulation, ...(await missingCrossPackages(architecture))].join(", ");
     const fix = `provision setup --architecture ${architecture}`;
     if (missing === "") return ok(name, "the packages for their images and their mexec are installed");
     return images.some((image) => image.architecture === architecture)

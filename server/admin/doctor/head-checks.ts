@@ -43,7 +43,6 @@ export type HeadFacts = {
         images: readonly ImageVersion[];
         faults: readonly ErrorDetail[];
         problems?: readonly StoredProblem[];
-        hasOldSlurmLimits?: boolean;
       }
     | { problem: unknown };
 };
@@ -72,10 +71,10 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
   ];
 }
 
-/** The check has no `fix`, because each warning names its line and its remedy. */
+/** The check has no `hint`, because each warning names its line and its remedy. */
 function configurationCheck({ file, warnings = [] }: Config): Check {
   if (warnings.length === 0) return ok("configuration", file);
-  return { name: "configuration", state: "warn", detail: warnings.map(formatError).join("\n") };
+  return { name: "configuration", state: "warn", message: warnings.map(formatError).join("\n") };
 }
 
 function interfaceCheck(config: Config, { network }: HeadFacts): Check {
@@ -145,7 +144,7 @@ function loaderChecks(config: Config, { fileExists, store, secureBootFault }: He
   const untrusted = images
     .filter(({ current }) => current && kinds.includes("shim"))
     .flatMap((image) => secureBootFault?.(image) ?? [])
-    .map(({ message, fix }) => warn("secure boot", message, fix));
+    .map(({ message, hint }) => warn("secure boot", message, hint));
   const fromImage = images
     .filter(
       ({ name, architecture, current }) => name === loaderImage.name && architecture === "arm64" && current,
@@ -281,15 +280,8 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
     ),
     imageCheck(config.image, images),
     settingsCheck(config, faults),
-    ...(store.hasOldSlurmLimits === true ? [oldSlurmLimits] : []),
   ];
 }
-
-const oldSlurmLimits = warn(
-  "Slurm's limits",
-  "Provision does not keep jobs to the memory and the GPUs that they request",
-  "provision slurm enable --enforce-limits, or --no-enforce-limits to keep this",
-);
 
 function hasProcess({ running, starting }: StatusResponse): boolean {
   return running || starting === true;

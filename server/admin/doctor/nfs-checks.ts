@@ -47,7 +47,8 @@ export function exportChecks({ exports }: Config): Check[] {
     const name = `export ${each.path}`;
     if (each.source !== undefined) return ok(name, `nodes mount it from ${each.source}`);
     const obstacle = exportObstacle(each);
-    if (obstacle !== undefined) return fail(name, obstacle.message, `${obstacle.fix}, then restart the head`);
+    if (obstacle !== undefined)
+      return fail(name, obstacle.message, `${obstacle.hint}, then restart the head`);
     const access = each.access === "rw" ? "read-write" : "read-only";
     return ok(name, each.mountPoint === undefined ? access : `${access}, mounted at ${each.mountPoint}`);
   });

@@ -27,7 +27,7 @@ export function serverChecks(
     if (component !== undefined && component.state !== "running") return undefined;
     const obstacle = component === undefined ? await startObstacle(name, config, searchPath) : undefined;
     if (obstacle !== undefined)
-      return fail(name, obstacle.message, `${obstacle.fix}; or set networkServices.${name} to false`);
+      return fail(name, obstacle.message, `${obstacle.hint}; or set networkServices.${name} to false`);
     const warning =
       name === "dns" ? dnsWarning(config) : name === "nat" ? await natWarning(config, searchPath) : undefined;
     return warning ?? ok(name, component?.detail ?? "ready to start");

@@ -3,27 +3,26 @@ import { ntpPort } from "../../site/ntp/probe.ts";
 import { run } from "../../base/os/processes.ts";
 import { findServerProgram, serverPrograms } from "../../state/host/server-programs.ts";
 import { type Port, tryPort } from "./facts.ts";
+import type { Problem } from "../../state/model/problem.ts";
 
 export const serverNames = ["dns", "nat", "ntp", "logs"] as const;
 
 export type ServerName = (typeof serverNames)[number];
-
-export type Obstacle = { message: string; fix: string };
 
 /** Returns the missing program or the occupied port that keeps a server from starting. Binds its ports briefly. */
 export async function startObstacle(
   server: ServerName,
   config: Config,
   searchPath: string,
-): Promise<Obstacle | undefined> {
+): Promise<Required<Problem> | undefined> {
   if ((server === "nat" || server === "ntp") && findServerProgram(server, searchPath) === undefined) {
     const { program, debianPackage } = serverPrograms[server];
-    return { message: `${program} is not installed`, fix: `apt-get install ${debianPackage}` };
+    return { message: `${program} is not installed`, hint: `apt-get install ${debianPackage}` };
   }
   for (const { port, transport } of portsOf(server, config)) {
     const { problem } = await tryPort(config, { server, port, transport, address: config.address });
     if (problem?.message.includes("already in use") === true)
-      return { message: problem.message, fix: `stop that program, or keep it off ${config.address}` };
+      return { message: problem.message, hint: `stop that program, or keep it off ${config.address}` };
   }
   return undefined;
 }
@@ -57,7 +56,7 @@ export async function reasonToStayOff(
   if (server === "nat" && (await hasDefaultRoute(config.interface)))
     return `${config.interface} has the head's default route, so its network already has a router`;
   const obstacle = await startObstacle(server, config, searchPath);
-  return obstacle === undefined ? undefined : `${obstacle.message} (try: ${obstacle.fix})`;
+  return obstacle === undefined ? undefined : `${obstacle.message} (try: ${obstacle.hint})`;
 }
 
 async function hasDefaultRoute(device: string): Promise<boolean> {

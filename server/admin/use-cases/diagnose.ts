@@ -7,61 +7,30 @@ import { findUnreadable } from "../../nodes/image/versions.ts";
 import { monotonicClock, systemClock } from "../../base/lib/clock.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { type Mac, parseMac } from "../../base/lib/mac.ts";
-import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
 import { loaderKindFor } from "../../state/model/arch.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
 import type { Contact } from "../../state/model/contact.ts";
 import type { HeadFault } from "../../state/model/problem.ts";
-import { fallbackText } from "../../state/model/job-rules.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
-import { rootNotes, storageFindings } from "../../state/model/storage-word.ts";
-import { withRecoveryFindings } from "../../nodes/recovery/findings.ts";
 import { isAccessRefusal, withAccessFindings } from "../../netboot/tracker/access-findings.ts";
 import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
-import { withCacheFindings } from "../../netboot/caches/findings.ts";
 import { diagnose } from "../../netboot/tracker/diagnosis.ts";
-import { withHealthFindings } from "../../nodes/health/findings.ts";
-import { withIdentityFindings } from "../../nodes/tpm/findings.ts";
-import { withIncidentFindings } from "../../netboot/tracker/incident-findings.ts";
-import { withNodeFindings } from "../../netboot/tracker/node-findings.ts";
-import { withUpdateFindings } from "../../netboot/tracker/update-findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import type { PowerLookup, PowerUseCases } from "../../nodes/power/use-cases.ts";
-
-type Deps = Pick<
-  UseCaseDeps,
-  | "config"
-  | "catalog"
-  | "caches"
-  | "directory"
-  | "tracker"
-  | "jobRules"
-  | "healthDrains"
-  | "recoveryHistory"
-  | "identities"
-  | "incidents"
-  | "bootStore"
-  | "bootScripts"
-  | "storage"
-  | "loaderFor"
-  | "running"
-  | "liveUpdates"
-  | "registry"
-  | "crossPrograms"
->;
+import { featureFindings } from "./findings.ts";
 
 /** A healthy node is up well within this time after its initrd has started. */
 const slowStartMs = 120_000;
 
 /** Explains how far a boot got and why it stopped. */
 export class DiagnoseUseCases {
-  readonly #deps: Deps;
+  readonly #deps: UseCaseDeps;
   readonly #power: PowerUseCases;
   readonly #rootChecks = new RootFileChecks();
 
-  constructor(deps: Deps, power: PowerUseCases) {
+  constructor(deps: UseCaseDeps, power: PowerUseCases) {
     this.#deps = deps;
     this.#power = power;
   }
@@ -109,57 +78,17 @@ export class DiagnoseUseCases {
       headRuns: running !== undefined,
       nowMs: systemClock.nowMs(),
     });
-    const withAccess = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
-    if (node === undefined) return withAccess;
-    const answer = withIdentityFindings(withAccess, {
-      identity: deps.identities.of(node),
-      rules: deps.identities.rulesOf(node),
-      refused: deps.identities.refusalsOf(node),
-      sharers: await deps.identities.sharersOf(node, directory.nodes()),
-      bootStartedAtMs: timeline[0]?.atMs ?? 0,
-      nowMs: systemClock.nowMs(),
-    });
-    const storage = deps.storage.stateOf(node.id);
-    const findings = [
-      ...answer.findings,
-      ...(storage === undefined ? [] : [...storageFindings(storage), ...rootNotes(storage)]),
-    ];
-    const fallback = deps.jobRules.fallbackOf(node.id);
-    if (fallback !== undefined) findings.push(fallbackText(fallback));
-    const plan = deps.bootScripts.planOf(node);
-    findings.push(...(await this.#mexecFindings(plan.image?.architecture)));
-    const limitError = deps.registry.limitError(node.id);
-    if (limitError !== undefined) findings.push(limitError);
-    const updates = await deps.liveUpdates.stateOf(node, plan);
-    const cacheProblems = running === undefined ? [] : deps.caches.problemsOf(node);
-    const withCaches = withCacheFindings({ ...answer, findings }, timeline, cacheProblems);
-    const withPower = await this.#power.withPowerState(withCaches, node, powerOf);
-    const { problems, wait } = tracker.statusOf(node);
-    const withProblems = withNodeFindings(withUpdateFindings(withPower, updates), {
-      ip: node.ip,
-      problems,
-      wait,
-      nowMs: systemClock.nowMs(),
-    });
-    const { unhealthy } = deps.jobRules.of(node.id);
-    const withIncidents = withIncidentFindings(withProblems, await deps.incidents.of(node), {
+    let why = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
+    if (node === undefined) return why;
+    const lastBoot = {
+      node,
       bootId: boot?.id,
-      nowMs: systemClock.nowMs(),
-    });
-    const withRecovery = withRecoveryFindings(
-      withIncidents,
-      deps.recoveryHistory.of(node),
-      running?.powerCycles?.standingOf(node),
-    );
-    return withHealthFindings(withRecovery, unhealthy, deps.healthDrains.alarmsOf(node.id));
-  }
-
-  async #mexecFindings(architecture: ImageArchitecture = hostArchitecture): Promise<string[]> {
-    if (architecture === hostArchitecture) return [];
-    const { error } = await this.#deps.crossPrograms.of(architecture);
-    if (error === undefined) return [];
-    const fix = error.hint === undefined ? "" : `; ${error.hint}, then reboot the node`;
-    return [`it cannot run jobs: ${error.message}${fix}`];
+      events: timeline,
+      powerState: () => this.#power.recentState(node, powerOf),
+    };
+    for (const feature of featureFindings)
+      why = (await feature.why?.(why, { ...lastBoot, nowMs: systemClock.nowMs() }, deps)) ?? why;
+    return why;
   }
 
   /** Checks the head's copy of the root file that a node has booted. That reads the whole file, so it is done only for a node in trouble. */
@@ -174,7 +103,7 @@ export class DiagnoseUseCases {
     const damage = image && (await this.#rootChecks.damageOf(image, monotonicClock.nowMs()));
     if (image === undefined || damage === undefined) return [];
     const message = `the root file ${image.squashfs} is damaged on the head: ${damage}`;
-    return [{ stops: "root", message, fix: rebuildCommand(image) }];
+    return [{ stops: "root", message, hint: rebuildCommand(image) }];
   }
 
   #faultsFor(node: ClusterNode | undefined, events: readonly BootEvent[]): HeadFault[] {
@@ -229,7 +158,7 @@ export class DiagnoseUseCases {
   }
 }
 
-function unreadableImageFaults({ catalog, bootScripts }: Deps, node: ClusterNode): HeadFault[] {
+function unreadableImageFaults({ catalog, bootScripts }: UseCaseDeps, node: ClusterNode): HeadFault[] {
   const found = findUnreadable(catalog, bootScripts.planOf(node).reference);
-  return found === undefined ? [] : [{ stops: "script", message: found.message, fix: found.hint }];
+  return found === undefined ? [] : [{ stops: "script", message: found.message, hint: found.hint }];
 }

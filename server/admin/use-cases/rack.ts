@@ -5,7 +5,7 @@ import { inBatches, pollSockets } from "../../base/lib/steps.ts";
 import type { NodeState } from "../../state/model/boot-record.ts";
 import { inherited } from "../../state/model/inherited.ts";
 import { type Condition, conditionOf } from "../../state/model/node-condition.ts";
-import { identityText, refusalSummary } from "../../state/model/node-identity.ts";
+import { identityText } from "../../state/model/node-identity.ts";
 import { nodeNamed, nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
@@ -17,21 +17,7 @@ import { patienceMs } from "../../netboot/tracker/stalls.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { LoadHistory, type LoadSample } from "./load-history.ts";
 import { UpdateSurvey } from "./update-survey.ts";
-
-type Deps = Pick<
-  UseCaseDeps,
-  | "config"
-  | "directory"
-  | "inventory"
-  | "tracker"
-  | "storage"
-  | "jobRules"
-  | "identities"
-  | "bootScripts"
-  | "running"
-  | "catalog"
-  | "liveUpdates"
->;
+import { featureFindings } from "./findings.ts";
 
 type Capacity = { threads: number; memoryBytes: number };
 
@@ -62,7 +48,7 @@ const batchSize = 200;
 
 /** Provides the live state of all nodes cheaply enough to be read every few seconds. */
 export class RackUseCases {
-  readonly #deps: Deps;
+  readonly #deps: UseCaseDeps;
   readonly #history = new LoadHistory();
   readonly #updates: UpdateSurvey;
   // Both are keyed by node ID.
@@ -79,7 +65,7 @@ export class RackUseCases {
     },
   });
 
-  constructor(deps: Deps) {
+  constructor(deps: UseCaseDeps) {
     this.#deps = deps;
     this.#updates = new UpdateSurvey(deps);
     onClockStep(({ move }) => {
@@ -183,7 +169,7 @@ export class RackUseCases {
       problems: phase === "up" ? this.#problemsOf(node) : [],
       updates: this.#updates.of(node),
       restriction: (["rebooting", "unhealthy", "drained"] as const).find((rule) => rules[rule] !== undefined),
-      refusal: progress?.refusal?.message ?? this.#tpmRefusalOf(node),
+      refusal: progress?.refusal?.message ?? this.#refusalOf(node),
       stalledAfterMs: this.#exceededPatience(node, nodeState, progress, nowMs),
     });
     const load = this.#loadOf(node);
@@ -204,11 +190,10 @@ export class RackUseCases {
     };
   }
 
-  #tpmRefusalOf(node: ClusterNode): string | undefined {
-    const { identities, tracker } = this.#deps;
-    const [latest] = identities.refusalsOf(node);
-    const isCurrent = latest?.isOpen === true && latest.atMs >= (tracker.lastBootOf(node)?.startedAtMs ?? 0);
-    return isCurrent ? refusalSummary(latest.refusal) : undefined;
+  #refusalOf(node: ClusterNode): string | undefined {
+    let found: string | undefined;
+    for (const { refusal } of featureFindings) found ??= refusal?.(node, this.#deps);
+    return found;
   }
 
   #loadOf(node: ClusterNode): Load | undefined {

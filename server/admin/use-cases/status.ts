@@ -6,18 +6,14 @@ import { provisionVersion } from "../../paths.ts";
 import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import type { LeaseUseCases } from "./leases.ts";
-
-type Deps = Pick<
-  UseCaseDeps,
-  "config" | "directory" | "tracker" | "storage" | "jobRules" | "catalog" | "loaderFor" | "running"
->;
+import { featureFindings } from "./findings.ts";
 
 /** Summarizes the state of the head and its nodes. */
 export class StatusUseCases {
-  readonly #deps: Deps;
+  readonly #deps: UseCaseDeps;
   readonly #leases: LeaseUseCases;
 
-  constructor(deps: Deps, leases: LeaseUseCases) {
+  constructor(deps: UseCaseDeps, leases: LeaseUseCases) {
     this.#deps = deps;
     this.#leases = leases;
   }
@@ -34,13 +30,13 @@ export class StatusUseCases {
     const { config, directory, tracker } = deps;
     const nodes: Record<string, number> = {};
     const degraded: string[] = [];
-    const unhealthy: string[] = [];
     for (const node of directory.nodes()) {
       const { phase } = tracker.stateOf(node);
       nodes[phase] = (nodes[phase] ?? 0) + 1;
       if (linkTroubles(tracker.statusOf(node)).length > 0) degraded.push(node.name);
-      if (deps.jobRules.of(node.id).unhealthy !== undefined) unhealthy.push(node.name);
     }
+    const features: Partial<StatusResponse> = {};
+    for (const { status } of featureFindings) Object.assign(features, status?.(deps));
     const api = this.listener();
     return {
       version: provisionVersion,
@@ -69,7 +65,7 @@ export class StatusUseCases {
         .nodes()
         .filter(({ id }) => deps.jobRules.of(id).drained !== undefined)
         .map(({ name }) => name),
-      ...(unhealthy.length === 0 ? {} : { unhealthy }),
+      ...features,
       unknownMachines: tracker.discovered().length,
       leases,
       images: deps.catalog.list().length,
@@ -78,7 +74,7 @@ export class StatusUseCases {
   }
 }
 
-function storageCounts({ directory, storage }: Deps): Record<string, number> {
+function storageCounts({ directory, storage }: UseCaseDeps): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const node of directory.nodes()) {
     const state = storage.stateOf(node.id);
@@ -90,7 +86,7 @@ function storageCounts({ directory, storage }: Deps): Record<string, number> {
 }
 
 /** Returns the loaders that at least one node, or an unknown machine, receives. */
-function loadersInForce({ directory, loaderFor }: Deps): LoaderKind[] {
+function loadersInForce({ directory, loaderFor }: UseCaseDeps): LoaderKind[] {
   const kinds = new Set([undefined, ...directory.nodes()].map((node) => loaderFor(node)));
   return loaderKinds.filter((kind) => kinds.has(kind));
 }

@@ -33,7 +33,7 @@ export function architectureFault(
   return {
     stops: "script",
     message: `image ${image.name} is built for ${image.architecture}, but the machine is ${processor} (firmware type ${firmware})`,
-    fix: canBuild
+    hint: canBuild
       ? isImport
         ? `provision import-image ${image.name} SOURCE --architecture ${architecture}`
         : buildCommand(reference, architecture)

@@ -58,7 +58,7 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
       {
         stops: "script",
         message: lacking(plan),
-        fix: parseReference(reference)?.tag === undefined ? build : "provision list-images",
+        hint: parseReference(reference)?.tag === undefined ? build : "provision list-images",
       },
     ];
   }
@@ -66,7 +66,7 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
   for (const step of ["kernel", "initrd"] as const) {
     const problem = unreadable(image[step]);
     if (problem !== undefined)
-      faults.push({ stops: step, message: `the ${step} ${image[step]} ${problem}`, fix: rebuild });
+      faults.push({ stops: step, message: `the ${step} ${image[step]} ${problem}`, hint: rebuild });
   }
   const isFile = rootFormOf(image, plan.root) === "file";
   const root = isFile ? (image.squashfs ?? "") : join(image.root, "usr");
@@ -75,7 +75,7 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
     faults.push({
       stops: "root",
       message: `the root file system ${isFile ? root : image.root} ${rootProblem}`,
-      fix: rebuild,
+      hint: rebuild,
     });
   for (const { file, debianPackage } of files[plan.architecture ?? image.architecture][loader]) {
     const paths = placesOfLoader(file, loaderPlaces, image.root).map((place) =>
@@ -84,11 +84,11 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
     const problems = paths.map(unreadable);
     if (problems.includes(undefined)) continue;
     const message = `the boot loader ${paths[0]} ${problems[0]}`;
-    const fix =
+    const hint =
       debianPackage === undefined
         ? buildCommand(loaderImage.name, "arm64")
         : `apt-get install ${debianPackage}`;
-    faults.push({ stops: "loader", message, fix });
+    faults.push({ stops: "loader", message, hint });
   }
   return faults;
 }

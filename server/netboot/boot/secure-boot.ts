@@ -28,16 +28,16 @@ export function secureBootFault(image: ImageVersion, loaderPlaces: readonly stri
     trusted.some((each) => each.raw.equals(signer.raw) || signer.verify(each.publicKey));
   if (signers.some(isTrusted)) return undefined;
   const start = `with Secure Boot on, the loader shim cannot start image ${image.name}`;
-  const common = { stops: "kernel", severity: "hint" } as const;
+  const common = { stops: "kernel", severity: "notice" } as const;
   if (signers[0] === undefined) {
-    const fix = "install a signed kernel in the image, or disable Secure Boot in the firmware";
-    return { ...common, message: `${start}: its kernel is not signed`, fix };
+    const hint = "install a signed kernel in the image, or disable Secure Boot in the firmware";
+    return { ...common, message: `${start}: its kernel is not signed`, hint };
   }
   const issuer = /^CN=([ -~]*)$/m.exec(signers[0].issuer)?.[1] ?? "another authority";
   return {
     ...common,
     message: `${start} unless the machine has its key: ${loader.path} has no certificate of "${issuer}", which signed the kernel`,
-    fix: "add the distribution's shim and GRUB to the image: shim-signed and grub-efi-amd64-signed on Ubuntu, shim-x64 and grub2-efi-x64 on Enterprise Linux",
+    hint: "add the distribution's shim and GRUB to the image: shim-signed and grub-efi-amd64-signed on Ubuntu, shim-x64 and grub2-efi-x64 on Enterprise Linux",
   };
 }
 

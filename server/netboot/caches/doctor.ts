@@ -2,7 +2,7 @@ import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { type Check, ok, warn } from "../../state/model/check.ts";
 
 /** Reports the running head's checks of the rack caches. A failed cache is only a warning, because its nodes boot from the head. */
-export function cacheChecks(components: readonly ComponentStatus[]): Check[] {
+export function cacheChecks({ components }: { components: readonly ComponentStatus[] }): Check[] {
   const caches = components.find(({ name }) => name === "caches");
   if (caches === undefined) return [];
   const detail = (caches.detail ?? "").replaceAll("; ", "\n");

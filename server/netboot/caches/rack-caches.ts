@@ -17,6 +17,7 @@ import {
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { pause } from "../../base/os/timers.ts";
 import { type CacheRequest, contentOf, contentOfFile, hasContent } from "./requests.ts";
+import type { Problem } from "../../state/model/problem.ts";
 
 export const defaultCacheTiming = {
   /** The interval between two checks of a cache. */
@@ -43,11 +44,8 @@ export type RackCachesDeps = {
   timing?: typeof defaultCacheTiming;
 };
 
-/** Why a cache is not used, and what to do about it. */
-export type CacheProblem = { message: string; fix: string };
-
 /** The comparison of one version's kernel and initrd with the head's. `result` is absent until the first one ends. */
-type Comparison = { running?: Promise<void>; result?: { atMs: number; problem?: CacheProblem } };
+type Comparison = { running?: Promise<void>; result?: { atMs: number; problem?: Problem } };
 
 type Watched = {
   cache: RackCache;
@@ -116,7 +114,7 @@ export class RackCaches {
   }
 
   /** Returns the current problems of the node's cache. */
-  problemsOf(node: ClusterNode): CacheProblem[] {
+  problemsOf(node: ClusterNode): Problem[] {
     const watched = this.#of(node);
     return watched === undefined ? [] : problemsOf(watched);
   }
@@ -213,7 +211,7 @@ export class RackCaches {
     return comparison;
   }
 
-  async #compare(cache: RackCache, image: ImageVersion): Promise<CacheProblem | undefined> {
+  async #compare(cache: RackCache, image: ImageVersion): Promise<Problem | undefined> {
     const name = cacheName(cache);
     for (const file of ["kernel", "initrd"] as const) {
       const subject = `the ${file} of ${image.name}@${image.version}`;
@@ -222,11 +220,11 @@ export class RackCaches {
         if (await hasContent(this.#request(cache, `${cacheDirectoryOf(image)}/${file}`), expected)) continue;
         return {
           message: `${subject} in the cache ${name} differs from the head's`,
-          fix: emptyCacheFix(name),
+          hint: emptyCacheFix(name),
         };
       } catch (error) {
         const message = `cannot verify ${subject} in the cache ${name}: ${messageOf(error)}`;
-        return { message, fix: `on ${cache.address}: journalctl -u nginx` };
+        return { message, hint: `on ${cache.address}: journalctl -u nginx` };
       }
     }
     return undefined;
@@ -239,9 +237,9 @@ export class RackCaches {
   }
 }
 
-function problemsOf({ cache, works, comparisons }: Watched): CacheProblem[] {
+function problemsOf({ cache, works, comparisons }: Watched): Problem[] {
   if (works === true) return [...comparisons.values()].flatMap(({ result }) => result?.problem ?? []);
   const name = cacheName(cache);
-  const fix = `start nginx on ${cache.address} with the output of: provision cache-config ${name}`;
-  return [{ message: `the cache ${name} does not work: ${works}`, fix }];
+  const hint = `start nginx on ${cache.address} with the output of: provision cache-config ${name}`;
+  return [{ message: `the cache ${name} does not work: ${works}`, hint }];
 }

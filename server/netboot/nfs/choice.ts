@@ -1,5 +1,6 @@
 import { AppError } from "../../base/lib/errors.ts";
 import type { BackendName } from "./backend.ts";
+import type { Problem } from "../../state/model/problem.ts";
 
 /** What this machine has of each server. */
 export type ServersFound = {
@@ -36,9 +37,7 @@ export function chooseBackend(wanted: "auto" | BackendName, found: ServersFound)
   throw new AppError("environment", message, hint === undefined ? {} : { hint });
 }
 
-type Obstacle = { message: string; hint: string };
-
-function kernelObstacle(kernel: ServersFound["kernel"]): Obstacle | undefined {
+function kernelObstacle(kernel: ServersFound["kernel"]): Problem | undefined {
   const useGanesha = 'set nfs.backend to "ganesha"';
   if (kernel.namespaced) {
     return { message: "it cannot serve the network namespace that the head runs in", hint: useGanesha };
@@ -53,7 +52,7 @@ function kernelObstacle(kernel: ServersFound["kernel"]): Obstacle | undefined {
   return undefined;
 }
 
-function ganeshaObstacle(ganesha: ServersFound["ganesha"]): Obstacle | undefined {
+function ganeshaObstacle(ganesha: ServersFound["ganesha"]): Problem | undefined {
   const hint = "apt-get install nfs-ganesha nfs-ganesha-vfs";
   if (ganesha.program === undefined) return { message: "ganesha.nfsd is not installed", hint };
   if (!ganesha.vfs) return { message: "its VFS module is not installed", hint };

@@ -1,6 +1,7 @@
 import { formatRoundedDuration } from "../../../common/time.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
+import { withFindings } from "../../state/model/findings.ts";
 
 type Refusal = BootEvent & { kind: "refused"; address: string };
 
@@ -35,5 +36,5 @@ export function withAccessFindings(
     why.phase === "up"
       ? `unless ${why.subject} was just reset, find out which machine or user sent the request from ${last.address}`
       : `if ${last.address} is ${why.subject}, correct its address in the inventory or on the DHCP server; if it is a NAT gateway, add it to boot.natAddresses`;
-  return { ...why, findings: [...why.findings, ...findings], tryNext: [...why.tryNext, advice] };
+  return withFindings(why, findings, [advice]);
 }

@@ -45,7 +45,7 @@ type Verdict = { summary: string; findings: string[]; tryNext: string[]; stuck: 
 export function diagnose(given: Case): WhyResponse {
   const verdict = verdictOn({
     ...given,
-    headFaults: given.headFaults.filter(({ severity }) => severity !== "hint"),
+    headFaults: given.headFaults.filter(({ severity }) => severity !== "notice"),
   });
   const faults =
     given.phase === "up" ? [] : given.headFaults.filter((fault) => !verdict.findings.includes(fault.message));
@@ -61,7 +61,7 @@ export function diagnose(given: Case): WhyResponse {
       ...contactFindings(given, verdict),
       ...faults.map((fault) => fault.message),
     ],
-    tryNext: [...new Set([...verdict.tryNext, ...faults.map((fault) => fault.fix)])],
+    tryNext: [...new Set([...verdict.tryNext, ...faults.map((fault) => fault.hint)])],
   };
 }
 
@@ -96,7 +96,7 @@ function verdictOn(given: Case): Verdict {
   const outage = given.headFaults.find(({ severity }) => severity === "outage");
   if (outage !== undefined) {
     const summary = `${given.subject} cannot reach the head: ${outage.message}`;
-    return { summary, findings: [], tryNext: [outage.fix], stuck: true };
+    return { summary, findings: [], tryNext: [outage.hint], stuck: true };
   }
   if (given.node === undefined) return unknownMachine(given);
   if (isLocal(given)) return onLocalDisk(given);
@@ -294,7 +294,7 @@ function hasFailed(given: Case): Verdict {
     summary: `${given.subject} ${stage} ${ago(given.phaseSinceMs, given)}: ${fault?.message ?? message.split("\n")[0]}`,
     findings: [...(fault === undefined ? [] : [fault.message]), `the node reported: ${message}`],
     tryNext: [
-      ...(fault === undefined ? ["provision status"] : [fault.fix]),
+      ...(fault === undefined ? ["provision status"] : [fault.hint]),
       "wait: the node retries automatically within a minute",
     ],
     stuck: true,
@@ -318,7 +318,10 @@ function isBooting(given: Case): Verdict {
     return {
       summary: `${given.subject} cannot boot: ${refused.message}`,
       findings: [`the head could not serve boot step "${refused.step}" ${ago(refused.atMs, given)}`],
-      tryNext: [fault?.fix ?? "provision doctor", "once that is fixed, wait: the node retries automatically"],
+      tryNext: [
+        fault?.hint ?? "provision doctor",
+        "once that is fixed, wait: the node retries automatically",
+      ],
       stuck: true,
     };
   }

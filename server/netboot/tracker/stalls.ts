@@ -43,7 +43,7 @@ export function likelyCause({ subject, node, phase, headFaults, events }: Stall)
   tryNext: string[];
 } {
   const [fault] = headFaults;
-  if (fault !== undefined) return { cause: fault.message, tryNext: [fault.fix] };
+  if (fault !== undefined) return { cause: fault.message, tryNext: [fault.hint] };
   const console = "check the node's console";
   switch (phase) {
     case "offered": {

@@ -3,11 +3,10 @@ import type { Config } from "../../state/config/config.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
 import { type Check, warn } from "../../state/model/check.ts";
 
-/** Warns about the nodes' health checks. `status` is undefined if the database cannot be read. */
-export function healthWarnings(
-  { health, file }: Pick<Config, "health" | "file">,
-  status: Pick<StatusResponse, "parts" | "unhealthy"> | undefined,
-): Check[] {
+type Facts = { config: Config; status?: Pick<StatusResponse, "parts" | "unhealthy"> };
+
+/** Warns about the nodes' health checks. `status` is absent if the database cannot be read. */
+export function healthWarnings({ config: { health, file }, status }: Facts): Check[] {
   const checks: Check[] = [];
   const alarms = status?.parts.find(({ name }) => name === "health");
   if (alarms !== undefined) {

@@ -5,14 +5,12 @@ import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import { startsMachine } from "../../state/model/power.ts";
 import { recoveryAuthor } from "../../state/model/recovery.ts";
 import type { PowerRequest } from "../../state/model/requests.ts";
-import type { WhyResponse } from "../../state/model/responses/boots.ts";
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
 import { BmcQueue, type Turn } from "./bmc-queue.ts";
 import { fenced } from "./fenced.ts";
 import { errorFields, type PowerOutcome, PowerSwitch } from "./switching.ts";
 import { powerTiming, TimeLimit } from "./timing.ts";
 import type { PowerDeps, PowerTargets } from "./targets.ts";
-import { narrowedByPower } from "../../netboot/tracker/silent-node.ts";
 
 /** `why` waits this long for a BMC, and reuses its answer for as long. */
 const diagnosisMs = 5000;
@@ -98,28 +96,10 @@ export class PowerUseCases {
     return this.#queue.stop();
   }
 
-  /** Adds the power state to the diagnosis of a node that has a BMC and is not up. */
-  async withPowerState(
-    why: WhyResponse,
-    node: ClusterNode,
-    lookUp: PowerLookup = (each) => this.#recentStatus(each),
-  ): Promise<WhyResponse> {
-    if (why.phase === "up" || this.driverOf(node) === undefined) return why;
-    const { state, error } = (await lookUp(node)) ?? { state: "unknown" as const };
-    if (state === "unknown" && error === undefined) return why;
-    const finding =
-      error === undefined ? `the machine is powered ${state}` : `the power state is unknown: ${error}`;
-    const isStuck = why.phase === "lost" || why.phase === "failed";
-    const { summary, tryNext } = narrowedByPower(why, state);
-    const advice = {
-      off: [`provision power on ${node.name}`, ...tryNext],
-      on: [
-        ...tryNext,
-        ...(isStuck ? [`provision console ${node.name}`, `provision power cycle ${node.name}`] : []),
-      ],
-      unknown: tryNext,
-    };
-    return { ...why, summary, power: state, findings: [...why.findings, finding], tryNext: advice[state] };
+  /** Returns the power state for a diagnosis, or undefined if the node has no BMC. `lookUp` replaces the request to the BMC. */
+  async recentState(node: ClusterNode, lookUp?: PowerLookup): Promise<PowerResult | undefined> {
+    if (this.driverOf(node) === undefined) return undefined;
+    return await (lookUp === undefined ? this.#recentStatus(node) : lookUp(node));
   }
 
   #recentStatus(node: ClusterNode): Promise<PowerResult> {

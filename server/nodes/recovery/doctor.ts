@@ -10,7 +10,7 @@ const risks: readonly (readonly [key: keyof Config["recovery"], risk: string])[]
 ];
 
 /** Recommends the recovery keys that are off, as they are in a configuration from an earlier release. */
-export function recoveryWarnings({ recovery, file }: Pick<Config, "recovery" | "file">): Check[] {
+export function recoveryChecks({ config: { recovery, file } }: { config: Config }): Check[] {
   const off = risks.filter(([key]) => !recovery[key]);
   if (off.length === 0) return [];
   const keys = off.map(([key]) => `recovery.${key}`).join(", ");

@@ -1,9 +1,10 @@
 import { formatRoundedDuration } from "../../../common/time.ts";
 import { namesText } from "../../state/model/names-text.ts";
-import type { RecoveryRecord } from "../../state/model/recovery.ts";
-import type { WhyResponse } from "../../state/model/responses/boots.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import type { Verdict } from "./decide.ts";
+import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { RecoveryHistory } from "./history.ts";
 
 /** What the head is doing about an absent node. `isOverdue` is true once the node has been away for longer than its silent time. */
 export type Standing = {
@@ -40,23 +41,25 @@ export function standingText({ verdict, attempts, maxAttempts, error }: Standing
   }
 }
 
-/** Adds power cycles to a diagnosis. */
-export function withRecoveryFindings(
-  why: WhyResponse,
-  { attempts }: RecoveryRecord,
-  standing: Standing | undefined,
-): WhyResponse {
-  const findings = [...why.findings];
-  if (standing !== undefined) findings.push(standingText(standing));
-  else if (attempts !== undefined && why.phase === "up")
-    findings.push(`it was silent, and came back after ${attemptsText(attempts)} by the head to recover it`);
-  return {
-    ...why,
-    summary:
-      standing?.verdict.kind === "give-up" ? `${why.summary}; the head has given up on it` : why.summary,
-    findings,
-  };
-}
+type Deps = {
+  recoveryHistory: RecoveryHistory;
+  running: () => { powerCycles?: { standingOf: (node: ClusterNode) => Standing | undefined } } | undefined;
+};
+
+/** Reports the power cycles of a node. */
+export const recoveryFindings: FeatureFindings<Deps> = {
+  why: (why, { node }, { recoveryHistory, running }) => {
+    const standing = running()?.powerCycles?.standingOf(node);
+    if (standing !== undefined) {
+      const ending = standing.verdict.kind === "give-up" ? "; the head has given up on it" : "";
+      return withFindings({ ...why, summary: why.summary + ending }, [standingText(standing)]);
+    }
+    const { attempts } = recoveryHistory.of(node);
+    if (attempts === undefined || why.phase !== "up") return why;
+    const finding = `it was silent, and came back after ${attemptsText(attempts)} by the head to recover it`;
+    return withFindings(why, [finding]);
+  },
+};
 
 /** Describes power cycling for `provision status`. It is degraded while a node will not return without an administrator. */
 export function recoveryStatus(

@@ -3,10 +3,10 @@ import { type Check, ok, warn } from "../../state/model/check.ts";
 
 const name = "node identity";
 
-/** Reports how the nodes are identified. `summary` is undefined if the head could not be asked. */
-export function identityChecks(summary: IdentitySummary | undefined): Check[] {
-  if (summary === undefined) return [];
-  const { tpm, address, none, unapproved, failed, refused, shared } = summary;
+/** Reports how the nodes are identified. `identities` is undefined if the head could not be asked. */
+export function identityChecks({ identities }: { identities?: IdentitySummary | undefined }): Check[] {
+  if (identities === undefined) return [];
+  const { tpm, address, none, unapproved, failed, refused, shared } = identities;
   const methods = [
     ...(tpm.count === 0 ? [] : [`by TPM: ${tpm.names}`]),
     ...(address.count === 0 ? [] : [`by address only: ${address.names}`]),
@@ -18,17 +18,13 @@ export function identityChecks(summary: IdentitySummary | undefined): Check[] {
     const fix = `provision enrol-tpm '${unapproved.names.replace(/ and \d+ more$/, "")}' --dry-run`;
     checks.push(warn(name, `TPMs that wait for approval: ${unapproved.names}`, fix));
   }
-  if (failed.count > 0)
-    checks.push(warn(name, `nodes that cannot use their TPM: ${failed.names}`, "provision why NODE"));
-  if (refused.count > 0)
-    checks.push(warn(name, `machines were refused as these nodes: ${refused.names}`, "provision why NODE"));
-  if (shared !== undefined)
-    checks.push(
-      warn(
-        name,
-        `nodes that share a TPM key, and can get each other's secrets: ${shared.names}`,
-        "provision why NODE",
-      ),
-    );
+  const troubles = [
+    ["nodes that cannot use their TPM", failed],
+    ["machines were refused as these nodes", refused],
+    ["nodes that share a TPM key, and can get each other's secrets", shared],
+  ] as const;
+  for (const [trouble, nodes] of troubles)
+    if (nodes !== undefined && nodes.count > 0)
+      checks.push(warn(name, `${trouble}: ${nodes.names}`, "provision why NODE"));
   return checks;
 }

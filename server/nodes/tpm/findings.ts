@@ -3,46 +3,55 @@ import { namesText } from "../../state/model/names-text.ts";
 import {
   type IdentityRefusal,
   type IdentityRules,
-  type RefusedBoot,
+  refusalSummary,
   refusalText,
 } from "../../state/model/node-identity.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
-import type { IdentityResponse } from "../../state/model/responses/identities.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { type FeatureFindings, type LastBoot, withFindings } from "../../state/model/findings.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { Identities } from "./identities.ts";
 
-export type IdentityFacts = {
-  identity: IdentityResponse;
-  rules: IdentityRules;
-  /** Newest first. */
-  refused: readonly RefusedBoot[];
-  /** The names of the other nodes with the same TPM key. */
-  sharers: readonly string[];
-  bootStartedAtMs: number;
-  nowMs: number;
-};
+type Deps = { identities: Identities; directory: Directory; tracker: Tracker };
 
 /** A refusal is shown for this long after the node itself has booted. */
 const shownForMs = 24 * 3600_000;
 
+export const identityFindings: FeatureFindings<Deps> = {
+  why: explain,
+  refusal: (node, { identities, tracker }) => {
+    const [latest] = identities.refusalsOf(node);
+    const isCurrent = latest?.isOpen === true && latest.atMs >= (tracker.lastBootOf(node)?.startedAtMs ?? 0);
+    return isCurrent ? refusalSummary(latest.refusal) : undefined;
+  },
+};
+
 /** Adds the machines that were refused as the node, and a TPM that the node could not use, to a diagnosis. */
-export function withIdentityFindings(why: WhyResponse, facts: IdentityFacts): WhyResponse {
-  const { identity, nowMs } = facts;
-  const refused = facts.refused.filter(({ isOpen, atMs }) => isOpen || nowMs - atMs < shownForMs);
+async function explain(
+  why: WhyResponse,
+  { node, events, nowMs }: LastBoot,
+  deps: Deps,
+): Promise<WhyResponse> {
+  const { identities, directory } = deps;
+  const { tpmError } = identities.of(node);
+  const refused = identities
+    .refusalsOf(node)
+    .filter(({ isOpen, atMs }) => isOpen || nowMs - atMs < shownForMs);
+  const sharers = await identities.sharersOf(node, directory.nodes());
   const findings = refused.map(
     ({ atMs, address, refusal }) =>
       `the head refused the node's secrets ${formatRoundedDuration(Math.max(0, nowMs - atMs))} ago: the machine at ${address} ${refusalText(refusal)}`,
   );
-  if (identity.tpmError !== undefined)
+  if (tpmError !== undefined)
+    findings.push(`it is identified only by its address, because it cannot use its TPM: ${tpmError}`);
+  if (sharers.length > 0)
     findings.push(
-      `it is identified only by its address, because it cannot use its TPM: ${identity.tpmError}`,
-    );
-  if (facts.sharers.length > 0)
-    findings.push(
-      `it has the same TPM key as ${namesText(facts.sharers, 20)}, so these machines can get each other's secrets; give each cloned machine a new TPM and enrol it, or correct the fingerprint`,
+      `it has the same TPM key as ${namesText(sharers, 20)}, so these machines can get each other's secrets; give each cloned machine a new TPM and enrol it, or correct the fingerprint`,
     );
   const [latest] = refused;
   const isOpen = latest?.isOpen === true && why.phase !== "up";
-  const advice = isOpen ? adviceFor(latest.refusal, why.subject, facts) : [];
-  if (isOpen && latest.atMs >= facts.bootStartedAtMs) {
+  const advice = isOpen ? adviceFor(latest.refusal, why.subject, identities.rulesOf(node)) : [];
+  if (isOpen && latest.atMs >= (events[0]?.atMs ?? 0)) {
     // The general diagnosis would blame the root file system or the network, so it is replaced.
     const summary = `${why.subject} gets no secrets: the machine that boots as it ${refusalText(latest.refusal)}`;
     return { ...why, summary, findings: [...findings, ...why.findings], tryNext: advice };
@@ -51,10 +60,10 @@ export function withIdentityFindings(why: WhyResponse, facts: IdentityFacts): Wh
     advice.push(
       `unless that was ${why.subject} itself, find out which machine used the address ${latest.address}`,
     );
-  return { ...why, findings: [...why.findings, ...findings], tryNext: [...why.tryNext, ...advice] };
+  return withFindings(why, findings, advice);
 }
 
-function adviceFor(refusal: IdentityRefusal, name: string, { rules }: IdentityFacts): string[] {
+function adviceFor(refusal: IdentityRefusal, name: string, rules: IdentityRules): string[] {
   const forgery = `otherwise, another machine uses the address of ${name}; find it and switch it off`;
   const isPinned = rules.settings.fingerprint !== undefined;
   // Each of these alone makes the node need a TPM.

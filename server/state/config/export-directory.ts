@@ -1,25 +1,26 @@
 import { realpathSync, statSync } from "node:fs";
 import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
 import type { HeadExport } from "../model/mounts.ts";
+import type { Problem } from "../model/problem.ts";
 
 /** Returns why this machine cannot export a configured directory, and how to fix that. */
 export function exportObstacle({
   path,
   mountPoint,
-}: Pick<HeadExport, "path" | "mountPoint">): { message: string; fix: string } | undefined {
+}: Pick<HeadExport, "path" | "mountPoint">): Required<Problem> | undefined {
   try {
     if (!statSync(path).isDirectory())
-      return { message: `${path} is not a directory`, fix: `remove ${path} from exports` };
+      return { message: `${path} is not a directory`, hint: `remove ${path} from exports` };
     const real = realpathSync(path);
     if (real === path) return undefined;
     return {
       message: `${path} is reached through a symbolic link`,
-      fix: `export ${real} with mountPoint: ${mountPoint ?? "none"}`,
+      hint: `export ${real} with mountPoint: ${mountPoint ?? "none"}`,
     };
   } catch (error) {
     return errnoOf(error) === "ENOENT"
-      ? { message: `${path} does not exist`, fix: `create or mount ${path}` }
-      : { message: `cannot read ${path}: ${messageOf(error)}`, fix: `check ${path}` };
+      ? { message: `${path} does not exist`, hint: `create or mount ${path}` }
+      : { message: `cannot read ${path}: ${messageOf(error)}`, hint: `check ${path}` };
   }
 }
 
@@ -29,7 +30,7 @@ export function checkExportedDirectories({ exports }: { exports: readonly HeadEx
     const obstacle = each.source === undefined ? exportObstacle(each) : undefined;
     return obstacle === undefined
       ? []
-      : [{ path: ["exports"], message: `${obstacle.message}; ${obstacle.fix}` }];
+      : [{ path: ["exports"], message: `${obstacle.message}; ${obstacle.hint}` }];
   });
   if (faults.length > 0) throw new AppError("invalid", "some directories cannot be exported", { faults });
 }

@@ -1,15 +1,14 @@
 import type { Config } from "./config.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "./machine.ts";
+import type { Problem } from "../model/problem.ts";
 
 /** What is wrong with the head's interface. */
-export type InterfaceProblem = {
+export type InterfaceProblem = Required<Problem> & {
   /**
    * `missing`: the interface or its IPv4 address is gone. `down`: it is switched off. `ipv6`: only IPv6 is affected.
    * `warning`: the head still serves whatever reaches it.
    */
   kind: "missing" | "down" | "ipv6" | "warning";
-  message: string;
-  fix: string;
 };
 
 export type InterfaceState = {
@@ -31,19 +30,19 @@ function problemOf(config: Config, machine: MachineNetwork): InterfaceProblem | 
   const name = config.interface;
   const faults = machineFaults(config, machine);
   const [fault] = faults;
-  const mismatch = { message: fault?.message ?? "", fix: addressCommand(config, faults) };
+  const mismatch = { message: fault?.message ?? "", hint: addressCommand(config, faults) };
   const key = fault?.path[0];
   if (key === "interface")
-    return { ...mismatch, kind: "missing", fix: `create ${name}, or correct interface in ${config.file}` };
+    return { ...mismatch, kind: "missing", hint: `create ${name}, or correct interface in ${config.file}` };
   if (key === "address") return { ...mismatch, kind: "missing" };
   const flags = machine.flags[name] ?? [];
   if (!flags.includes("UP"))
-    return { kind: "down", message: `${name} is down`, fix: `ip link set ${name} up` };
+    return { kind: "down", message: `${name} is down`, hint: `ip link set ${name} up` };
   if (key !== undefined) return { ...mismatch, kind: key === "ipv6" ? "ipv6" : "warning" };
   if (!flags.includes("NO-CARRIER")) return undefined;
   return {
     kind: "warning",
     message: `${name} has no carrier`,
-    fix: "check the head's cable and its switch port",
+    hint: "check the head's cable and its switch port",
   };
 }

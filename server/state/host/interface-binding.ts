@@ -96,8 +96,8 @@ function statusOn(component: Component, problem: InterfaceProblem | undefined): 
 /** Returns the interface's problem as `why` reports it. */
 export function interfaceFaults({ problem }: Link): HeadFault[] {
   if (problem === undefined) return [];
-  const severity = problem.kind === "missing" || problem.kind === "down" ? "outage" : "hint";
-  return [{ stops: "offered", severity, message: `on the head, ${problem.message}`, fix: problem.fix }];
+  const severity = problem.kind === "missing" || problem.kind === "down" ? "outage" : "notice";
+  return [{ stops: "offered", severity, message: `on the head, ${problem.message}`, hint: problem.hint }];
 }
 
 /** Adds to a component's status whether another process serves its UDP port on the interface. */

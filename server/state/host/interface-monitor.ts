@@ -106,7 +106,7 @@ export class InterfaceMonitor extends EventTarget {
     const hasNewProblem = !isDeepStrictEqual(problem, before.problem);
     this.#wasRemoved = false;
     if (isReplaced) this.#generation += 1;
-    if (hasNewProblem && problem !== undefined) this.#log.warn({ fix: problem.fix }, problem.message);
+    if (hasNewProblem && problem !== undefined) this.#log.warn({ fix: problem.hint }, problem.message);
     else if (hasNewProblem) this.#log.info({}, `interface ${this.#config.interface} is ready`);
     if (isReplaced || !isDeepStrictEqual(this.#state, before)) this.dispatchEvent(new Event("change"));
   }

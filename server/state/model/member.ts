@@ -1,3 +1,5 @@
+import type { Problem } from "./problem.ts";
+
 // The types of a head that is one of two. server/standby implements them.
 
 /**
@@ -37,7 +39,7 @@ export type MemberStatus = {
   /** All heads that have reported, including this one. The witness does not report. */
   heads: HeadReport[];
   /** Why this head neither serves nor is ready to take over. */
-  problem?: { message: string; hint?: string };
+  problem?: Problem;
 };
 
 export type Member = {

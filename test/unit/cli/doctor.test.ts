@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import type { Check } from "../../../server/state/model/check.ts";
+import type { CheckJson } from "../../../server/state/model/check.ts";
 import { fakeHead, headDirectory, page, provision } from "./fake-head.ts";
 import { image, status } from "./fixtures.ts";
 
-function checksOf(stdout: string): ReadonlyMap<string, Check> {
-  const { checks } = JSON.parse(stdout) as { checks: Check[] };
+function checksOf(stdout: string): ReadonlyMap<string, CheckJson> {
+  const { checks } = JSON.parse(stdout) as { checks: CheckJson[] };
   return new Map(checks.map((check) => [check.name, check]));
 }
 

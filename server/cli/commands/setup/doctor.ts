@@ -1,30 +1,18 @@
 import type { Command } from "commander";
 import type { Config } from "../../../state/config/config.ts";
 import { readWitnessDirectory } from "../../../state/config/load.ts";
-import { accountChecks } from "../../../admin/doctor/account-checks.ts";
-import { apiChecks } from "../../../admin/doctor/api-checks.ts";
-import { architectureChecks } from "../../../admin/doctor/architecture-checks.ts";
-import { cacheChecks } from "../../../netboot/caches/doctor.ts";
-import { type Check, fail } from "../../../state/model/check.ts";
+import { type Check, checkJson, fail } from "../../../state/model/check.ts";
 import { secureBootFault } from "../../../netboot/boot/secure-boot.ts";
 import { readHeadFacts, readMachineFacts } from "../../../admin/doctor/facts.ts";
+import { featureChecks, type Reported } from "../../../admin/doctor/features.ts";
 import { type HeadFacts, headChecks } from "../../../admin/doctor/head-checks.ts";
-import { heartbeatChecks } from "../../../admin/doctor/heartbeat-check.ts";
-import { nfsLeaseWarnings } from "../../../admin/doctor/nfs-checks.ts";
-import { recoveryWarnings } from "../../../nodes/recovery/doctor.ts";
-import { healthWarnings } from "../../../nodes/health/doctor.ts";
-import { identityChecks } from "../../../nodes/tpm/doctor.ts";
 import { machineChecks } from "../../../admin/doctor/machine-checks.ts";
-import { failoverChecks, memberChecks } from "../../../standby/doctor.ts";
+import { failoverChecks } from "../../../standby/doctor.ts";
 import { serverChecks } from "../../../admin/doctor/server-checks.ts";
-import { timeZoneChecks } from "../../../admin/doctor/time-zone-check.ts";
-import { tlsChecks } from "../../../admin/doctor/tls-checks.ts";
 import { readMembership } from "../../../standby/membership.ts";
 import { AppError, formatError, orUndefined } from "../../../base/lib/errors.ts";
 import type { Ipv4 } from "../../../base/lib/ipv4.ts";
 import type { HeadsResponse } from "../../../state/model/responses/heads.ts";
-import type { IdentitySummary } from "../../../state/model/responses/identities.ts";
-import type { PlainNodeResponse } from "../../../state/model/responses/plain-nodes.ts";
 import { chooseBackend } from "../../../netboot/nfs/choice.ts";
 import { kernelListensOn } from "../../../netboot/nfs/kernel.ts";
 import { findServers, withSystemDirectories } from "../../../netboot/nfs/servers-found.ts";
@@ -63,7 +51,7 @@ export function addDoctor(program: Command, context: CliContext): void {
   act<Options>(command, text, "reads", context, async (run) => {
     const searchPath = withSystemDirectories(context.env["PATH"] ?? "");
     const checks = [...machineChecks(readMachineFacts(searchPath)), ...(await configured(run, searchPath))];
-    if (run.options.json === true) run.json({ checks });
+    if (run.options.json === true) run.json({ checks: checks.map(checkJson) });
     else run.terminal.out(checks.map((check) => describe(check, run.terminal.paint)).join("\n"));
     return checks.some((check) => check.state === "fail") ? 1 : 0;
   });
@@ -90,42 +78,22 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
   // A head that is not active has only its own address.
   const local =
     own === undefined || own.name === heads?.active ? config : { ...config, address: own.address as Ipv4 };
-  const { missingEmulationPackages } = await import("../../../nodes/image/emulation.ts");
-  const { missingCrossPackages } = await import("../../../state/host/cross-compiler.ts");
-  const isRunning = "status" in store && (store.status.running || store.status.starting === true);
+  const isRunning = store.status?.running === true || store.status?.starting === true;
   // A running head would record the probe as a machine that tries to boot.
   const others =
     run.options.probe === true && !isRunning ? { otherServers: await dhcpServersOn(config.interface) } : {};
-  return [
-    ...headChecks(
-      local,
-      await readHeadFacts(local, {
-        nfs,
-        store,
-        secureBootFault: (image) => secureBootFault(image, [local.loaderDirectory]),
-        ...others,
-      }),
-    ),
-    ...(heads === undefined ? [] : failoverChecks(heads)),
-    ...(own === undefined ? [] : memberChecks(config, own.address, searchPath)),
-    ...(await architectureChecks("images" in store ? store.images : [], async (architecture) => [
-      ...(await missingEmulationPackages(architecture, searchPath)),
-      ...(await missingCrossPackages(architecture)),
-    ])),
-    ...("status" in store ? heartbeatChecks(config.ports.http, store.status, Date.now()) : []),
-    ...accountChecks("status" in store ? store.status.parts : []),
-    ...identityChecks("status" in store ? await identitiesOf(run) : undefined),
-    ...cacheChecks("status" in store ? store.status.parts : []),
-    ...recoveryWarnings(config),
-    ...nfsLeaseWarnings(config),
-    ...healthWarnings(config, "status" in store ? store.status : undefined),
-    ...(store.plainNodes === undefined ? [] : tlsChecks(config, store.plainNodes)),
-    ...timeZoneChecks(config, new Date().getTimezoneOffset()),
-    ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
-    ...(local === config || isRunning
-      ? await serverChecks(config, "status" in store ? store.status.parts : [], searchPath)
-      : []),
-  ];
+  const headFacts = await readHeadFacts(local, {
+    nfs,
+    store,
+    secureBootFault: (image) => secureBootFault(image, [local.loaderDirectory]),
+    ...others,
+  });
+  const checks = [...headChecks(local, headFacts)];
+  const components = store.status?.parts ?? [];
+  const facts = { ...store, config, searchPath, components, heads, ownAddress: own?.address };
+  for (const checksOf of featureChecks) checks.push(...(await checksOf(facts)));
+  if (local === config || isRunning) checks.push(...(await serverChecks(config, components, searchPath)));
+  return checks;
 }
 
 async function nfsOf(config: Config, searchPath: string): Promise<HeadFacts["nfs"]> {
@@ -155,14 +123,7 @@ function headsOf(run: Run): Promise<HeadsResponse | undefined> {
     .catch(() => undefined);
 }
 
-/** A running head of an earlier release does not have this route. */
-function identitiesOf(run: Run): Promise<IdentitySummary | undefined> {
-  return run.head((head) => head.call("GET /api/v1/identities")).catch(() => undefined);
-}
-
-async function storeOf(
-  run: Run,
-): Promise<HeadFacts["store"] & { plainNodes?: readonly PlainNodeResponse[] }> {
+async function storeOf(run: Run): Promise<HeadFacts["store"] & Reported> {
   try {
     return await run.head(async (head) => {
       const [status, images, check] = await Promise.all([
@@ -170,9 +131,10 @@ async function storeOf(
         head.list("GET /api/v1/images"),
         head.call("GET /api/v1/check"),
       ]);
-      // A running head of an earlier release does not have this route.
+      // A running head of an earlier release does not have these routes.
       const plainNodes = await head.list("GET /api/v1/plain-nodes").catch(() => undefined);
-      return { status, images, ...check, ...(plainNodes && { plainNodes }) };
+      const identities = await head.call("GET /api/v1/identities").catch(() => undefined);
+      return { status, images, ...check, plainNodes, identities };
     });
   } catch (problem) {
     return { problem };
@@ -187,8 +149,8 @@ const marks: Readonly<Record<Check["state"], readonly [string, Style]>> = {
 
 function describe(check: Check, paint: Terminal["paint"]): string {
   const [mark, style] = marks[check.state];
-  const [first = "", ...rest] = check.detail.split("\n");
-  const fix = check.fix === undefined ? [] : [`try: ${check.fix}`];
+  const [first = "", ...rest] = check.message.split("\n");
+  const fix = check.hint === undefined ? [] : [`try: ${check.hint}`];
   return [
     `${paint(style, mark)}  ${check.name.padEnd(18)}  ${first}`,
     ...[...rest, ...fix].map((line) => `${" ".repeat(24)}${line}`),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseConfig } from "../../../../server/state/config/load.ts";
-import type { Check } from "../../../../server/state/model/check.ts";
+import { type Check, type CheckJson, checkJson } from "../../../../server/state/model/check.ts";
 import { type HeadFacts, headChecks } from "../../../../server/admin/doctor/head-checks.ts";
 import { readRequirements } from "../../../../server/state/host/requirements.ts";
 import { machineChecks, type MachineFacts } from "../../../../server/admin/doctor/machine-checks.ts";
@@ -10,6 +10,7 @@ import { AppError } from "../../../../server/base/lib/errors.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import type { StatusResponse } from "../../../../server/state/model/responses/head.ts";
 import type { ImageVersion } from "../../../../server/state/model/image.ts";
+import { slurmChecks } from "../../../../server/workload/slurm/doctor.ts";
 
 const config = parseConfig(
   "interface: eth1\naddress: 10.0.1.1\nsubnet: 10.0.1.0/24\npool: 10.0.1.200-10.0.1.250\nnfs: { clients: nodes }\n",
@@ -74,8 +75,8 @@ const sound: HeadFacts = {
   store: { status, images: [image], faults: [] },
 };
 
-function find(checks: readonly Check[], name: string): Check {
-  return checks.find((check) => check.name === name) ?? assert.fail(`no check ${name}`);
+function find(checks: readonly Check[], name: string): CheckJson {
+  return checkJson(checks.find((check) => check.name === name) ?? assert.fail(`no check ${name}`));
 }
 
 function head(facts: Partial<HeadFacts>, changes: object = {}): readonly Check[] {
@@ -115,10 +116,12 @@ describe("doctor on the machine", () => {
 describe("doctor on a head", () => {
   it("is content with a sound one, but says that it does not run", () => {
     const notOk = head({}).filter(({ state }) => state !== "ok");
-    assert.deepEqual(notOk, [{ name: "head", state: "warn", detail: "not running", fix: "provision serve" }]);
+    assert.deepEqual(notOk, [
+      { name: "head", state: "warn", message: "not running", hint: "provision serve" },
+    ]);
   });
   it("an interface that is down, or has no link", () => {
-    const check = (flags: readonly string[]): Check =>
+    const check = (flags: readonly string[]): CheckJson =>
       find(head({ network: { ...sound.network, flags: { eth1: flags } } }), "interface");
     const down = check(["BROADCAST"]);
     assert.deepEqual([down.state, down.detail, down.fix], ["fail", "eth1 is down", "ip link set eth1 up"]);
@@ -178,8 +181,8 @@ describe("doctor on a head", () => {
     assert.match(check.detail, /\nn0: bonds\.bond0: no\n.*\nn19: bonds\.bond0: no\nand 10 more$/s);
   });
   it("a Slurm cluster that an earlier release has set up", () => {
-    const store = { status, images: [image], faults: [], hasOldSlurmLimits: true };
-    assert.equal(find(head({ store }), "Slurm's limits").state, "warn");
+    assert.equal(find(slurmChecks({ hasOldSlurmLimits: true }), "Slurm's limits").state, "warn");
+    assert.deepEqual(slurmChecks({}), []);
   });
   it("no usable NFS server", () => {
     const problem = new AppError("environment", "no usable NFS server", {
@@ -226,7 +229,7 @@ describe("doctor on a head", () => {
   });
   it("another DHCP server is needed where the head gives out no addresses", () => {
     const beside = { ...config, dhcp: { ...config.dhcp, mode: "proxy" as const } };
-    const check = (servers: readonly Ipv4[]): Check =>
+    const check = (servers: readonly Ipv4[]): CheckJson =>
       find(headChecks(beside, { ...sound, otherServers: { servers } }), "other DHCP servers");
     assert.equal(check([other]).state, "ok");
     assert.equal(check([]).state, "warn");
@@ -235,7 +238,7 @@ describe("doctor on a head", () => {
 
   it("other DHCP servers, when they were asked for", () => {
     assert.ok(!head({}).some(({ name }) => name === "other DHCP servers"));
-    const check = (otherServers: DhcpSearch): Check => find(head({ otherServers }), "other DHCP servers");
+    const check = (otherServers: DhcpSearch): CheckJson => find(head({ otherServers }), "other DHCP servers");
     assert.equal(check({ servers: [] }).state, "ok");
     assert.equal(check({ servers: [other] }).state, "fail");
     assert.match(check({ servers: [other] }).detail, /\(10\.0\.1\.254\) assigns addresses on eth1/);
@@ -283,7 +286,7 @@ describe("doctor on a head", () => {
 
 describe("doctor on Secure Boot", () => {
   it("warns about a kernel that shim would reject, if a node uses shim", () => {
-    const secureBootFault = () => ({ stops: "kernel", message: "not signed", fix: "sign it" }) as const;
+    const secureBootFault = () => ({ stops: "kernel", message: "not signed", hint: "sign it" }) as const;
     const warnings = (loaders: StatusResponse["loaders"]): Check[] =>
       head({
         secureBootFault,
@@ -291,7 +294,7 @@ describe("doctor on Secure Boot", () => {
       }).filter(({ name }) => name === "secure boot");
     assert.deepEqual(warnings(["ipxe"]), []);
     assert.deepEqual(warnings(["ipxe", "shim"]), [
-      { name: "secure boot", state: "warn", detail: "not signed", fix: "sign it" },
+      { name: "secure boot", state: "warn", message: "not signed", hint: "sign it" },
     ]);
   });
 });

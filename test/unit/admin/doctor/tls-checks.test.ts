@@ -10,7 +10,7 @@ test("doctor names the nodes that need plain text, and then recommends requireTl
   const { core, run } = await serveHead(t);
   const lines = async (requireTls = false): Promise<string[]> =>
     tlsChecks({ requireTls, file: "head.yaml" }, await core.useCases.plainNodes.list()).map(
-      ({ state, detail }) => `${state} ${detail}`,
+      ({ state, message }) => `${state} ${message}`,
     );
   writeSyntheticImage(core.config.imageStore, "new", 4096, { tls: true });
   await run("add-node", "n[1-3]", "--mac", "52:54:00:00:00:01+");

@@ -158,7 +158,7 @@ test("stored values that are now refused are reported, never rendered, and block
     /disks\.constructor/,
   ])
     assert.match(report, named);
-  assert.match(kernelArgumentChecks(core.config, [])[0]?.detail ?? "", /"x=\$\{net0\/mac\}".*ignored/);
+  assert.match(kernelArgumentChecks(core.config, [])[0]?.message ?? "", /"x=\$\{net0\/mac\}".*ignored/);
 
   await run("set-node", "all", "--setting", "services.a.service=off");
   await run("apply", write("c.yaml", (await run("export")).replaceAll("a.service", "b.service")), "--yes");

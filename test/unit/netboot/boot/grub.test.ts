@@ -123,8 +123,8 @@ test("GRUB never reaches a prompt, because every script only prints, loads, boot
 test("why accepts shim from the site's loader directory, and names the package if shim is missing", async (t) => {
   const { bootScripts, node, files } = await openTftp(t);
   const loaderFaults = (): string[] =>
-    diskFaults(bootScripts.planOf(node), [files], "shim").flatMap(({ stops, message, fix }) =>
-      stops === "loader" ? [`${message}: ${fix}`] : [],
+    diskFaults(bootScripts.planOf(node), [files], "shim").flatMap(({ stops, message, hint }) =>
+      stops === "loader" ? [`${message}: ${hint}`] : [],
     );
   writeFileSync(join(files, "undionly.kpxe"), "iPXE");
   const here = ["shimx64.efi", "grubx64.efi"].map((file) => placesOfLoader(file, []).at(-1) ?? assert.fail());

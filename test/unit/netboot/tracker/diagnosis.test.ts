@@ -132,11 +132,11 @@ test("a kernel that is missing on the head is reported with the refusal and its 
   const fault = {
     stops: "kernel",
     message: "the kernel /store/vmlinuz is missing",
-    fix: "provision build-image debian-13 --force",
+    hint: "provision build-image debian-13 --force",
   } as const;
   const answer = diagnose(caseOf("script", timeline(3, refused), 2000, { headFaults: [fault] }));
   assert.match(answer.summary, /^n1 cannot boot: \/store\/vmlinuz is missing$/);
-  assert.equal(answer.tryNext[0], fault.fix);
+  assert.equal(answer.tryNext[0], fault.hint);
 });
 
 test("a refusal is no longer reported once the boot has passed that step", () => {
@@ -155,7 +155,7 @@ test("for a failed root mount, the summary prefers the head's problem and the fi
   const fault = {
     stops: "root",
     message: "the NFS server is failed: died ten times",
-    fix: "provision status",
+    hint: "provision status",
   } as const;
   const answer = diagnose(caseOf("failed", timeline(7, failed), 3000, { headFaults: [fault] }));
   assert.match(answer.summary, /failed to mount its root file system 3\.0 s ago: the NFS server is failed/);

@@ -242,7 +242,7 @@ test("a check that fails on most nodes raises an alarm and drains none, and the 
   const status = { name: "health", ...healthDrains.status() };
   assert.deepEqual([status.state, status.counters], ["degraded", { "alarm.fans": 3 }]);
   assert.deepEqual(
-    healthWarnings(config, { parts: [status] }).map(({ detail }) => detail),
+    healthWarnings({ config, status: { parts: [status] } }).map(({ message }) => message),
     ["the check fans fails on most nodes, so it drains none: n[1-3]"],
   );
   assert.match((await head.why("n1")).findings.join("\n"), /fans fails on most nodes/);
@@ -289,7 +289,7 @@ test("a configuration from an earlier release only reports built-in checks, and 
   await head.report("n1", { problems: [fans] });
   assert.deepEqual([await head.after(), head.core.healthDrains.hasAlarms], [["n1:fans"], false]);
   assert.match((await head.why("n2")).findings.join("\n"), /^hardware gpus: 1 instead of 2/m);
-  assert.match(healthWarnings(head.core.config, undefined)[0]?.fix ?? "", /^set health.drain to true/);
+  assert.match(healthWarnings(head.core)[0]?.hint ?? "", /^set health.drain to true/);
   await head.set("n2", "healthChecks.gpus.drain=true");
   assert.deepEqual(await head.after(0), ["n1:fans", "n2:gpus"]);
 });

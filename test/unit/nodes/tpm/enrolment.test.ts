@@ -98,9 +98,9 @@ test("list-nodes, show-node, doctor and the dashboard show how each node is iden
     nodes.map(({ identity }) => identity),
     ["TPM", "needs approval", "address"],
   );
-  const checks = identityChecks(await core.useCases.identities.summary());
+  const checks = identityChecks({ identities: await core.useCases.identities.summary() });
   assert.deepEqual(
-    checks.map(({ state, detail }) => `${state} ${detail}`),
+    checks.map(({ state, message }) => `${state} ${message}`),
     [
       "ok by TPM: n1\nby address only: n3\nTPM required, but not enrolled yet: n2",
       "warn TPMs that wait for approval: n2",
@@ -111,8 +111,8 @@ test("list-nodes, show-node, doctor and the dashboard show how each node is iden
 test("doctor and why name the nodes that have the same TPM key, until one gets another", async (t) => {
   const { core, run } = await headWithApproval(t);
   const warnings = async (): Promise<string> =>
-    identityChecks(await core.useCases.identities.summary())
-      .flatMap(({ state, detail }) => (state === "warn" ? detail : []))
+    identityChecks({ identities: await core.useCases.identities.summary() })
+      .flatMap(({ state, message }) => (state === "warn" ? message : []))
       .join();
   const findings = async (name: string): Promise<string> =>
     (await core.useCases.diagnose.why(name)).findings.join();

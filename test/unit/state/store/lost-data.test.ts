@@ -11,7 +11,7 @@ import {
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { markInitialized } from "../../../../server/state/config/load.ts";
-import type { Check } from "../../../../server/state/model/check.ts";
+import type { CheckJson } from "../../../../server/state/model/check.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import type { WhyResponse } from "../../../../server/state/model/responses/boots.ts";
 import type { ImagesResponse } from "../../../../server/state/model/responses/images.ts";
@@ -103,7 +103,7 @@ test("the error for a damaged history includes the cause and the restore command
 test("damage that does not prevent the start is reported, and is not backed up", async (t) => {
   const head = await headWithNode(t);
   damageTable(head.database, "node_hardware");
-  const { checks } = await head.json<{ checks: Check[] }>("doctor");
+  const { checks } = await head.json<{ checks: CheckJson[] }>("doctor");
   const [check, ...others] = checks.filter(({ name }) => name === "database");
   assert.deepEqual([check?.state, others], ["fail", []]);
   assert.match(await head.failure("backup"), /is damaged/);

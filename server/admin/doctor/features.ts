@@ -1,0 +1,48 @@
+import { cacheChecks } from "../../netboot/caches/doctor.ts";
+import { healthWarnings } from "../../nodes/health/doctor.ts";
+import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
+import { identityChecks } from "../../nodes/tpm/doctor.ts";
+import { standbyChecks, type StandbyFacts } from "../../standby/doctor.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { Check } from "../../state/model/check.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import type { ComponentStatus, StatusResponse } from "../../state/model/responses/head.ts";
+import type { IdentitySummary } from "../../state/model/responses/identities.ts";
+import type { PlainNodeResponse } from "../../state/model/responses/plain-nodes.ts";
+import { slurmChecks } from "../../workload/slurm/doctor.ts";
+import { accountChecks } from "./account-checks.ts";
+import { apiChecks } from "./api-checks.ts";
+import { architectureChecks } from "./architecture-checks.ts";
+import { heartbeatChecks } from "./heartbeat-check.ts";
+import { nfsLeaseWarnings } from "./nfs-checks.ts";
+import { timeZoneChecks } from "./time-zone-check.ts";
+import { tlsChecks } from "./tls-checks.ts";
+
+/** What the head or its database has reported. All fields are absent if neither can be read. */
+export type Reported = {
+  status?: StatusResponse;
+  images?: readonly ImageVersion[];
+  hasOldSlurmLimits?: boolean;
+  identities?: IdentitySummary | undefined;
+  plainNodes?: readonly PlainNodeResponse[] | undefined;
+};
+
+type Facts = Reported &
+  StandbyFacts & { config: Config; searchPath: string; components: readonly ComponentStatus[] };
+
+/** The checks of each feature, in the order of the output. */
+export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promise<readonly Check[]>)[] = [
+  slurmChecks,
+  standbyChecks,
+  ({ images = [], searchPath }) => architectureChecks(images, searchPath),
+  ({ config, status }) => (status ? heartbeatChecks(config.ports.http, status, Date.now()) : []),
+  accountChecks,
+  identityChecks,
+  cacheChecks,
+  recoveryChecks,
+  ({ config }) => nfsLeaseWarnings(config),
+  healthWarnings,
+  ({ config, plainNodes }) => (plainNodes ? tlsChecks(config, plainNodes) : []),
+  ({ config }) => timeZoneChecks(config, new Date().getTimezoneOffset()),
+  ({ config, status }) => apiChecks(config.api, status?.api, Date.now()),
+];

@@ -1,0 +1,56 @@
+import { cacheFindings } from "../../netboot/caches/findings.ts";
+import { withIncidentFindings } from "../../netboot/tracker/incident-findings.ts";
+import { withNodeFindings } from "../../netboot/tracker/node-findings.ts";
+import { withUpdateFindings } from "../../netboot/tracker/update-findings.ts";
+import { healthFindings } from "../../nodes/health/findings.ts";
+import { powerFindings } from "../../nodes/power/findings.ts";
+import { recoveryFindings } from "../../nodes/recovery/findings.ts";
+import { rebootFindings } from "../../nodes/rollouts/findings.ts";
+import { identityFindings } from "../../nodes/tpm/findings.ts";
+import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
+import { hostArchitecture } from "../../state/model/image-architecture.ts";
+import { rootNotes, storageFindings } from "../../state/model/storage-word.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Findings = FeatureFindings<UseCaseDeps>;
+
+const diskFindings: Findings = {
+  why: (why, { node }, { storage }) => {
+    const disks = storage.stateOf(node.id);
+    return disks === undefined ? why : withFindings(why, [...storageFindings(disks), ...rootNotes(disks)]);
+  },
+};
+
+const jobFindings: Findings = {
+  why: async (why, { node }, { bootScripts, crossPrograms, registry }) => {
+    const architecture = bootScripts.planOf(node).image?.architecture ?? hostArchitecture;
+    const error =
+      architecture === hostArchitecture ? undefined : (await crossPrograms.of(architecture)).error;
+    const hint = error?.hint === undefined ? "" : `; ${error.hint}, then reboot the node`;
+    return withFindings(why, [
+      error && `it cannot run jobs: ${error.message}${hint}`,
+      registry.limitError(node.id),
+    ]);
+  },
+};
+
+/** The features that `why`, `status` and the dashboard consult, in the order of their findings. */
+export const featureFindings: readonly Findings[] = [
+  identityFindings,
+  diskFindings,
+  rebootFindings,
+  jobFindings,
+  cacheFindings,
+  powerFindings,
+  {
+    why: async (why, { node }, { liveUpdates, bootScripts }) =>
+      withUpdateFindings(why, await liveUpdates.stateOf(node, bootScripts.planOf(node))),
+  },
+  {
+    why: (why, { node, nowMs }, { tracker }) =>
+      withNodeFindings(why, { ...tracker.statusOf(node), ip: node.ip, nowMs }),
+  },
+  { why: async (why, boot, { incidents }) => withIncidentFindings(why, await incidents.of(boot.node), boot) },
+  recoveryFindings,
+  healthFindings,
+];
