@@ -1,9 +1,10 @@
+import { Counter, Gauge, Registry } from "@prometheus-io/client";
 import { limits } from "../../../base/lib/limits.ts";
 import { inBatches, mapInSlices, pacer } from "../../../base/lib/steps.ts";
 import type { UseCaseDeps } from "../deps.ts";
 import { BootMetrics } from "./boot-metrics.ts";
 import { componentFamilies } from "./component-metrics.ts";
-import { type Family, renderSamples, type Sample } from "./family.ts";
+import type { Family, Labels, Sample } from "../../../state/model/metrics.ts";
 import { headFamilies } from "./head-metrics.ts";
 import {
   needsAttention,
@@ -12,28 +13,14 @@ import {
   type NodeSnapshot,
   totalFamilies,
 } from "./node-metrics.ts";
-import { pairFamilies } from "./pair-metrics.ts";
-import { serviceFamilies } from "./service-metrics.ts";
-
-export type MetricsDeps = Pick<
-  UseCaseDeps,
-  | "config"
-  | "directory"
-  | "tracker"
-  | "storage"
-  | "jobRules"
-  | "nodeChecks"
-  | "frontend"
-  | "slurm"
-  | "running"
-  | "pair"
->;
+import { pairFamilies } from "../../../standby/metrics.ts";
+import { serviceFamilies } from "../../../workload/balancer/metrics.ts";
 
 /** Nodes whose series are rendered between two pauses for the event loop. */
 const nodesAtOnce = 200;
 
 /** Subscribes to boot events, and returns a function that renders all metrics. */
-export function startCollector(deps: MetricsDeps): () => Promise<string> {
+export function startCollector(deps: UseCaseDeps): () => Promise<string> {
   const boots = new BootMetrics(deps);
   deps.tracker.subscribe((event) => boots.observe(event));
   return async () => {
@@ -77,4 +64,25 @@ async function renderNodes(nodes: readonly NodeSnapshot[]): Promise<string> {
     }
   }
   return text;
+}
+
+/**
+ * Renders samples in Prometheus's text format, or nothing if there are none. A long family is rendered in several
+ * pieces, of which only the first has `withHeader`.
+ */
+async function renderSamples(
+  { name, help }: Pick<Family<never>, "name" | "help">,
+  samples: readonly Sample[],
+  withHeader = true,
+): Promise<string> {
+  if (samples.length === 0) return "";
+  const registry = new Registry();
+  const labelNames = [...new Set(samples.flatMap(([, labels = {}]) => Object.keys(labels)))];
+  const options = { name, help, labelNames, registers: [registry] };
+  const metric: { inc: (labels: Labels, value: number) => void } = name.endsWith("_total")
+    ? new Counter(options)
+    : new Gauge(options);
+  for (const [value, labels = {}] of samples) metric.inc(labels, value);
+  const text = await registry.metrics();
+  return withHeader ? text : text.replace(/^#.*\n#.*\n/, "");
 }

@@ -2,7 +2,7 @@ import { formatSubnet, ipv4ToNumber } from "../../../base/lib/ipv4.ts";
 import { poolOf } from "../../../state/model/network.ts";
 import { provisionVersion } from "../../../paths.ts";
 import type { UseCaseDeps } from "../deps.ts";
-import type { Family, Sample } from "./family.ts";
+import type { Family, Sample } from "../../../state/model/metrics.ts";
 
 type Deps = Pick<UseCaseDeps, "config" | "tracker" | "running">;
 

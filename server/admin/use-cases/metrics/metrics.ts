@@ -1,12 +1,12 @@
-import type { MetricsDeps } from "./collector.ts";
+import type { UseCaseDeps } from "../deps.ts";
 
 /** Provides the Prometheus metrics. Counters start at zero when the head starts. */
 export class MetricsUseCases {
-  readonly #deps: MetricsDeps;
+  readonly #deps: UseCaseDeps;
   #render: Promise<() => Promise<string>> | undefined;
   #scrape: Promise<string> | undefined;
 
-  constructor(deps: MetricsDeps) {
+  constructor(deps: UseCaseDeps) {
     this.#deps = deps;
   }
 

@@ -1,12 +1,13 @@
 import type { ArrayReport, BondReport, Load, NodeProblem } from "../../../../common/contract.ts";
-import { gpuName, type GpuReport } from "../../../../common/gpus.ts";
+import type { GpuReport } from "../../../../common/gpus.ts";
 import type { NodeJobsResponse } from "../../../state/model/responses/jobs.ts";
 import type { ClusterNode } from "../../../state/model/node.ts";
 import { bootSteps, type Phase } from "../../../state/model/phase.ts";
 import { bondTrouble } from "../../../netboot/tracker/bond-changes.ts";
 import type { UseCaseDeps } from "../deps.ts";
 import { jobsOfNode } from "../../../workload/jobs/use-cases.ts";
-import type { Family, Sample } from "./family.ts";
+import type { Family, Sample } from "../../../state/model/metrics.ts";
+import { healthOfNodes, healthTotals } from "../../../nodes/health/metrics.ts";
 
 /** The state of one node at the time of a scrape. */
 export type NodeSnapshot = {
@@ -21,10 +22,7 @@ export type NodeSnapshot = {
   jobs: NodeJobsResponse;
 };
 
-export function nodeSnapshot(
-  deps: Pick<UseCaseDeps, "tracker" | "storage" | "jobRules" | "nodeChecks" | "frontend" | "slurm">,
-  node: ClusterNode,
-): NodeSnapshot {
+export function nodeSnapshot(deps: UseCaseDeps, node: ClusterNode): NodeSnapshot {
   const { tracker, storage } = deps;
   const { phase } = tracker.stateOf(node);
   const { load, bonds, missingPorts, problems } = tracker.statusOf(node);
@@ -55,17 +53,6 @@ function sum(nodes: readonly NodeSnapshot[], valueOf: (node: NodeSnapshot) => nu
   return [[nodes.reduce((total, node) => total + valueOf(node), 0)]];
 }
 
-/** Counts the GPUs first, because a large cluster has many and few kinds. */
-function gpuSamples(gpus: readonly GpuReport[]): Sample[] {
-  const labels = gpus.map((gpu) => ({
-    model: gpuName(gpu),
-    driver: gpu.driver ?? "none",
-    usable: String(gpu.deviceFile !== undefined),
-  }));
-  const kinds = Map.groupBy(labels, ({ model, driver, usable }) => `${usable} ${driver} ${model}`);
-  return [...kinds.values()].map((same) => [same.length, same[0] ?? {}]);
-}
-
 /** Totals over all nodes. */
 export const totalFamilies: readonly Family<readonly NodeSnapshot[]>[] = [
   {
@@ -81,16 +68,7 @@ export const totalFamilies: readonly Family<readonly NodeSnapshot[]>[] = [
     help: "Nodes that are drained or draining.",
     samples: (nodes) => sum(nodes, ({ jobs }) => Number(jobs.drained !== undefined)),
   },
-  {
-    name: "provision_unhealthy_nodes",
-    help: "Nodes that take no new work because they fail a health check.",
-    samples: (nodes) => sum(nodes, ({ jobs }) => Number(jobs.unhealthy !== undefined)),
-  },
-  {
-    name: "provision_gpus",
-    help: "GPUs that the nodes reported last, by model, driver and whether jobs can use them.",
-    samples: (nodes) => gpuSamples(nodes.flatMap(({ gpus }) => gpus)),
-  },
+  ...healthTotals,
   {
     name: "provision_degraded_bonds",
     help: "Bonds of running nodes that have a NIC without link.",
@@ -137,16 +115,7 @@ export const nodeFamilies: readonly Family<NodeSnapshot>[] = [
     help: "1 if the node is drained or draining.",
     samples: ({ jobs }) => (jobs.drained === undefined ? [] : [[1]]),
   },
-  {
-    name: "provision_node_unhealthy",
-    help: "1 for each failed health check for which the node takes no new work.",
-    samples: ({ jobs }) => (jobs.unhealthy ?? []).map(({ check }) => [1, { check }]),
-  },
-  {
-    name: "provision_node_gpus",
-    help: "GPUs that the node reported last, by model, driver and whether jobs can use them.",
-    samples: ({ gpus }) => gpuSamples(gpus),
-  },
+  ...healthOfNodes,
   {
     name: "provision_node_bond_degraded",
     help: "1 if a NIC of the bond has no link, otherwise 0.",

@@ -45,47 +45,31 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ? `${answer.running ? running : paint("yellow", "starting")}, process ${answer.pid}, started ${since}`
     : `${paint("red", "no head is running")} (try: provision serve)`;
   const nodes = Object.entries(answer.nodes).map(([phase, count]) => `${count} ${phase}`);
-  const fields: (readonly [string, string])[] = [
+  const storage = Object.entries(answer.storage).map(([word, count]) => `${count} ${word}`);
+  const warning = (value: string): string | undefined => (value === "" ? undefined : paint("yellow", value));
+  const { api } = answer;
+  const fields: (readonly [string, string | undefined])[] = [
     ["head", head],
     ["version", answer.version],
     ["configuration", answer.config],
-    ...(answer.api === undefined
-      ? []
-      : [["REST API", "url" in answer.api ? answer.api.url : paint("yellow", answer.api.problem)] as const]),
+    ["REST API", api && ("url" in api ? api.url : paint("yellow", api.problem))],
     ["network", `${answer.interface}, ${answer.address} in ${answer.subnet}, ${addressesOf(answer)}`],
-    ...answer.networks.map(
-      ({ subnet, wire, pool }) =>
-        [
-          "other network",
-          `${subnet} on ${wire}, ${pool === undefined ? "no pool" : `pool ${pool}`}`,
-        ] as const,
-    ),
+    ...answer.networks.map(({ subnet, wire, pool }): [string, string] => [
+      "other network",
+      `${subnet} on ${wire}, ${pool === undefined ? "no pool" : `pool ${pool}`}`,
+    ]),
     ["nodes", nodes.join(", ") || "none"],
-    ...(answer.degraded.length === 0
-      ? []
-      : [["degraded links", paint("yellow", answer.degraded.join(", "))] as const]),
-    ...(Object.keys(answer.storage).length === 0
-      ? []
-      : [
-          [
-            "node storage",
-            Object.entries(answer.storage)
-              .map(([word, count]) => `${count} ${word}`)
-              .join(", "),
-          ] as const,
-        ]),
-    ...(answer.drained.length === 0
-      ? []
-      : [["drained", paint("yellow", foldNames(answer.drained))] as const]),
-    ...(answer.unhealthy === undefined
-      ? []
-      : [["unhealthy", paint("yellow", foldNames(answer.unhealthy))] as const]),
+    ["degraded links", warning(answer.degraded.join(", "))],
+    ["node storage", storage.join(", ") || undefined],
+    ["drained", warning(foldNames(answer.drained))],
+    ["unhealthy", warning(foldNames(answer.unhealthy ?? []))],
     ["unknown machines", String(answer.unknownMachines)],
     ["leases", String(answer.leases)],
     ["image versions", String(answer.images)],
   ];
+  const shown = fields.filter((field): field is [string, string] => field[1] !== undefined);
   const parts = hasProcess ? ["", ...describeComponents(answer.parts, terminal)] : [];
-  return [renderFields(fields, paint), ...parts].join("\n");
+  return [renderFields(shown, paint), ...parts].join("\n");
 }
 
 /** Returns the table of components. The findings about accounts, rack caches, health checks and recovery follow it, because a cell would cut them off. */

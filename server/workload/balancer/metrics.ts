@@ -1,5 +1,5 @@
-import { backendStates, type ServiceResponse } from "../../../state/model/responses/services.ts";
-import type { Family, Sample } from "./family.ts";
+import { backendStates, type ServiceResponse } from "../../state/model/responses/services.ts";
+import type { Family, Sample } from "../../state/model/metrics.ts";
 
 /** The HTTP services that the head balances over nodes. */
 export const serviceFamilies: readonly Family<readonly ServiceResponse[]>[] = [

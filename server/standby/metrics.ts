@@ -1,5 +1,5 @@
-import type { HeadsResponse, MemberResponse } from "../../../state/model/responses/heads.ts";
-import type { Family, Sample } from "./family.ts";
+import type { HeadsResponse, MemberResponse } from "../state/model/responses/heads.ts";
+import type { Family, Sample } from "../state/model/metrics.ts";
 
 function perMember(value: (member: MemberResponse) => number | boolean | undefined) {
   return ({ members }: HeadsResponse): Sample[] =>
