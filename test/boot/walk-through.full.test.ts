@@ -6,17 +6,18 @@ import { execa } from "execa";
 import { labKernelArguments } from "../../server/testbed/lab/kernel-arguments.ts";
 import { pinnedNode } from "../../server/paths.ts";
 import { checkout } from "../support/boot-lab.ts";
-import { documentedCommands, mpiWalkThrough } from "../support/documented-commands.ts";
+import { documentedCommands, firstWalkThrough, mpiWalkThrough } from "../support/documented-commands.ts";
 import { treeChanges } from "../support/file-tree.ts";
 import { headAddress, HeadVm, siteAddress } from "../support/head-vm.ts";
 import { slurmStore } from "../support/slurm-rack.ts";
 
 /**
- * The walk-through of docs/install.md on a Debian 13 head with systemd, and then every service of the head under its unit. The machine
+ * The walk-through of docs/tutorial.md on a Debian 13 head with systemd, and then every service of the head under its unit. The machine
  * has no Internet access, so the package and the image are built here. Each test continues from the one before.
  */
 const images = await slurmStore();
 const limit = { timeout: 2_400_000 };
+const macs = ["52:54:00:12:34:01", "52:54:00:9c:07:e5"] as const;
 let vm: HeadVm;
 let cleanSystem: Record<string, string>;
 
@@ -50,7 +51,7 @@ after(async () => {
 });
 
 test("the documented commands lead from a bare head to a first job", limit, async () => {
-  const commands = documentedCommands("From a bare head to a first job");
+  const commands = documentedCommands(firstWalkThrough);
   assert.ok(commands.length <= 12, `${commands.length} commands`);
   assert.deepEqual(commands.splice(0, 2), ["scripts/setup", "scripts/package"]);
   let output = "";
@@ -59,6 +60,7 @@ test("the documented commands lead from a bare head to a first job", limit, asyn
       await head("mkdir -p /var/lib/provision/images; cp -al /opt/debian-13 /var/lib/provision/images/");
       continue;
     }
+    if (command.startsWith("provision add-node ")) await discoverMachines();
     if (command === "provision list-nodes") await powerOnNode();
     if (command.startsWith("su ")) await soon(asAda("mexec -n n001 true"));
     const answers = command.startsWith("adduser") ? String.raw`printf 'pw\npw\n\n\n\n\n\ny\n' | ` : "";
@@ -67,12 +69,21 @@ test("the documented commands lead from a bare head to a first job", limit, asyn
   assert.match(output, /^-+\nn001\n-+\nn001$/);
 });
 
+/** Each machine is powered off again, because it must not boot before it has the kernel arguments for emulation. */
+async function discoverMachines(): Promise<void> {
+  await soon("test -S /run/provision/agent.sock");
+  for (const mac of macs) {
+    await vm.bootNode(mac);
+    await soon(`provision list-discovered | grep ${mac}`);
+    await vm.powerOffNode(mac);
+  }
+}
+
 /** n002 stays off, because an emulated head serves its nodes slowly. */
 async function powerOnNode(): Promise<void> {
   const emulation = labKernelArguments("tcg").map((argument) => `--kernel-argument ${argument}`);
-  await soon("test -S /run/provision/agent.sock");
   await head(`provision set-node all ${emulation.join(" ")}`);
-  await vm.bootNode("52:54:00:12:34:01");
+  await vm.bootNode(macs[0]);
   const api = "curl -s --unix-socket /run/provision/api.sock http://head/api/nodes";
   for (const phase of ["(root|up)", "up"]) await soon(`${api} | grep -E '"phase":"${phase}"'`);
 }
@@ -117,9 +128,9 @@ test("HAProxy runs under the unit, and keeps serving while the head restarts", l
 
 test("the documented commands lead to an MPI job with accounting, under the unit", limit, async () => {
   const outputs: string[] = [];
-  // The first test has run the other commands.
-  for (const command of documentedCommands(mpiWalkThrough).filter((each) => /slurm|sinfo|^su /.test(each))) {
-    if (command === "sinfo") await soon("sinfo -hN -t idle | grep n001");
+  for (const command of documentedCommands(mpiWalkThrough)) {
+    // The image already has Slurm's packages, so the node needs no reboot.
+    if (command === "provision reboot all") await soon("sinfo -hN -t idle | grep n001");
     else if (command.endsWith("sacct")) await soon(`${command} | grep 'hello .*COMPLETED'`);
     // Only one node is on.
     else outputs.push(await head(command.replace("srun -N2", "srun -N1 -n2 --overcommit </dev/null")));

@@ -73,11 +73,15 @@ export class HeadVm {
 
   /** Powers a node on, or off and on again. */
   async bootNode(mac = nodeMac): Promise<void> {
-    this.#nodes.get(mac)?.kill("SIGKILL");
-    await this.#nodes.get(mac);
+    await this.powerOffNode(mac);
     await execa(...this.#ssh(nodeAddress, ["-O", "exit"]), { reject: false });
     const nic = await this.#nic(mac, this.#nodeBridge);
     this.#nodes.set(mac, this.#qemu(mac, [...nic, "-m", "512", "-boot", "order=n,reboot-timeout=5000"]));
+  }
+
+  async powerOffNode(mac: string): Promise<void> {
+    this.#nodes.get(mac)?.kill("SIGKILL");
+    await this.#nodes.get(mac);
   }
 
   /** Starts a program at `siteAddress`. */

@@ -1,25 +1,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { documentedCommands, mpiWalkThrough } from "../../support/documented-commands.ts";
-import { pages, parsePage } from "./markdown.ts";
+import { documentedCommands, firstWalkThrough, mpiWalkThrough } from "../../support/documented-commands.ts";
+import { pages } from "./markdown.ts";
 
-const commandsOf = (text: string): string[] => parsePage("", text).codeLines.filter((line) => line !== "");
-const textOf = (file: string): string => pages.find((page) => page.file === file)?.text ?? "";
+const first = documentedCommands(firstWalkThrough);
 
-test("the walk-through leads from a bare head to a job in at most 12 commands, like the README", () => {
-  const section = /^## From a bare head to a first job\n[^]*?(?=^## )/m.exec(textOf("docs/install.md"))?.[0];
-  const commands = commandsOf(section ?? "");
-  assert.ok(commands.length <= 12, commands.join("\n"));
-  assert.match(commands.at(-1) ?? "", /mexec/);
-  const init = commands.find((line) => line.startsWith("provision init")) ?? assert.fail("no init");
-  assert.ok(commandsOf(textOf("README.md")).some((line) => line.includes(init)));
+test("the tutorial leads from a bare head to a job in at most 12 commands", () => {
+  assert.equal(first[0], "scripts/setup");
+  assert.match(first.at(-1) ?? "", /mexec/);
+  assert.ok(first.length <= 12, first.join("\n"));
 });
 
-test("the manual leads from a bare head to an MPI job with accounting in at most 15 commands", () => {
-  const first = documentedCommands("From a bare head to a first job");
-  const shared = first.slice(0, first.findIndex((command) => command.startsWith("provision init ")) + 1);
-  const commands = [...shared, ...documentedCommands(mpiWalkThrough)];
-  assert.equal(commands[0], "scripts/setup");
+test("the README links to the tutorial, and no other page repeats its steps", () => {
+  const init = first.find((line) => line.startsWith("provision init ")) ?? assert.fail("no init");
+  assert.deepEqual(
+    pages.filter(({ text }) => text.includes(init)).map(({ file }) => file),
+    ["docs/tutorial.md"],
+  );
+  assert.match(pages.find(({ file }) => file === "README.md")?.prose ?? "", /\]\(docs\/tutorial\.md\)/);
+});
+
+test("the tutorial leads from a bare head to an MPI job with accounting in at most 15 commands", () => {
+  const setup = first.filter((command) => !/list-nodes|mexec/.test(command));
+  const commands = [...setup, ...documentedCommands(mpiWalkThrough)];
   assert.match(commands.at(-1) ?? "", /sacct/);
   assert.ok(commands.length <= 15, `${commands.length} commands`);
 });
