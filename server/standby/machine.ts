@@ -6,7 +6,7 @@ import type { Log } from "../base/lib/log.ts";
 import type { PairProblem } from "../state/model/responses/heads.ts";
 import { freeBytes, listOrEmpty } from "../base/os/files.ts";
 import { Supervisor } from "../base/os/supervisor.ts";
-import { pause, unlessAborted } from "../base/os/timers.ts";
+import { every } from "../base/os/every.ts";
 import { provisionVersion } from "../paths.ts";
 import { readMemberTls } from "./certificates.ts";
 import { Channel } from "./channel.ts";
@@ -71,7 +71,6 @@ export class MemberMachine {
   #isListening = false;
   #seatId: string | undefined;
   #health: EtcdHealth | undefined;
-  #loops: Promise<unknown> | undefined;
 
   constructor(options: MachineOptions) {
     const { stateDirectory, membership, searchPath, log } = options;
@@ -100,15 +99,18 @@ export class MemberMachine {
 
   async start(): Promise<void> {
     await this.#connect();
-    this.#loops = Promise.all([
-      this.#repeat(pollMs, async () => {
-        // Two members that were left behind by `force` would form a majority, so they ask before they start etcd.
-        if (this.#isListening) await this.#followSeat();
-        await this.#connect();
-      }),
-      this.#repeat(maintenanceMs, () => this.#maintain()),
-      this.#membership.self.role === "head" ? this.#repeat(peerCheckMs, () => this.checkPeers()) : undefined,
-    ]);
+    const { signal } = this.#stopping;
+    const failure = "a periodic task of this member has failed";
+    // `stop` does not wait for these tasks, because a silent member would delay it.
+    const task = { now: true, signal, log: this.#options.log, failure } as const;
+    every({ ...task, pauseMs: pollMs }, async () => {
+      // Two members that were left behind by `force` would form a majority, so they ask before they start etcd.
+      if (this.#isListening) await this.#followSeat();
+      await this.#connect();
+    });
+    every({ ...task, pauseMs: maintenanceMs }, () => this.#maintain());
+    if (this.#membership.self.role === "head")
+      every({ ...task, pauseMs: peerCheckMs }, () => this.checkPeers());
   }
 
   /** Returns why this machine lacks its own address. */
@@ -118,7 +120,6 @@ export class MemberMachine {
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#loops;
     await this.channel.stop();
     await this.#supervisor.stop();
     this.etcd.close();
@@ -209,17 +210,6 @@ export class MemberMachine {
   async #maintain(): Promise<void> {
     if (ownEntry(this.#membership)?.seat?.votes !== true) return;
     this.#health = await maintainEtcd(this.etcd, this.#membership, this.#options.log);
-  }
-
-  async #repeat(intervalMs: number, work: () => Promise<void>): Promise<void> {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      const done = work().catch((error: unknown) =>
-        this.#options.log.error({ error: messageOf(error) }, "a periodic task of this member has failed"),
-      );
-      await unlessAborted(done, signal);
-      await pause(intervalMs, signal);
-    }
   }
 }
 

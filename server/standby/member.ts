@@ -3,6 +3,7 @@ import type { Config } from "../state/config/config.ts";
 import { monotonicClock } from "../base/lib/clock.ts";
 import { AppError, messageOf } from "../base/lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../base/lib/log.ts";
+import { every, type Loop } from "../base/os/every.ts";
 import type { Fence, HeadReport, Member, MemberRole, MemberStatus } from "../state/model/member.ts";
 import { pause } from "../base/os/timers.ts";
 import { provisionVersion } from "../paths.ts";
@@ -70,7 +71,8 @@ export class HeadMember implements Member, Lifecycle {
   #loggedEtcdProblem: string | undefined;
   /** When this head last had no obstacle. */
   #unhinderedAtMs = performance.now();
-  #running: Promise<unknown> | undefined;
+  #running: Promise<void> | undefined;
+  #loops: Loop[] = [];
 
   constructor(options: MemberOptions) {
     const { etcd, cipher, name, takeoverMs, config } = options;
@@ -96,17 +98,22 @@ export class HeadMember implements Member, Lifecycle {
   /** Returns without waiting for a majority. @throws AppError if this process may not change addresses */
   async start(): Promise<void> {
     this.#address.release();
-    this.#running = Promise.all([
-      this.#alternate(),
-      this.#repeat(this.#pollMs, (signal) => this.#observe(signal)),
-      this.#repeat(3 * this.#pollMs, (signal) => this.#report(signal)),
-    ]);
+    this.#running = this.#alternate();
+    const task = { now: true, log: this.#log } as const;
+    this.#loops = [
+      every({ ...task, pauseMs: this.#pollMs, failure: "cannot observe the election" }, (signal) =>
+        this.#observe(signal).catch(ignoreEtcdError),
+      ),
+      every({ ...task, pauseMs: 3 * this.#pollMs, failure: "cannot exchange the heads' reports" }, (signal) =>
+        this.#report(signal),
+      ),
+    ];
   }
 
   /** An active head hands its term over. Afterwards the local database and the lease file are complete. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#running;
+    await Promise.all([this.#running, ...this.#loops.map((loop) => loop.stop())]);
   }
 
   role(): MemberRole {
@@ -299,17 +306,6 @@ export class HeadMember implements Member, Lifecycle {
     };
   }
 
-  /** Runs a step until the member stops. A failure of etcd is logged only once, by `#report`. */
-  async #repeat(pauseMs: number, step: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      await step(signal).catch((error: unknown) => {
-        if (!(error instanceof EtcdError)) this.#log.error({}, messageOf(error));
-      });
-      await pause(pauseMs, signal);
-    }
-  }
-
   async #logFailure(message: string, action: () => Promise<unknown>): Promise<void> {
     try {
       await action();
@@ -322,4 +318,9 @@ export class HeadMember implements Member, Lifecycle {
 export function obstacleOf({ isAlive, problem, role }: HeadReport): string | undefined {
   if (!isAlive) return "it does not respond";
   return problem ?? (role === "standby" ? undefined : "it is loading the cluster's state");
+}
+
+/** A failure of etcd is logged only once, by `#report`. */
+function ignoreEtcdError(error: unknown): void {
+  if (!(error instanceof EtcdError)) throw error;
 }

@@ -2,8 +2,9 @@
 import { addAbortListener } from "node:events";
 import { existsSync } from "node:fs";
 import express from "express";
-import { AppError, messageOf } from "../base/lib/errors.ts";
-import type { Log } from "../base/lib/log.ts";
+import { AppError } from "../base/lib/errors.ts";
+import { type Log, silentLog } from "../base/lib/log.ts";
+import { every } from "../base/os/every.ts";
 import type { Restart } from "../state/model/member.ts";
 import type {
   HandoverResponse,
@@ -13,7 +14,6 @@ import type {
   RemovalResponse,
 } from "../state/model/responses/heads.ts";
 import { holderOf } from "../base/net/address-holder.ts";
-import { pause, unlessAborted } from "../base/os/timers.ts";
 import { databaseFile } from "../state/store/state-files.ts";
 import type { Component } from "../state/host/components.ts";
 import { admit, type Site } from "./admission.ts";
@@ -81,8 +81,8 @@ export class Pair {
       name: "heads",
       start: async () => {
         this.#site = site;
-        void this.#keepSeats(stopping.signal);
-        void this.#keepLeadership(stopping.signal);
+        this.#keepSeats(stopping.signal);
+        this.#keepLeadership(stopping.signal);
       },
       stop: async () => {
         this.#site = undefined;
@@ -194,27 +194,20 @@ export class Pair {
     return { dryRun, removed: others.map(({ name }) => name), remaining: [self.name] };
   }
 
-  async #keepLeadership(signal: AbortSignal): Promise<void> {
-    for (let hasTried = false; ;) {
-      await pause(hasTried ? leadershipIntervalsMs.afterAttempt : leadershipIntervalsMs.check, signal);
-      if (signal.aborted) return;
-      // The member's status reports an etcd that does not respond.
-      hasTried = await this.#seats.takeLeadership().catch(() => false);
-    }
+  #keepLeadership(signal: AbortSignal): void {
+    const pauseMs = (hasTried?: boolean): number =>
+      leadershipIntervalsMs[hasTried ? "afterAttempt" : "check"];
+    const failure = "cannot become the leader of etcd";
+    // The member's status already reports an etcd that does not respond.
+    every({ pauseMs, signal, log: silentLog, failure }, () => this.#seats.takeLeadership());
   }
 
-  async #keepSeats(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      const step = this.#seats.step().catch((error: unknown) => {
-        if (!signal.aborted)
-          this.#deps.log.warn({ error: messageOf(error) }, "cannot check the members of etcd");
-        return true;
-      });
-      await pause(
-        (await unlessAborted(step, signal)) ? seatIntervalsMs.settled : seatIntervalsMs.changing,
-        signal,
-      );
-    }
+  #keepSeats(signal: AbortSignal): void {
+    const pauseMs = (isSettled = true): number => seatIntervalsMs[isSettled ? "settled" : "changing"];
+    const failure = "cannot check the members of etcd";
+    every({ pauseMs, now: true, signal, log: this.#deps.log, failure, level: "warn" }, () =>
+      this.#seats.step(),
+    );
   }
 }
 

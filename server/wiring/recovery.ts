@@ -1,6 +1,7 @@
 import { agentSocket } from "../workload/local-agent/head-agent.ts";
 import { monotonicClock, systemClock } from "../base/lib/clock.ts";
 import type { Log } from "../base/lib/log.ts";
+import { every, type Loop } from "../base/os/every.ts";
 import type { ClusterNode } from "../state/model/node.ts";
 import { recoveryAuthor } from "../state/model/recovery.ts";
 import { PowerCycles, type PowerCyclesDeps } from "../nodes/recovery/power-cycles.ts";
@@ -17,16 +18,17 @@ const advanceMs = 1000;
 export function recoveryComponent(core: Core, log: Log): { component: Component; powerCycles: PowerCycles } {
   const powerCycles = new PowerCycles(powerCyclesDeps(core, log));
   const status = () => recoveryStatus(powerCycles.standings(), powerCycles.counters);
-  let timer: NodeJS.Timeout | undefined;
+  let loop: Loop | undefined;
   let unsubscribe: (() => void) | undefined;
   const component: Component = {
     name: "recovery",
     start: async () => {
       unsubscribe = core.tracker.subscribe(powerCycles.observe);
-      timer = setInterval(() => powerCycles.advance(), advanceMs);
+      const failure = "cannot check for silent nodes";
+      loop = every({ intervalMs: advanceMs, log, failure }, () => powerCycles.advance());
     },
     stop: async () => {
-      clearInterval(timer);
+      await loop?.stop();
       unsubscribe?.();
       await powerCycles.stop();
     },

@@ -174,7 +174,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "server/netboot/dhcp6": ["server.ts"],
   "server/site/dns": ["forwarder.ts", "server.ts", "system-resolvers.ts"],
   "server/netboot/tracker": [],
-  "server/nodes/health": [],
+  "server/nodes/health": ["drains.ts"],
   "server/nodes/recovery": ["signs-of-life.ts"],
   "server/nodes/tpm": [],
   "server/netboot/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts", "secure-boot.ts"],
@@ -388,11 +388,19 @@ test("the shared mechanisms that CONTRIBUTING.md lists are not written again", (
       use: "server/base/os/execa.ts",
       home: "server/base/os/execa.ts",
     },
+    {
+      // This is a timer that does not await its work, or a loop that pauses after each run and ends only when it is aborted.
+      pattern:
+        /setInterval\(\(\) => void |^( +)while \(!signal\.aborted\) \{\n(?:\1 (?!.*\breturn\b).*\n)*?\1  await pause\(/m,
+      use: "every",
+      // The DNS forwarder's timer belongs to one query.
+      home: ["server/base/os/every.ts", "server/site/dns/forwarder.ts", "agent"],
+    },
     { pattern: /instanceof Error \? \w+\.message : String\(/, use: "messageOf", home: "common/errors.ts" },
   ];
   const violations = sources.flatMap(({ file, code }) =>
     copies
-      .filter(({ pattern, home }) => file !== home && pattern.test(code))
+      .filter(({ pattern, home = [] }) => !isIn(file, [home].flat()) && pattern.test(code))
       .map(({ use }) => `${file}: use ${use}`),
   );
   assert.deepEqual(violations, []);

@@ -1,5 +1,6 @@
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
+import { every, type Loop } from "../../base/os/every.ts";
 import type { Component } from "../../state/host/components.ts";
 import type { BackupUseCases } from "../use-cases/backups.ts";
 import { type CronSchedule, scheduleCron } from "./cron.ts";
@@ -22,7 +23,7 @@ const retryMs = 15 * 60_000;
  * content can still be read through the open descriptor, and is saved as a backup.
  */
 export function databaseComponent({ database, leaseLog, backups }: Deps, log: Log): Component {
-  let timer: NodeJS.Timeout | undefined;
+  let loop: Loop | undefined;
   let logged: string | undefined;
   let rescue: Promise<void> | undefined;
   let rescued = "";
@@ -46,10 +47,10 @@ export function databaseComponent({ database, leaseLog, backups }: Deps, log: Lo
   return {
     name: "database",
     start: async () => {
-      timer = setInterval(check, checkEveryMs);
+      loop = every({ intervalMs: checkEveryMs, log, failure: "cannot check the database" }, check);
     },
     stop: async () => {
-      clearInterval(timer);
+      await loop?.stop();
       check();
       await rescue;
     },
@@ -65,7 +66,7 @@ export function backupComponent(
   { backups, tokens }: Pick<UseCases, "backups" | "tokens">,
   log: Log,
 ): Component {
-  let sweeping: NodeJS.Timeout | undefined;
+  let sweeping: Loop | undefined;
   let nightly: CronSchedule | undefined;
   let timer: NodeJS.Timeout | undefined;
   const backUp = async (): Promise<void> => {
@@ -81,15 +82,19 @@ export function backupComponent(
     name: "schedules",
     start: async () => {
       timer = setTimeout(() => void backUp(), firstBackupMs);
-      sweeping = setInterval(() => void tokens.sweep(), checkEveryMs);
+      // Tokens must also expire while an earlier sweep waits for the database.
+      sweeping = every(
+        { intervalMs: checkEveryMs, log, failure: "cannot end expired tokens" },
+        () => void tokens.sweep(),
+      );
       nightly = scheduleCron("17 3 * * *", backUp);
     },
     // Closing the database waits for a backup in progress.
     stop: async () => {
       clearTimeout(timer);
-      clearInterval(sweeping);
       nightly?.destroy();
       nightly = undefined;
+      await sweeping?.stop();
     },
     status: () => {
       if (backups.failure === undefined) return { detail: "nightly backup of the database" };

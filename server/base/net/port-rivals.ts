@@ -1,4 +1,5 @@
 import type { Log } from "../lib/log.ts";
+import { every, type Loop } from "../os/every.ts";
 import { socketsOnPort } from "./port-owner.ts";
 import { type UdpListener, udpListeners } from "./udp-listeners.ts";
 
@@ -36,7 +37,7 @@ export function rivalAmong(
 export class RivalWatch {
   readonly #place: Place;
   readonly #log: Log;
-  #timer: NodeJS.Timeout | undefined;
+  #loop: Loop | undefined;
   #rival: PortRival | undefined;
   /** The port's sockets at the last poll, and at the one before it. */
   #seen: readonly [string, string] = ["", ""];
@@ -51,12 +52,12 @@ export class RivalWatch {
   }
 
   start(): void {
-    void this.#poll();
-    this.#timer = setInterval(() => void this.#poll(), pollMs);
+    const failure = "cannot look for other programs on a port of the head";
+    this.#loop = every({ intervalMs: pollMs, now: true, log: this.#log, failure }, () => this.#poll());
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    void this.#loop?.stop();
   }
 
   async #poll(): Promise<void> {

@@ -3,6 +3,7 @@ import pLimit from "p-limit";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { eachInSteps, inSlices } from "../../base/lib/steps.ts";
+import { every, type Loop } from "../../base/os/every.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { type Network, networkOf } from "../../state/model/network.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -15,7 +16,6 @@ import {
   type RackCache,
 } from "../../state/model/rack-cache.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
-import { pause } from "../../base/os/timers.ts";
 import { type CacheRequest, contentOf, contentOfFile, hasContent } from "./requests.ts";
 import type { Problem } from "../../state/model/problem.ts";
 
@@ -67,7 +67,7 @@ export class RackCaches {
   readonly #watched: ReadonlyMap<string, Watched>;
   readonly #limit = pLimit(4);
   #stopping = new AbortController();
-  #loops: Promise<void>[] = [];
+  #loops: Loop[] = [];
 
   constructor(deps: RackCachesDeps) {
     this.#deps = deps;
@@ -87,7 +87,7 @@ export class RackCaches {
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await Promise.all(this.#loops);
+    await Promise.all(this.#loops.map((loop) => loop.stop()));
   }
 
   isCache(address: string): boolean {
@@ -142,25 +142,25 @@ export class RackCaches {
     return cache && this.#watched.get(cacheName(cache));
   }
 
-  async #watch(watched: Watched): Promise<void> {
-    const { signal } = this.#stopping;
+  #watch(watched: Watched): Loop {
+    const failure = "cannot look up the images for a rack cache";
     let surveyedMs = -Infinity;
-    while (!signal.aborted) {
-      const before = watched.works;
-      const works = await this.#check(watched.cache);
-      if (signal.aborted) break;
-      watched.works = works;
-      if (works !== before) this.#logChange(watched);
-      // A cache that comes back may have other files, for example after a power cut.
-      if (works !== true) watched.comparisons.clear();
-      else if (before !== true || performance.now() - surveyedMs >= this.#timing.surveyMs) {
-        surveyedMs = performance.now();
-        await this.#survey(watched).catch((error: unknown) =>
-          this.#deps.log.error({ error: messageOf(error) }, "cannot look up the images for a rack cache"),
-        );
-      }
-      await pause(this.#timing.checkMs, signal);
-    }
+    return every(
+      { pauseMs: this.#timing.checkMs, now: true, log: this.#deps.log, failure },
+      async (signal) => {
+        const before = watched.works;
+        const works = await this.#check(watched.cache);
+        if (signal.aborted) return;
+        watched.works = works;
+        if (works !== before) this.#logChange(watched);
+        // A cache that comes back may have other files, for example after a power cut.
+        if (works !== true) watched.comparisons.clear();
+        else if (before !== true || performance.now() - surveyedMs >= this.#timing.surveyMs) {
+          surveyedMs = performance.now();
+          await this.#survey(watched);
+        }
+      },
+    );
   }
 
   #logChange({ cache, works }: Watched): void {

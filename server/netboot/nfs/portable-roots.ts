@@ -2,7 +2,7 @@ import path from "node:path";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { readOrEmpty } from "../../base/os/files.ts";
-import { pause } from "../../base/os/timers.ts";
+import { every, type Loop } from "../../base/os/every.ts";
 import type { Run } from "./backend.ts";
 import type { NfsExports } from "./exports.ts";
 import { hasOwnExportId } from "./ganesha-config.ts";
@@ -38,7 +38,7 @@ export class PortableRoots {
   /** The reason for each mount point that could not be mounted. It is not tried again, so that boot scripts stay valid. */
   readonly #failures = new Map<string, string>();
   #directories: readonly string[] = [];
-  #stop: (() => Promise<void>) | undefined;
+  #loop: Loop | undefined;
 
   constructor(isEnabled: boolean) {
     this.isEnabled = isEnabled;
@@ -65,30 +65,16 @@ export class PortableRoots {
   /** Mounts the roots that are needed now, and then follows the image store. */
   async start(deps: PortableRootsDeps): Promise<void> {
     await this.#apply(deps);
-    const stopping = new AbortController();
-    const loop = this.#follow(deps, stopping.signal);
-    this.#stop = async () => {
-      stopping.abort();
-      await loop;
-    };
+    const failure = "cannot update the mounts of the root files; retrying";
+    this.#loop = every({ pauseMs: checkIntervalMs, log: deps.log, failure }, () => this.#apply(deps));
   }
 
   /** Stops following the image store. With `run`, also unmounts the roots. */
   async stop(run?: Run): Promise<void> {
-    if (this.#stop === undefined) return;
-    await this.#stop();
-    this.#stop = undefined;
+    if (this.#loop === undefined) return;
+    await this.#loop.stop();
+    this.#loop = undefined;
     if (run !== undefined) for (const mountPoint of mountedRoots()) await unmountRoot(mountPoint, run);
-  }
-
-  async #follow(deps: PortableRootsDeps, signal: AbortSignal): Promise<void> {
-    for (await pause(checkIntervalMs, signal); !signal.aborted; await pause(checkIntervalMs, signal)) {
-      try {
-        await this.#apply(deps);
-      } catch (error) {
-        deps.log.error({ error: messageOf(error) }, "cannot update the mounts of the root files; retrying");
-      }
-    }
   }
 
   async #apply({ wanted: roots, exports, run, log }: PortableRootsDeps): Promise<void> {

@@ -7,10 +7,11 @@ import type { Log } from "../../base/lib/log.ts";
 import { readRecord } from "../../base/os/child.ts";
 import { fileVersion } from "../../base/os/file-version.ts";
 import { readOrEmpty, replaceFile } from "../../base/os/files.ts";
+import type { Loop } from "../../base/os/every.ts";
 import { Supervisor, type SupervisorStatus } from "../../base/os/supervisor.ts";
 import { type BackendName, type NfsBackend, runIn } from "./backend.ts";
 import { chooseBackend } from "./choice.ts";
-import { ClientUpdates } from "./client-updates.ts";
+import { clientsProblem, updateClients } from "./client-updates.ts";
 import { type ClientConfig, type NfsNodes, trackClients } from "./clients.ts";
 import { type ExportConfig, type NfsExports, exportsOf } from "./exports.ts";
 import { ganeshaBackend, ganeshaConfigFile, recoveryDirectory } from "./ganesha.ts";
@@ -98,7 +99,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     await roots?.mounts.stop(kernel.hasKeptExports() ? undefined : run);
   let running: { supervisor: Supervisor; backend: BackendName } | undefined;
   let recorder: Supervisor | undefined;
-  let updates: ClientUpdates | undefined;
+  let updates: Loop | undefined;
   return {
     exports,
     start: async () => {
@@ -165,7 +166,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
         throw error;
       }
       if (backend === kernel) rmSync(ganeshaConfigFile(directory), { force: true });
-      updates = new ClientUpdates({ backend, status: () => supervisor.status(), log });
+      updates = updateClients({ backend, status: () => supervisor.status(), log });
     },
     stop: async () => {
       await updates?.stop();
@@ -183,7 +184,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
       // The first three can have one cause. Each of the others lasts, and must not hide another.
       const problems = [
-        status.message ?? updates?.problem() ?? kernel.problem?.(),
+        status.message ?? clientsProblem(updates) ?? kernel.problem?.(),
         omitted,
         roots?.mounts.problem(),
         recorderProblem(recorder),

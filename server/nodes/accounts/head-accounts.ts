@@ -10,6 +10,7 @@ import type { Log } from "../../base/lib/log.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { fileVersion } from "../../base/os/file-version.ts";
 import { replaceWithAsync } from "../../base/os/files.ts";
+import { every, type Loop } from "../../base/os/every.ts";
 import { AccessChecks } from "./access-checks.ts";
 import { cachedHomeOwners } from "./home-owners.ts";
 import { describeFinding, type Finding, leftOut } from "./left-out.ts";
@@ -62,7 +63,7 @@ export class HeadAccounts {
   #databases = new Map<string, Database[]>();
   #selected = { accounts: noAccounts, json: "", day: 0 };
   #revision = 0;
-  #timer: NodeJS.Timeout | undefined;
+  #loop: Loop | undefined;
   readonly #serially = pLimit(1);
 
   constructor({ accounts, cluster, exports, stateDirectory }: Config, log: Log) {
@@ -122,13 +123,14 @@ export class HeadAccounts {
 
   async start(): Promise<void> {
     this.#tick();
-    this.#timer = setInterval(() => this.#tick(), tickMs);
+    const failure = "cannot check the account sources";
+    this.#loop = every({ intervalMs: tickMs, log: this.#log, failure }, () => this.#tick());
     await Promise.race([this.#readings(), sleep(startWaitMs, undefined, { ref: false })]);
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#timer);
     this.#stopping.abort();
+    await this.#loop?.stop();
     await this.#readings();
     await this.#serially(() => undefined);
   }
@@ -220,7 +222,7 @@ export class HeadAccounts {
   #setFindings(findings: readonly Finding[]): void {
     this.#findings = findings;
     // A name is not yet missing while a source has not been read.
-    if (this.#timer === undefined || this.#sources().length < this.#services.size) return;
+    if (this.#loop === undefined || this.#sources().length < this.#services.size) return;
     const lines = new Set(findings.map((finding) => describeFinding(finding, maxNames.log)));
     for (const finding of lines.difference(this.#logged))
       this.#log.warn({ finding }, "the nodes' accounts differ from the head's");

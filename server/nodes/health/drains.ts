@@ -5,6 +5,7 @@ import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
 import { eachInSteps, inSlices } from "../../base/lib/steps.ts";
+import { every, type Loop } from "../../base/os/every.ts";
 import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { type FailedCheck, failuresText } from "../../state/model/health.ts";
@@ -34,6 +35,7 @@ export type HealthDrainsDeps = {
 };
 
 const updateMs = 1000;
+const updateFailure = "cannot apply the results of health checks; retrying";
 
 /**
  * Takes the nodes that fail a health check out of service, and returns them. It sets only the job rule `unhealthy`, which mexec, Slurm
@@ -46,7 +48,7 @@ export class HealthDrains {
   #alarms = new Map<string, Alarm>();
   readonly #serially = pLimit(1);
   #queued: Promise<void> | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #loop: Loop | undefined;
   readonly #followSettings = reconcile({
     inputs: () => [this.#deps.directory.revision()],
     run: () => {
@@ -71,18 +73,22 @@ export class HealthDrains {
   }
 
   start(): void {
-    this.#timer = setInterval(() => void this.#updateOrLog(), updateMs);
+    this.#loop = every({ intervalMs: updateMs, log: this.#deps.log, failure: updateFailure }, () =>
+      this.update(),
+    );
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#timer);
+    await this.#loop?.stop();
     await this.#serially(() => undefined);
   }
 
   /** Drains at once for those of a node's new failures that need no confirmation. It never rejects. */
   async failed(failures: readonly FailedCheck[]): Promise<void> {
     if (failures.some((failure) => confirmationMs(failure) === 0 && !this.#alarms.has(failure.check)))
-      await this.#updateOrLog();
+      await this.update().catch((error: unknown) =>
+        this.#deps.log.error({ error: messageOf(error) }, updateFailure),
+      );
   }
 
   /** Brings the alarms and the job rules up to date. Callers that have to wait share one run. */
@@ -120,15 +126,6 @@ export class HealthDrains {
   #alarmText(check: string, { nodeIds }: Alarm): string {
     const names = [...nodeIds].flatMap((id) => this.#deps.directory.byId(id)?.name ?? []);
     return `the check ${check} fails on most nodes, so it drains none: ${namesText(names, 100)}`;
-  }
-
-  #updateOrLog(): Promise<void> {
-    return this.update().catch((error: unknown) =>
-      this.#deps.log.error(
-        { error: messageOf(error) },
-        "cannot apply the results of health checks; retrying",
-      ),
-    );
   }
 
   /** Discards the failures of removed nodes. A node that is not up keeps only those for which it is drained. */

@@ -1,6 +1,6 @@
-import { monotonicClock } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
-import { type Log, withoutRepeatedErrors } from "../../base/lib/log.ts";
+import type { Log } from "../../base/lib/log.ts";
+import { every, type Loop } from "../../base/os/every.ts";
 import type { Component } from "../../state/host/components.ts";
 import type { RotationUseCases } from "./rotations.ts";
 
@@ -10,28 +10,20 @@ const checkMs = 1000;
 
 /** Drives the rotations of secrets. `provision status` shows it while one is running. */
 export function rotationComponent({ rotations, backups }: Deps, log: Log): Component {
-  const retryLog = withoutRepeatedErrors(log, monotonicClock);
-  let advancing: Promise<void> | undefined;
-  let timer: NodeJS.Timeout | undefined;
+  let loop: Loop | undefined;
   // Otherwise the newest backup would bring the old secret back, and running nodes would refuse its authority.
   const backUp = (): Promise<unknown> =>
     backups
       .create("automatic")
       .catch((error: unknown) => log.error({ error: messageOf(error) }, "cannot back up after a rotation"));
-  const advance = (): void => {
-    advancing ??= rotations
-      .advance()
-      .then((hasEnded) => void (hasEnded && backUp()))
-      .catch((error: unknown) => retryLog.error({ error: messageOf(error) }, "cannot continue a rotation"))
-      .finally(() => (advancing = undefined));
-  };
   return {
     name: "rotation",
-    start: async () => void (timer = setInterval(advance, checkMs)),
-    stop: async () => {
-      clearInterval(timer);
-      await advancing;
+    start: async () => {
+      loop = every({ intervalMs: checkMs, log, failure: "cannot continue a rotation" }, async () => {
+        if (await rotations.advance()) void backUp();
+      });
     },
+    stop: async () => await loop?.stop(),
     isShown: () => rotations.unfinished().length > 0,
     status: () => {
       const unfinished = rotations.unfinished();

@@ -4,9 +4,10 @@ import type { Config } from "../../state/config/config.ts";
 import { writeOtherHead } from "../../nodes/image/standby.ts";
 import { messageOf, orUndefined } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
+import { every } from "../../base/os/every.ts";
 import type { Member } from "../../state/model/member.ts";
 import type { PairProblem } from "../../state/model/responses/heads.ts";
-import { pause, unlessAborted } from "../../base/os/timers.ts";
+import { unlessAborted } from "../../base/os/timers.ts";
 import { type Channel, readResult } from "../channel.ts";
 import { below } from "../etcd-client.ts";
 import { memberFiles, type Membership, otherHead } from "../membership.ts";
@@ -36,6 +37,7 @@ export type MirrorDeps = EtcdAccess & {
 };
 
 const intervalMs = 500;
+const failure = "cannot copy files between the heads";
 const machineCheckMs = 10_000;
 /** The longest waits for the files, which only a hung disk needs. A standby has normally applied them before a takeover. */
 const patienceMs = { takeover: 5000, release: 10_000 };
@@ -63,7 +65,6 @@ export class Mirror {
   readonly #images: LocalImages;
   readonly #sets: Synchronizer[];
   readonly #failures = new Map<unknown, string>();
-  #loops: Promise<void>[] = [];
   readonly #serially = pLimit(1);
   /** The last inspection. `inputs` identifies the role, the configuration and the needs for which it was made. */
   #machine: (Inspection & { side: Side; inputs: string; atMs: number }) | undefined;
@@ -88,21 +89,21 @@ export class Mirror {
   }
 
   start(): void {
-    const { member } = this.#deps;
+    const { member, log } = this.#deps;
     const compare = async (set: Synchronizer): Promise<void> => {
       // The head's own start and stop change files, and so do the two methods below.
       if (member.role() === "taking-over" || member.role() === "stepping-down") return;
       await set.compare(member.role() === "active", "due", this.#stopping.signal);
     };
-    this.#loops = [
-      ...this.#sets.map((set) => this.#repeat(set, () => compare(set))),
-      this.#repeat("report", () => this.#serially(() => this.#report("due"))),
-    ];
+    // `stop` does not wait for these loops, because a silent etcd would delay it.
+    const task = { pauseMs: intervalMs, now: true, signal: this.#stopping.signal, log, failure } as const;
+    for (const set of this.#sets) every(task, () => this.#attempt(set, () => compare(set)));
+    every(task, () => this.#attempt("report", () => this.#serially(() => this.#report("due"))));
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await Promise.all([...this.#loops, this.#images.copying?.done]);
+    await this.#images.copying?.done;
     orUndefined(() => this.#informBuilds("Provision is not running on this head"));
   }
 
@@ -165,14 +166,6 @@ export class Mirror {
     await unlessAborted(Promise.all(all), deadline);
   }
 
-  async #repeat(subject: unknown, step: () => Promise<void>): Promise<void> {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      await unlessAborted(this.#attempt(subject, step), signal);
-      await pause(intervalMs, signal);
-    }
-  }
-
   async #attempt(subject: unknown, step: () => Promise<void>): Promise<void> {
     try {
       await step();
@@ -181,8 +174,7 @@ export class Mirror {
       // The status of the member already explains why etcd is unavailable.
       if (this.#stopping.signal.aborted || !this.#deps.member.status().hasMajority) return;
       const reason = messageOf(error);
-      if (!this.#failures.has(subject))
-        this.#deps.log.warn({ reason }, "cannot copy files between the heads");
+      if (!this.#failures.has(subject)) this.#deps.log.warn({ reason }, failure);
       this.#failures.set(subject, reason);
     }
   }

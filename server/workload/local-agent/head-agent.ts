@@ -7,10 +7,10 @@ import { authoritiesVersion } from "../../../common/secrets.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { LoadLink } from "../balancer/load-link.ts";
 import type { Clock } from "../../base/lib/clock.ts";
-import { messageOf, orUndefined } from "../../base/lib/errors.ts";
+import { orUndefined } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Launch, Program } from "../../base/os/program.ts";
-import { pause } from "../../base/os/timers.ts";
+import { every } from "../../base/os/every.ts";
 import { pinnedNode } from "../../paths.ts";
 import type { Registry } from "../../nodes/trust/registry.ts";
 
@@ -89,7 +89,7 @@ async function prepare(deps: HeadAgentDeps): Promise<Launch> {
       send({ identity });
       loadLink?.connect(send);
       exited.addEventListener("abort", () => loadLink?.connect(undefined));
-      void sendMembers(deps, { keyPair, identity }, send, exited);
+      sendMembers(deps, { keyPair, identity }, send, exited);
     },
   };
 }
@@ -131,33 +131,24 @@ async function certified(
 }
 
 /** Sends the member list now and after each change, and a new certificate after a change of the authority, until the signal is aborted. */
-async function sendMembers(
+function sendMembers(
   deps: HeadAgentDeps,
   first: { keyPair: KeyPair; identity: Identity },
   send: Send,
   signal: AbortSignal,
-): Promise<void> {
+): void {
   const { registry, clock, log } = deps;
   let { identity } = first;
   let sentVersion = "";
-  let failure = "";
-  while (!signal.aborted) {
-    try {
-      if ((await registry.version(clock.nowMs())) !== sentVersion) {
-        const membership = await registry.membership(clock.nowMs());
-        if (membership.authorities !== authoritiesVersion(identity.authority)) {
-          identity = await certified(deps, first.keyPair);
-          send({ identity });
-        }
-        send({ membership });
-        sentVersion = membership.version;
-      }
-      failure = "";
-    } catch (error) {
-      if (messageOf(error) !== failure && !signal.aborted)
-        log.error({ error: messageOf(error) }, "cannot send the member list to the head's agent");
-      failure = messageOf(error);
+  const failure = "cannot send the member list to the head's agent";
+  every({ pauseMs: membersCheckMs, now: true, signal, log, failure }, async () => {
+    if ((await registry.version(clock.nowMs())) === sentVersion) return;
+    const membership = await registry.membership(clock.nowMs());
+    if (membership.authorities !== authoritiesVersion(identity.authority)) {
+      identity = await certified(deps, first.keyPair);
+      send({ identity });
     }
-    await pause(membersCheckMs, signal);
-  }
+    send({ membership });
+    sentVersion = membership.version;
+  });
 }

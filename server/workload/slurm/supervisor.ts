@@ -13,7 +13,8 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { AccountingStatus } from "../../state/model/responses/slurm.ts";
 import type { SlurmSetup } from "../../state/model/slurm.ts";
 import { Supervisor } from "../../base/os/supervisor.ts";
-import { pause, unlessAborted } from "../../base/os/timers.ts";
+import { every, type Loop } from "../../base/os/every.ts";
+import { unlessAborted } from "../../base/os/timers.ts";
 import { Accounting } from "./accounting/accounting.ts";
 import { type RunSlurm, slurmRunner, syntaxError } from "./client.ts";
 import type { SlurmCluster } from "./cluster.ts";
@@ -64,7 +65,7 @@ export class SlurmSupervisor {
   readonly #deps: SupervisorDeps;
   readonly #controller: Supervisor<ControllerInput>;
   readonly #stopping = new AbortController();
-  #loop: Promise<void> | undefined;
+  #loop: Promise<Loop> | undefined;
   #applied: Wanted | undefined;
   /** The configuration with which the controller has last responded. */
   #running: ControllerInput | undefined;
@@ -146,7 +147,7 @@ export class SlurmSupervisor {
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.powerSaving.stop();
-    await this.#loop;
+    await (await this.#loop)?.stop();
     await this.#stopController("the head has stopped");
     rmSync(this.#deps.cluster.layout.runtime, { recursive: true, force: true });
   }
@@ -181,18 +182,16 @@ export class SlurmSupervisor {
     return this.#lacksImage;
   }
 
-  async #follow(hadAccounting: boolean): Promise<void> {
+  async #follow(hadAccounting: boolean): Promise<Loop> {
     const { signal } = this.#stopping;
     this.#knowsAccounting =
       hadAccounting && (await unlessAborted(hasQueue(this.#deps.cluster.layout), signal)) === true;
-    while (!signal.aborted) {
-      try {
-        await this.#tick();
-      } catch (error) {
+    const failure = "cannot supervise Slurm";
+    return every({ pauseMs: tickMs, now: true, signal, log: this.#deps.log, failure }, () =>
+      this.#tick().catch((error: unknown) => {
         if (!signal.aborted) this.#report(messageOf(error));
-      }
-      await pause(tickMs, signal);
-    }
+      }),
+    );
   }
 
   async #tick(): Promise<void> {
