@@ -177,7 +177,7 @@ export function renew(given: Ask, address: string): DhcpPacket {
 }
 
 export function goldenPacket(name: string): Uint8Array {
-  const file = new URL(`../unit/dhcp/golden/${name}.hex`, import.meta.url);
+  const file = new URL(`../unit/netboot/dhcp/golden/${name}.hex`, import.meta.url);
   return Buffer.from(readFileSync(file, "utf8").replaceAll(/\s/g, ""), "hex");
 }
 
