@@ -14,6 +14,17 @@ const typeNames: Readonly<Record<string, string>> = {
 /** Options of `safeParse` that replace zod's own messages. A message that the schema defines takes precedence. */
 export const plainMessages: z.core.ParseContext<z.core.$ZodIssue> = { error: messageOfIssue };
 
+/** Returns a schema that also rejects the values for which `errorOf` returns a message. */
+export function checkedBy<T extends z.ZodType>(
+  type: T,
+  errorOf: (value: z.output<T>) => string | undefined,
+): T {
+  return type.superRefine((value, context) => {
+    const message = errorOf(value);
+    if (message !== undefined) context.addIssue({ code: "custom", message });
+  });
+}
+
 /** Describes an issue without quoting the value, which may be secret. */
 function messageOfIssue(issue: z.core.$ZodRawIssue): string {
   if (issue.input === undefined) return "is missing";

@@ -3,35 +3,16 @@ import path from "node:path";
 import { z } from "zod";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { AppError, errnoOf, formatError, messageOf, type ValidationError } from "../../base/lib/errors.ts";
+import type { Immutable } from "../../base/lib/immutable.ts";
 import { parsePlacedYaml } from "../../base/lib/placed-yaml.ts";
-import { plainMessages } from "../../base/lib/schema-messages.ts";
+import { checkedBy, plainMessages } from "../../base/lib/schema-messages.ts";
 import { listSyntax } from "../../base/lib/yaml-by-schema.ts";
-import { type ImageArchitecture, imageArchitectures } from "../../state/model/image-architecture.ts";
+import { imageArchitectures } from "../../state/model/image-architecture.ts";
 import { kernelArgumentSyntax } from "../../state/model/kernel-argument-list.ts";
 import { kernelArgumentError } from "../../state/model/kernel-arguments.ts";
 
 /** The contents of `image.yaml` in an image definition directory. */
-export type ImageDefinition = {
-  name: string;
-  suite: string;
-  components: readonly string[];
-  architectures: readonly ImageArchitecture[];
-  /** Seconds since 1970: no file of the image is younger. */
-  sourceDateEpoch: number;
-  variant: string;
-  packages: readonly string[];
-  packagesByArchitecture: Partial<Readonly<Record<ImageArchitecture, readonly string[]>>>;
-  dpkgExclude: readonly string[];
-  dpkgInclude: readonly string[];
-  kernelArguments: readonly string[];
-  /** The program that the initrd hands over to; it must be in the finished tree. */
-  init: string;
-  /** One of the two: what the initrd is made of, or the image whose kernel, modules and initrd are taken as they are. */
-  dracut?: InitrdContents;
-  kernelOf?: string;
-};
-
-export type InitrdContents = { modules: readonly string[]; drivers: readonly string[] };
+export type ImageDefinition = Immutable<z.output<typeof schema>>;
 
 /** systemd's, where a definition does not say another. */
 export const systemdInit = "/usr/lib/systemd/systemd";
@@ -42,10 +23,7 @@ export const customizeScript = "customize.sh";
 
 /** All of these end up as arguments of programs, most of them in lists separated by commas or spaces. */
 const word = (pattern: RegExp, what: string) => z.string().regex(pattern, `expected ${what}`);
-const kernelArgument = z.string().superRefine((text, context) => {
-  const message = kernelArgumentError(text);
-  if (message !== undefined) context.addIssue({ code: "custom", message });
-});
+const kernelArgument = checkedBy(z.string(), kernelArgumentError);
 export const kernelArguments = z.array(kernelArgument).register(listSyntax, kernelArgumentSyntax).default([]);
 const debianPackage = word(/^[a-z0-9][a-z0-9+.-]+(?::[a-z0-9]+)?$/, "a Debian package name");
 const pathPattern = word(/^\/[^\s,'"\\]*$/, "an absolute path pattern");
@@ -66,6 +44,7 @@ const fields = z.strictObject({
   suite: suiteName,
   components: z.array(suiteName).min(1),
   architectures: z.array(architecture).min(1),
+  /** No file of the image is newer than this time, in seconds since 1970. */
   sourceDateEpoch: z.int().nonnegative(),
   variant: z.enum([
     "extract",
@@ -83,6 +62,7 @@ const fields = z.strictObject({
   dpkgExclude: z.array(pathPattern).default([]),
   dpkgInclude: z.array(pathPattern).default([]),
   kernelArguments,
+  /** The program that the initrd starts. It must be in the finished tree. */
   init: word(/^(?:\/(?!\.\.?(?:\/|$))[^\s/]+)+$/, "the absolute path of a program").default(systemdInit),
   dracut: z
     .strictObject({ modules: z.array(initrdName).min(1), drivers: z.array(initrdName) })

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { described, optional } from "../../base/lib/described.ts";
+import { checkedBy } from "../../base/lib/schema-messages.ts";
 import { authorizedKeyError, authorizedKeyLines, containsKey } from "../../base/lib/ssh-keys.ts";
 import { listSyntax } from "../../base/lib/yaml-by-schema.ts";
 import { loaderKinds } from "../model/arch.ts";
@@ -9,15 +10,13 @@ import { maxNfsLeaseSeconds } from "./exports.ts";
 import { absolutePath, addressOrSubnet, amount, mebibytes, section, toggle } from "./field-types.ts";
 
 /** Also accepts any printable word, as an earlier release did. Boots omit an invalid one, and commands warn about it. */
-const kernelArgument = z.string().superRefine((text, context) => {
-  const message = /^[!-~]+$/.test(text) ? undefined : kernelArgumentError(text);
-  if (message !== undefined) context.addIssue({ code: "custom", message });
-});
+const kernelArgument = checkedBy(z.string(), (text) =>
+  /^[!-~]+$/.test(text) ? undefined : kernelArgumentError(text),
+);
 /** Also accepts a damaged key that has the right outline, as an earlier release did. `parseConfig` warns about it. */
-const publicKey = z.string("expected an OpenSSH public key").superRefine((text, context) => {
+const publicKey = checkedBy(z.string("expected an OpenSSH public key"), (text) => {
   const hasOutline = /^(?:ssh-|ecdsa-|sk-)[a-z0-9@.-]+ [A-Za-z0-9+/]+={0,3}(?: [^\n\r]*)?$/.test(text);
-  const message = hasOutline ? undefined : authorizedKeyError(text);
-  if (message !== undefined) context.addIssue({ code: "custom", message });
+  return hasOutline ? undefined : authorizedKeyError(text);
 });
 const authorizedKeys = z.array(publicKey).register(listSyntax, {
   split: authorizedKeyLines,

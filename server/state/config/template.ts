@@ -19,8 +19,9 @@ const plainKeys = [
 
 /** The values that `provision init` writes to a new configuration file. All other keys keep their defaults. */
 export type ConfigValues = Immutable<
-  Pick<z.input<typeof configSchema>, (typeof plainKeys)[number] | "ports">
+  Pick<z.input<typeof configSchema>, Exclude<(typeof plainKeys)[number], "pool"> | "ports">
 > & {
+  pool?: string;
   dhcpMode?: string;
   tftpSinglePort?: boolean;
   nfsBackend?: string;

@@ -5,33 +5,11 @@ import { authorizedKeyError, authorizedKeyLines } from "../../../base/lib/ssh-ke
 import { poolOf, type Proposal } from "./proposal.ts";
 
 /** Flags of `provision init`, as commander names them. */
-export type InitFlags = {
-  interface?: string;
-  address?: string;
-  subnet?: string;
-  pool?: string;
+export type InitFlags = Partial<Pick<ConfigValues, (typeof network | typeof optional)[number] | "pool">> & {
   proxy?: boolean;
-  domain?: string;
-  router?: string;
-  dns?: readonly string[];
-  leaseSeconds?: number;
-  image?: string;
-  imageStore?: string;
-  stateDirectory?: string;
-  sharedDirectory?: string;
   export?: readonly string[];
-  loaderDirectory?: string;
-  socket?: string;
   authorizedKey?: readonly string[];
-  nfsBackend?: string;
-  tftpSinglePort?: boolean;
-  raspberryPiDirectory?: string;
-  dhcpPort?: number;
-  bootServerPort?: number;
-  tftpPort?: number;
-  httpPort?: number;
-  nfsPort?: number;
-};
+} & Partial<Record<`${"dhcp" | "bootServer" | "tftp" | "http" | "nfs"}Port`, number>>;
 
 type Ports = NonNullable<ConfigValues["ports"]>;
 

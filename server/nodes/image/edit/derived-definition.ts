@@ -3,6 +3,7 @@ import path from "node:path";
 import { parseDocument } from "yaml";
 import { z } from "zod";
 import { messageOf } from "../../../base/lib/errors.ts";
+import { checkedBy } from "../../../base/lib/schema-messages.ts";
 import { type ImageArchitecture, imageArchitectures } from "../../../state/model/image-architecture.ts";
 import { baseError, resolveBase } from "./container-reference.ts";
 import {
@@ -87,10 +88,7 @@ export function readDerivedDefinition(
 
 /** A string for which `errorOf` returns no message. */
 function checked(errorOf: (text: string) => string | undefined, ifNoString?: string): z.ZodString {
-  return z.string(ifNoString).superRefine((text, context) => {
-    const message = errorOf(text);
-    if (message !== undefined) context.addIssue({ code: "custom", message });
-  });
+  return checkedBy(z.string(ifNoString), errorOf);
 }
 
 function schemaFor(directory: string, name: string) {

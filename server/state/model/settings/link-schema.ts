@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { optional } from "../../../base/lib/described.ts";
+import { checkedBy } from "../../../base/lib/schema-messages.ts";
 import { choice, flag, list, mac, oneLine, read, settingHints, thing, whole, words } from "./field-types.ts";
 import { countedAddress, linkNameFault, parseGateway, parseLinkAddress, parseRouteTarget } from "./words.ts";
 
@@ -14,10 +15,7 @@ export const bondModes = [
   "balance-alb",
 ] as const;
 
-export const linkName = z.string("expected a name").superRefine((text, context) => {
-  const fault = linkNameFault(text);
-  if (fault !== undefined) context.addIssue({ code: "custom", message: fault });
-});
+export const linkName = checkedBy(z.string("expected a name"), linkNameFault);
 const pciAddress = words(
   /^[0-9a-f]{4}:[0-9a-f]{2}:[01][0-9a-f]\.[0-7]$/,
   "a PCI address such as 0000:02:04.0",

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { optional } from "../../../base/lib/described.ts";
 import { lengthError } from "../../../base/lib/limits.ts";
+import { checkedBy } from "../../../base/lib/schema-messages.ts";
 import { listSyntax } from "../../../base/lib/yaml-by-schema.ts";
 import { timeZoneForm, timeZonePattern } from "../time-zone.ts";
 import { bmc } from "./bmc-schema.ts";
@@ -52,13 +53,10 @@ const mount = thing({
   ),
 });
 
-const fileContent = z
-  .union([z.string(), z.strictObject({ base64: z.string() })], "expected text, or {base64: DATA}")
-  .superRefine((content, context) => {
-    const message = contentError(content);
-    if (message !== undefined) context.addIssue({ code: "custom", message });
-  })
-  .register(settingHints, { notation: "content" });
+const fileContent = checkedBy(
+  z.union([z.string(), z.strictObject({ base64: z.string() })], "expected text, or {base64: DATA}"),
+  contentError,
+).register(settingHints, { notation: "content" });
 
 const file = thing({
   template: optional(
