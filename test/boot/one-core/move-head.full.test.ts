@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { movingHead } from "../support/moving-head.ts";
-import { privateStore } from "../support/private-store.ts";
-import { until } from "../support/until.ts";
+import { movingHead } from "../../support/moving-head.ts";
+import { privateStore } from "../../support/private-store.ts";
+import { until } from "../../support/until.ts";
 
 test(
   "a head with Slurm moves to an empty machine with only its backup and its images",

@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { bootsFromLocalDisk } from "../support/local-disk.ts";
+import { bootsFromLocalDisk } from "../../support/local-disk.ts";
 
 test(
   "boot=local: GRUB starts the system on the disk, and iPXE the next UEFI boot entry",

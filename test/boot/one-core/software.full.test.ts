@@ -5,11 +5,11 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import express from "express";
-import type { ImageVersion } from "../../server/state/model/image.ts";
-import { buildPackage, signedRepository, writeFiles } from "../support/apt-repository.ts";
-import { bootLab, expectSuccess } from "../support/boot-lab.ts";
-import { dkmsModule } from "../support/dkms-module.ts";
-import { privateStore } from "../support/private-store.ts";
+import type { ImageVersion } from "../../../server/state/model/image.ts";
+import { buildPackage, signedRepository, writeFiles } from "../../support/apt-repository.ts";
+import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
+import { dkmsModule } from "../../support/dkms-module.ts";
+import { privateStore } from "../../support/private-store.ts";
 
 const { lab, on, waitForPhase } = bootLab(`software-${process.pid}`);
 const images = await privateStore("debian-13");
