@@ -170,7 +170,7 @@ async function run(): Promise<void> {
   try {
     await Promise.all([
       session.run(),
-      watchProblems(problems, stop.signal),
+      checkRegularly(problems, stop.signal),
       watchIncidents(incidents, { url: config.url, root, stateDirectory, run: runBriefly, say }, stop.signal),
       watchDisks(stop.signal),
       watchRamFiles(
@@ -178,7 +178,7 @@ async function run(): Promise<void> {
         { removed: (message) => incidents.record({ kind: "files", message }), say },
         stop.signal,
       ),
-      watchRootCopies(rootKeeper, stop.signal),
+      checkRegularly(rootKeeper, stop.signal),
     ]);
   } catch (error) {
     if (!stop.signal.aborted) throw error;
@@ -267,13 +267,6 @@ async function watchDisks(signal: AbortSignal): Promise<void> {
   }
 }
 
-async function watchRootCopies(keeper: RootKeeper, signal: AbortSignal): Promise<void> {
-  for (;;) {
-    await keeper.check();
-    await sleep(problemCheckMs, undefined, { signal });
-  }
-}
-
 function missingNetworkMounts(): readonly MountEntry[] {
   return missingMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "");
 }
@@ -342,9 +335,9 @@ function currentProblems(monitor: ProblemMonitor): readonly NodeProblem[] {
     );
 }
 
-async function watchProblems(problems: ProblemMonitor, signal: AbortSignal): Promise<void> {
+async function checkRegularly(subject: ProblemMonitor | RootKeeper, signal: AbortSignal): Promise<void> {
   for (;;) {
-    await problems.check();
+    await subject.check();
     await sleep(problemCheckMs, undefined, { signal });
   }
 }

@@ -83,3 +83,8 @@ function successor(from: string, value: string): string {
   const width = from.startsWith("0") ? from.length : 1;
   return String(Number(value) + 1).padStart(width, "0");
 }
+
+/** Folds the names of objects, such as nodes. */
+export function namesOf(objects: readonly { name: string }[]): string {
+  return foldNames(objects.map(({ name }) => name));
+}

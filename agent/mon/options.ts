@@ -1,6 +1,5 @@
 import { helpLines } from "./help-page.ts";
-import type { PictureName } from "./scale.ts";
-import { firstView, type Numbering, type View } from "./view.ts";
+import { firstView, numberingKeys, pictureKeys, type View } from "./view.ts";
 
 /** What the command line asks for. */
 export type Options = {
@@ -17,15 +16,6 @@ export type Options = {
 
 /** The message is a sentence; what can be done is that help exists. */
 export class UsageError extends Error {}
-
-const pictures: Readonly<Record<string, PictureName>> = {
-  l: "load",
-  m: "memory",
-  u: "utilisation",
-  s: "speed",
-  r: "requests",
-};
-const ways: Readonly<Record<string, Numbering>> = { w: "wide", v: "vertical", V: "tight", a: "auto" };
 
 const leastIntervalS = 0.1;
 const mostIntervalS = 3600;
@@ -97,8 +87,8 @@ function intervalOf(text: string): number {
 
 function letters(options: Options, word: string): void {
   for (const letter of word.replace(/^-/, "")) {
-    const picture = pictures[letter];
-    const numbering = ways[letter];
+    const picture = pictureKeys[letter];
+    const numbering = numberingKeys[letter];
     if (picture !== undefined) options.view = { ...options.view, picture };
     else if (numbering !== undefined) options.view = { ...options.view, numbering };
     else if (letter === "d") options.view = { ...options.view, dead: true };

@@ -73,14 +73,15 @@ export function press(view: View, key: string, field: Field): Press {
   }
 }
 
-const pictureKeys: Readonly<Record<string, PictureName>> = {
+/** These keys are also options of the command line. */
+export const pictureKeys: Readonly<Record<string, PictureName>> = {
   l: "load",
   m: "memory",
   u: "utilisation",
   s: "speed",
   r: "requests",
 };
-const numberingKeys: Readonly<Record<string, Numbering>> = {
+export const numberingKeys: Readonly<Record<string, Numbering>> = {
   w: "wide",
   v: "vertical",
   V: "tight",

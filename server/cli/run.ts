@@ -147,6 +147,12 @@ export class Run<Options = object> {
     };
   }
 
+  /** Prints `answer` with --json, and otherwise the text. */
+  print(answer: unknown, text: () => string): void {
+    if (this.options.json === true) this.json(answer);
+    else this.terminal.out(text());
+  }
+
   json(answer: unknown): void {
     this.terminal.out(JSON.stringify(answer, undefined, 2));
   }

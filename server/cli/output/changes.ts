@@ -1,5 +1,5 @@
 import { escapeControls } from "../../../common/escape-controls.ts";
-import { foldNames } from "../../../common/fold-names.ts";
+import { foldNames, namesOf } from "../../../common/fold-names.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import type { Run } from "../run.ts";
 
@@ -26,7 +26,7 @@ export function reportChange(
     if (answer.unchanged.length > 0) terminal.out(`unchanged: ${foldNames(answer.unchanged)}`);
   }
   for (const [message, failures] of Map.groupBy(answer.failed, (failure) => failure.message)) {
-    terminal.err(`failed: ${foldNames(failures.map(({ name }) => name))}: ${message}`);
+    terminal.err(`failed: ${namesOf(failures)}: ${message}`);
   }
   return answer.failed.length > 0 ? 1 : 0;
 }

@@ -1,4 +1,4 @@
-import { isWithin as contains } from "../../../common/paths.ts";
+import { isWithin as contains, pathsOverlap } from "../../../common/paths.ts";
 import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Config } from "../../state/config/config.ts";
@@ -102,7 +102,7 @@ export function exportFaults(
     if (message !== undefined) faults.push({ path: [place], message });
   }
   const { imageStore, sharedDirectory, stateDirectory } = config;
-  if (overlap(imageStore, sharedDirectory)) {
+  if (pathsOverlap(imageStore, sharedDirectory)) {
     faults.push({
       path: ["sharedDirectory"],
       message: `${sharedDirectory} and the image store ${imageStore} overlap, so nodes could write to images`,
@@ -175,10 +175,6 @@ function pathFault(path: string): string | undefined {
   }
   if (/\/\/|\/\.{1,2}(?:\/|$)/.test(path)) return `${path} has an empty, "." or ".." component`;
   return undefined;
-}
-
-function overlap(left: string, right: string): boolean {
-  return isWithin(left, right) || isWithin(right, left);
 }
 
 /** True when `path` is `directory` or below it. */

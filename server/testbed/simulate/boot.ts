@@ -1,6 +1,6 @@
 import { option, readOption } from "../../state/dhcp-options/option-table.ts";
 import { type DhcpPacket, noAddress } from "../../netboot/dhcp/packet.ts";
-import { DecodeError } from "../../base/lib/errors.ts";
+import { unlessMalformed } from "../../base/lib/errors.ts";
 import { type Ipv4, parseIpv4 } from "../../base/lib/ipv4.ts";
 import { grub, pxelinux, shim } from "../../state/model/arch.ts";
 import { errorCodes } from "../../netboot/tftp/packet.ts";
@@ -121,10 +121,5 @@ function bootServerOf({ ack, server }: Address): Ipv4 {
 }
 
 function textOf(packet: DhcpPacket, row: typeof option.bootFile): string | undefined {
-  try {
-    return readOption(packet.options, row);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  return unlessMalformed(() => readOption(packet.options, row));
 }

@@ -7,7 +7,7 @@ import {
   ethernet,
   noAddress,
 } from "../../netboot/dhcp/packet.ts";
-import { DecodeError } from "../../base/lib/errors.ts";
+import { unlessMalformed } from "../../base/lib/errors.ts";
 import { type Ipv4, ipv4ToNumber } from "../../base/lib/ipv4.ts";
 import { macToBytes } from "../../base/lib/mac.ts";
 import type { DhcpProfile, ProfileMachine } from "./dhcp-profiles.ts";
@@ -129,12 +129,7 @@ function message(
 }
 
 function typeOf(packet: DhcpPacket): MessageType | undefined {
-  try {
-    return readOption(packet.options, option.messageType);
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
+  return unlessMalformed(() => readOption(packet.options, option.messageType));
 }
 
 function requireSilence(event: Event): void {

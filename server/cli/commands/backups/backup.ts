@@ -30,7 +30,6 @@ Without a destination, the backup goes to the directory "backups" in the state d
 
 type Options = { force?: boolean };
 
-/** `provision backup` */
 export function addBackup(program: Command, context: CliContext): void {
   const command = define(program, "backup", text)
     .argument("[destination]", "file or directory (default: the backup directory of the head)")

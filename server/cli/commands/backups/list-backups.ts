@@ -21,7 +21,6 @@ const text: CommandText = {
   ],
 };
 
-/** `provision list-backups` */
 export function addListBackups(program: Command, context: CliContext): void {
   const command = define(program, "list-backups", text).argument(
     "[source]",

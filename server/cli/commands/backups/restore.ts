@@ -27,7 +27,6 @@ On a new head, do not run provision init. The configuration directory, the templ
   ],
 };
 
-/** `provision restore` */
 export function addRestore(program: Command, context: CliContext): void {
   const command = define(program, "restore", text).argument(
     "[source]",

@@ -23,7 +23,6 @@ With --merge, the file may describe a part of the inventory. Its nodes and group
   ],
 };
 
-/** `provision apply` */
 export function addApply(program: Command, context: CliContext): void {
   const command = define(program, "apply", text)
     .argument("<file>", "cluster file, or - for standard input")

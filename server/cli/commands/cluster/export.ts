@@ -23,7 +23,6 @@ With --format ansible, it prints the JSON of a dynamic inventory, for a script t
   ],
 };
 
-/** `provision export` */
 export function addExport(program: Command, context: CliContext): void {
   const command = define(program, "export", text)
     .argument("[file]", "output file (default: standard output)")

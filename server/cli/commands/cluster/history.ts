@@ -20,7 +20,6 @@ A second table lists actions, such as drains, reboots, power requests and image 
   ],
 };
 
-/** `provision history` */
 export function addHistory(program: Command, context: CliContext): void {
   const command = define(program, "history", text)
     .argument("[number]", "show the details of this change")

@@ -61,7 +61,6 @@ type Options = {
   verbose?: boolean;
 };
 
-/** `provision import` */
 export function addImport(program: Command, context: CliContext): void {
   const command = define(program, "import", text)
     .argument("<files...>", "files or directories to convert, or - for standard input")

@@ -1,4 +1,4 @@
-import { foldNames } from "../../../../common/fold-names.ts";
+import { foldNames, namesOf } from "../../../../common/fold-names.ts";
 import type { PlanResponse, PlannedChange, ValueChange } from "../../../state/model/responses/changes.ts";
 import type { Run } from "../../run.ts";
 import type { Style } from "../../output/terminal.ts";
@@ -20,7 +20,7 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
   for (const alike of foldChanges(nodes)) {
     const [first] = alike;
     if (first === undefined) continue;
-    const names = foldNames(alike.map(({ name }) => name));
+    const names = namesOf(alike);
     for (const line of changeLines(names, first, alike))
       terminal.out(terminal.paint(signs[first.change].style, line));
   }

@@ -31,7 +31,6 @@ Values use the same syntax as add-node, add-group and add-service; a trailing + 
   ],
 };
 
-/** `provision plan` */
 export function addPlan(program: Command, context: CliContext): void {
   const command = define(program, "plan", text)
     .argument("<file>", "cluster file, or - for standard input")

@@ -15,7 +15,6 @@ A rollback is recorded as a new change, so it can be undone with another rollbac
   ],
 };
 
-/** `provision rollback` */
 export function addRollback(program: Command, context: CliContext): void {
   const command = define(program, "rollback", text)
     .argument("<number>", "number of the last change to keep (see provision history)")

@@ -25,8 +25,7 @@ export function addHeadStatus(head: Command, context: CliContext): void {
     const heads = await (witness === undefined
       ? run.head((client) => client.call("GET /api/v1/heads"))
       : readFromHeads(witness));
-    if (run.options.json === true) run.json(heads);
-    else run.terminal.out(describeHeads(heads, run.terminal));
+    run.print(heads, () => describeHeads(heads, run.terminal));
     return heads.canFailOver ? 0 : 1;
   });
 }

@@ -6,7 +6,6 @@ import { addHeadInvite } from "./head-invite.ts";
 import { addHeadJoin } from "./head-join.ts";
 import { addHeadStatus } from "./head-status.ts";
 
-/** `provision head …` */
 export function addHead(program: Command, context: CliContext): void {
   const head = defineSubsystem(
     program,

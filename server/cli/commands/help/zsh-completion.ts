@@ -1,5 +1,6 @@
 import type { Command, Option } from "commander";
 import { argumentValues, optionValues, subcommands } from "./completion-values.ts";
+import { shellQuoted } from "../../../base/lib/shell-quote.ts";
 
 /** Generates the zsh completion script from the command tree. It can be sourced, or installed as `_provision` in `fpath`. */
 export function zshCompletion(program: Command): string {
@@ -35,7 +36,7 @@ function functionBody(program: Command, path: readonly string[], command: Comman
     return callArguments([...options, `*:${command.registeredArguments[0]?.name() ?? "argument"}:${first}`]);
   }
   const children = command.commands.flatMap((child) =>
-    [child.name(), ...child.aliases()].map((name) => quote(`${name}:${child.summary()}`)),
+    [child.name(), ...child.aliases()].map((name) => shellQuoted(`${name}:${child.summary()}`)),
   );
   return `  local curcontext=$curcontext state state_descr line
   local -A opt_args
@@ -48,7 +49,7 @@ ${callArguments(["-C", ...options, "1:command:->command", "*::argument:->argumen
 }
 
 function callArguments(specs: readonly string[]): string {
-  return ["  _arguments", ...specs.map(quote)].join(" \\\n    ");
+  return ["  _arguments", ...specs.map(shellQuoted)].join(" \\\n    ");
 }
 
 function optionSpecs(option: Option): string[] {
@@ -67,8 +68,4 @@ function action(values: string | undefined): string {
   return ["range", "node", "group", "image", "service"].includes(values)
     ? `{__provision_names ${values}}`
     : `(${values})`;
-}
-
-function quote(text: string): string {
-  return `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

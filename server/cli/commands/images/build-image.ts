@@ -58,7 +58,6 @@ type Options = NodeImageFlags & {
   definition?: string;
 };
 
-/** `provision build-image` */
 export function addBuildImage(program: Command, context: CliContext): void {
   const command = define(program, "build-image", text)
     .argument("<image>", "name of a new or existing image")
@@ -87,8 +86,7 @@ export function addBuildImage(program: Command, context: CliContext): void {
     };
     const result =
       run.options.dryRun === true ? await plan(run, request, settings) : await build(run, request, settings);
-    if (run.options.json === true) run.json(result);
-    else run.terminal.out(describe(name, settings.tag, result, run.options.dryRun === true));
+    run.print(result, () => describe(name, settings.tag, result, run.options.dryRun === true));
   });
 }
 

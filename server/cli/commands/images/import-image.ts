@@ -37,7 +37,6 @@ The source's network configuration, host identifiers and keys are removed. Devic
 
 type Options = NodeImageFlags & { definition: string };
 
-/** `provision import-image` */
 export function addImportImage(program: Command, context: CliContext): void {
   const command = define(program, "import-image", text)
     .argument("<name>", "name of a new or existing image")
@@ -59,8 +58,10 @@ export function addImportImage(program: Command, context: CliContext): void {
       const { parseSource } = await import("../../../nodes/image/unpack.ts");
       const parsed = parseSource(source);
       const shown = parsed.kind === "oci" ? { ...parsed, tag: parsed.tag ?? "latest" } : parsed;
-      if (run.options.json === true) run.json({ dryRun: true, source: shown });
-      else run.terminal.out(`would import ${name} from ${source} (${parsed.kind})`);
+      run.print(
+        { dryRun: true, source: shown },
+        () => `would import ${name} from ${source} (${parsed.kind})`,
+      );
       return;
     }
     const { importImage } = await import("../../../nodes/image/import.ts");

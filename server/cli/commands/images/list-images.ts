@@ -19,7 +19,6 @@ An image is referred to as NAME (the version tagged "current"), NAME:TAG (the ve
   ],
 };
 
-/** `provision list-images` */
 export function addListImages(program: Command, context: CliContext): void {
   const command = define(program, "list-images", text);
   act(command, text, "reads", context, async (run) => {

@@ -39,7 +39,6 @@ The next build-image does not include changes made here. Make permanent changes 
 
 type Options = NodeImageFlags & { definition?: string; yes?: boolean };
 
-/** `provision shell-image` */
 export function addShellImage(program: Command, context: CliContext): void {
   const command = define(program, "shell-image", text)
     .argument("<image>", "NAME, NAME@VERSION or NAME:TAG")

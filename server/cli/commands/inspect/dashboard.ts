@@ -19,7 +19,6 @@ A viewer can only look. An operator can also drain, reboot and power nodes. An a
   exitStatus: ["0  success", "1  the head is not running, or does not serve the dashboard", "2  usage error"],
 };
 
-/** `provision dashboard` */
 export function addDashboard(program: Command, context: CliContext): void {
   const command = define(program, "dashboard", text).addOption(
     new Option("--role <role>", "what the browser may do").choices(roles).default("admin"),

@@ -34,7 +34,6 @@ export const countOf = wholeNumber(0, 100_000);
 
 type Options = { limit: number; follow?: boolean };
 
-/** `provision events` */
 export function addEvents(program: Command, context: CliContext): void {
   const command = define(program, "events", text)
     .argument("[range]", "print only the events of these nodes (see provision help ranges)")

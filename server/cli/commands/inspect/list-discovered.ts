@@ -18,7 +18,6 @@ const text: CommandText = {
   ],
 };
 
-/** `provision list-discovered` */
 export function addListDiscovered(program: Command, context: CliContext): void {
   const command = define(program, "list-discovered", text);
   act(command, text, "reads", context, async (run) => {

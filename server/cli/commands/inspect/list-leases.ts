@@ -21,7 +21,6 @@ STATE is "bound" (in use), "released" (returned by the client), "declined" (the 
   ],
 };
 
-/** `provision list-leases` */
 export function addListLeases(program: Command, context: CliContext): void {
   const command = define(program, "list-leases", text);
   act(command, text, "reads", context, async (run) => {

@@ -33,7 +33,6 @@ With --follow, the command prints new entries as they arrive, until you press Ct
 
 type Options = { limit: number; follow?: boolean; unit?: string; priority?: PriorityName; boot?: number };
 
-/** `provision logs` */
 export function addLogs(program: Command, context: CliContext): void {
   const command = define(program, "logs", text)
     .argument("<range>", "a node, or a range of nodes (see provision help ranges)")

@@ -17,7 +17,6 @@ const text: CommandText = {
   ],
 };
 
-/** `provision render` */
 export function addRender(program: Command, context: CliContext): void {
   const command = define(program, "render", text)
     .argument("<node>", "name of a node")
@@ -30,8 +29,7 @@ export function addRender(program: Command, context: CliContext): void {
     const answer = await run.head((head) =>
       head.call("GET /api/v1/nodes/:name/render", { name: node, architecture: run.options.architecture }),
     );
-    if (run.options.json === true) run.json(answer);
-    else run.terminal.out(sections(answer, run.terminal.paint).join("\n\n"));
+    run.print(answer, () => sections(answer, run.terminal.paint).join("\n\n"));
   });
 }
 

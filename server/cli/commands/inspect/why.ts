@@ -27,13 +27,11 @@ const text: CommandText = {
   ],
 };
 
-/** `provision why` */
 export function addWhy(program: Command, context: CliContext): void {
   const command = define(program, "why", text).argument("<node>", "name of a node, or a MAC address");
   act(command, text, "reads", context, async (run, subject = "") => {
     const answer = await run.head((head) => head.call("GET /api/v1/why/:subject", { subject }));
-    if (run.options.json === true) run.json(answer);
-    else run.terminal.out(whyText(answer, run.terminal));
+    run.print(answer, () => whyText(answer, run.terminal));
   });
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { foldNames } from "../../../../common/fold-names.ts";
+import { namesOf } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
 import { connectionsText, jobsOf } from "../../../state/model/job-rules.ts";
@@ -30,7 +30,6 @@ A node stays drained, even across reboots, until you run provision undrain. Ctrl
   ],
 };
 
-/** `provision drain` */
 export function addDrain(program: Command, context: CliContext): void {
   const command = define(program, "drain", text).argument(
     "<range>",
@@ -61,7 +60,7 @@ const isLeft = ({ settled }: NodeJobsResponse): boolean => settled === false;
 function finish(run: Run<DrainOptions>, statuses: JobStatusResponse, answer: ChangeResponse): number {
   const { terminal } = run;
   const left = statuses.nodes.filter(isLeft);
-  const names = foldNames(statuses.nodes.map(({ name }) => name));
+  const names = namesOf(statuses.nodes);
   if (run.options.json === true) run.json({ ...answer, ...statuses });
   if (!statuses.running && left.length > 0) {
     throw new AppError(
@@ -73,9 +72,7 @@ function finish(run: Run<DrainOptions>, statuses: JobStatusResponse, answer: Cha
     );
   }
   if (left.length > 0) {
-    terminal.err(
-      `${leftText(left)}; draining continues\ntry: provision drain '${foldNames(left.map(({ name }) => name))}' --now`,
-    );
+    terminal.err(`${leftText(left)}; draining continues\ntry: provision drain '${namesOf(left)}' --now`);
     return 1;
   }
   if (run.options.json !== true) terminal.out(`drained: ${names}`);
@@ -86,7 +83,7 @@ function leftText(left: JobStatusResponse["nodes"]): string {
   const inSlurm = slurmLeftText(left);
   if (inSlurm !== undefined) return inSlurm;
   const jobs = left.reduce((sum, { guests = 0 }) => sum + guests, 0);
-  const names = foldNames(left.map(({ name }) => name));
+  const names = namesOf(left);
   const open = left.reduce((sum, { connections = 0 }) => sum + connections, 0);
   const work = [...(jobs === 0 ? [] : [jobsOf(jobs)]), ...(open === 0 ? [] : [connectionsText(open)])];
   return work.length === 0

@@ -1,4 +1,4 @@
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Firmware, firmwares, type Platform } from "../../../testbed/lab/firmware.ts";
 import { type OnboardModel, onboardModels } from "../../../testbed/lab/hardware.ts";
 import {
@@ -40,6 +40,16 @@ export function addSizeFlags(command: Command): Command {
   return command
     .option("--memory <MiB>", "memory per machine (default: 512)", memorySize, 512)
     .option("--cpus <count>", "CPUs per machine (default: 1)", cpuCount, 1);
+}
+
+export function headsOption(): Option {
+  const description = "1, or 2 for an active head, a standby and a witness (default: 1)";
+  return new Option("--heads <count>", description).argParser(wholeNumber(1, 2));
+}
+
+export function acceleratorOption(): Option {
+  const description = "kvm, tcg (emulation), or auto (default: auto)";
+  return new Option("--accelerator <kind>", description).choices(["auto", "kvm", "tcg"]).default("auto");
 }
 
 export function addHardwareFlags(command: Command): Command {
@@ -85,12 +95,6 @@ export function firmwareList(
 
 export function architectureList(value: string): readonly ImageArchitecture[] {
   return listOf(value, imageArchitectures, parseArchitecture);
-}
-
-export function oneArchitecture(value: string): ImageArchitecture {
-  const architecture = parseArchitecture(value);
-  if (architecture !== undefined) return architecture;
-  throw new InvalidArgumentError(`Expected ${imageArchitectures.join(" or ")}.`);
 }
 
 function listOf<Item extends string>(

@@ -1,4 +1,4 @@
-import { foldNames } from "../../../../common/fold-names.ts";
+import { foldNames, namesOf } from "../../../../common/fold-names.ts";
 import { checkFaults, readCluster } from "../../../state/inventory/file/read-cluster.ts";
 import { maxMachines } from "../../../testbed/lab/addresses.ts";
 import { chooseMachines } from "../../../testbed/lab/chosen-machines.ts";
@@ -121,6 +121,6 @@ function notesOf(chosen: readonly MachineCandidate[]): string[] {
 
 function leftOutNote(leftOut: readonly MachineCandidate[]): string[] {
   if (leftOut.length === 0) return [];
-  const names = foldNames(leftOut.map(({ name }) => name));
+  const names = namesOf(leftOut);
   return [`no virtual machine is created for ${leftOut.length} of the nodes in the file: ${names}`];
 }

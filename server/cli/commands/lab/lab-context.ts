@@ -1,10 +1,10 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { existsSync } from "node:fs";
 import { defaultConfigFile } from "../../../state/config/load.ts";
 import { createImageCatalog } from "../../../nodes/image/versions.ts";
 import type { LabContext } from "../../../testbed/lab/lab.ts";
 import { renameFields } from "../../../base/lib/rename-fields.ts";
-import { act, type CommandKind, type CommandText } from "../../define.ts";
+import { act, type CommandKind, type CommandText, define } from "../../define.ts";
 import { sandboxHead } from "../../sandbox-head.ts";
 import { createLabReport } from "./lab-report.ts";
 import type { Run, CliContext } from "../../run.ts";
@@ -33,23 +33,25 @@ export function storeOf(run: Run): string {
   return configured ? run.config().imageStore : defaultStore;
 }
 
-/** `--name` */
-export function labName(): Option {
-  return new Option(
-    "--name <lab>",
-    "name of the lab, for running several side by side (default: the unnamed lab)",
-  ).default("");
+/** Creates a command whose first argument is a machine of the lab. */
+export function defineForMachine(lab: Command, name: string, text: CommandText): Command {
+  return define(lab, name, text).argument("<machine>", "machine name, as shown by lab status");
 }
 
-/** Like `act`, and reports an invalid lab name under its flag. */
-export function actOnLab<Options extends LabOptions>(
+/** Like `act`, but adds `--name`, and reports an invalid lab name under that flag. */
+export function actOnLab<Options extends object>(
   command: Command,
   text: CommandText,
   kind: CommandKind,
   context: CliContext,
-  handler: (run: Run<Options>, ...args: string[]) => Promise<number | void>,
+  handler: (run: Run<Options & LabOptions>, ...args: string[]) => Promise<number | void>,
 ): void {
-  act<Options>(command, text, kind, context, (run, ...args) =>
+  command.option(
+    "--name <lab>",
+    "name of the lab, for running several side by side (default: the unnamed lab)",
+    "",
+  );
+  act<Options & LabOptions>(command, text, kind, context, (run, ...args) =>
     renameFields({ labName: "--name" }, () => handler(run, ...args)),
   );
 }

@@ -4,7 +4,7 @@ import { portName } from "../../../testbed/lab/hardware.ts";
 import { type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import { cpuCount, memorySize } from "./hardware-flags.ts";
-import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
+import { actOnLab, defineForMachine, labContext } from "./lab-context.ts";
 import type { CliContext } from "../../run.ts";
 
 /** Adds the commands that change the cables, boot order, disks, size and GPUs of a lab machine. */
@@ -42,11 +42,8 @@ ${portWords}`,
 
 function addCable(lab: Command, action: CableAction, cli: CliContext): Command {
   const text = cableTexts[action];
-  const command = define(lab, action, text)
-    .argument("<machine>", "machine name, as shown by lab status")
-    .argument("<port>", "NIC, such as onboard/1")
-    .addOption(labName());
-  actOnLab<LabOptions>(command, text, "other", cli, async (run, machine = "", word = "") => {
+  const command = defineForMachine(lab, action, text).argument("<port>", "NIC, such as onboard/1");
+  actOnLab(command, text, "other", cli, async (run, machine = "", word = "") => {
     const { labCable } = await import("../../../testbed/lab/cables.ts");
     const port = await labCable(run.options.name, machine, word, action);
     run.terminal.out(
@@ -68,11 +65,11 @@ ${portWords}`,
 };
 
 function addBootPort(lab: Command, cli: CliContext): void {
-  const command = define(lab, "boot-port", bootPortText)
-    .argument("<machine>", "machine name, as shown by lab status")
-    .argument("<port...>", "NICs in boot order")
-    .addOption(labName());
-  actOnLab<LabOptions>(command, bootPortText, "other", cli, async (run, machine = "", ...words) => {
+  const command = defineForMachine(lab, "boot-port", bootPortText).argument(
+    "<port...>",
+    "NICs in boot order",
+  );
+  actOnLab(command, bootPortText, "other", cli, async (run, machine = "", ...words) => {
     const { labBootPort } = await import("../../../testbed/lab/cables.ts");
     const { bootPorts } = await labBootPort(run.options.name, machine, words);
     run.terminal.out(`${machine} will boot from ${bootPorts.join(", then ")} at the next power-on`);
@@ -93,11 +90,8 @@ ${diskWords}`,
 };
 
 function addPullDisk(lab: Command, cli: CliContext): void {
-  const command = define(lab, "pull-disk", pullText)
-    .argument("<machine>", "machine name, as shown by lab status")
-    .argument("<disk>", "disk, such as disk1")
-    .addOption(labName());
-  actOnLab<LabOptions>(command, pullText, "other", cli, async (run, machine = "", word = "") => {
+  const command = defineForMachine(lab, "pull-disk", pullText).argument("<disk>", "disk, such as disk1");
+  actOnLab(command, pullText, "other", cli, async (run, machine = "", word = "") => {
     const { labPullDisk } = await import("../../../testbed/lab/disks.ts");
     const disk = await labPullDisk(run.options.name, machine, word);
     run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) removed`);
@@ -116,23 +110,15 @@ ${diskWords}`,
 };
 
 function addInsertDisk(lab: Command, cli: CliContext): void {
-  const command = define(lab, "insert-disk", insertText)
-    .argument("<machine>", "machine name, as shown by lab status")
+  const command = defineForMachine(lab, "insert-disk", insertText)
     .argument("<disk>", "disk, such as disk1")
-    .option("--blank", "insert an empty disk; the contents of the old disk are lost")
-    .addOption(labName());
-  actOnLab<LabOptions & { blank?: boolean }>(
-    command,
-    insertText,
-    "other",
-    cli,
-    async (run, machine = "", word = "") => {
-      const { labInsertDisk } = await import("../../../testbed/lab/disks.ts");
-      const { name, blank } = run.options;
-      const disk = await labInsertDisk(name, machine, word, blank === true);
-      run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) inserted`);
-    },
-  );
+    .option("--blank", "insert an empty disk; the contents of the old disk are lost");
+  actOnLab<{ blank?: boolean }>(command, insertText, "other", cli, async (run, machine = "", word = "") => {
+    const { labInsertDisk } = await import("../../../testbed/lab/disks.ts");
+    const { name, blank } = run.options;
+    const disk = await labInsertDisk(name, machine, word, blank === true);
+    run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) inserted`);
+  });
 }
 
 const resizeText: CommandText = {
@@ -143,12 +129,10 @@ const resizeText: CommandText = {
 };
 
 function addResize(lab: Command, cli: CliContext): void {
-  const command = define(lab, "resize", resizeText)
-    .argument("<machine>", "machine name, as shown by lab status")
+  const command = defineForMachine(lab, "resize", resizeText)
     .option("--memory <MiB>", "memory of the machine", memorySize)
-    .option("--cpus <count>", "CPUs of the machine", cpuCount)
-    .addOption(labName());
-  actOnLab<LabOptions & { memory?: number; cpus?: number }>(
+    .option("--cpus <count>", "CPUs of the machine", cpuCount);
+  actOnLab<{ memory?: number; cpus?: number }>(
     command,
     resizeText,
     "other",
@@ -181,9 +165,8 @@ const gpusText: CommandText = {
 function addGpus(lab: Command, cli: CliContext): void {
   const command = define(lab, "gpus", gpusText)
     .argument("<node>", "node name")
-    .argument("<count>", "number of GPUs, from 0 to 8")
-    .addOption(labName());
-  actOnLab<LabOptions>(command, gpusText, "other", cli, async (run, node = "", count = "") => {
+    .argument("<count>", "number of GPUs, from 0 to 8");
+  actOnLab(command, gpusText, "other", cli, async (run, node = "", count = "") => {
     if (!/^[0-8]$/.test(count)) throw usageError("count", `${count}: expected a number from 0 to 8`);
     const { labGpus } = await import("../../../testbed/lab/gpus.ts");
     await labGpus(run.options.name, node, Number(count), labContext(run).connectHead);

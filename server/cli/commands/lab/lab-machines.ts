@@ -4,12 +4,13 @@ import type { Mac } from "../../../base/lib/mac.ts";
 import { readMac } from "../../../base/lib/read-address.ts";
 import type { ImageArchitecture } from "../../../state/model/image-architecture.ts";
 import { type CommandText, define } from "../../define.ts";
-import { addHardwareFlags, type HardwareOptions, oneArchitecture, wantedHardware } from "./hardware-flags.ts";
-import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
+import { addHardwareFlags, type HardwareOptions, wantedHardware } from "./hardware-flags.ts";
+import { actOnLab, defineForMachine, labContext } from "./lab-context.ts";
 import { labMembers } from "../../../testbed/lab/paths.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
 import { addLabHardwareCommands } from "./lab-hardware.ts";
+import { architectureFlag } from "../images/architecture-flag.ts";
 
 /** Adds the commands that act on one machine, or on the head, of a lab. */
 export function addLabMachineCommands(lab: Command, cli: CliContext): void {
@@ -28,10 +29,8 @@ const consoleText: CommandText = {
 };
 
 function addConsole(lab: Command, cli: CliContext): void {
-  const command = define(lab, "console", consoleText)
-    .argument("<machine>", "machine name, as shown by lab status")
-    .addOption(labName());
-  actOnLab<LabOptions>(command, consoleText, "other", cli, async (run, machine = "") => {
+  const command = defineForMachine(lab, "console", consoleText);
+  actOnLab(command, consoleText, "other", cli, async (run, machine = "") => {
     const { labConsole } = await import("../../../testbed/lab/console.ts");
     run.terminal.err(`attaching to the console of ${machine}; press Ctrl-] to detach`);
     const { stdin, stdout } = process;
@@ -59,18 +58,11 @@ function addSsh(lab: Command, cli: CliContext): void {
   const command = define(lab, "ssh", sshText)
     .argument("<node>", "node name")
     .argument("[command...]", "command to run on the node; put -- before it")
-    .option("--user <user>", "user to log in as (default: root)")
-    .addOption(labName());
-  actOnLab<LabOptions & { user?: string }>(
-    command,
-    sshText,
-    "other",
-    cli,
-    async (run, node = "", ...words) => {
-      const { labSsh } = await import("../../../testbed/lab/ssh.ts");
-      return labSsh(run.options.name, node, words, labContext(run).connectHead, run.options.user);
-    },
-  );
+    .option("--user <user>", "user to log in as (default: root)");
+  actOnLab<{ user?: string }>(command, sshText, "other", cli, async (run, node = "", ...words) => {
+    const { labSsh } = await import("../../../testbed/lab/ssh.ts");
+    return labSsh(run.options.name, node, words, labContext(run).connectHead, run.options.user);
+  });
 }
 
 const powerText: CommandText = {
@@ -83,11 +75,8 @@ const powerText: CommandText = {
 };
 
 function addPower(lab: Command, cli: CliContext): void {
-  const command = define(lab, "power", powerText)
-    .argument("<machine>", "machine name, as shown by lab status")
-    .argument("<action>", "on, off or reset")
-    .addOption(labName());
-  actOnLab<LabOptions>(command, powerText, "other", cli, async (run, machine = "", word = "") => {
+  const command = defineForMachine(lab, "power", powerText).argument("<action>", "on, off or reset");
+  actOnLab(command, powerText, "other", cli, async (run, machine = "", word = "") => {
     const { labPower, powerActions } = await import("../../../testbed/lab/machines.ts");
     const action = powerActions.find((known) => known === word);
     if (action === undefined) throw usageError("action", `${word}: expected ${powerActions.join(", ")}`);
@@ -107,8 +96,12 @@ const addText: CommandText = {
   ],
 };
 
-type AddOptions = LabOptions &
-  HardwareOptions & { architecture?: ImageArchitecture; firmware?: Firmware; mac?: Mac; unknown?: boolean };
+type AddOptions = HardwareOptions & {
+  architecture?: ImageArchitecture;
+  firmware?: Firmware;
+  mac?: Mac;
+  unknown?: boolean;
+};
 
 function addAdd(lab: Command, cli: CliContext): void {
   const command = addHardwareFlags(define(lab, "add", addText))
@@ -116,7 +109,7 @@ function addAdd(lab: Command, cli: CliContext): void {
     .option(
       "--architecture <name>",
       "amd64 or arm64 (default: amd64; arm64 for uboot firmware)",
-      oneArchitecture,
+      architectureFlag,
     )
     .addOption(
       new Option(
@@ -130,8 +123,7 @@ function addAdd(lab: Command, cli: CliContext): void {
       oneMac,
     )
     .option("--unknown", "do not register the machine as a node")
-    .addOption(new Option("--stranger", "alias of --unknown").implies({ unknown: true }))
-    .addOption(labName());
+    .addOption(new Option("--stranger", "alias of --unknown").implies({ unknown: true }));
   actOnLab<AddOptions>(command, addText, "other", cli, async (run, machine) => {
     const { labAdd } = await import("../../../testbed/lab/machines.ts");
     const { name, architecture, firmware, mac, unknown } = run.options;
@@ -172,9 +164,8 @@ const headResults = { kill: "was killed", crash: "has crashed", start: "is runni
 function addHead(lab: Command, cli: CliContext): void {
   const command = define(lab, "head", headText)
     .argument("<action>", "kill, crash or start")
-    .argument("[member]", "pc1, pc2 or witness, in a lab with two heads")
-    .addOption(labName());
-  actOnLab<LabOptions>(command, headText, "other", cli, async (run, action = "", given) => {
+    .argument("[member]", "pc1, pc2 or witness, in a lab with two heads");
+  actOnLab(command, headText, "other", cli, async (run, action = "", given) => {
     if (action !== "kill" && action !== "crash" && action !== "start")
       throw usageError("action", `${action}: expected kill, crash or start`);
     const member = labMembers.find((name) => name === given);

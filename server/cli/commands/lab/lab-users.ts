@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { LabUserChange } from "../../../testbed/lab/users.ts";
 import { type CommandText, define } from "../../define.ts";
 import type { CliContext, Run } from "../../run.ts";
-import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
+import { actOnLab, labContext } from "./lab-context.ts";
 
 const exitStatus = [
   "0  every running node has the change",
@@ -39,8 +39,8 @@ const execText: CommandText = {
 
 /** Adds the commands for the accounts of a lab. */
 export function addLabUserCommands(lab: Command, cli: CliContext): void {
-  const add = define(lab, "add-user", addText).argument("<user>", "user name").addOption(labName());
-  actOnLab<LabOptions>(add, addText, "reads", cli, async (run, user = "") => {
+  const add = define(lab, "add-user", addText).argument("<user>", "user name");
+  actOnLab(add, addText, "reads", cli, async (run, user = "") => {
     const { labAddUser } = await import("../../../testbed/lab/users.ts");
     const change = await labAddUser(run.options.name, user, labContext(run));
     return report(
@@ -50,24 +50,21 @@ export function addLabUserCommands(lab: Command, cli: CliContext): void {
     );
   });
 
-  const remove = define(lab, "remove-user", removeText).argument("<user>", "user name").addOption(labName());
-  actOnLab<LabOptions>(remove, removeText, "reads", cli, async (run, user = "") => {
+  const remove = define(lab, "remove-user", removeText).argument("<user>", "user name");
+  actOnLab(remove, removeText, "reads", cli, async (run, user = "") => {
     const { labRemoveUser } = await import("../../../testbed/lab/users.ts");
     return report(run, await labRemoveUser(run.options.name, user, labContext(run)), `removed ${user}`);
   });
 
-  const exec = define(lab, "exec", execText)
-    .argument("<command...>", "command to run; put -- before it")
-    .addOption(labName());
-  actOnLab<LabOptions>(exec, execText, "other", cli, async (run, ...argv) => {
+  const exec = define(lab, "exec", execText).argument("<command...>", "command to run; put -- before it");
+  actOnLab(exec, execText, "other", cli, async (run, ...argv) => {
     const { labExec } = await import("../../../testbed/lab/users.ts");
     return labExec(run.options.name, argv);
   });
 }
 
-function report(run: Run<LabOptions>, change: LabUserChange, line: string): number {
-  if (run.options.json === true) run.json(change);
-  else run.terminal.out(line);
+function report(run: Run, change: LabUserChange, line: string): number {
+  run.print(change, () => line);
   const [first] = change.behind;
   if (first === undefined) return 0;
   run.terminal.err(`not applied yet on ${change.behind.join(", ")}; try: provision why ${first}`);

@@ -1,19 +1,21 @@
 import { availableParallelism } from "node:os";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { platformOf, type WantedPlatforms } from "../../../testbed/lab/firmware.ts";
 import { maxMachines } from "../../../testbed/lab/addresses.ts";
 import type { LabUpOptions } from "../../../testbed/lab/lab.ts";
 import { usageError } from "../../output/problem.ts";
 import { type CommandText, define, wholeNumber } from "../../define.ts";
 import {
+  acceleratorOption,
   addHardwareFlags,
   architectureList,
   describedFlags,
   firmwareList,
   type HardwareOptions,
+  headsOption,
   wantedHardware,
 } from "./hardware-flags.ts";
-import { actOnLab, labContext, labName, type LabOptions, storeOf } from "./lab-context.ts";
+import { actOnLab, labContext, storeOf } from "./lab-context.ts";
 import { describeLab } from "./lab-report.ts";
 import { defineSubsystem } from "../../root-command.ts";
 import type { Run, CliContext } from "../../run.ts";
@@ -21,7 +23,6 @@ import { readTextFile } from "../../text-file.ts";
 import { addLabMachineCommands } from "./lab-machines.ts";
 import { addLabUserCommands } from "./lab-users.ts";
 
-/** `provision lab …` */
 export function addLab(program: Command, cli: CliContext): void {
   const lab = defineSubsystem(
     program,
@@ -73,8 +74,7 @@ The lab keeps running after this command exits; remove it with \`provision lab d
   ],
 };
 
-type UpOptions = LabOptions &
-  HardwareOptions &
+type UpOptions = HardwareOptions &
   WantedPlatforms & {
     nodes?: string;
     image: string;
@@ -110,12 +110,7 @@ function addUp(lab: Command, cli: CliContext): void {
       "--image-store <directory>",
       "image store (default: imageStore in this machine's configuration, otherwise /var/lib/provision/images)",
     )
-    .addOption(
-      new Option("--accelerator <kind>", "kvm, tcg (emulation), or auto (default: auto)")
-        .choices(["auto", "kvm", "tcg"])
-        .env("PROVISION_LAB_ACCELERATOR")
-        .default("auto"),
-    )
+    .addOption(acceleratorOption().env("PROVISION_LAB_ACCELERATOR"))
     .option(
       "--timeout <seconds>",
       "time limit for all nodes to come up (default: 120 per machine divided by the number of CPUs, at least 600)",
@@ -127,14 +122,9 @@ function addUp(lab: Command, cli: CliContext): void {
       wholeNumber(1, maxMachines),
     )
     .option("--no-wait", "power on all machines at once and exit without waiting for them to boot")
-    .option(
-      "--heads <count>",
-      "1, or 2 for an active head, a standby and a witness (default: 1)",
-      wholeNumber(1, 2),
-    )
+    .addOption(headsOption())
     .option("--root-jobs", "let root run jobs on other nodes with mexec and mpmake")
-    .option("--keep", "keep the lab if it fails to come up; Ctrl-C still removes it")
-    .addOption(labName());
+    .option("--keep", "keep the lab if it fails to come up; Ctrl-C still removes it");
   actOnLab<UpOptions>(command, upText, "other", cli, async (run, file) => {
     cli.finishUnread();
     const { labUp } = await import("../../../testbed/lab/lab.ts");
@@ -221,12 +211,11 @@ STATE is the node's phase, as in list-nodes, or one of: off (the machine is powe
 };
 
 function addStatus(lab: Command, cli: CliContext): void {
-  const command = define(lab, "status", statusText).addOption(labName());
-  actOnLab<LabOptions>(command, statusText, "reads", cli, async (run) => {
+  const command = define(lab, "status", statusText);
+  actOnLab(command, statusText, "reads", cli, async (run) => {
     const { labStatus } = await import("../../../testbed/lab/lab.ts");
     const status = await labStatus(run.options.name, labContext(run).connectHead);
-    if (run.options.json === true) run.json(status);
-    else run.terminal.out(describeLab(status, run.terminal));
+    run.print(status, () => describeLab(status, run.terminal));
   });
 }
 
@@ -240,8 +229,8 @@ const downText: CommandText = {
 };
 
 function addDown(lab: Command, cli: CliContext): void {
-  const command = define(lab, "down", downText).addOption(labName());
-  actOnLab<LabOptions>(command, downText, "other", cli, async (run: Run<LabOptions>) => {
+  const command = define(lab, "down", downText);
+  actOnLab(command, downText, "other", cli, async (run) => {
     const { labDown } = await import("../../../testbed/lab/lab.ts");
     const removed = await labDown(run.options.name);
     run.terminal.out(removed ? "lab removed" : "no lab to remove");

@@ -20,7 +20,6 @@ Nodes inherit the values of their groups. A value set on the node takes preceden
   ],
 };
 
-/** `provision add-group` */
 export function addAddGroup(program: Command, context: CliContext): void {
   const command = define(program, "add-group", text).argument("<name>", "name of the group");
   addFieldFlags(command, groupFlags);

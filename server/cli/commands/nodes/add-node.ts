@@ -84,7 +84,6 @@ const flags: readonly FieldFlag[] = [
   settingFlag,
 ];
 
-/** `provision add-node` */
 export function addAddNode(program: Command, context: CliContext): void {
   const command = define(program, "add-node", text).argument(
     "<names>",

@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import pLimit from "p-limit";
-import { foldNames } from "../../../../common/fold-names.ts";
+import { namesOf } from "../../../../common/fold-names.ts";
 import { foldOutputs, type NodeOutput } from "../../../../common/fold-outputs.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
 import { labOfConfig, labPaths } from "../../../testbed/lab/paths.ts";
@@ -41,7 +41,6 @@ Ctrl-C and --timeout close the connections and print the output so far. A comman
 
 type Options = { parallel: number; timeout?: number; identity?: string; stdin: boolean };
 
-/** `provision exec` */
 export function addExec(program: Command, context: CliContext): void {
   const command = define(program, "exec", text)
     .usage("[OPTIONS] RANGE COMMAND...")
@@ -178,8 +177,4 @@ function print({ terminal }: Run, results: readonly ExecResult[], nodes: readonl
     results.some(({ status, stderr }) => status === sshFailed && stderr.bytes.includes("Permission denied ("))
   )
     terminal.err("try: add your public key to authorizedKeys in the head's configuration, or use --identity");
-}
-
-function namesOf(nodes: readonly { name: string }[]): string {
-  return foldNames(nodes.map(({ name }) => name));
 }

@@ -32,7 +32,6 @@ const columns: readonly Column<GroupResponse & { nodes: readonly string[] }>[] =
   },
 ];
 
-/** `provision list-groups` */
 export function addListGroups(program: Command, context: CliContext): void {
   const command = define(program, "list-groups", text);
   act(command, text, "reads", context, async (run) => {

@@ -38,7 +38,6 @@ JOBS appears if any node is drained, rebooting, blocked or limited, and shows th
   ],
 };
 
-/** `provision list-nodes` */
 export function addListNodes(program: Command, context: CliContext): void {
   const command = define(program, "list-nodes", text)
     .argument("[range]", "nodes to list (default: all; see provision help ranges)")

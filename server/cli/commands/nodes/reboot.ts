@@ -59,7 +59,6 @@ With --batch, the head reboots the nodes in waves. A wave starts when all nodes 
   ],
 };
 
-/** `provision reboot` */
 export function addReboot(program: Command, context: CliContext): void {
   const command = define(program, "reboot", text).argument(
     "<range>",

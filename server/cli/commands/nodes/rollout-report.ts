@@ -1,5 +1,5 @@
 import { escapeControls } from "../../../../common/escape-controls.ts";
-import { foldNames } from "../../../../common/fold-names.ts";
+import { foldNames, namesOf } from "../../../../common/fold-names.ts";
 import { connectionsText, fallbackText, rebootText, slurmJobsText } from "../../../state/model/job-rules.ts";
 import type { RolloutFailure, RolloutResponse } from "../../../state/model/responses/rollouts.ts";
 import type { HeadClient } from "../../client.ts";
@@ -9,8 +9,7 @@ import type { Run } from "../../run.ts";
 import { whyText } from "../inspect/why.ts";
 import type { JobStatus } from "../jobs/drain-wait.ts";
 
-export const namesOf = (nodes: readonly { name: string }[]): string =>
-  foldNames(nodes.map(({ name }) => name));
+export const namesOf = (nodes: readonly { name: string }[]): string => namesOf(nodes);
 
 /** Describes what rebooting nodes wait for, such as `n001 (3 jobs left), n[002-003] (phase kernel)`. */
 export function leftText(left: readonly JobStatus[]): string {

@@ -22,7 +22,6 @@ const text: CommandText = {
   ],
 };
 
-/** `provision set-group` */
 export function addSetGroup(program: Command, context: CliContext): void {
   const command = define(program, "set-group", text).argument("<name>", "name of the group");
   addFieldFlags(command, [...groupFlags, unsetFlag]);

@@ -80,7 +80,6 @@ const flags: readonly FieldFlag[] = [
   unsetFlag,
 ];
 
-/** `provision set-node` */
 export function addSetNode(program: Command, context: CliContext): void {
   const command = define(program, "set-node", text).argument(
     "<range>",

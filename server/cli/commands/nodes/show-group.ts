@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { foldNames } from "../../../../common/fold-names.ts";
+import { namesOf } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { GroupResponse } from "../../../state/model/responses/nodes.ts";
 import { lineagesOf } from "../../../state/model/lineage.ts";
@@ -19,7 +19,6 @@ const text: CommandText = {
   ],
 };
 
-/** `provision show-group` */
 export function addShowGroup(program: Command, context: CliContext): void {
   const command = define(program, "show-group", text).argument("<group>", "name of the group");
   act(command, text, "reads", context, async (run, name = "") => {
@@ -36,7 +35,7 @@ export function addShowGroup(program: Command, context: CliContext): void {
     const parents = lineage([name]).slice(1);
     const fields: [string, string][] = [
       ["name", group.name],
-      ["nodes", foldNames(members.map((node) => node.name)) || "none"],
+      ["nodes", namesOf(members) || "none"],
       ["inherits from", parents.map((each) => each.group.name).join(", ") || "none"],
       ["image", group.image ?? "-"],
       ["loader", group.loader ?? "-"],

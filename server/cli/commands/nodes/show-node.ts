@@ -42,7 +42,6 @@ The source of an inherited value is a group, or "site" for the head's configurat
   ],
 };
 
-/** `provision show-node` */
 export function addShowNode(program: Command, context: CliContext): void {
   const command = define(program, "show-node", text)
     .argument("<range>", "nodes to show (see provision help ranges)")

@@ -23,7 +23,6 @@ const text: CommandText = {
   ],
 };
 
-/** `provision rollout status` */
 export function addShowRollout(parent: Command, context: CliContext): void {
   const command = define(parent, "status", text)
     .argument("[number]", "number of the rollout (default: the newest)")

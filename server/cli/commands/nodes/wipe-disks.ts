@@ -27,7 +27,6 @@ const route = "POST /api/v1/nodes/:name/wipe-disks";
 
 type Options = { disk?: string[]; yes?: boolean; cancel?: boolean };
 
-/** `provision wipe-disks` */
 export function addWipeDisks(program: Command, context: CliContext): void {
   const command = define(program, "wipe-disks", text)
     .argument("<node>", "name of a node")

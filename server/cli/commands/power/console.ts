@@ -18,7 +18,6 @@ The head logs the output while anyone is attached, or always if the node has the
   ],
 };
 
-/** `provision console` */
 export function addConsole(program: Command, context: CliContext): void {
   const command = define(program, "console", text)
     .argument("<node>", "name of a node")

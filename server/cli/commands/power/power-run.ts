@@ -1,5 +1,5 @@
 import pLimit from "p-limit";
-import { foldNames } from "../../../../common/fold-names.ts";
+import { foldNames, namesOf } from "../../../../common/fold-names.ts";
 import { messageOf } from "../../../base/lib/errors.ts";
 import type { PowerChange } from "../../../state/model/power.ts";
 import type { PowerResponse, PowerResult } from "../../../state/model/responses/power.ts";
@@ -83,8 +83,4 @@ function resultText(
   const [verb, done] = actionTexts[action];
   if (dryRun) return `${state}; would ${verb}`;
   return state === "unknown" ? `power ${action} requested; the state cannot be read` : done;
-}
-
-function namesOf(results: readonly PowerResult[]): string {
-  return foldNames(results.map(({ name }) => name));
 }

@@ -78,7 +78,6 @@ const changeTexts: Readonly<Record<PowerChange, CommandText>> = {
   },
 };
 
-/** `provision power` */
 export function addPower(program: Command, context: CliContext): void {
   const power = define(program, "power", overview).usage("COMMAND RANGE [OPTIONS]").helpCommand(false);
   const status = rangeCommand(power, "status", statusText).option(

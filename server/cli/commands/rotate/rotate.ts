@@ -57,14 +57,12 @@ const statusText: CommandText = {
   exitStatus: ["0  success", "1  a rotation has stalled", "2  usage error"],
 };
 
-/** `provision rotate …` */
 export function addRotate(program: Command, context: CliContext): void {
   const rotate = defineSubsystem(program, "rotate", "replace a secret that may have leaked", description);
   for (const secret of rotatedSecrets) addSecret(rotate, secret, context);
   act(define(rotate, "status", statusText), statusText, "reads", context, async (run) => {
     const rotations = await run.head((head) => head.list("GET /api/v1/rotations"));
-    if (run.options.json === true) run.json({ rotations });
-    else run.terminal.out(rotations.map(rotationText).join("\n\n") || "no secret has been rotated");
+    run.print({ rotations }, () => rotations.map(rotationText).join("\n\n") || "no secret has been rotated");
     return rotations.some(({ state }) => state === "stalled") ? 1 : 0;
   });
 }

@@ -49,7 +49,6 @@ const columns: readonly Column<BackendResponse>[] = [
   { title: "HEALTH CHECK", value: ({ detail }) => detail ?? "-", least: 12 },
 ];
 
-/** `provision list-services` */
 export function addListServices(program: Command, context: CliContext): void {
   const command = define(program, "list-services", text).argument("[service]", "list only this service");
   act(command, text, "reads", context, async (run, name) => {

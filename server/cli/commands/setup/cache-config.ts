@@ -30,7 +30,6 @@ type Options = { directory?: string; maxSize?: number };
 
 const defaultMaxBytes = 100e9;
 
-/** `provision cache config` */
 export function addCacheConfig(parent: Command, context: CliContext): void {
   const command = define(parent, "config", text)
     .argument("[cache]", "address of the cache, such as 10.0.2.5:8080 (default: the only one)")
@@ -46,8 +45,7 @@ export function addCacheConfig(parent: Command, context: CliContext): void {
     const { directory = defaultCacheDirectory, maxSize: maxBytes = defaultMaxBytes } = run.options;
     const { nginxConfig } = await import("../../../netboot/caches/nginx-config.ts");
     const nginx = nginxConfig(config, cache, { directory, maxBytes });
-    if (run.options.json === true) run.json({ cache: cacheName(cache), nginx });
-    else run.terminal.out(nginx.trimEnd());
+    run.print({ cache: cacheName(cache), nginx }, () => nginx.trimEnd());
   });
 }
 

@@ -10,7 +10,7 @@ import { serverNames } from "../../../admin/doctor/server-obstacles.ts";
 import { AppError, errorLocation } from "../../../base/lib/errors.ts";
 import { replaceFile } from "../../../base/os/files.ts";
 import { ask } from "../../prompt.ts";
-import { act, collectList, type CommandText, define, wholeNumber } from "../../define.ts";
+import { act, collect, collectList, type CommandText, define, wholeNumber } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
 import { chooseServers, type ServerChoice } from "./init-servers.ts";
 import { flagOfKey, type InitFlags, valuesOf } from "./init-values.ts";
@@ -54,7 +54,6 @@ init turns on the head's DNS server, NAT, NTP server and collection of node logs
 
 type Options = InitFlags & { force?: boolean; without?: readonly string[] };
 
-/** `provision init` */
 export function addInit(program: Command, context: CliContext): void {
   const command = define(program, "init", text);
   addFlags(command);
@@ -123,7 +122,7 @@ function addFlags(command: Command): void {
     .option(
       "--export <directory[:ro]>",
       "also export this directory, such as /home; nodes mount it at the same path; repeatable",
-      appendKey,
+      collect,
     )
     .option("--loader-directory <directory>", "directory with the boot loaders (default: /usr/lib/ipxe)")
     .option(
@@ -134,7 +133,7 @@ function addFlags(command: Command): void {
     .option(
       "--authorized-key <key>",
       "SSH public keys that can log in as root on every node, as in authorized_keys; repeatable",
-      appendKey,
+      collect,
     )
     .option(
       "--nfs-backend <name>",
@@ -168,10 +167,6 @@ function serviceList(value: string, before: readonly string[] | undefined): read
   const names = collectList(value, before);
   if (names.every((name) => serverNames.some((known) => known === name))) return names;
   throw new InvalidArgumentError(`Expected one or more of ${serverNames.join(", ")}.`);
-}
-
-function appendKey(value: string, before: readonly string[] | undefined): readonly string[] {
-  return [...(before ?? []), value];
 }
 
 /** The flags' values, with what an interface of this machine adds to them. */

@@ -31,7 +31,6 @@ If a file needs an update but was edited after Provision wrote it, the command s
   ],
 };
 
-/** `provision install` */
 export function addInstall(program: Command, context: CliContext): void {
   const command = addInstallOptions(define(program, "install", text));
   act<InstallOptions>(command, text, "changes", context, (run) =>

@@ -26,7 +26,6 @@ Ctrl-C or SIGTERM shuts the head down cleanly. It is also safe to kill: every ac
   ],
 };
 
-/** `provision serve` */
 export function addServe(program: Command, context: CliContext): void {
   const command = define(program, "serve", text)
     .option(

@@ -31,7 +31,6 @@ Packages are installed on Debian 12 and 13. On any other distribution, the comma
 
 type Options = ArchitectureOption & { withoutLab?: boolean };
 
-/** `provision setup` */
 export function addSetup(program: Command, context: CliContext): void {
   const command = define(program, "setup", text)
     .option("--without-lab", "skip the packages that only provision lab needs")

@@ -40,7 +40,6 @@ The configuration, the database and the images stay unless you give --purge. Eve
 
 type Options = InstallOptions & { purge?: boolean; yes?: boolean; feature?: string; savePurgeList?: boolean };
 
-/** `provision uninstall` */
 export function addUninstall(program: Command, context: CliContext): void {
   const command = define(program, "uninstall", text)
     .option("--purge", "also delete the configuration, the database, its backups and the images")

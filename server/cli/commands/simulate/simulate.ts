@@ -57,7 +57,6 @@ type Flags = {
   fileSize?: number;
 };
 
-/** `provision simulate` */
 export function addSimulate(program: Command, context: CliContext): void {
   const command = define(program, "simulate", text)
     .argument("[range]", "node range (see `provision help ranges`) or comma-separated MAC addresses")
@@ -114,8 +113,7 @@ export function addSimulate(program: Command, context: CliContext): void {
     const display = createSimulationDisplay(run.terminal, run.options.json === true);
     const simulation = await simulate(options, contextOf(run, config, display));
     display.end();
-    if (run.options.json === true) run.json(simulation.report);
-    else run.terminal.out(describeSimulation(simulation, run.terminal));
+    run.print(simulation.report, () => describeSimulation(simulation, run.terminal));
     return simulation.report.failed === 0 ? 0 : 1;
   });
 }

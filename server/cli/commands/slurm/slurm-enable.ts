@@ -59,7 +59,6 @@ const databaseTimeoutMs = 900_000;
 type EnableOptions = InstallOptions &
   Omit<SlurmOptions, "powerOffIdleSeconds"> & { powerOffIdle?: number | false };
 
-/** `provision slurm enable` */
 export function addSlurmEnable(slurm: Command, context: CliContext): void {
   const command = define(slurm, "enable", enableText)
     .argument("[range]", "nodes that run Slurm jobs (see provision help ranges)")
@@ -130,7 +129,6 @@ function clusterOptions({
 
 type DisableOptions = InstallOptions & { discardJobs?: boolean; keepPackages?: boolean };
 
-/** `provision slurm disable` */
 export function addSlurmDisable(slurm: Command, context: CliContext): void {
   const command = define(slurm, "disable", disableText)
     .argument("[range]", "nodes to remove from Slurm (default: all)")

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
-import { foldNames } from "../../../../common/fold-names.ts";
+import { namesOf } from "../../../../common/fold-names.ts";
 import type { SlurmStatusResponse } from "../../../state/model/responses/slurm.ts";
 import { describeOptions } from "../../../state/model/slurm.ts";
 import { act, type CommandText, define } from "../../define.ts";
@@ -18,7 +18,6 @@ const text: CommandText = {
   ],
 };
 
-/** `provision slurm status` */
 export function addSlurmStatus(slurm: Command, context: CliContext): void {
   act(define(slurm, "status", text), text, "reads", context, async (run) => {
     const status = await run.head((head) => head.call("GET /api/v1/slurm"));
@@ -38,7 +37,7 @@ export function optionLines({ options, accounting, nodes }: SlurmStatusResponse)
   return [
     `accounting: ${accounting === undefined ? "off" : `${accounting.running ? "running" : "not running"}: ${accounting.detail}`}`,
     ...describeOptions(others),
-    ...[...keptOn].map(([why, some]) => `  kept on (${why}): ${foldNames(some.map(({ name }) => name))}`),
+    ...[...keptOn].map(([why, some]) => `  kept on (${why}): ${namesOf(some)}`),
   ];
 }
 
@@ -62,7 +61,7 @@ function statusLines(status: SlurmStatusResponse): string[] {
   return [
     `controller: ${controller.running ? "running" : "not running"}: ${controller.detail}`,
     ...optionLines(status),
-    ...[...byState].map(([state, some]) => `${foldNames(some.map(({ name }) => name))}: ${state}`),
+    ...[...byState].map(([state, some]) => `${namesOf(some)}: ${state}`),
     ...problems.map((problem) => `problem: ${problem}`),
   ];
 }

@@ -4,7 +4,6 @@ import type { CliContext } from "../../run.ts";
 import { addSlurmDisable, addSlurmEnable } from "./slurm-enable.ts";
 import { addSlurmStatus } from "./slurm-status.ts";
 
-/** `provision slurm …` */
 export function addSlurm(program: Command, context: CliContext): void {
   const slurm = defineSubsystem(
     program,

@@ -17,7 +17,6 @@ const text: CommandText = {
   ],
 };
 
-/** `provision list-tokens` */
 export function addListTokens(program: Command, context: CliContext): void {
   const command = define(program, "list-tokens", text);
   act(command, text, "reads", context, async (run) => {

@@ -26,7 +26,6 @@ The first build needs root, a Debian mirror and about 6 GB of free space, and ta
   ],
 };
 
-/** `provision vagrant box` */
 export function addVagrantBox(vagrant: Command, context: CliContext): void {
   const command = define(vagrant, "box", text)
     .option("--package <file>", "Debian package of Provision to install (default: this copy of Provision)")
@@ -41,8 +40,7 @@ export function addVagrantBox(vagrant: Command, context: CliContext): void {
   act<BoxFlags>(command, text, "changes", context, async (run) => {
     const { makeBox } = await import("./box-build.ts");
     const result = await makeBox(run);
-    if (run.options.json === true) run.json(result);
-    else run.terminal.out(describe(result));
+    run.print(result, () => describe(result));
   });
 }
 

@@ -27,7 +27,6 @@ Without a cluster file, cluster.yaml describes two nodes; an existing cluster.ya
 
 type Options = { directory?: string; force?: boolean };
 
-/** `provision vagrant init` */
 export function addVagrantInit(vagrant: Command, context: CliContext): void {
   const command = define(vagrant, "init", text)
     .argument("[file]", "cluster file, or - for standard input (default: two nodes)")

@@ -1,13 +1,13 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { formatDiskSize } from "../../../../common/sizes.ts";
 import type { VagrantMachines } from "../../../testbed/vagrant/machines.ts";
-import { act, type CommandText, define, wholeNumber } from "../../define.ts";
+import { act, type CommandText, define } from "../../define.ts";
 import { renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
 import { firmwaresOf } from "../../../testbed/lab/firmware.ts";
-import { addSizeFlags, firmwareList } from "../lab/hardware-flags.ts";
+import { acceleratorOption, addSizeFlags, firmwareList, headsOption } from "../lab/hardware-flags.ts";
 import type { MachineFlags } from "./machine-plan.ts";
 
 const text: CommandText = {
@@ -24,7 +24,6 @@ If --nodes is larger than the number of nodes in the file, nodes are added in th
   ],
 };
 
-/** `provision vagrant machines` */
 export function addVagrantMachines(vagrant: Command, context: CliContext): void {
   const command = define(vagrant, "machines", text)
     .argument("<file>", "cluster file, or - for standard input")
@@ -37,23 +36,12 @@ export function addVagrantMachines(vagrant: Command, context: CliContext): void 
       "bios, uefi, or a list that is assigned round-robin (default: uefi for nodes whose loader is grub or shim, otherwise bios)",
       firmwareList(firmwaresOf.amd64),
     )
-    .option(
-      "--heads <count>",
-      "1, or 2 for an active head, a standby and a witness (default: 1)",
-      wholeNumber(1, 2),
-    )
-    .addOption(
-      new Option("--accelerator <kind>", "kvm, tcg (emulation), or auto (default: auto)")
-        .choices(["auto", "kvm", "tcg"])
-        .default("auto"),
-    );
+    .addOption(headsOption())
+    .addOption(acceleratorOption());
   act<MachineFlags>(addSizeFlags(command), text, "reads", context, async (run, file = "") => {
     const { planMachines } = await import("./machine-plan.ts");
     const machines = planMachines(await readTextFile(file), file, run.options);
-    if (run.options.json === true) {
-      run.json(machines);
-      return;
-    }
+    if (run.options.json === true) return run.json(machines);
     for (const note of machines.notes) run.terminal.err(note);
     run.terminal.out(describe(machines, run.terminal));
   });

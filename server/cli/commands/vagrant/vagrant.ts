@@ -5,7 +5,6 @@ import { addVagrantBox } from "./vagrant-box.ts";
 import { addVagrantInit } from "./vagrant-init.ts";
 import { addVagrantMachines } from "./vagrant-machines.ts";
 
-/** `provision vagrant …` */
 export function addVagrant(program: Command, context: CliContext): void {
   const vagrant = defineSubsystem(
     program,
