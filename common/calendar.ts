@@ -1,3 +1,5 @@
+import { two } from "./time.ts";
+
 /** Ranges of the five fields of a cron expression. */
 const fields = [
   { least: 0, most: 59 },
@@ -85,8 +87,4 @@ function numberOf(word: string, index: number): number | undefined {
   const names = index === 3 ? months : index === 4 ? days : [];
   const place = names.indexOf(word.slice(0, 3));
   return place < 0 ? undefined : place + (index === 3 ? 1 : 0);
-}
-
-function two(value: number): string {
-  return String(value).padStart(2, "0");
 }

@@ -53,6 +53,7 @@ export function formatClockDuration(seconds: number): string {
   return hours > 0 ? `${hours}:${two(minutes)}:${two(whole % 60)}` : `${minutes}:${two(whole % 60)}`;
 }
 
-function two(value: number): string {
+/** Pads a part of a date or a time to two digits. */
+export function two(value: number): string {
   return String(value).padStart(2, "0");
 }

@@ -13,7 +13,12 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     serve: async () => (await import("./commands/setup/serve.ts")).addServe,
     status: async () => (await import("./commands/setup/status.ts")).addStatus,
     "cache config": async () => (await import("./commands/setup/cache-config.ts")).addCacheConfig,
-    head: async () => (await import("./commands/head/head.ts")).addHead,
+    "head invite": async () => (await import("./commands/head/head-invite.ts")).addHeadInvite,
+    "head join": async () => (await import("./commands/head/head-join.ts")).addHeadJoin,
+    "head status": async () => (await import("./commands/head/head-status.ts")).addHeadStatus,
+    "head handover": async () => (await import("./commands/head/head-changes.ts")).addHeadHandover,
+    "head remove": async () => (await import("./commands/head/head-changes.ts")).addHeadRemove,
+    "head force": async () => (await import("./commands/head/head-changes.ts")).addHeadForce,
     uninstall: async () => (await import("./commands/setup/uninstall.ts")).addUninstall,
   },
   "Nodes:": {
@@ -43,7 +48,9 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     block: async () => (await import("./commands/jobs/block.ts")).addBlock,
     unblock: async () => (await import("./commands/jobs/unblock.ts")).addUnblock,
     limit: async () => (await import("./commands/jobs/limit.ts")).addLimit,
-    slurm: async () => (await import("./commands/slurm/slurm.ts")).addSlurm,
+    "slurm enable": async () => (await import("./commands/slurm/slurm-enable.ts")).addSlurmEnable,
+    "slurm disable": async () => (await import("./commands/slurm/slurm-enable.ts")).addSlurmDisable,
+    "slurm status": async () => (await import("./commands/slurm/slurm-status.ts")).addSlurmStatus,
   },
   "HTTP services:": {
     "add-service": async () => (await import("./commands/services/add-service.ts")).addAddService,
@@ -93,7 +100,10 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
   "Testing:": {
     simulate: async () => (await import("./commands/simulate/simulate.ts")).addSimulate,
     lab: async () => (await import("./commands/lab/lab.ts")).addLab,
-    vagrant: async () => (await import("./commands/vagrant/vagrant.ts")).addVagrant,
+    "vagrant box": async () => (await import("./commands/vagrant/vagrant-box.ts")).addVagrantBox,
+    "vagrant init": async () => (await import("./commands/vagrant/vagrant-init.ts")).addVagrantInit,
+    "vagrant machines": async () =>
+      (await import("./commands/vagrant/vagrant-machines.ts")).addVagrantMachines,
   },
   "Help:": {
     help: async () => (await import("./commands/help/help.ts")).addHelp,
@@ -102,6 +112,24 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
 };
 
 const subsystems: Readonly<Record<string, readonly [summary: string, description: string]>> = {
+  head: [
+    "set up and manage a standby head and its witness",
+    `A standby head takes over the head's address and services when the active head fails. A third machine, the witness, decides which of the two may serve.
+
+Start with \`provision head invite\` on the running head. It prints the commands for the other two machines.`,
+  ],
+  slurm: [
+    "set up the Slurm batch system on the head and the nodes",
+    `Sets up Slurm for batch queues and MPI jobs. The head runs the controller, and keeps slurm.conf in step with the inventory and the hardware that nodes report.
+
+Start with \`provision slurm enable all\`, reboot the nodes once, then use sinfo, srun and sbatch.`,
+  ],
+  vagrant: [
+    "prepare a Vagrant test cluster: a head VM and diskless nodes",
+    `Prepares a test cluster for Vagrant with the libvirt provider. The head (pc1) is a virtual machine with Provision installed from its package, and the nodes boot from it over an isolated network.
+
+Build the head's box once with \`provision vagrant box\`, write a project with \`provision vagrant init\`, then run \`vagrant up\`.`,
+  ],
   cache: [
     "set up rack caches",
     "A rack cache serves kernels, initrds and root files to the nodes of a network.",

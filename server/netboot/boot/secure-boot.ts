@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { placesOfLoader, shim } from "../../state/model/arch.ts";
 import type { HeadFault } from "../../state/model/problem.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
+import { orUndefined } from "../../../common/errors.ts";
 
 /** A signature is at the end of a PE file, and takes a few KiB. */
 const signatureBytes = 64 * 1024;
@@ -16,10 +17,10 @@ export function secureBootFault(image: ImageVersion, loaderPlaces: readonly stri
   if (image.architecture !== "amd64") return undefined;
   const [loader] = placesOfLoader(shim.x64, loaderPlaces, image.root).flatMap(({ directory, file }) => {
     const path = join(directory, file);
-    const bytes = readable(path);
+    const bytes = orUndefined(() => readFileSync(path));
     return bytes === undefined ? [] : [{ path, bytes }];
   });
-  const kernel = readable(image.kernel);
+  const kernel = orUndefined(() => readFileSync(image.kernel));
   // Other checks report missing files.
   if (loader === undefined || kernel === undefined) return undefined;
   const signers = certificatesIn(kernel.subarray(-signatureBytes));
@@ -39,14 +40,6 @@ export function secureBootFault(image: ImageVersion, loaderPlaces: readonly stri
     message: `${start} unless the machine has its key: ${loader.path} has no certificate of "${issuer}", which signed the kernel`,
     hint: "add the distribution's shim and GRUB to the image: shim-signed and grub-efi-amd64-signed on Ubuntu, shim-x64 and grub2-efi-x64 on Enterprise Linux",
   };
-}
-
-function readable(path: string): Buffer | undefined {
-  try {
-    return readFileSync(path);
-  } catch {
-    return undefined;
-  }
 }
 
 /** Finds certificates by their first bytes: in DER, a SEQUENCE with a length of two bytes that starts with another one. */

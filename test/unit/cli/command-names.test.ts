@@ -6,6 +6,7 @@ import { manPages } from "../../../packaging/man-pages.ts";
 import { renamedCommands } from "../../../server/cli/command-table.ts";
 import { bySubject, leavesOf } from "../../../server/cli/help-overview.ts";
 import { fullName } from "../../../server/cli/root-command.ts";
+import { offlineHead } from "../../support/offline-head.ts";
 import { provision } from "./fake-head.ts";
 import { provisionInProcess } from "./in-process.ts";
 
@@ -59,6 +60,24 @@ for (const [old, name] of renamedCommands) {
     });
   });
 }
+
+test("both names do the same, and the history records the one that was typed", async (t) => {
+  const head = offlineHead(t);
+  await head.run("add-node", "n1", "--mac", "52:54:00:00:00:01");
+  const enroll = ["n1", "--fingerprint", `ecc:${"5a".repeat(32)}`];
+  const first = await head.run("enrol-tpm", ...enroll);
+  assert.match(first.stdout, /^enrolled: n1$/m);
+  await head.run("tpm", "enroll", "n1", "--forget");
+  assert.deepEqual(await head.run("tpm", "enroll", ...enroll), first);
+  const { actions } = JSON.parse((await head.run("history", "--json")).stdout) as {
+    actions: { command: string }[];
+  };
+  assert.deepEqual(actions.map(({ command }) => command).toSorted(), [
+    "enrol-tpm",
+    "tpm enroll",
+    "tpm enroll",
+  ]);
+});
 
 test("a usage error points to the help of the name that was typed", async () => {
   for (const name of ["accept-hardware", "health accept"]) {

@@ -46,9 +46,12 @@ describe("help", { concurrency: 2 }, () => {
     const renamed = new Set([...renamedCommands].flat().map((name) => name.split(" ")[0]));
     const names = commands
       .filter(({ path }) => path.length === 1 && !renamed.has(path[0]))
-      .map(({ path }) => `${path[0]}.ts`);
+      .map(
+        ({ path, command }) =>
+          new RegExp(`^${path[0]}${command.commands.length > 0 ? "(?:-\\w+)?" : ""}\\.ts$`),
+      );
     assert.deepEqual(
-      names.filter((name) => !files.some((file) => basename(file) === name)),
+      names.filter((name) => !files.some((file) => name.test(basename(file)))),
       [],
     );
   });

@@ -18,10 +18,10 @@ import {
   exitStatusOfRollout,
   followRollout,
   leftText,
-  namesOf,
   reportFallbacks,
   reportRollout,
 } from "./rollout-report.ts";
+import { namesOf } from "../../../../common/fold-names.ts";
 
 type Options = DrainOptions & { cancel?: boolean; powerCycle?: boolean; fast?: boolean; batch?: string };
 

@@ -9,8 +9,6 @@ import type { Run } from "../../run.ts";
 import { whyText } from "../inspect/why.ts";
 import type { JobStatus } from "../jobs/drain-wait.ts";
 
-export const namesOf = (nodes: readonly { name: string }[]): string => namesOf(nodes);
-
 /** Describes what rebooting nodes wait for, such as `n001 (3 jobs left), n[002-003] (phase kernel)`. */
 export function leftText(left: readonly JobStatus[]): string {
   const steps = Map.groupBy(left, ({ phase, overdue, rebooting, reboot, connections = 0, slurmJobs }) => {

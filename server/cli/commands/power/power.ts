@@ -6,6 +6,7 @@ import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { askEach, type Pace, reportPower } from "./power-run.ts";
 import { briefNodes } from "../../head-lists.ts";
+import { defineSubsystem } from "../../root-command.ts";
 
 const exitStatus = [
   "0  success for every node",
@@ -13,17 +14,13 @@ const exitStatus = [
   "2  usage error or invalid value; nothing was changed",
 ];
 
-const overview: CommandText = {
-  summary: "power nodes on or off through their BMCs",
-  description: `Reads and switches the power of nodes by IPMI, Redfish, Wake-on-LAN or a program of your own. It works without a running head or agent.
+const description = `Reads and switches the power of nodes by IPMI, Redfish, Wake-on-LAN or a program of your own. It works without a running head or agent.
 
 Describe each node's BMC with the bmc setting. For example, for BMCs whose address ends like that of their node:
 
   provision set-group compute --setting 'bmc.address=10.0.9.{ip4}' --setting bmc.user=admin --setting bmc.password=@password.txt
 
-A BMC that fails affects only its own node. It has 20 seconds to report the state, and 90 seconds to complete a change. Requests that fail are repeated within that time.`,
-  examples: [],
-};
+A BMC that fails affects only its own node. It has 20 seconds to report the state, and 90 seconds to complete a change. Requests that fail are repeated within that time.`;
 
 const statusText: CommandText = {
   summary: "show whether nodes are powered on",
@@ -78,26 +75,23 @@ const changeTexts: Readonly<Record<PowerChange, CommandText>> = {
   },
 };
 
+type Options = Pace & { acceptCertificate?: boolean; networkBoot?: boolean; stagger?: number };
+
 export function addPower(program: Command, context: CliContext): void {
-  const power = define(program, "power", overview).usage("COMMAND RANGE [OPTIONS]").helpCommand(false);
+  const power = defineSubsystem(program, "power", "power nodes on or off through their BMCs", description);
+  power.usage("COMMAND RANGE [OPTIONS]");
   const status = rangeCommand(power, "status", statusText).option(
     "--accept-certificate",
     "trust the current certificate of each Redfish BMC, even if it has changed",
   );
-  act<Pace & { acceptCertificate?: boolean }>(
-    status,
-    statusText,
-    "reads",
-    context,
-    async (run, range = "") => {
-      const route =
-        run.options.acceptCertificate === true ? "POST /api/v1/power/certificates" : "GET /api/v1/power";
-      const results = await run.head(async (head) =>
-        askEach(run, await namesIn(head, range), (name) => head.call(route, { range: name })),
-      );
-      return reportPower(run, results);
-    },
-  );
+  act<Options>(status, statusText, "reads", context, async (run, range = "") => {
+    const route =
+      run.options.acceptCertificate === true ? "POST /api/v1/power/certificates" : "GET /api/v1/power";
+    const results = await run.head(async (head) =>
+      askEach(run, await namesIn(head, range), (name) => head.call(route, { range: name })),
+    );
+    return reportPower(run, results);
+  });
   for (const action of powerChanges) addChange(power, action, context);
 }
 
@@ -110,23 +104,17 @@ function addChange(power: Command, action: PowerChange, context: CliContext): vo
   );
   if (startsMachine(action))
     command.option("--network-boot", "boot from the network, for the next boot only");
-  act<Pace & { networkBoot?: boolean; stagger?: number }>(
-    command,
-    text,
-    "changes",
-    context,
-    async (run, range = "") => {
-      const { networkBoot = false, dryRun = false, stagger } = run.options;
-      // An older remote head does not know this field.
-      const pace = stagger === undefined ? {} : { staggerSeconds: stagger };
-      const results = await run.head(async (head) =>
-        askEach(run, await namesIn(head, range), (name) =>
-          head.call("POST /api/v1/power", { range: name, action, networkBoot, dryRun, ...pace }),
-        ),
-      );
-      return reportPower(run, results, action);
-    },
-  );
+  act<Options>(command, text, "changes", context, async (run, range = "") => {
+    const { networkBoot = false, dryRun = false, stagger } = run.options;
+    // An older remote head does not know this field.
+    const pace = stagger === undefined ? {} : { staggerSeconds: stagger };
+    const results = await run.head(async (head) =>
+      askEach(run, await namesIn(head, range), (name) =>
+        head.call("POST /api/v1/power", { range: name, action, networkBoot, dryRun, ...pace }),
+      ),
+    );
+    return reportPower(run, results, action);
+  });
 }
 
 async function namesIn(head: HeadClient, range: string): Promise<string[]> {

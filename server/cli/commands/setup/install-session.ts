@@ -8,6 +8,12 @@ import { usageError } from "../../output/problem.ts";
 import { ask } from "../../prompt.ts";
 import type { Run } from "../../run.ts";
 
+export const sessionExitStatus = [
+  "0  success",
+  "1  failure, or an edited file was kept without confirmation",
+  "2  usage error or invalid value; nothing was changed",
+];
+
 export type InstallOptions = { root?: string; force?: boolean; keepEdited?: boolean };
 
 /** Adds the options of every command that changes the head's system files. */

@@ -10,7 +10,7 @@ import { commandDirectory, installation } from "../../../paths.ts";
 import { run as runProgram } from "../../../base/os/processes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { addInstallOptions, type InstallOptions, runSession } from "./install-session.ts";
+import { addInstallOptions, type InstallOptions, runSession, sessionExitStatus } from "./install-session.ts";
 
 const text: CommandText = {
   summary: "install the commands, the service and the system settings",
@@ -24,11 +24,7 @@ If a file needs an update but was edited after Provision wrote it, the command s
     ["sudo provision install", "install, or update an earlier installation"],
     ["sudo provision install --root /mnt/head", "install into the root file system of another machine"],
   ],
-  exitStatus: [
-    "0  success",
-    "1  failure, or an edited file was kept without confirmation",
-    "2  usage error or invalid value; nothing was changed",
-  ],
+  exitStatus: sessionExitStatus,
 };
 
 export function addInstall(program: Command, context: CliContext): void {

@@ -16,7 +16,13 @@ import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import { ask } from "../../prompt.ts";
 import type { CliContext, Run } from "../../run.ts";
-import { addInstallOptions, canAsk, type InstallOptions, runSession } from "./install-session.ts";
+import {
+  addInstallOptions,
+  canAsk,
+  type InstallOptions,
+  runSession,
+  sessionExitStatus,
+} from "./install-session.ts";
 
 const text: CommandText = {
   summary: "undo the installation and restore the system's files",
@@ -31,11 +37,7 @@ The configuration, the database and the images stay unless you give --purge. Eve
     ["sudo provision uninstall --purge --dry-run", "also list the data that --purge would delete"],
     ["sudo provision uninstall --purge --yes", "uninstall, and delete the data without asking"],
   ],
-  exitStatus: [
-    "0  success",
-    "1  failure, or an edited file was kept without confirmation",
-    "2  usage error or invalid value; nothing was changed",
-  ],
+  exitStatus: sessionExitStatus,
 };
 
 type Options = InstallOptions & { purge?: boolean; yes?: boolean; feature?: string; savePurgeList?: boolean };
