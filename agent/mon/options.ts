@@ -130,7 +130,7 @@ ${helpLines.join("\n")}
 
 The totals show how evenly the load is spread over the nodes that accept remote jobs: efficiency is
 the mean load divided by the highest load, and CoV is the standard deviation divided by the mean.
-No information is conveyed by colour alone. Keys are read only from a terminal. If the output is not
+No information is conveyed by color alone. Keys are read only from a terminal. If the output is not
 a terminal, mon prints one chart as with --once, sized by COLUMNS and LINES (default: 80 by 24).
 
 JSON: {"atMs", "members", "totals"}. A member has "id", "name", "role", "guests", "drained",
@@ -141,7 +141,7 @@ Unknown values are omitted. Timestamps are milliseconds since 1970.
 
 Environment:
   LC_ALL, LC_CTYPE, LANG   bars use block characters in a UTF-8 locale, otherwise # and o
-  TERM, NO_COLOR           no colour on VT100-like terminals or if NO_COLOR is set; on a dumb
+  TERM, NO_COLOR           no color on VT100-like terminals or if NO_COLOR is set; on a dumb
                            terminal, each chart is printed below the previous one
 
 Examples:

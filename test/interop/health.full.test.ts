@@ -132,7 +132,7 @@ test("a node that boots with less memory takes no jobs until the change is accep
   await boot("n2", 6);
   await untilMexec("n2", /drained/);
   await untilDrained("n2");
-  assert.match(await cluster.run("accept-hardware", "n2"), /n2: memory: 6144 MiB instead of 8192 MiB/);
+  assert.match(await cluster.run("health", "accept", "n2"), /n2: memory: 6144 MiB instead of 8192 MiB/);
   await untilMexec("n2", /^ran$/);
   await untilDrained();
 });

@@ -68,7 +68,7 @@ test("where no head runs, the inventory is walked from its store: a kernel that 
   const head = await headWithNodes(t);
   // Simulated machines have no TPM, and must still boot as nodes that need one.
   for (const words of [
-    ["enrol-tpm", "n1", "--fingerprint", `ecc:${"5a".repeat(32)}`],
+    ["tpm", "enroll", "n1", "--fingerprint", `ecc:${"5a".repeat(32)}`],
     ["add-group", "sealed", "--setting", "tpm.required=true"],
     ["set-node", "n2", "--group", "sealed"],
     ["set-node", "n3", "--setting", "tpm.required=true"],

@@ -145,7 +145,7 @@ test("a node's secrets go only to its TPM", async (suite) => {
         const answer = await why();
         return answer.summary.includes("has another TPM") ? answer : undefined;
       });
-      await provision("enrol-tpm", "n1");
+      await provision("tpm", "enroll", "n1");
       assert.equal((await identity()).fingerprint, await tpm.fingerprint());
       await follow(tryNext[0]);
       await waiting;
@@ -167,7 +167,7 @@ test("a node's secrets go only to its TPM", async (suite) => {
       await refused(await begin(t, undefined), /has no TPM/);
       await refused(await begin(t, tpm), /not approved yet/);
       assert.deepEqual(await identity(), { method: "none", unapproved: await tpm.fingerprint() });
-      assert.match(await provision("enrol-tpm", "all"), /^enrolled: n1$/m);
+      assert.match(await provision("tpm", "enroll", "all"), /^enrolled: n1$/m);
       await boots(t, tpm);
     },
   );

@@ -31,13 +31,16 @@ export function configureCache({ config }: Pick<CachedHead, "config">): void {
   appendFileSync(config, `\ncache: http://${cacheName}\n`);
 }
 
-/** Runs Debian's nginx in a namespace that has `cacheAddress`, with the unchanged output of `provision cache-config`. */
+/** Runs Debian's nginx in a namespace that has `cacheAddress`, with the unchanged output of `provision cache config`. */
 export async function startCache(t: TestContext, head: CachedHead, namespace: string): Promise<TestCache> {
   const directory = temporaryDirectory(t);
   // The workers of nginx do not run as root.
   chmodSync(directory, 0o755);
   const [config, files] = [join(directory, "nginx.conf"), join(directory, "files")];
-  const printed = expectSuccess(await head.provision("cache-config", "--directory", files), ["cache-config"]);
+  const printed = expectSuccess(await head.provision("cache", "config", "--directory", files), [
+    "cache",
+    "config",
+  ]);
   writeFileSync(config, printed.stdout);
   const words = ["nginx", "-c", config, "-g", `daemon off; pid ${directory}/pid;`];
   const nginx = execa("ip", ["netns", "exec", namespace, ...words], { reject: false });

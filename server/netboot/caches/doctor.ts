@@ -7,6 +7,6 @@ export function cacheChecks({ components }: { components: readonly ComponentStat
   if (caches === undefined) return [];
   const detail = (caches.detail ?? "").replaceAll("; ", "\n");
   if (caches.state === "running") return [ok("rack caches", detail)];
-  const fix = "run nginx with the output of provision cache-config; empty a cache whose files differ";
+  const fix = "run nginx with the output of provision cache config; empty a cache whose files differ";
   return [warn("rack caches", detail, fix)];
 }

@@ -240,6 +240,6 @@ export class RackCaches {
 function problemsOf({ cache, works, comparisons }: Watched): Problem[] {
   if (works === true) return [...comparisons.values()].flatMap(({ result }) => result?.problem ?? []);
   const name = cacheName(cache);
-  const hint = `start nginx on ${cache.address} with the output of: provision cache-config ${name}`;
+  const hint = `start nginx on ${cache.address} with the output of: provision cache config ${name}`;
   return [{ message: `the cache ${name} does not work: ${works}`, hint }];
 }

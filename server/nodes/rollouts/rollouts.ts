@@ -118,7 +118,7 @@ export class RolloutUseCases {
   get(number: number): RolloutResponse {
     const rollout = this.#deps.rolloutStore.all().find((each) => each.number === number);
     if (rollout === undefined)
-      throw new AppError("not-found", `rollout ${number} not found`, { hint: "provision show-rollout" });
+      throw new AppError("not-found", `rollout ${number} not found`, { hint: "provision rollout status" });
     return this.#responseOf(rollout);
   }
 
@@ -147,7 +147,7 @@ export class RolloutUseCases {
         "conflict",
         `rollout ${rollout.number}, started by ${rollout.by}, has not finished with ${namesText(names)}`,
         {
-          hint: `provision show-rollout ${rollout.number}`,
+          hint: `provision rollout status ${rollout.number}`,
         },
       );
     }

@@ -15,7 +15,7 @@ export function identityChecks({ identities }: { identities?: IdentitySummary | 
   if (methods.length === 0) return [];
   const checks = [ok(name, methods.join("\n"))];
   if (unapproved.count > 0) {
-    const fix = `provision enrol-tpm '${unapproved.names.replace(/ and \d+ more$/, "")}' --dry-run`;
+    const fix = `provision tpm enroll '${unapproved.names.replace(/ and \d+ more$/, "")}' --dry-run`;
     checks.push(warn(name, `TPMs that wait for approval: ${unapproved.names}`, fix));
   }
   const troubles = [

@@ -46,7 +46,7 @@ async function explain(
     findings.push(`it is identified only by its address, because it cannot use its TPM: ${tpmError}`);
   if (sharers.length > 0)
     findings.push(
-      `it has the same TPM key as ${namesText(sharers, 20)}, so these machines can get each other's secrets; give each cloned machine a new TPM and enrol it, or correct the fingerprint`,
+      `it has the same TPM key as ${namesText(sharers, 20)}, so these machines can get each other's secrets; give each cloned machine a new TPM and enroll it, or correct the fingerprint`,
     );
   const [latest] = refused;
   const isOpen = latest?.isOpen === true && why.phase !== "up";
@@ -70,15 +70,17 @@ function adviceFor(refusal: IdentityRefusal, name: string, rules: IdentityRules)
   const release = [
     ...(isPinned ? [`provision set-node ${name} --unset tpm.fingerprint`] : []),
     ...(rules.settings.required === true ? [`provision set-node ${name} --setting tpm.required=false`] : []),
-    ...(rules.enrolment === undefined ? [] : [`provision enrol-tpm ${name} --forget`]),
+    ...(rules.enrolment === undefined ? [] : [`provision tpm enroll ${name} --forget`]),
   ].join(" && ");
   switch (refusal.kind) {
     case "unapproved":
-      return [`if this machine is ${name}: provision enrol-tpm ${name} --fingerprint ${refusal.fingerprint}`];
+      return [
+        `if this machine is ${name}: provision tpm enroll ${name} --fingerprint ${refusal.fingerprint}`,
+      ];
     case "other-tpm": {
       const command = isPinned
         ? `set-node ${name} --setting tpm.fingerprint=${refusal.fingerprint}`
-        : `enrol-tpm ${name} --fingerprint ${refusal.fingerprint}`;
+        : `tpm enroll ${name} --fingerprint ${refusal.fingerprint}`;
       return [`if its mainboard, CPU or TPM was replaced: provision ${command}`, forgery];
     }
     case "none":

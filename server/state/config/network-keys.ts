@@ -158,7 +158,7 @@ export const networkKeys = {
   ),
   cache: optional(
     rackCache,
-    "An HTTP cache from which the nodes of this subnet download kernels, initrds and root files. Each entry of `networks` may name its own.\nSee: provision help cache-config",
+    "An HTTP cache from which the nodes of this subnet download kernels, initrds and root files. Each entry of `networks` may name its own.\nSee: provision help cache config",
     "http://10.0.1.5:8080",
   ),
   networkServices: described(

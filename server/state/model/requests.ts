@@ -31,7 +31,7 @@ export const enrolTpmSchema = z.strictObject({
   fingerprint: optionalText.describe(
     "The TPM of a single node. Default: the TPM that waits for approval as each node.",
   ),
-  forget: flag.describe("Remove the enrolment."),
+  forget: flag.describe("Remove the enrollment."),
   dryRun,
 });
 export type EnrolTpmRequest = z.output<typeof enrolTpmSchema>;

@@ -106,7 +106,7 @@ test("a lost GPU ends no job, and leaves the node's line only when the change is
   await startN1(1);
   await nodeIs("n1", /^inval gres\/gpu count/);
 
-  await provision("accept-hardware", "n1");
+  await provision("health", "accept", "n1");
   await until("the line follows", () => /Gres=gpu:\S+:1$/m.test(controllerFile("slurm.conf")));
   await startN1(1);
   await shows(/^idle gpu:\S+:1$/, "sinfo", "-hN", "-n", "n1", "-o", "%T %G");

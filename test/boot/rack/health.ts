@@ -26,7 +26,7 @@ export function testHealth(rack: BootLab): void {
     await waitFor("n001 has no GPU", async () => (await nodeOf("n001")).hardware?.gpus === undefined);
     await waitFor("mexec refuses n001", isDrained);
     assert.match((await why("n001")).findings.join("\n"), /^hardware gpus: 0 instead of 2/m);
-    expectSuccess(await provision("accept-hardware", "n001"), ["accept-hardware"]);
+    expectSuccess(await provision("health", "accept", "n001"), ["health", "accept"]);
     await waitFor("n001 takes jobs", takesJobs);
   });
 

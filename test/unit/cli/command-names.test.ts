@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import type { Command } from "commander";
 import { commandTree } from "../../../docs/generator/cli-page.ts";
@@ -93,4 +95,15 @@ test("both names have a manual page", () => {
     assert.ok(pages.has(`man1/provision-${name.replace(" ", "-")}.1`), name);
   assert.match(pages.get("man1/provision-cache-config.1") ?? "", /SYNOPSIS\nprovision cache config /);
   assert.match(pages.get("man1/provision.1") ?? "", /head invite[^]*PROVISION_REMOTE/);
+});
+
+test("no hint, help text or template suggests a former name", () => {
+  const root = join(import.meta.dirname, "../../..");
+  const former = new RegExp(`provision (?:help )?(?:${[...renamedCommands.keys()].join("|")})`);
+  const files = globSync(["{server,agent,common,packaging}/**/*.ts", "templates/**/*.hbs"], { cwd: root });
+  assert.ok(files.length > 100);
+  assert.deepEqual(
+    files.filter((file) => former.test(readFileSync(join(root, file), "utf8"))),
+    [],
+  );
 });

@@ -82,7 +82,7 @@ test("the command outlasts a lost connection, and its JSON has the fields of a p
 test("--timeout ends only the wait, and prints how to follow and to cancel the rollout", async (t) => {
   const { status, stderr } = await reboot(t, [], "--batch", "1", "--timeout", "0");
   assert.equal(status, 1);
-  assert.match(stderr, /continues on the head\n.*show-rollout 7 --wait\n.*reboot 'n\[2-4\]' --cancel\n/);
+  assert.match(stderr, /continues on the head\n.*rollout status 7 --wait\n.*reboot 'n\[2-4\]' --cancel\n/);
 });
 
 test("an invalid size of a wave is a usage error", async (t) => {

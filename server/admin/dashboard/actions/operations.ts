@@ -96,9 +96,9 @@ const rollout: Action = {
 
 const enrolTpm: Action = {
   route: "POST /api/v1/identities",
-  verb: "Enrol TPM",
+  verb: "Enroll TPM",
   subject: "range",
-  title: (values) => `Enrol the TPM of ${values("range")}`,
+  title: (values) => `Enroll the TPM of ${values("range")}`,
   isDestructive: true,
   fields: [
     {

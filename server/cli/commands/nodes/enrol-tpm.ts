@@ -14,11 +14,11 @@ After --forget, the node is identified by its address again, until a TPM is enro
   examples: [
     [
       "provision tpm enroll n001 --fingerprint FINGERPRINT",
-      "enrol a new mainboard, as provision why suggests",
+      "enroll a new mainboard, as provision why suggests",
     ],
     ["provision tpm enroll 'n[001-016]' --dry-run", "list the TPMs that wait for approval"],
     ["provision tpm enroll 'n[001-016]'", "approve them"],
-    ["provision tpm enroll n001 --forget", "remove the enrolment before a repair"],
+    ["provision tpm enroll n001 --forget", "remove the enrollment before a repair"],
   ],
 };
 
@@ -27,9 +27,9 @@ type Options = { fingerprint?: string; forget?: boolean };
 /** `provision tpm enroll` */
 export function addEnrolTpm(tpm: Command, context: CliContext): void {
   const command = define(tpm, "enroll", text)
-    .argument("<range>", "nodes to enrol (see provision help ranges)")
-    .option("--fingerprint <fingerprint>", "enrol this TPM for one node, in place of any other")
-    .option("--forget", "remove the enrolment");
+    .argument("<range>", "nodes to enroll (see provision help ranges)")
+    .option("--fingerprint <fingerprint>", "enroll this TPM for one node, in place of any other")
+    .option("--forget", "remove the enrollment");
   act<Options>(command, text, "changes", context, async (run, range = "") => {
     const { fingerprint, forget, dryRun } = run.options;
     const response = await run.head((head) =>
@@ -40,7 +40,7 @@ export function addEnrolTpm(tpm: Command, context: CliContext): void {
     const words =
       forget === true
         ? { done: "forgot the TPM of", wouldBe: "would forget the TPM of" }
-        : { done: "enrolled", wouldBe: "would enrol" };
+        : { done: "enrolled", wouldBe: "would enroll" };
     return reportChange(run, words, response);
   });
 }

@@ -19,7 +19,7 @@ GPUS appears if any node has an NVIDIA or AMD GPU. "unusable" marks those that l
 
 NICS lists the network interfaces of the node. A "-" after a name means no link.
 
-IDENTITY shows what a machine needs to get the node's secrets: its "TPM", or only its "address". "needs approval" means that a TPM waits for provision enrol-tpm, and "TPM required" that the node must have a TPM and none is enrolled yet.
+IDENTITY shows what a machine needs to get the node's secrets: its "TPM", or only its "address". "needs approval" means that a TPM waits for provision tpm enroll, and "TPM required" that the node must have a TPM and none is enrolled yet.
 
 DISKS appears if any node has storage configured. It shows "ok" or the most serious problem; see provision show-node.
 

@@ -35,7 +35,7 @@ Without --timeout, the wait ends for a node that sends no boot request within 20
 
 With --fast, a node loads its next kernel with kexec and skips the firmware. A node that cannot do so reboots normally, and the command prints why.
 
-With --batch, the head reboots the nodes in waves. A wave starts when all nodes of the previous one are up and report no new problem. The rollout stops at the first node that does not come up healthy, and the command prints its diagnosis and how to roll back. The rollout continues after Ctrl-C and after a restart of the head. provision show-rollout shows it, and --cancel on any of its remaining nodes stops it.`,
+With --batch, the head reboots the nodes in waves. A wave starts when all nodes of the previous one are up and report no new problem. The rollout stops at the first node that does not come up healthy, and the command prints its diagnosis and how to roll back. The rollout continues after Ctrl-C and after a restart of the head. provision rollout status shows it, and --cancel on any of its remaining nodes stops it.`,
   examples: [
     ["provision reboot n003", "reboot n003 when its jobs have finished, and wait until it is up"],
     [

@@ -54,7 +54,7 @@ async function progressText(head: HeadClient, rollout: RolloutResponse): Promise
 export function continuationText({ number, current, untouched }: RolloutResponse): string {
   return [
     `rollout ${number} continues on the head`,
-    `to follow it: provision show-rollout ${number} --wait`,
+    `to follow it: provision rollout status ${number} --wait`,
     `to cancel it: provision reboot '${foldNames([...current, ...untouched])}' --cancel`,
   ].join("\n");
 }

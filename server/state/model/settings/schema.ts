@@ -141,11 +141,11 @@ const tpm = thing({
   ),
   enrol: optional(
     choice(["first-boot", "approval", "never"]),
-    "When a node without an enrolled TPM gets one: at its first boot, after `provision enrol-tpm`, or never. With `never`, its initrd does not use the TPM. Default: `first-boot`.",
+    "When a node without an enrolled TPM gets one: at its first boot, after `provision tpm enroll`, or never. With `never`, its initrd does not use the TPM. Default: `first-boot`.",
   ),
   fingerprint: optional(
     words(fingerprintPattern, fingerprintForm),
-    "The fingerprint of the only TPM that is accepted. It takes precedence over an enrolment.",
+    "The fingerprint of the only TPM that is accepted. It takes precedence over an enrollment.",
   ),
 });
 

@@ -35,7 +35,7 @@ export function testLostMemory(rack: BootLab): void {
       assert.match(await story(), /hardware memory: \d+ MiB instead of \d+ MiB/);
       assert.match((await provision("list-nodes")).stdout, /unhealthy: gpus, memory/);
 
-      expectSuccess(await provision("accept-hardware", "n001"), ["accept-hardware"]);
+      expectSuccess(await provision("health", "accept", "n001"), ["health", "accept"]);
       await waitForJob();
     },
   );

@@ -139,7 +139,7 @@ test("a version that was built again under the same name has other URLs", async 
   assert.equal((await fetch(`${rack.base}${imagePath}/kernel`)).status, 404);
 });
 
-test("cache-config allows the networks of one cache, and rejects bad input", async (t) => {
+test("cache config allows the networks of one cache, and rejects bad input", async (t) => {
   const { run, refuse } = await serveHead(
     t,
     `networks:
@@ -148,12 +148,12 @@ test("cache-config allows the networks of one cache, and rejects bad input", asy
   - { subnet: 10.3.0.0/24, cache: 10.3.0.5 }
 `,
   );
-  const config = await run("cache-config", "10.1.0.5", "--max-size", "2TB");
+  const config = await run("cache", "config", "10.1.0.5", "--max-size", "2TB");
   assert.deepEqual(config.match(/(?<=allow )[^;]+/g), ["10.9.0.1", "10.1.0.0/24", "10.2.0.0/24"]);
   assert.match(config, /max_size=2000000000000 [^]*server 10\.9\.0\.1:8080;[^]*listen 8080 /);
-  assert.match(await refuse("cache-config"), /specify one of: 10\.1\.0\.5:8080, 10\.3\.0\.5/);
-  assert.match(await refuse("cache-config", "10.4.0.5"), /no network has the cache 10\.4\.0\.5/);
-  await refuse("cache-config", "10.3.0.5", "--directory", "/srv/a;b");
+  assert.match(await refuse("cache", "config"), /specify one of: 10\.1\.0\.5:8080, 10\.3\.0\.5/);
+  assert.match(await refuse("cache", "config", "10.4.0.5"), /no network has the cache 10\.4\.0\.5/);
+  await refuse("cache", "config", "10.3.0.5", "--directory", "/srv/a;b");
   for (const cache of [
     "https://10.9.0.5",
     "http://cache.lan",

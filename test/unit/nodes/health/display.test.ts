@@ -25,7 +25,7 @@ test("the commands and the dashboard show GPUs and the reason for a drain, and b
   assert.deepEqual(unhealthy(), []);
 
   await report("n1", { hardware: hardwareWith({ gpus: 1 }) });
-  assert.match(await run("accept-hardware", "all"), /^accepted: n1\nunchanged: n\[2-3]$/m);
+  assert.match(await run("health", "accept", "all"), /^accepted: n1\nunchanged: n\[2-3]$/m);
   assert.deepEqual(unhealthy(), []);
 });
 

@@ -60,7 +60,7 @@ test("a node that boots with less memory is drained before its report is answere
   const { summary, findings, tryNext } = await head.why("n1");
   assert.match(summary, /takes no new work until it passes the health check memory$/);
   assert.ok(findings.includes("hardware memory: 96.0 GiB instead of 128.0 GiB"), findings.join("\n"));
-  assert.match(tryNext.join("\n"), /provision accept-hardware n1/);
+  assert.match(tryNext.join("\n"), /provision health accept n1/);
 
   head = await head.restart();
   assert.deepEqual(await head.after(), ["n1:memory"]);

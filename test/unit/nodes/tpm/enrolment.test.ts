@@ -45,7 +45,7 @@ test("approval of a range skips nodes that no TPM or several TPMs have claimed",
   );
   assert.equal(identityOf("n1").method, "none");
 
-  await run("enrol-tpm", "all");
+  await run("tpm", "enroll", "all");
   assert.deepEqual(
     [identityOf("n1").fingerprint, identityOf("n2").fingerprint],
     [fingerprints.ecc, undefined],
@@ -56,17 +56,20 @@ test("approval of a range skips nodes that no TPM or several TPMs have claimed",
 test("a fingerprint must be valid and name one node", async (t) => {
   const { refuse } = await headWithApproval(t);
   assert.match(
-    await refuse("enrol-tpm", "n1", "--fingerprint", "abc"),
+    await refuse("tpm", "enroll", "n1", "--fingerprint", "abc"),
     /--fingerprint: expected ecc: or rsa:/,
   );
-  assert.match(await refuse("enrol-tpm", "all", "--fingerprint", fingerprints.ecc), /the range has 3/);
-  assert.match(await refuse("enrol-tpm", "n1", "--forget", "--fingerprint", fingerprints.ecc), /forgotten/);
+  assert.match(await refuse("tpm", "enroll", "all", "--fingerprint", fingerprints.ecc), /the range has 3/);
+  assert.match(
+    await refuse("tpm", "enroll", "n1", "--forget", "--fingerprint", fingerprints.ecc),
+    /forgotten/,
+  );
   assert.match(await refuse("set-node", "n1", "--setting", "tpm.fingerprint=abc"), /expected ecc: or rsa:/);
 });
 
 test("the setting tpm.fingerprint overrides an enrolment, and `why` then suggests changing the setting", async (t) => {
   const { core, run, present, identityOf } = await headWithApproval(t);
-  await run("enrol-tpm", "n3", "--fingerprint", fingerprints.ecc);
+  await run("tpm", "enroll", "n3", "--fingerprint", fingerprints.ecc);
   await run("set-node", "n3", "--setting", `tpm.fingerprint=${fingerprints.rsa}`);
   present("n3", "ecc");
   assert.deepEqual(identityOf("n3"), { method: "tpm", fingerprint: fingerprints.rsa });
@@ -80,13 +83,13 @@ test("a node that needs its TPM may not boot without TLS, even with allowPlainBo
   await run("set-node", "all", "--setting", "allowPlainBoot=true");
   assert.match(core.exchanges.plainObstacle(nodeOf("n1")) ?? "", /needs its TPM/);
   assert.equal(core.exchanges.plainObstacle(nodeOf("n3")), undefined);
-  await run("enrol-tpm", "n3", "--fingerprint", fingerprints.ecc);
+  await run("tpm", "enroll", "n3", "--fingerprint", fingerprints.ecc);
   assert.match(core.exchanges.plainObstacle(nodeOf("n3")) ?? "", /needs its TPM/);
 });
 
 test("list-nodes, show-node, doctor and the dashboard show how each node is identified", async (t) => {
   const { core, run, present } = await headWithApproval(t);
-  await run("enrol-tpm", "n1", "--fingerprint", fingerprints.ecc);
+  await run("tpm", "enroll", "n1", "--fingerprint", fingerprints.ecc);
   present("n2", "rsa");
   assert.match(await run("list-nodes"), /^n1 .* TPM .*\nn2 .* needs approval .*\nn3 .* address /m);
   assert.match(
@@ -116,12 +119,12 @@ test("doctor and why name the nodes that have the same TPM key, until one gets a
       .join();
   const findings = async (name: string): Promise<string> =>
     (await core.useCases.diagnose.why(name)).findings.join();
-  await run("enrol-tpm", "n1", "--fingerprint", fingerprints.ecc);
+  await run("tpm", "enroll", "n1", "--fingerprint", fingerprints.ecc);
   await run("set-node", "n3", "--setting", `tpm.fingerprint=${fingerprints.ecc}`);
   assert.match(await warnings(), /^nodes that share a TPM key.*: n\[1,3\]$/);
   assert.match(await findings("n1"), /same TPM key as n3,/);
   assert.doesNotMatch(await findings("n2"), /same TPM key/);
-  await run("enrol-tpm", "n1", "--fingerprint", fingerprints.rsa);
+  await run("tpm", "enroll", "n1", "--fingerprint", fingerprints.rsa);
   assert.equal(await warnings(), "");
   assert.doesNotMatch(await findings("n3"), /same TPM key/);
 });
