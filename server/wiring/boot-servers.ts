@@ -32,6 +32,7 @@ import type { Fetch } from "../netboot/tftp/transfers.ts";
 import { initrdSettings } from "../nodes/tpm/decide.ts";
 import type { Core } from "./core.ts";
 import { dhcp6Port, headAddresses, heartbeatListeners, httpListeners } from "./listeners.ts";
+import type { ClusterNode } from "../state/model/node.ts";
 
 // The servers that a node boots from, as components of the head.
 
@@ -150,18 +151,14 @@ export function tftpComponent(core: Core, log: Log): Component {
 }
 
 export function dhcp6Component(core: Core, mac: Dhcp6ServerOptions["mac"], log: Log): Component {
-  const { config, directory, tracker } = core;
+  const { config } = core;
   const { interface: device, ipv6 } = config;
   const server = createDhcp6Server({
     device,
     mac,
     site: ipv6Site(core),
     isActive: core.fence?.holds,
-    directory,
-    record: tracker.record,
-    note: tracker.contacts.note,
-    log,
-    clock,
+    ...dhcpDeps(core, log),
   });
   const detail =
     ipv6 === undefined
@@ -184,21 +181,11 @@ function ipv6Site({ config, loaderFor, urls6: urls }: Core): Dhcp6ServerOptions[
   return { prefix: prefixOf(address), leaseSeconds, domain, dns, unknownMachines, loaderFor, urls };
 }
 
-export function proxyDhcpComponent(
-  { config, loaderFor, urls, directory, tracker }: Core,
-  log: Log,
-): Component {
+export function proxyDhcpComponent(core: Core, log: Log): Component {
+  const { config, urls } = core;
   const { ports } = config;
   const { mode } = config.dhcp;
-  const server = createProxyServer({
-    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory), mode },
-    urls,
-    directory,
-    record: tracker.record,
-    note: tracker.contacts.note,
-    log,
-    clock,
-  });
+  const server = createProxyServer({ config: { ...dhcpConfig(core), mode }, urls, ...dhcpDeps(core, log) });
   const detail =
     endpoint(config, ports.bootServer) +
     (mode === "proxy" ? `, and port ${ports.dhcp} (boot information only, no addresses)` : "");
@@ -213,22 +200,23 @@ export function proxyDhcpComponent(
 }
 
 /** Creates the DHCP server that assigns addresses. There is none in proxy mode. */
-export function createAddressServer(
-  { config, loaderFor, urls, directory, tracker, fence }: Core,
-  store: LeaseStore,
-  log: Log,
-): DhcpServer {
+export function createAddressServer(core: Core, store: LeaseStore, log: Log): DhcpServer {
+  const { urls, fence } = core;
   return createDhcpServer({
-    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory) },
+    config: dhcpConfig(core),
     store,
     isActive: fence?.holds,
     urls,
-    directory,
-    record: tracker.record,
-    note: tracker.contacts.note,
-    log,
-    clock,
+    ...dhcpDeps(core, log),
   });
+}
+
+function dhcpConfig({ config, loaderFor, directory }: Core) {
+  return { ...config, loaderFor, bootsLocally: (node: ClusterNode) => bootsLocally(node, directory) };
+}
+
+function dhcpDeps({ directory, tracker }: Core, log: Log) {
+  return { directory, record: tracker.record, note: tracker.contacts.note, log, clock };
 }
 
 export function dhcpComponent(config: Config, server: DhcpServer, log: Log): Component {

@@ -1,24 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { HeadAccounts } from "../nodes/accounts/head-accounts.ts";
-import { BootAccess } from "../netboot/boot/access.ts";
-import { AddressBook } from "../netboot/boot/address-book.ts";
-import { Admission, defaultTurnLimits } from "../netboot/boot/admission.ts";
-import { bootOfToken, sequenceOf } from "../netboot/boot/boot-number.ts";
-import { BootScripts } from "../netboot/boot/boot-scripts.ts";
-import { type BootUrls, bootUrls } from "../netboot/boot/boot-urls.ts";
+import { sequenceOf } from "../netboot/boot/boot-number.ts";
+import { bootUrls } from "../netboot/boot/boot-urls.ts";
 import { commandLineMeter } from "../netboot/boot/command-line-meter.ts";
-import { Credentials } from "../netboot/boot/credentials.ts";
-import { Exchanges } from "../netboot/boot/exchanges.ts";
 import { newRootErrors } from "../netboot/boot/root-fit.ts";
-import { RackCaches } from "../netboot/caches/rack-caches.ts";
 import type { Config } from "../state/config/config.ts";
 import { headName } from "../state/config/head-name.ts";
 import { initializedMarker } from "../state/config/load.ts";
 import { Frontend } from "../workload/balancer/frontend.ts";
-import { HealthDrains } from "../nodes/health/drains.ts";
-import { NodeChecks } from "../nodes/health/node-checks.ts";
 import type { ActiveHead } from "../standby/member.ts";
 import { otherHead, readMembership, reservedAddresses } from "../standby/membership.ts";
 import type { Pair } from "../standby/pair.ts";
@@ -31,73 +21,41 @@ import { systemClock as clock } from "../base/lib/clock.ts";
 import { AppError, messageOf } from "../base/lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../base/lib/log.ts";
 import { JournalStore } from "../site/logs/store.ts";
-import { identityOf } from "../state/model/boot-identity.ts";
-import { hostArchitecture } from "../state/model/image-architecture.ts";
-import { hasTlsInitrd, type ImageVersion } from "../state/model/image.ts";
 import { inherited } from "../state/model/inherited.ts";
 import type { Restart } from "../state/model/member.ts";
 import type { ClusterNode } from "../state/model/node.ts";
 import type { Phase } from "../state/model/phase.ts";
-import type { RootForm } from "../netboot/boot/root-arguments.ts";
-import { exportsOf, rootFileMount, rootMount } from "../netboot/nfs/exports.ts";
-import { PortableRoots } from "../netboot/nfs/portable-roots.ts";
 import { generateSshHostKey } from "../nodes/overlay/files/ssh-host-key.ts";
-import { accountSource } from "../nodes/overlay/account-source.ts";
-import { LiveUpdates } from "../nodes/overlay/live-updates.ts";
-import { netconsoleSource } from "../nodes/overlay/netconsole-source.ts";
-import { NodeFiles } from "../nodes/overlay/node-files.ts";
-import { rootDiskSource } from "../nodes/overlay/root-disk-source.ts";
-import { templateDirectory } from "../paths.ts";
 import { RecoveryHistory } from "../nodes/recovery/history.ts";
 import { SlurmCluster } from "../workload/slurm/cluster.ts";
 import { checkSlurmInventory } from "../workload/slurm/inventory-check.ts";
-import { BootStore } from "../state/store/boot-store.ts";
 import { type Database, openDatabase } from "../state/store/database.ts";
 import { EnrolmentStore } from "../state/store/enrolment-store.ts";
-import { HistoryStore } from "../state/store/history-store.ts";
-import { IncidentStore } from "../state/store/incident-store.ts";
-import { JobRulesTable } from "../state/store/job-rules-table.ts";
 import { LeaseLog } from "../state/store/leases/lease-log.ts";
-import { NodeStore } from "../state/store/node-store.ts";
 import { NodeValuesStore } from "../state/store/node-values-store.ts";
-import { RolloutStore } from "../state/store/rollout-store.ts";
-import { RotationStore } from "../state/store/rotation-store.ts";
-import { SecretStore } from "../state/store/secret-store.ts";
 import { SlurmStore } from "../state/store/slurm-store.ts";
-import { StorageStore } from "../state/store/storage-store.ts";
-import { TokenStore } from "../state/store/token-store.ts";
 import { TrustStore } from "../state/store/trust-store.ts";
-import { WipeOrders } from "../state/store/wipe-orders.ts";
-import { ownAddressCheck } from "../state/host/own-addresses.ts";
-import { createTemplates, type Templates } from "../base/template/engine.ts";
 import { Identities } from "../nodes/tpm/identities.ts";
-import { CrashWatch } from "../netboot/tracker/crashes.ts";
-import { IncidentLog } from "../netboot/tracker/incidents.ts";
-import { RefusalLog } from "../netboot/tracker/refusal-log.ts";
-import { StorageWatch } from "../netboot/tracker/storage-watch.ts";
-import { Tracker } from "../netboot/tracker/tracker.ts";
 import { type AcceptTls, headTls } from "../nodes/trust/head-tls.ts";
 import { Registry } from "../nodes/trust/registry.ts";
 import type { RunningHead, UseCaseDeps } from "../admin/use-cases/deps.ts";
 import { createUseCases, type UseCases } from "../admin/use-cases/use-cases.ts";
+import { createStores } from "../state/store/stores.ts";
+import { createTracking, type Tracking } from "../netboot/tracker/create.ts";
+import { createHealth } from "../nodes/health/create.ts";
+import { type BootFiles, createBootFiles } from "./boot-files.ts";
+import { type BootAccessParts, createBootAccess } from "../netboot/boot/create.ts";
 
 /** The head without its network servers. Commands also open it directly when no head is running. */
-export type Core = UseCaseDeps & {
-  useCases: UseCases;
-  directory: LiveDirectory;
-  refusals: RefusalLog;
-  acceptTls: AcceptTls;
-  portableRoots: PortableRoots;
-  /** The boot URLs for IPv6, if the site has it. */
-  urls6: BootUrls | undefined;
-  /** Undefined unless nodes get the head's accounts. */
-  accounts: HeadAccounts | undefined;
-  /** Features of the head contribute files to nodes with its `addSource`. */
-  nodeFiles: NodeFiles;
-  /** Makes the state of the network servers available to the use cases. */
-  setRunning: (running: RunningHead) => void;
-  close: () => Promise<void>;
-};
+export type Core = UseCaseDeps &
+  BootFiles & {
+    useCases: UseCases;
+    directory: LiveDirectory;
+    acceptTls: AcceptTls;
+    /** Makes the state of the network servers available to the use cases. */
+    setRunning: (running: RunningHead) => void;
+    close: () => Promise<void>;
+  };
 
 type CoreOptions = {
   log: Log;
@@ -138,53 +96,22 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const directory = new LiveDirectory();
   const catalog = createImageCatalog(config.imageStore);
   const urls = bootUrls(config.address, config.ports.http);
-  const urls6 = config.ipv6 === undefined ? undefined : bootUrls(config.ipv6.address, config.ports.http);
-  const wantsPortableRoots = config.nfs.portableRoots === true || config.isMember === true;
-  const portableRoots = new PortableRoots(wantsPortableRoots && config.nfs.backend !== "none");
-  const rootArgument = rootArgumentOf(config, portableRoots);
 
-  // These stores depend on nothing but their files.
-  const nodeStore = new NodeStore(database);
-  const history = new HistoryStore(database);
-  const tokenStore = new TokenStore(database);
-  const bootStore = new BootStore(database, { bootsKept: () => bootsKept(directory.count()) });
-  const storageStore = new StorageStore(database);
-  const wipeOrders = new WipeOrders(storageStore);
-  const jobRules = new JobRulesTable(new NodeValuesStore(database, "job_rules"));
-  const rolloutStore = new RolloutStore(database);
-  const rotationStore = new RotationStore(database);
+  const stores = createStores(database, directory.count);
+  const { jobRules } = stores;
   const leaseLog = new LeaseLog(config.stateDirectory, log);
   const journalBytes = config.networkServices.logMebibytes * 2 ** 20;
   const journals = new JournalStore(join(config.stateDirectory, "logs"), journalBytes, directory.nodes);
 
   // The tracker follows the boots, and most of what follows reads it or records events in it.
-  const tracker: Tracker = new Tracker({
-    directory,
-    store: bootStore,
-    clock,
-    log: retryLog,
-    foundProblems: (nodeId) => nodeChecks.problemsOf(nodeId),
+  const base = { ...stores, config, directory, catalog, urls, log, retryLog };
+  const tracking: Tracking = createTracking({
+    ...base,
     onOffered: (event, node) => addresses.observe(event, node),
   });
-  const { record } = tracker;
-  const subjectOf: Tracker["subjectOf"] = (node) => tracker.subjectOf(node);
+  const { tracker, refusals } = tracking;
   const phaseOf = (node: ClusterNode): Phase => tracker.stateOf(node).phase;
-  const storage = new StorageWatch({ store: storageStore, record, subjectOf, clock, log });
-  const refusals = new RefusalLog({ record, subjectOf, clock, log });
-  const clocks = { clock, elapsedMs: () => performance.now() };
-  const incidents = new IncidentLog({ store: new IncidentStore(database), tracker, ...clocks });
-  const storedMilestone = bootStore.lastMilestone.bind(bootStore);
-  const crashes = new CrashWatch({
-    directory,
-    tracker,
-    incidents,
-    storedMilestone,
-    ...clocks,
-    log: retryLog,
-  });
 
-  // These take a node that fails a health check out of service.
-  const isUp = (node: ClusterNode): boolean => phaseOf(node) === "up";
   const recoveryHistory: RecoveryHistory = new RecoveryHistory({
     directory,
     defaults: config.recovery,
@@ -195,55 +122,16 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     onUnsaved: (error) => retryLog.error({ error: messageOf(error) }, "cannot save node recovery; retrying"),
   });
   tracker.subscribe(recoveryHistory.observe);
-  const nodeChecks: NodeChecks = new NodeChecks({
-    directory,
-    config,
-    store: new NodeValuesStore(database, "expected_hardware"),
-    reportOf: (node) => tracker.reportOf(node),
-    storageOf: (nodeId) => storage.stateOf(nodeId),
-    rulesOf: jobRules.of,
-    crashProblemOf: recoveryHistory.crashProblemOf,
-    onUnsaved: (error) => retryLog.error({ error: messageOf(error) }, "cannot save node hardware; retrying"),
-    clock,
-  });
-  const healthDrains = new HealthDrains({
-    checks: nodeChecks,
-    directory,
-    jobRules,
-    isUp,
-    record,
-    subjectOf,
-    clock,
-    log: retryLog,
-  });
+  const { crashProblemOf } = recoveryHistory;
+  const { nodeChecks, healthDrains } = createHealth({ ...base, ...tracking, crashProblemOf });
 
-  // These decide which client may boot as a node.
-  const credentials = new Credentials(new SecretStore(database), (error) =>
-    retryLog.error({ error: messageOf(error) }, "cannot save boot IDs; retrying"),
-  );
-  const addresses = new AddressBook({
-    directory,
-    store: new NodeValuesStore(database, "node_addresses"),
-    networks: config.networks,
-    ipv6: config.ipv6?.address,
-    phaseOf,
-    discovered: (mac) => tracker.machineAt(mac),
-    onUnsaved: (error) => log.error({ error: messageOf(error) }, "cannot save node addresses; retrying"),
-  });
-  const access = new BootAccess({
-    addresses,
-    natAddresses: config.boot.natAddresses,
-    isHeadAddress: ownAddressCheck([config.address, config.ipv6?.address ?? []].flat()),
-    stateOf: (node) => tracker.stateOf(node),
-    refuse: refusals.record,
-    clock,
-  });
-  const exchanges = new Exchanges({
-    directory,
-    store: new NodeValuesStore(database, "node_exchanges"),
-    requireTls: config.requireTls,
+  // These decide which client may boot as a node, and which TPM it must have.
+  const bootAccess: BootAccessParts = createBootAccess({
+    ...base,
+    ...tracking,
     otherObstacle: (node) => (identities.needsTpm(node) ? "the node needs its TPM to boot" : undefined),
   });
+  const { credentials, addresses, exchanges } = bootAccess;
   const identities = new Identities({
     directory,
     store: new EnrolmentStore(database),
@@ -282,83 +170,9 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const memberNumberOf: Registry["numberOf"] = (nodeId) => registry.numberOf(nodeId);
   const frontend = new Frontend({ config, directory, jobRules, addressOf, memberNumberOf, searchPath, log });
 
-  // These render what a node boots.
-  const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
-  const authority = (): string => registry.authorityCertificate();
-  const nodeFiles = new NodeFiles(config, urls.base, authority, () => rotationStore.hostKeyChanges());
-  if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
-  nodeFiles.addSource(slurm.fileSource);
-  nodeFiles.addSource(netconsoleSource(config.recovery.netconsole));
-  const caches: RackCaches = new RackCaches({
-    networks: config.networks,
-    headAddress: config.address,
-    nodes: directory.nodes,
-    planner: () => bootScripts.planner(),
-    log,
-  });
-  const bootScripts: BootScripts = new BootScripts({
-    caches,
-    directory,
-    nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
-    firmwareOf: (node, mac) => tracker.firmwareOf(node, mac),
-    bootFactsOf: (node) => tracker.bootFactsOf(node),
-    // The compiler runs while the machine fetches its kernel and initrd.
-    onBoot: ({ architecture }) => {
-      if (architecture !== hostArchitecture) void nodeFiles.crossPrograms.of(architecture);
-    },
-    catalog,
-    credentials,
-    access,
-    exchanges,
-    urls: { ipv4: urls, ipv6: urls6 },
-    clock,
-    templates: { ipxe: templatesOf("ipxe"), grub: templatesOf("grub"), pxelinux: templatesOf("pxelinux") },
-    record,
-    admission: new Admission({ ...defaultTurnLimits, machines: config.boot.concurrent }),
-    elapsedMs: () => performance.now(),
-    image: config.image,
-    kernelArguments: config.kernelArguments,
-    rebootsByDefault: config.recovery.reboot,
-    rootArgument,
-  });
-  nodeFiles.addSource(
-    rootDiskSource({
-      catalog,
-      planOf: (node) => bootScripts.planOf(node),
-      urlsOf: (node, image) => {
-        const mac = node.macs[0] ?? tracker.subjectOf(node)?.mac;
-        return mac === undefined ? [] : bootScripts.rootUrls(identityOf(mac, node), node, image);
-      },
-      elapsedMs: () => performance.now(),
-    }),
-  );
-  const liveUpdates = new LiveUpdates({
-    config,
-    directory,
-    catalog,
-    nodeFiles,
-    planOf: (node) => bootScripts.planOf(node),
-    bootedImage: (node) => tracker.bootFactsOf(node).image,
-    phaseOf,
-    hostKeyOf: (node) => nodeStore.sshHostKey(node.id),
-    authority,
-  });
-  const overlay: Core["overlay"] = async (node, token, given) => {
-    const image =
-      given ?? (token === undefined ? bootScripts.planOf(node).image : bootScripts.scriptedImage(node));
-    const files = await nodeFiles.of(node, directory, {
-      ...(image && { image }),
-      token: token ?? "0".repeat(64),
-      bootId: bootOfToken(token ?? "0".repeat(64)),
-      sshHostKey: await nodeStore.sshHostKey(node.id),
-      logToken: credentials.logToken(node, hasTlsInitrd(image)),
-      storage: {
-        mark: credentials.storageMark(node.machineId),
-        wipe: token === undefined ? undefined : await wipeOrders.carry(node.id, token),
-      },
-    });
-    return liveUpdates.forBoot(node, files, image);
-  };
+  const parts = { ...base, ...tracking, ...bootAccess, slurm, registry };
+  const bootFiles = createBootFiles(parts);
+  const { nodeFiles, rootArgument } = bootFiles;
 
   // Validation caches its results for each site object, so the roster is read through a getter.
   const site = {
@@ -368,14 +182,14 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     },
   };
   const inventory = new Inventory({
-    store: nodeStore,
+    store: stores.nodeStore,
     directory,
-    history,
+    history: stores.history,
     renderFaults: (nodes, proposed) => nodeFiles.faults(nodes, proposed),
     rootErrors: (nodes, proposed) =>
       newRootErrors({ directory, catalog, defaultImage: config.image, tracker }, nodes, proposed),
     checkServers: (proposed) => checkSlurmInventory({ cluster: slurm, directory, catalog }, proposed),
-    isUp,
+    isUp: (node) => phaseOf(node) === "up",
     view: () => ({
       directory,
       site,
@@ -396,17 +210,17 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     credentials,
     addresses,
     exchanges,
-    tokenStore,
+    stores.tokenStore,
     identities,
     tracker,
-    storage,
-    wipeOrders,
+    tracking.storage,
+    stores.wipeOrders,
     jobRules,
     recoveryHistory,
     nodeChecks,
     healthDrains,
-    rolloutStore,
-    rotationStore,
+    stores.rolloutStore,
+    stores.rotationStore,
     slurm,
     registry,
   ]);
@@ -415,47 +229,17 @@ async function compose(config: Config, database: Database, options: CoreOptions)
 
   let running: RunningHead | undefined;
   const core: Omit<Core, "useCases"> = {
-    config,
-    database,
-    directory,
-    catalog,
-    urls,
-    urls6,
-    portableRoots,
-    history,
-    tokenStore,
-    bootStore,
-    wipeOrders,
-    jobRules,
-    rolloutStore,
-    rotationStore,
+    ...parts,
+    ...bootFiles,
     leaseLog,
     journals,
-    tracker,
-    storage,
-    incidents,
-    crashes,
     nodeChecks,
     healthDrains,
     recoveryHistory,
-    refusals,
-    credentials,
-    addresses,
-    access,
-    exchanges,
     acceptTls: headTls(registry),
     identities,
-    slurm,
-    registry,
     frontend,
-    accounts,
-    nodeFiles,
-    caches,
-    bootScripts,
-    liveUpdates,
-    overlay,
     inventory,
-    crossPrograms: nodeFiles.crossPrograms,
     loaderFor: (node) => inherited("loader", node, directory, config).value,
     labDriver,
     searchPath,
@@ -466,7 +250,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     setRunning: (value) => void (running = value),
     close: async () => {
       await useCases.power.stop();
-      await incidents.flush();
+      await tracking.incidents.flush();
       await tracker.flush();
       await credentials.stop();
       await addresses.stop();
@@ -491,31 +275,9 @@ async function load(database: Database, stores: readonly { load: () => Promise<u
     });
 }
 
-function templatesOf(loader: string): Templates {
-  return createTemplates(templateDirectory(loader), `templates/${loader}`);
-}
-
 function labDriverOf({ file }: Config): UseCaseDeps["labDriver"] {
   const lab = labOfConfig(file);
   return lab === undefined
     ? undefined
     : async () => (await import("../testbed/lab/power-driver.ts")).labPowerDriver(lab);
-}
-
-/** Returns a function that gives the value of `root=` for an image on NFS. */
-function rootArgumentOf(
-  config: Config,
-  roots: PortableRoots,
-): (image: ImageVersion, form: RootForm) => string {
-  const nfsExports = exportsOf(config);
-  return (image, form) => {
-    const { source, options } =
-      form === "file" ? rootFileMount(nfsExports, roots.pathOf(image)) : rootMount(nfsExports, image.root);
-    return `${form === "file" ? "nfsfile" : "nfs4"}:${source}:${options}`;
-  };
-}
-
-/** Returns how many boots are retained per machine: 20, or fewer in a large cluster to bound the database. */
-function bootsKept(nodes: number): number {
-  return Math.max(3, Math.min(20, Math.floor(100_000 / Math.max(1, nodes))));
 }

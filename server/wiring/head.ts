@@ -66,20 +66,9 @@ export type HeadOptions = {
 };
 
 /** Builds the head: the core and its network servers. */
-export async function createHead(
-  config: Config,
-  {
-    log,
-    searchPath,
-    interfaceTimeoutMs,
-    signal,
-    apiDescriptor,
-    restart,
-    active,
-    pair,
-    onServing,
-  }: HeadOptions,
-): Promise<Lifecycle> {
+export async function createHead(config: Config, options: HeadOptions): Promise<Lifecycle> {
+  const { log, searchPath, interfaceTimeoutMs, signal, apiDescriptor, restart, active, pair, onServing } =
+    options;
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
   const stopWatchingClock = watchClock();

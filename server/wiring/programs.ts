@@ -14,6 +14,7 @@ import type { Component } from "../state/host/components.ts";
 import { supervisedComponent } from "../state/host/supervised-component.ts";
 import { endpoint } from "./boot-servers.ts";
 import type { Core } from "./core.ts";
+import { slurmStatus } from "../workload/slurm/findings.ts";
 
 // NFS, Slurm and the head's agent as components of the head.
 
@@ -100,16 +101,7 @@ export function slurmComponent(
     name: "slurm",
     start: async () => supervisor.start(),
     stop: () => supervisor.stop(),
-    status: () => {
-      if (slurm.setup === undefined) return { detail: "disabled" };
-      const { running, detail } = supervisor.status();
-      if (!running) return { state: "degraded", detail };
-      if (slurm.confError !== undefined) return { state: "degraded", detail: slurm.confError };
-      const accounting = slurm.setup.accounting === true ? supervisor.accountingStatus() : undefined;
-      return accounting?.running === false
-        ? { state: "degraded", detail: `jobs start, but accounting is not running: ${accounting.detail}` }
-        : { detail };
-    },
+    status: () => slurmStatus(slurm, supervisor),
   };
   return { component, supervisor };
 }

@@ -295,6 +295,13 @@ test("server/ holds only the groups", () => {
   assert.deepEqual(readdirSync(join(root, "server")).toSorted(), Object.keys(groups).toSorted());
 });
 
+test("no file that wires the head exceeds 300 lines; a feature that needs more creates its own objects", () => {
+  const long = globSync("server/wiring/**/*.ts", { cwd: root }).filter(
+    (file) => readFileSync(join(root, file), "utf8").trimEnd().split("\n").length > 300,
+  );
+  assert.deepEqual(long, []);
+});
+
 test("the agent and common import no npm package", () => {
   const violations = sources
     .filter(({ file }) => isIn(file, ["agent", "common"]))

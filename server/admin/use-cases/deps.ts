@@ -1,14 +1,8 @@
-import type { BootAccess } from "../../netboot/boot/access.ts";
-import type { AddressBook } from "../../netboot/boot/address-book.ts";
 import type { BootScripts } from "../../netboot/boot/boot-scripts.ts";
 import type { BootUrls } from "../../netboot/boot/boot-urls.ts";
-import type { Credentials } from "../../netboot/boot/credentials.ts";
-import type { Exchanges } from "../../netboot/boot/exchanges.ts";
 import type { RackCaches } from "../../netboot/caches/rack-caches.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Frontend } from "../../workload/balancer/frontend.ts";
-import type { HealthDrains } from "../../nodes/health/drains.ts";
-import type { NodeChecks } from "../../nodes/health/node-checks.ts";
 import type { Pair } from "../../standby/pair.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
 import type { ListenerStatus, ComponentStatus } from "../../state/model/responses/head.ts";
@@ -25,23 +19,15 @@ import type { RecoveryHistory } from "../../nodes/recovery/history.ts";
 import type { PowerCycles } from "../../nodes/recovery/power-cycles.ts";
 import type { SlurmCluster } from "../../workload/slurm/cluster.ts";
 import type { SlurmSupervisor } from "../../workload/slurm/supervisor.ts";
-import type { BootStore } from "../../state/store/boot-store.ts";
-import type { Database } from "../../state/store/database.ts";
-import type { HistoryStore } from "../../state/store/history-store.ts";
-import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
 import type { LeaseLog } from "../../state/store/leases/lease-log.ts";
-import type { RolloutStore } from "../../state/store/rollout-store.ts";
-import type { RotationStore } from "../../state/store/rotation-store.ts";
-import type { TokenStore } from "../../state/store/token-store.ts";
-import type { WipeOrders } from "../../state/store/wipe-orders.ts";
 import type { Identities } from "../../nodes/tpm/identities.ts";
-import type { CrashWatch } from "../../netboot/tracker/crashes.ts";
-import type { IncidentLog } from "../../netboot/tracker/incidents.ts";
-import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
-import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { CrossPrograms } from "../../nodes/overlay/cross-programs.ts";
 import type { LiveUpdates } from "../../nodes/overlay/live-updates.ts";
 import type { Registry } from "../../nodes/trust/registry.ts";
+import type { Stores } from "../../state/store/stores.ts";
+import type { Tracking } from "../../netboot/tracker/create.ts";
+import type { Health } from "../../nodes/health/create.ts";
+import type { BootAccessParts } from "../../netboot/boot/create.ts";
 
 /** State that exists only while the head's network servers run. */
 export type RunningHead = {
@@ -59,40 +45,24 @@ export type RunningHead = {
 };
 
 /** What use cases are built on. Each use case picks what it needs. */
-export type UseCaseDeps = {
+export type UseCaseDeps = Stores & Tracking & BootAccessParts & Health & OtherDeps;
+
+type OtherDeps = {
   config: Config;
   /** The directories in which the head looks for programs. */
   searchPath: string;
-  database: Database;
   directory: Directory;
   inventory: Inventory;
-  history: HistoryStore;
-  tokenStore: TokenStore;
   journals: JournalStore;
-  tracker: Tracker;
   catalog: ImageCatalog;
   bootScripts: BootScripts;
   urls: BootUrls;
   caches: RackCaches;
   leaseLog: LeaseLog;
-  bootStore: BootStore;
-  storage: StorageWatch;
-  incidents: IncidentLog;
-  crashes: CrashWatch;
-  nodeChecks: NodeChecks;
-  healthDrains: HealthDrains;
   recoveryHistory: RecoveryHistory;
-  wipeOrders: WipeOrders;
-  jobRules: JobRulesTable;
-  rolloutStore: RolloutStore;
-  rotationStore: RotationStore;
   slurm: SlurmCluster;
   liveUpdates: LiveUpdates;
-  credentials: Credentials;
-  access: BootAccess;
   identities: Identities;
-  addresses: AddressBook;
-  exchanges: Exchanges;
   registry: Registry;
   frontend: Frontend;
   /** Returns the loader of a node, or the one for unknown machines. */

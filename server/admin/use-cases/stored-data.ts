@@ -16,19 +16,13 @@ export class StoredDataUseCases {
     // A running head must keep answering packets. It verifies all tables with each backup instead.
     if (running() === undefined) database.checkDisplayedTables();
     const problem = database.health.problem();
+    const found = catalog
+      .unreadable()
+      .map(({ message, hint }): StoredProblem => ({ subject: "image store", message, hint }));
+    if (problem === undefined) return found;
     return [
-      ...(problem === undefined
-        ? []
-        : [
-            {
-              subject: "database",
-              message: problem.message,
-              hint: problem.hint ?? "provision status",
-            } as const,
-          ]),
-      ...catalog
-        .unreadable()
-        .map(({ message, hint }) => ({ subject: "image store", message, hint }) as const),
+      { subject: "database", message: problem.message, hint: problem.hint ?? "provision status" },
+      ...found,
     ];
   }
 }

@@ -10,15 +10,11 @@ import { networkOf } from "../../state/model/network.ts";
 import { configuredAddresses, type SeenAddresses } from "../../state/model/node-addresses.ts";
 import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
+import type { NodeValues } from "../../state/store/node-values-store.ts";
 
 export type AddressBookDeps = {
   directory: Directory;
-  store: {
-    all: () => Promise<Map<number, SeenAddresses>>;
-    saveAll: (
-      values: readonly (readonly [nodeId: number, value: SeenAddresses | undefined])[],
-    ) => Promise<void>;
-  };
+  store: NodeValues<SeenAddresses>;
   networks: readonly { subnet: Subnet }[];
   /** The head's IPv6 address, if it has one. */
   ipv6: Ipv6 | undefined;

@@ -3,7 +3,7 @@ import type { BootEvent } from "../../state/model/boot-event.ts";
 import type { Contact } from "../../state/model/contact.ts";
 import { contactText } from "./contact-text.ts";
 
-type Record = {
+export type Requests = {
   /** The events of the last boot, oldest first. */
   events: readonly BootEvent[];
   /** The machine's latest request of each protocol, oldest first. */
@@ -15,13 +15,13 @@ type Record = {
 const sameRequestMs = 5;
 
 /** Returns the requests that arrived after the last event of the machine's last boot. */
-export function laterContacts({ events, contacts = [] }: Record): Contact[] {
+export function laterContacts({ events, contacts = [] }: Requests): Contact[] {
   const lastMs = events.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY;
   return contacts.filter(({ atMs, outcome }) => atMs > lastMs + (outcome === "answered" ? sameRequestMs : 0));
 }
 
 /** Returns the request that best explains why a machine did not boot: the latest failed request, or else the latest request. */
-export function mainContact(record: Record): Contact | undefined {
+export function mainContact(record: Requests): Contact | undefined {
   const contacts = laterContacts(record);
   return (
     contacts.findLast(({ outcome }) => outcome === "failed") ??
@@ -30,7 +30,7 @@ export function mainContact(record: Record): Contact | undefined {
   );
 }
 
-export function describeContact(contact: Contact, { nowMs }: Pick<Record, "nowMs">): string {
+export function describeContact(contact: Contact, { nowMs }: Pick<Requests, "nowMs">): string {
   return contactText(contact, `${formatRoundedDuration(Math.max(0, nowMs - contact.atMs))} ago`);
 }
 

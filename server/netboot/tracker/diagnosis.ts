@@ -1,19 +1,23 @@
 import { formatRoundedDuration } from "../../../common/time.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
-import type { BootEvent } from "../../state/model/boot-event.ts";
-import type { Contact } from "../../state/model/contact.ts";
 import type { HeadFault } from "../../state/model/problem.ts";
 import { isRebootOverdue, type JobRules, kexecPatienceMs } from "../../state/model/job-rules.ts";
 import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import { type Phase, stepIndex } from "../../state/model/phase.ts";
 import { lastEventOf, stepsOf } from "./boot-steps.ts";
-import { contactAdvice, describeContact, laterContacts, mainContact } from "./contact-findings.ts";
+import {
+  contactAdvice,
+  describeContact,
+  laterContacts,
+  mainContact,
+  type Requests,
+} from "./contact-findings.ts";
 import { networkFallbackText, queueText, textOf } from "./event-text.ts";
 import { powerOnAdvice, silenceCauses } from "./silent-node.ts";
 import { likelyCause, patienceMs } from "./stalls.ts";
 
 /** The input of `provision why`. */
-export type Case = {
+export type Case = Requests & {
   subject: string;
   node?: ClusterNode;
   machine?: DiscoveredMachine;
@@ -25,10 +29,6 @@ export type Case = {
   /** The link problems that the node reports, such as `bond bond0: no link on zn2`. */
   linkTroubles?: readonly string[];
   rules?: JobRules;
-  /** The events of the last boot, oldest first. */
-  events: readonly BootEvent[];
-  /** The machine's latest request of each protocol, oldest first. */
-  contacts?: readonly Contact[];
   /** The node has the setting `boot: local`. */
   bootsLocally?: boolean;
   /** The current problems on the head that would block this node's boot, the most likely cause first. */
@@ -36,10 +36,9 @@ export type Case = {
   /** The machines that sent a boot request and are not in the inventory. */
   unknownMachines: readonly DiscoveredMachine[];
   headRuns: boolean;
-  nowMs: number;
 };
 
-type Verdict = { summary: string; findings: string[]; tryNext: string[]; stuck: boolean };
+type Verdict = { summary: string; findings?: string[]; tryNext: string[]; stuck: boolean };
 
 /** Explains how far the last boot got, why it stopped, and what to try next. */
 export function diagnose(given: Case): WhyResponse {
@@ -47,8 +46,9 @@ export function diagnose(given: Case): WhyResponse {
     ...given,
     headFaults: given.headFaults.filter(({ severity }) => severity !== "notice"),
   });
+  const { findings = [] } = verdict;
   const faults =
-    given.phase === "up" ? [] : given.headFaults.filter((fault) => !verdict.findings.includes(fault.message));
+    given.phase === "up" ? [] : given.headFaults.filter(({ message }) => !findings.includes(message));
   return {
     subject: given.subject,
     phase: given.phase,
@@ -56,7 +56,7 @@ export function diagnose(given: Case): WhyResponse {
     steps:
       given.events.length === 0 || isLocal(given) ? [] : stepsOf(given.events, given.phase, verdict.stuck),
     findings: [
-      ...verdict.findings,
+      ...findings,
       ...otherAddress(given),
       ...contactFindings(given, verdict),
       ...faults.map((fault) => fault.message),
@@ -86,17 +86,13 @@ function otherAddress({ node, events }: Case): string[] {
 
 function verdictOn(given: Case): Verdict {
   if (!given.headRuns) {
-    return {
-      summary: `the head is not running, so ${given.subject} cannot boot`,
-      findings: [],
-      tryNext: ["provision serve"],
-      stuck: true,
-    };
+    const summary = `the head is not running, so ${given.subject} cannot boot`;
+    return { summary, tryNext: ["provision serve"], stuck: true };
   }
   const outage = given.headFaults.find(({ severity }) => severity === "outage");
   if (outage !== undefined) {
     const summary = `${given.subject} cannot reach the head: ${outage.message}`;
-    return { summary, findings: [], tryNext: [outage.hint], stuck: true };
+    return { summary, tryNext: [outage.hint], stuck: true };
   }
   if (given.node === undefined) return unknownMachine(given);
   if (isLocal(given)) return onLocalDisk(given);
@@ -142,7 +138,6 @@ function withoutBoot(given: Case): Verdict | undefined {
   const state = given.node === undefined ? "is not in the inventory" : "has not booted from the network";
   return {
     summary: `${given.subject} ${state}: ${describeContact(contact, given)}`,
-    findings: [],
     tryNext: [
       ...(given.node === undefined ? [`provision add-node NAME --mac ${given.subject}`] : []),
       contactAdvice(contact),
@@ -164,7 +159,6 @@ function unknownMachine(given: Case): Verdict {
     return (
       withoutBoot(given) ?? {
         summary: `${subject} is not in the inventory, and the head has no record of a request from it`,
-        findings: [],
         tryNext: [
           "check the cable, the VLAN of the switch port, and that network boot is enabled in the firmware",
           "provision list-discovered",
@@ -259,7 +253,6 @@ function isDown(given: Case): Verdict {
   const what = switched === undefined ? "began to shut down" : textOf(switched);
   return {
     summary: `${given.subject} ${what} ${ago(switched?.atMs ?? given.phaseSinceMs, given)}`,
-    findings: [],
     tryNext: switched?.kind === "powered-on" ? [] : [powerOnAdvice],
     stuck: false,
   };
@@ -328,7 +321,6 @@ function isBooting(given: Case): Verdict {
   if (given.before !== undefined) {
     return {
       summary: `${given.subject} is ${queueText(given.before)}`,
-      findings: [],
       tryNext: [
         "wait: the node retries automatically; `boot.concurrent` in the configuration sets how many nodes download at the same time",
       ],
@@ -339,7 +331,6 @@ function isBooting(given: Case): Verdict {
   if (silentMs < patience) {
     return {
       summary: `${given.subject} is booting: ${last === undefined ? given.phase : textOf(last)}, ${ago(lastMs, given)} (step ${steps + 1} of 9)`,
-      findings: [],
       tryNext: [],
       stuck: false,
     };

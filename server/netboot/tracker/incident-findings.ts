@@ -3,6 +3,7 @@ import { formatRoundedDuration } from "../../../common/time.ts";
 import { isUnconfirmedCrash, type StoredIncident } from "../../state/model/incident.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
 import { silenceCauses } from "./silent-node.ts";
+import { withFindings } from "../../state/model/findings.ts";
 
 /** Older incidents are left out of the findings, unless one ended the previous boot. The field `incidents` has all. */
 const shownForMs = 7 * 24 * 3_600_000;
@@ -23,16 +24,10 @@ export function withIncidentFindings(
     (each) => `${formatRoundedDuration(Math.max(0, nowMs - each.atMs))} ago, ${incidentText(each)}`,
   );
   const hasHardwareError = shown.some(({ kind }) => kind === "disk" || kind === "hardware");
+  const logs = `provision logs ${answer.subject}    (shows the kernel's other messages about the error)`;
   return {
-    ...answer,
+    ...withFindings(answer, lines, hasHardwareError ? [logs] : []),
     summary: crash === undefined ? answer.summary : summaryWith(answer, crash),
-    findings: [...answer.findings, ...lines],
-    tryNext: [
-      ...answer.tryNext,
-      ...(hasHardwareError
-        ? [`provision logs ${answer.subject}    (shows the kernel's other messages about the error)`]
-        : []),
-    ],
     incidents: newest.map(({ kind, message, count, atMs }) => ({ kind, message, count, atMs })),
   };
 }

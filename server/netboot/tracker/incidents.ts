@@ -4,14 +4,12 @@ import type { IncidentChange, StoredIncident } from "../../state/model/incident.
 import type { ClusterNode } from "../../state/model/node.ts";
 import { Allowance } from "./allowance.ts";
 import type { Tracker } from "./tracker.ts";
+import type { IncidentStore } from "../../state/store/incident-store.ts";
 
 type Row = StoredIncident & { id: number };
 
 export type IncidentLogDeps = {
-  store: {
-    of: (nodeId: number) => Promise<Row[]>;
-    change: (nodeId: number, change: IncidentChange) => Promise<void>;
-  };
+  store: Pick<IncidentStore, "of" | "change">;
   tracker: Pick<Tracker, "record" | "subjectOf" | "lastBootOf" | "flush">;
   clock: Clock;
   /** A monotonic clock. */

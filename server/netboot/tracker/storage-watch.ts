@@ -6,13 +6,10 @@ import type { Log } from "../../base/lib/log.ts";
 import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { storageChanges } from "./storage-changes.ts";
+import type { StorageStore } from "../../state/store/storage-store.ts";
 
 export type StorageWatchDeps = {
-  store: {
-    saveReport: (nodeId: number, report: StorageReport) => Promise<void>;
-    reportOf: (nodeId: number) => Promise<StorageReport | undefined>;
-    reports: () => Promise<Map<number, StorageReport>>;
-  };
+  store: Pick<StorageStore, "saveReport" | "reportOf" | "reports">;
   record: RecordEvent;
   subjectOf: (node: ClusterNode) => Subject | undefined;
   clock: Clock;

@@ -60,14 +60,12 @@ export type TrackerStore = {
   hardwareOf: (nodeIds: readonly number[]) => Promise<Map<number, Hardware>>;
 };
 
-type TrackerDeps = {
+export type TrackerDeps = {
   directory: Directory;
   store: TrackerStore;
   clock: Clock;
   log: Log;
   unknownMachineLimits?: UnknownMachineLimits;
-  /** Returns the problems that the head has found on a node, such as missing hardware. */
-  foundProblems?: (nodeId: number) => readonly NodeProblem[] | undefined;
   /** Called for every DHCP offer, even if its event is delayed (HeldEvents) or dropped by a rate limit. */
   onOffered?: (event: BootEvent & { kind: "offered" }, node: ClusterNode | undefined) => void;
 };
@@ -91,6 +89,7 @@ export class Tracker {
   readonly #unknownMachines: UnknownMachines;
   /** Tracks how long each node that is up has been silent. */
   readonly #heard = new HeardOrder();
+  readonly #foundProblems = new Map<number, readonly NodeProblem[]>();
   readonly #held = new HeldEvents();
   readonly #journal: Journal;
   readonly #eventTimes = new EventTimes();
@@ -254,7 +253,13 @@ export class Tracker {
   }
 
   statusOf(node: ClusterNode): NodeStatus {
-    return nodeStatus(this.#nodes.get(node.id), this.#deps.foundProblems?.(node.id));
+    return nodeStatus(this.#nodes.get(node.id), this.#foundProblems.get(node.id));
+  }
+
+  /** Sets the problems that the head has found on a node, such as missing hardware. Its status lists them with those that it reports. */
+  setFoundProblems(nodeId: number, problems: readonly NodeProblem[]): void {
+    if (problems.length === 0) this.#foundProblems.delete(nodeId);
+    else this.#foundProblems.set(nodeId, problems);
   }
 
   /** Returns true if the head has a full report of the node's current boot. Until then, the node's status shows no problems. */

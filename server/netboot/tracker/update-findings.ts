@@ -1,20 +1,18 @@
 import type { NodeUpdates } from "../../state/model/node-updates.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
+import { withFindings } from "../../state/model/findings.ts";
 
 /** Adds the state of a running node's updates to its diagnosis. */
 export function withUpdateFindings(answer: WhyResponse, updates: NodeUpdates | undefined): WhyResponse {
   if (updates === undefined) return answer;
   const { behind, rebootFor, errors } = updates;
   const needsReboot = rebootFor.length > 0 && answer.phase === "up";
-  return {
-    ...answer,
-    summary: errors.length === 0 ? answer.summary : `${answer.summary}; the head cannot update it completely`,
-    findings: [
-      ...answer.findings,
-      ...errors.map((error) => `${error}; the node keeps the last good version`),
-      ...(behind ? ["the node has not applied the latest update of its files and accounts"] : []),
-      ...(needsReboot ? [`a reboot is needed to apply changes to: ${rebootFor.join(", ")}`] : []),
-    ],
-    tryNext: [...answer.tryNext, ...(needsReboot ? [`provision reboot ${answer.subject}`] : [])],
-  };
+  const summary = answer.summary + (errors.length === 0 ? "" : "; the head cannot update it completely");
+  const findings = [
+    ...errors.map((error) => `${error}; the node keeps the last good version`),
+    ...(behind ? ["the node has not applied the latest update of its files and accounts"] : []),
+    ...(needsReboot ? [`a reboot is needed to apply changes to: ${rebootFor.join(", ")}`] : []),
+  ];
+  const tryNext = needsReboot ? [`provision reboot ${answer.subject}`] : [];
+  return withFindings({ ...answer, summary }, findings, tryNext);
 }

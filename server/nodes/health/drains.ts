@@ -6,30 +6,23 @@ import type { Log } from "../../base/lib/log.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
 import { eachInSteps, inSlices } from "../../base/lib/steps.ts";
 import { every, type Loop } from "../../base/os/every.ts";
-import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { type FailedCheck, failuresText } from "../../state/model/health.ts";
-import { type JobRules, without } from "../../state/model/job-rules.ts";
+import { without } from "../../state/model/job-rules.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { type Alarm, type Failing, nextAlarm } from "./alarms.ts";
-import { confirmationMs } from "./failures.ts";
+import type { Failure } from "./failures.ts";
 import type { NodeChecks } from "./node-checks.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
 
 export type HealthDrainsDeps = {
   checks: NodeChecks;
   directory: Directory;
-  jobRules: {
-    of: (nodeId: number) => JobRules;
-    change: (
-      nodeIds: readonly number[],
-      change: (rules: JobRules, nodeId: number) => JobRules,
-    ) => Promise<ReadonlySet<number>>;
-  };
-  isUp: (node: ClusterNode) => boolean;
-  record: RecordEvent;
-  subjectOf: (node: ClusterNode) => Subject | undefined;
+  jobRules: Pick<JobRulesTable, "of" | "change">;
+  tracker: Pick<Tracker, "stateOf" | "subjectOf" | "record">;
   clock: Clock;
   log: Log;
 };
@@ -52,10 +45,10 @@ export class HealthDrains {
   readonly #followSettings = reconcile({
     inputs: () => [this.#deps.directory.revision()],
     run: () => {
-      const { directory, checks, isUp } = this.#deps;
+      const { directory, checks } = this.#deps;
       return inSlices(
         eachInSteps([...directory.nodes()], (node) => {
-          if (checks.failures.has(node.id) || isUp(node)) checks.evaluate(node);
+          if (checks.failures.has(node.id) || this.#isUp(node)) checks.evaluate(node);
         }),
       );
     },
@@ -84,8 +77,8 @@ export class HealthDrains {
   }
 
   /** Drains at once for those of a node's new failures that need no confirmation. It never rejects. */
-  async failed(failures: readonly FailedCheck[]): Promise<void> {
-    if (failures.some((failure) => confirmationMs(failure) === 0 && !this.#alarms.has(failure.check)))
+  async failed(failures: readonly Failure[]): Promise<void> {
+    if (failures.some(({ check, confirmMs }) => confirmMs === 0 && !this.#alarms.has(check)))
       await this.update().catch((error: unknown) =>
         this.#deps.log.error({ error: messageOf(error) }, updateFailure),
       );
@@ -130,11 +123,11 @@ export class HealthDrains {
 
   /** Discards the failures of removed nodes. A node that is not up keeps only those for which it is drained. */
   #discardOutdated(): void {
-    const { checks, directory, isUp } = this.#deps;
+    const { checks, directory } = this.#deps;
     for (const nodeId of checks.failures.keys()) {
       const node = directory.byId(nodeId);
       if (node === undefined) checks.forget(nodeId);
-      else if (!isUp(node)) checks.retain(nodeId, (check) => this.#isDrainedFor(nodeId, check));
+      else if (!this.#isUp(node)) checks.retain(nodeId, (check) => this.#isDrainedFor(nodeId, check));
     }
   }
 
@@ -144,10 +137,10 @@ export class HealthDrains {
 
   /** Returns the failures that would drain a node that is up. */
   #failing(): (Failing & { check: string })[] {
-    const { checks, directory, isUp } = this.#deps;
+    const { checks, directory } = this.#deps;
     return [...checks.failures].flatMap(([nodeId, failures]) => {
       const node = directory.byId(nodeId);
-      if (node === undefined || !isUp(node)) return [];
+      if (node === undefined || !this.#isUp(node)) return [];
       return failures
         .filter(({ check }) => checks.drains(node, check))
         .map(({ check, sinceMs }) => ({
@@ -160,7 +153,7 @@ export class HealthDrains {
   }
 
   #updateAlarms(nowMs: number): void {
-    const { checks, directory, isUp, log } = this.#deps;
+    const { checks, directory, log } = this.#deps;
     const byCheck = Map.groupBy(this.#failing(), ({ check }) => check);
     const alarms = new Map<string, Alarm>();
     for (const [check, failing] of byCheck) {
@@ -168,7 +161,7 @@ export class HealthDrains {
         let left = count;
         return directory
           .nodes()
-          .some((node) => isUp(node) && checks.isSubjectTo(node, check) && --left === 0);
+          .some((node) => this.#isUp(node) && checks.isSubjectTo(node, check) && --left === 0);
       };
       const alarm = nextAlarm(this.#alarms.get(check), failing, hasAtLeast, nowMs);
       if (alarm === undefined) continue;
@@ -204,25 +197,28 @@ export class HealthDrains {
 
   #reasonsToDrain(node: ClusterNode, nowMs: number): FailedCheck[] {
     const { checks } = this.#deps;
-    return (checks.failures.get(node.id) ?? []).filter((failure) => {
+    return (checks.failures.get(node.id) ?? []).flatMap(({ confirmMs, ...failure }) => {
       const { check, sinceMs } = failure;
-      if (!checks.drains(node, check) || this.#alarms.get(check)?.nodeIds.has(node.id) === true) return false;
-      if (this.#isDrainedFor(node.id, check)) return true;
-      return nowMs - sinceMs >= confirmationMs(failure);
+      if (!checks.drains(node, check) || this.#alarms.get(check)?.nodeIds.has(node.id) === true) return [];
+      return this.#isDrainedFor(node.id, check) || nowMs - sinceMs >= confirmMs ? [failure] : [];
     });
   }
 
+  #isUp(node: ClusterNode): boolean {
+    return this.#deps.tracker.stateOf(node).phase === "up";
+  }
+
   #recordChange(nodeId: number, failures: readonly FailedCheck[], atMs: number): void {
-    const { directory, subjectOf, record, isUp } = this.#deps;
+    const { directory, tracker } = this.#deps;
     const node = directory.byId(nodeId);
     // An event of a node that is booting would count as progress of its boot.
-    const subject = node !== undefined && isUp(node) ? subjectOf(node) : undefined;
+    const subject = node !== undefined && this.#isUp(node) ? tracker.subjectOf(node) : undefined;
     if (subject === undefined) return;
     const change = failures.length === 0 ? "recovered" : "failed";
     const message =
       change === "failed"
         ? `takes no new work: ${failuresText(failures)}`
         : "is no longer drained for a health check";
-    record({ kind: "health", ...subject, atMs, change, message });
+    tracker.record({ kind: "health", ...subject, atMs, change, message });
   }
 }

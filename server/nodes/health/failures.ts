@@ -28,34 +28,32 @@ const failingArrayStates: ReadonlySet<ArrayReport["state"]> = new Set(["degraded
  */
 export const confirmMs = { usual: 8000, diskSpace: 20_000, fileServer: 75_000 } as const;
 
-const notMounted = "is not mounted";
+/** A failed check, and the time for which it must last. */
+export type Failure = FailedCheck & { confirmMs: number };
 
-/** Returns the time for which a failure must last. Missing hardware and crashes drain at once, so that such a node gets no job at all. */
-export function confirmationMs({ check, message }: FailedCheck): number {
+type Symptom = { check: string; text: string; isFileServer?: boolean };
+
+/** Missing hardware and crashes drain at once, so that such a node gets no job at all. */
+function confirmationMs(check: string, symptoms: readonly Symptom[]): number {
   if (isOneOf(["memory", "cpus", "gpus", crashCheck], check)) return 0;
   if (check === "disk-space") return confirmMs.diskSpace;
-  return check === "mounts" && !message.includes(notMounted) ? confirmMs.fileServer : confirmMs.usual;
+  return symptoms.every(({ isFileServer }) => isFileServer) ? confirmMs.fileServer : confirmMs.usual;
 }
 
 /** Returns the checks that a node fails, by name. A failure that continues keeps its start. */
-export function failedChecks(
-  evidence: Evidence,
-  before: readonly FailedCheck[],
-  nowMs: number,
-): FailedCheck[] {
-  const found = Map.groupBy(symptomsOf(evidence), ([check]) => check);
-  const current = [...found].map(([check, symptoms]): FailedCheck => {
-    const text = [...new Set(symptoms.map(([, message]) => message))].join(", ");
+export function failedChecks(evidence: Evidence, before: readonly Failure[], nowMs: number): Failure[] {
+  const found = Map.groupBy(symptomsOf(evidence), ({ check }) => check);
+  const current = [...found].map(([check, symptoms]): Failure => {
+    const text = [...new Set(symptoms.map((symptom) => symptom.text))].join(", ");
     const sinceMs = before.find((each) => each.check === check)?.sinceMs ?? nowMs;
-    return { check, message: shorten(escapeControls(text), problemLimits.message), sinceMs };
+    const message = shorten(escapeControls(text), problemLimits.message);
+    return { check, message, sinceMs, confirmMs: confirmationMs(check, symptoms) };
   });
   const undecided = before.filter(({ check }) => !found.has(check) && evidence.isPending(check));
   return [...current, ...undecided]
     .filter(({ check }) => check === crashCheck || isEnabled(evidence.checks, check))
     .toSorted((one, other) => one.check.localeCompare(other.check, "en"));
 }
-
-type Symptom = readonly [check: string, message: string];
 
 function symptomsOf({ problems, arrays, unmounted, isRequiredMount }: Evidence): Symptom[] {
   /** Returns undefined for a problem that does not fail its check. */
@@ -64,17 +62,19 @@ function symptomsOf({ problems, arrays, unmounted, isRequiredMount }: Evidence):
     if (kind === "disk-space") return `${subject} is ${message}`;
     if (kind !== "mount" && kind !== "nfs") return message;
     if (!isRequiredMount(subject)) return undefined;
-    return `${subject} ${kind === "mount" ? notMounted : "cannot be accessed"}`;
+    return `${subject} ${kind === "mount" ? "is not mounted" : "cannot be accessed"}`;
   };
   const ofProblem = (problem: NodeProblem): Symptom[] => {
     const [check, text] = [checkBehind(problem), textOf(problem)];
-    return check === undefined || text === undefined ? [] : [[check, text]];
+    return check === undefined || text === undefined
+      ? []
+      : [{ check, text, isFileServer: problem.kind === "nfs" }];
   };
   return [
     ...problems.flatMap(ofProblem),
-    ...unmounted.map((target): Symptom => ["mounts", `${target} ${notMounted}`]),
+    ...unmounted.map((target) => ({ check: "mounts", text: `${target} is not mounted` })),
     ...arrays
       .filter(({ state }) => failingArrayStates.has(state))
-      .map(({ percent: _percent, ...array }): Symptom => ["arrays", arrayText(array)]),
+      .map(({ percent: _percent, ...array }) => ({ check: "arrays", text: arrayText(array) })),
   ];
 }

@@ -1,10 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import {
-  type ArrayReport,
-  type NodeProblem,
-  type NodeReport,
-  problemLimits,
-} from "../../../common/contract.ts";
+import { type NodeProblem, type NodeReport, problemLimits } from "../../../common/contract.ts";
 import { type UsableGpu, usableGpus } from "../../../common/gpus.ts";
 import {
   builtInChecks,
@@ -19,27 +14,26 @@ import { shorten } from "../../../common/shorten.ts";
 import { type Clock, type ClockStep, onClockStep } from "../../base/lib/clock.ts";
 import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { Directory } from "../../state/model/directory.ts";
-import type { FailedCheck, HardwareRecord } from "../../state/model/health.ts";
-import type { JobRules } from "../../state/model/job-rules.ts";
+import type { HardwareRecord } from "../../state/model/health.ts";
 import { type HeadExport, isRequiredMount } from "../../state/model/mounts.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { crashCheck } from "../../state/model/recovery.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import { Clocks } from "./clocks.ts";
-import { failedChecks } from "./failures.ts";
+import { failedChecks, type Failure } from "./failures.ts";
 import { gpuProblems, hardwareProblems, nextExpected, summarize } from "./hardware.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { NodeValues } from "../../state/store/node-values-store.ts";
+import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
+import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
 
 export type NodeChecksDeps = {
   directory: Directory;
   config: { health: { drain: boolean }; exports: readonly HeadExport[] };
-  store: {
-    all: () => Promise<Map<number, HardwareRecord>>;
-    saveAll: (records: readonly (readonly [number, HardwareRecord | undefined])[]) => Promise<void>;
-  };
-  /** Returns the latest report of a node's current boot, if the head has one. */
-  reportOf: (node: ClusterNode) => NodeReport | undefined;
-  storageOf: (nodeId: number) => { arrays: readonly ArrayReport[]; unmounted: readonly string[] } | undefined;
-  rulesOf: (nodeId: number) => JobRules;
+  store: NodeValues<HardwareRecord>;
+  tracker: Pick<Tracker, "reportOf" | "setFoundProblems">;
+  storage: Pick<StorageWatch, "stateOf">;
+  jobRules: Pick<JobRulesTable, "of">;
   /** Returns the message of the check `crashes`, if the node fails it. */
   crashProblemOf: (node: ClusterNode) => string | undefined;
   onUnsaved: (error: unknown) => void;
@@ -53,9 +47,8 @@ const bootSeconds = 600;
 export class NodeChecks {
   readonly #deps: NodeChecksDeps;
   #records = new Map<number, HardwareRecord>();
-  // These two have entries only for nodes in trouble.
-  readonly #failures = new Map<number, readonly FailedCheck[]>();
-  readonly #problems = new Map<number, readonly NodeProblem[]>();
+  /** Has entries only for nodes in trouble. */
+  readonly #failures = new Map<number, readonly Failure[]>();
   /** The nodes of which `retain` has discarded failures since their last evaluation. */
   readonly #incomplete = new Set<number>();
   readonly #clocks = new Clocks();
@@ -74,12 +67,14 @@ export class NodeChecks {
 
   /** Loads the records. The job rules must have been loaded, because a node stays drained until it has reported again. */
   async load(): Promise<void> {
-    const { store, directory, rulesOf } = this.#deps;
+    const { store, directory, jobRules } = this.#deps;
     this.#records = await store.all();
     for (const { id } of directory.nodes()) {
-      const { unhealthy } = rulesOf(id);
-      if (unhealthy !== undefined) this.#failures.set(id, unhealthy);
-      const clock = unhealthy?.find(({ check }) => check === "clock");
+      const { unhealthy = [] } = jobRules.of(id);
+      // A stored failure has been confirmed already.
+      const failures = unhealthy.map((failure) => ({ ...failure, confirmMs: 0 }));
+      this.#setFailures(id, failures);
+      const clock = unhealthy.find(({ check }) => check === "clock");
       if (clock !== undefined) this.#clocks.restore(id, clock.message);
     }
     const nowMs = this.#deps.clock.nowMs();
@@ -99,12 +94,9 @@ export class NodeChecks {
   }
 
   /** The failed checks by node ID, without the nodes that have none. */
-  get failures(): ReadonlyMap<number, readonly FailedCheck[]> {
+  get failures(): ReadonlyMap<number, readonly Failure[]> {
     return this.#failures;
   }
-
-  /** Returns the problems that the head has found and that the node does not report itself. */
-  problemsOf = (nodeId: number): readonly NodeProblem[] | undefined => this.#problems.get(nodeId);
 
   hardwareOf(nodeId: number): HardwareRecord | undefined {
     return this.#records.get(nodeId);
@@ -117,7 +109,7 @@ export class NodeChecks {
   gpuRevision = (): number => this.#gpuRevision;
 
   /** Evaluates a report that the tracker has recorded. Returns the new failures. */
-  reported(node: ClusterNode, { hardware, uptimeSeconds }: NodeReport): FailedCheck[] {
+  reported(node: ClusterNode, { hardware, uptimeSeconds }: NodeReport): Failure[] {
     if (hardware !== undefined) {
       const reported = summarize(hardware);
       const expected = this.#records.get(node.id)?.expected ?? reported;
@@ -177,20 +169,20 @@ export class NodeChecks {
     if (check === crashCheck) return true;
     if (!isEnabled(this.#checksOf(node), check) || !this.drains(node, check)) return false;
     if (check === "gpus") return this.expectedGpus(node.id).length > 0;
-    return check !== "arrays" || (this.#deps.storageOf(node.id)?.arrays.length ?? 0) > 0;
+    return check !== "arrays" || (this.#deps.storage.stateOf(node.id)?.arrays.length ?? 0) > 0;
   }
 
   /** Evaluates all checks of a node again, for example after its settings have changed. */
   evaluate(node: ClusterNode): void {
-    const { directory, config, reportOf, storageOf, clock } = this.#deps;
+    const { directory, config, tracker, clock } = this.#deps;
     const settings = effectiveSettings(node, directory);
     const checks = settings.healthChecks;
     const record = this.#records.get(node.id);
     if (record !== undefined && checks !== undefined)
       this.#record(node, { ...record, expected: nextExpected(record, checks, false) });
     const found = this.#findProblems(node, checks);
-    const report = reportOf(node);
-    const storage = report && storageOf(node.id);
+    const report = tracker.reportOf(node);
+    const storage = report && this.#deps.storage.stateOf(node.id);
     const failures = failedChecks(
       {
         checks,
@@ -210,21 +202,27 @@ export class NodeChecks {
       this.#failures.get(node.id) ?? [],
       clock.nowMs(),
     );
-    setUnlessEmpty(this.#problems, node.id, found);
-    setUnlessEmpty(this.#failures, node.id, failures);
+    tracker.setFoundProblems(node.id, found);
+    this.#setFailures(node.id, failures);
     this.#incomplete.delete(node.id);
   }
 
   /** Discards some failures of a node. If the node reports one of them again, it counts as new. */
   retain(nodeId: number, isKept: (check: string) => boolean): void {
     const kept = (this.#failures.get(nodeId) ?? []).filter(({ check }) => isKept(check));
-    setUnlessEmpty(this.#failures, nodeId, kept);
+    this.#setFailures(nodeId, kept);
     this.#incomplete.add(nodeId);
   }
 
   /** Forgets a node that was removed from the inventory. */
   forget(nodeId: number): void {
-    for (const map of [this.#records, this.#failures, this.#problems, this.#incomplete]) map.delete(nodeId);
+    for (const map of [this.#records, this.#failures, this.#incomplete]) map.delete(nodeId);
+    this.#deps.tracker.setFoundProblems(nodeId, []);
+  }
+
+  #setFailures(nodeId: number, failures: readonly Failure[]): void {
+    if (failures.length === 0) this.#failures.delete(nodeId);
+    else this.#failures.set(nodeId, failures);
   }
 
   #findProblems(node: ClusterNode, checks: HealthChecks | undefined): NodeProblem[] {
@@ -249,9 +247,4 @@ export class NodeChecks {
     this.#records.set(id, record);
     this.#writer.changed(id);
   }
-}
-
-function setUnlessEmpty<T>(map: Map<number, readonly T[]>, key: number, items: readonly T[]): void {
-  if (items.length === 0) map.delete(key);
-  else map.set(key, items);
 }

@@ -16,14 +16,12 @@ import {
   withoutCrashes,
   withoutExpired,
 } from "./records.ts";
+import type { NodeValues } from "../../state/store/node-values-store.ts";
 
 export type RecoveryHistoryDeps = {
   directory: Directory;
   defaults: Config["recovery"];
-  store: {
-    all: () => Promise<Map<number, RecoveryRecord>>;
-    saveAll: (records: readonly (readonly [number, RecoveryRecord | undefined])[]) => Promise<void>;
-  };
+  store: NodeValues<RecoveryRecord>;
   phaseOf: (node: ClusterNode) => Phase;
   rulesOf: (nodeId: number) => JobRules;
   /** Called when a node's crashes no longer drain it. */

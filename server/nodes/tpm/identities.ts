@@ -19,15 +19,11 @@ import { allowsPcrState, expectedTpm, needsTpm, refusalOf } from "./decide.ts";
 import { decodeEvidence, type Evidence } from "./evidence.ts";
 import { makeCredential } from "./make-credential.ts";
 import { parseTicket, type TpmProof } from "./ticket.ts";
+import type { EnrolmentStore } from "../../state/store/enrolment-store.ts";
 
 export type IdentitiesDeps = {
   directory: Pick<Directory, "lineage">;
-  store: {
-    saveAll: (
-      values: readonly (readonly [machineId: string, enrolment: Enrolment | undefined])[],
-    ) => Promise<void>;
-    all: () => Promise<Map<string, Enrolment>>;
-  };
+  store: Pick<EnrolmentStore, "all" | "saveAll">;
   /** Derives 64 hex digits from a text and the head's key. */
   secretOf: (text: string) => string;
   isKexec: (node: ClusterNode, bootId: string) => boolean;

@@ -1,12 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import pLimit from "p-limit";
 import { type JobRules, without } from "../model/job-rules.ts";
-
-export type JobRulesStore = {
-  /** Saves the rules atomically and resolves when they are on disk. A value of undefined deletes the node's rules. */
-  saveAll: (rules: readonly (readonly [nodeId: number, rules: JobRules | undefined])[]) => Promise<void>;
-  all: () => Promise<Map<number, JobRules>>;
-};
+import type { NodeValues } from "./node-values-store.ts";
 
 const none: JobRules = {};
 /** Returns the part of the rules that the member list shows. */
@@ -17,14 +12,14 @@ const listed = (rules: JobRules): object => ({
 
 /** The rules for remote jobs on every node. The in-memory copy is updated only after the database write. */
 export class JobRulesTable {
-  readonly #store: JobRulesStore;
+  readonly #store: NodeValues<JobRules>;
   #rules = new Map<number, JobRules>();
   /** Why the last reboot of a node did not use kexec. The timeline has the lasting record. */
   readonly #fallbacks = new Map<number, string | undefined>();
   #revision = 0;
   readonly #serially = pLimit(1);
 
-  constructor(store: JobRulesStore) {
+  constructor(store: NodeValues<JobRules>) {
     this.#store = store;
   }
 

@@ -13,6 +13,8 @@ type Table =
   | "node_addresses"
   | "node_exchanges";
 
+export type NodeValues<T> = Pick<NodeValuesStore<T>, "all" | "saveAll">;
+
 /** Stores at most one JSON value per node. Writes are on disk when their promise resolves. */
 export class NodeValuesStore<T> {
   readonly #database: Database;

@@ -172,6 +172,21 @@ test("required mounts, degraded arrays and full disks drain, and other problems 
   assert.ok((await head.after(confirmMs.fileServer)).includes("n2:mounts"));
 });
 
+test("a missing mount drains after the usual time, even if the message has no space left for it", async (t) => {
+  const head = await rack(t);
+  const targets = ["a", "b", "c", "d", "e", "f", "g"].map((name) => `/${name.repeat(150)}`);
+  for (const target of targets) await head.set("all", `mounts.${target}.source=files:/data`);
+  const problems = targets.map((subject, at) => ({
+    kind: at === 3 ? "mount" : "nfs",
+    subject,
+    message: "x",
+  }));
+  await head.report("n1", { problems });
+  assert.deepEqual(await head.after(), ["n1:mounts"]);
+  const { unhealthy } = head.core.jobRules.of(head.core.directory.byName("n1")?.id ?? 0);
+  assert.doesNotMatch(unhealthy?.[0]?.message ?? assert.fail(), /is not mounted/);
+});
+
 test("a file server that fails drains no node, although each node probes it only once a minute", async (t) => {
   const head = await rack(t);
   await head.set("all", "mounts./data.source=files:/data");

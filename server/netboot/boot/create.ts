@@ -1,0 +1,64 @@
+import { BootAccess } from "./access.ts";
+import { AddressBook } from "./address-book.ts";
+import { Credentials } from "./credentials.ts";
+import { Exchanges, type ExchangesDeps } from "./exchanges.ts";
+import type { Config } from "../../state/config/config.ts";
+import { systemClock as clock } from "../../base/lib/clock.ts";
+import { messageOf } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
+import type { Database } from "../../state/store/database.ts";
+import { NodeValuesStore } from "../../state/store/node-values-store.ts";
+import { SecretStore } from "../../state/store/secret-store.ts";
+import { ownAddressCheck } from "../../state/host/own-addresses.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { NodeState } from "../../state/model/boot-record.ts";
+import type { AccessRefusal } from "../../state/model/boot-event.ts";
+import type { Mac } from "../../base/lib/mac.ts";
+
+type Deps = Required<Pick<ExchangesDeps, "otherObstacle">> & {
+  config: Config;
+  database: Database;
+  directory: Directory;
+  tracker: {
+    stateOf: (node: ClusterNode) => NodeState;
+    machineAt: (mac: Mac) => DiscoveredMachine | undefined;
+  };
+  refusals: { record: (node: ClusterNode, refusal: AccessRefusal) => void };
+  log: Log;
+  retryLog: Log;
+};
+
+/** These decide which client may boot as a node. */
+export type BootAccessParts = ReturnType<typeof createBootAccess>;
+
+export function createBootAccess(deps: Deps) {
+  const { config, database, directory, tracker, refusals, log, retryLog } = deps;
+  const credentials = new Credentials(new SecretStore(database), (error) =>
+    retryLog.error({ error: messageOf(error) }, "cannot save boot IDs; retrying"),
+  );
+  const addresses = new AddressBook({
+    directory,
+    store: new NodeValuesStore(database, "node_addresses"),
+    networks: config.networks,
+    ipv6: config.ipv6?.address,
+    phaseOf: (node) => tracker.stateOf(node).phase,
+    discovered: (mac) => tracker.machineAt(mac),
+    onUnsaved: (error) => log.error({ error: messageOf(error) }, "cannot save node addresses; retrying"),
+  });
+  const access = new BootAccess({
+    addresses,
+    natAddresses: config.boot.natAddresses,
+    isHeadAddress: ownAddressCheck([config.address, config.ipv6?.address ?? []].flat()),
+    stateOf: (node) => tracker.stateOf(node),
+    refuse: refusals.record,
+    clock,
+  });
+  const exchanges = new Exchanges({
+    directory,
+    store: new NodeValuesStore(database, "node_exchanges"),
+    requireTls: config.requireTls,
+    otherObstacle: deps.otherObstacle,
+  });
+  return { credentials, addresses, access, exchanges };
+}

@@ -1,0 +1,27 @@
+import { HealthDrains } from "./drains.ts";
+import { NodeChecks, type NodeChecksDeps } from "./node-checks.ts";
+import { systemClock as clock } from "../../base/lib/clock.ts";
+import { messageOf } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import { NodeValuesStore } from "../../state/store/node-values-store.ts";
+import type { Tracking } from "../../netboot/tracker/create.ts";
+import type { Stores } from "../../state/store/stores.ts";
+
+type Deps = Stores &
+  Tracking &
+  Pick<NodeChecksDeps, "config" | "directory" | "crashProblemOf"> & { retryLog: Log };
+
+/** These take a node that fails a health check out of service. */
+export type Health = { nodeChecks: NodeChecks; healthDrains: HealthDrains };
+
+export function createHealth(deps: Deps): Health {
+  const { database, directory, jobRules, tracker, retryLog: log } = deps;
+  const nodeChecks = new NodeChecks({
+    ...deps,
+    store: new NodeValuesStore(database, "expected_hardware"),
+    onUnsaved: (error) => log.error({ error: messageOf(error) }, "cannot save node hardware; retrying"),
+    clock,
+  });
+  const healthDrains = new HealthDrains({ checks: nodeChecks, directory, jobRules, tracker, clock, log });
+  return { nodeChecks, healthDrains };
+}

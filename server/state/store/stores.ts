@@ -1,0 +1,35 @@
+import { BootStore } from "./boot-store.ts";
+import type { Database } from "./database.ts";
+import { HistoryStore } from "./history-store.ts";
+import { JobRulesTable } from "./job-rules-table.ts";
+import { NodeStore } from "./node-store.ts";
+import { NodeValuesStore } from "./node-values-store.ts";
+import { RolloutStore } from "./rollout-store.ts";
+import { RotationStore } from "./rotation-store.ts";
+import { StorageStore } from "./storage-store.ts";
+import { TokenStore } from "./token-store.ts";
+import { WipeOrders } from "./wipe-orders.ts";
+
+/** The stores that several features share. A store that only one object uses is created with that object. */
+export type Stores = ReturnType<typeof createStores>;
+
+export function createStores(database: Database, nodeCount: () => number) {
+  const storageStore = new StorageStore(database);
+  return {
+    database,
+    nodeStore: new NodeStore(database),
+    history: new HistoryStore(database),
+    tokenStore: new TokenStore(database),
+    bootStore: new BootStore(database, { bootsKept: () => bootsKept(nodeCount()) }),
+    storageStore,
+    wipeOrders: new WipeOrders(storageStore),
+    jobRules: new JobRulesTable(new NodeValuesStore(database, "job_rules")),
+    rolloutStore: new RolloutStore(database),
+    rotationStore: new RotationStore(database),
+  };
+}
+
+/** Returns how many boots are retained per machine: 20, or fewer in a large cluster to bound the database. */
+function bootsKept(nodes: number): number {
+  return Math.max(3, Math.min(20, Math.floor(100_000 / Math.max(1, nodes))));
+}

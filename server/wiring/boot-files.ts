@@ -1,0 +1,131 @@
+import { HeadAccounts } from "../nodes/accounts/head-accounts.ts";
+import { Admission, defaultTurnLimits } from "../netboot/boot/admission.ts";
+import { bootOfToken } from "../netboot/boot/boot-number.ts";
+import { BootScripts } from "../netboot/boot/boot-scripts.ts";
+import { bootUrls } from "../netboot/boot/boot-urls.ts";
+import { RackCaches } from "../netboot/caches/rack-caches.ts";
+import { systemClock as clock } from "../base/lib/clock.ts";
+import type { Log } from "../base/lib/log.ts";
+import { identityOf } from "../state/model/boot-identity.ts";
+import { hostArchitecture } from "../state/model/image-architecture.ts";
+import { hasTlsInitrd, type ImageVersion } from "../state/model/image.ts";
+import { accountSource } from "../nodes/overlay/account-source.ts";
+import { LiveUpdates } from "../nodes/overlay/live-updates.ts";
+import { netconsoleSource } from "../nodes/overlay/netconsole-source.ts";
+import { NodeFiles } from "../nodes/overlay/node-files.ts";
+import { rootDiskSource } from "../nodes/overlay/root-disk-source.ts";
+import { templateDirectory } from "../paths.ts";
+import { createTemplates, type Templates } from "../base/template/engine.ts";
+import type { UseCaseDeps } from "../admin/use-cases/deps.ts";
+import type { Stores } from "../state/store/stores.ts";
+import type { BootAccessParts } from "../netboot/boot/create.ts";
+import type { RootForm } from "../netboot/boot/root-arguments.ts";
+import { exportsOf, rootFileMount, rootMount } from "../netboot/nfs/exports.ts";
+import { PortableRoots } from "../netboot/nfs/portable-roots.ts";
+import type { Config } from "../state/config/config.ts";
+
+type Shared = "config" | "catalog" | "directory" | "urls" | "tracker" | "slurm" | "registry";
+type Deps = Stores & BootAccessParts & Pick<UseCaseDeps, Shared> & { log: Log };
+
+/** The objects that render what a node boots. `accounts` is undefined unless nodes get the head's accounts. */
+export type BootFiles = ReturnType<typeof createBootFiles>;
+
+export function createBootFiles(deps: Deps) {
+  const { config, catalog, directory, urls, tracker, credentials, nodeStore, rotationStore, log } = deps;
+  const urls6 = config.ipv6 === undefined ? undefined : bootUrls(config.ipv6.address, config.ports.http);
+  const wantsPortableRoots = config.nfs.portableRoots === true || config.isMember === true;
+  const portableRoots = new PortableRoots(wantsPortableRoots && config.nfs.backend !== "none");
+  const rootArgument = rootArgumentOf(config, portableRoots);
+  const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
+  const authority = (): string => deps.registry.authorityCertificate();
+  const nodeFiles = new NodeFiles(config, urls.base, authority, () => rotationStore.hostKeyChanges());
+  if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
+  nodeFiles.addSource(deps.slurm.fileSource);
+  nodeFiles.addSource(netconsoleSource(config.recovery.netconsole));
+  const caches: RackCaches = new RackCaches({
+    networks: config.networks,
+    headAddress: config.address,
+    nodes: directory.nodes,
+    planner: () => bootScripts.planner(),
+    log,
+  });
+  const bootScripts: BootScripts = new BootScripts({
+    ...deps,
+    caches,
+    nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
+    firmwareOf: (node, mac) => tracker.firmwareOf(node, mac),
+    bootFactsOf: (node) => tracker.bootFactsOf(node),
+    // The compiler runs while the machine fetches its kernel and initrd.
+    onBoot: ({ architecture }) => {
+      if (architecture !== hostArchitecture) void nodeFiles.crossPrograms.of(architecture);
+    },
+    urls: { ipv4: urls, ipv6: urls6 },
+    clock,
+    templates: { ipxe: templatesOf("ipxe"), grub: templatesOf("grub"), pxelinux: templatesOf("pxelinux") },
+    record: tracker.record,
+    admission: new Admission({ ...defaultTurnLimits, machines: config.boot.concurrent }),
+    elapsedMs: () => performance.now(),
+    image: config.image,
+    kernelArguments: config.kernelArguments,
+    rebootsByDefault: config.recovery.reboot,
+    rootArgument,
+  });
+  nodeFiles.addSource(
+    rootDiskSource({
+      catalog,
+      planOf: (node) => bootScripts.planOf(node),
+      urlsOf: (node, image) => {
+        const mac = node.macs[0] ?? tracker.subjectOf(node)?.mac;
+        return mac === undefined ? [] : bootScripts.rootUrls(identityOf(mac, node), node, image);
+      },
+      elapsedMs: () => performance.now(),
+    }),
+  );
+  const liveUpdates = new LiveUpdates({
+    config,
+    directory,
+    catalog,
+    nodeFiles,
+    planOf: (node) => bootScripts.planOf(node),
+    bootedImage: (node) => tracker.bootFactsOf(node).image,
+    phaseOf: (node) => tracker.stateOf(node).phase,
+    hostKeyOf: (node) => nodeStore.sshHostKey(node.id),
+    authority,
+  });
+  const overlay: UseCaseDeps["overlay"] = async (node, token, given) => {
+    const image =
+      given ?? (token === undefined ? bootScripts.planOf(node).image : bootScripts.scriptedImage(node));
+    const files = await nodeFiles.of(node, directory, {
+      ...(image && { image }),
+      token: token ?? "0".repeat(64),
+      bootId: bootOfToken(token ?? "0".repeat(64)),
+      sshHostKey: await nodeStore.sshHostKey(node.id),
+      logToken: credentials.logToken(node, hasTlsInitrd(image)),
+      storage: {
+        mark: credentials.storageMark(node.machineId),
+        wipe: token === undefined ? undefined : await deps.wipeOrders.carry(node.id, token),
+      },
+    });
+    return liveUpdates.forBoot(node, files, image);
+  };
+  const { crossPrograms } = nodeFiles;
+  const roots = { portableRoots, rootArgument };
+  return { ...roots, urls6, accounts, nodeFiles, crossPrograms, caches, bootScripts, liveUpdates, overlay };
+}
+
+function templatesOf(loader: string): Templates {
+  return createTemplates(templateDirectory(loader), `templates/${loader}`);
+}
+
+/** Returns a function that gives the value of `root=` for an image on NFS. */
+function rootArgumentOf(
+  config: Config,
+  roots: PortableRoots,
+): (image: ImageVersion, form: RootForm) => string {
+  const nfsExports = exportsOf(config);
+  return (image, form) => {
+    const { source, options } =
+      form === "file" ? rootFileMount(nfsExports, roots.pathOf(image)) : rootMount(nfsExports, image.root);
+    return `${form === "file" ? "nfsfile" : "nfs4"}:${source}:${options}`;
+  };
+}
