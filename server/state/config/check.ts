@@ -68,7 +68,8 @@ export function checkConfig(
   input: unknown,
   { needsPool = true }: { needsPool?: boolean } = {},
 ): { value: Omit<Config, "file"> } | { issues: readonly ValidationError[] } {
-  const result = configSchema.safeParse(input, plainMessages);
+  // A command parses one configuration, so compiling a parser would only delay its start.
+  const result = configSchema.safeParse(input, { ...plainMessages, jitless: true });
   const issues = result.success ? [] : result.error.issues.flatMap((issue) => issuesOf(issue, input));
   issues.push(...protoKeyErrors(input).filter(({ path }) => path.length > 1));
   const sound = result.success ? result.data : soundFields(input);
