@@ -324,8 +324,8 @@ test("after a crash NAT keeps working, and switching it off undoes the changes",
 test("uninstall removes what a crashed head has left", async () => {
   const module = (path: string): string => `await import("${import.meta.resolve(`../../server/${path}`)}")`;
   const script = `
-    const { NatGateway } = ${module("nat/gateway.ts")};
-    const { removeLeftoverNat } = ${module("install/leftover-nat.ts")};
+    const { NatGateway } = ${module("site/nat/gateway.ts")};
+    const { removeLeftoverNat } = ${module("admin/install/leftover-nat.ts")};
     await new NatGateway("nft", { device: "br0", subnets: [{ base: "10.77.0.0", bits: 24 }] }).update();
     const report = ({ action, name }) => console.log(action, name);
     for (const dryRun of [true, false, false]) await removeLeftoverNat({ root: { isThisMachine: true }, dryRun, report });`;
