@@ -14,7 +14,7 @@ test("the command line starts without loading the API server, its schemas or the
   hooks.deregister();
   assert.ok(loaded.some((url) => url.endsWith("/server/cli/client.ts")));
   const serverOnly =
-    /\/node_modules\/(?:express|csv-parse|read-excel-file|fflate)\/|\/file\/import\/(?!formats\.ts)|\/server\/(?:wiring|netboot\/http|admin\/(?:use-cases|node-api|dashboard))\/|\/admin\/api\/(?!route-key\.ts|inventory-flags\.ts)|\/use-cases\.ts$/;
+    /\/node_modules\/(?:express|csv-parse|read-excel-file|fflate)\/|\/file\/import\/(?!formats\.ts)|\/server\/(?:wiring|netboot\/http|admin\/(?:node-api|dashboard))\/|\/use-cases\/(?!node-responses\.ts)|\/admin\/api\/(?!route-key\.ts|inventory-flags\.ts)|\/use-cases\.ts$/;
   assert.deepEqual(
     loaded.filter((url) => serverOnly.test(url)),
     [],
