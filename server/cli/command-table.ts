@@ -1,10 +1,25 @@
+import type { Operation } from "../state/model/operation.ts";
 import { type AddCommand, asAlias, type CommandGroup, defineSubsystem } from "./root-command.ts";
+
+type LoadCommand = (name: string) => Promise<AddCommand>;
+
+/** Returns the loader of the commands that a feature declares with its operations. */
+function declared(load: () => Promise<Readonly<Record<string, Operation>>>): LoadCommand {
+  return async (name) => {
+    const [{ operationCommand }, operations] = await Promise.all([import("./operation-command.ts"), load()]);
+    return operationCommand(operations, name);
+  };
+}
+
+const jobs = declared(async () => (await import("../workload/jobs/operations.ts")).jobOperations);
+const services = declared(async () => (await import("../workload/balancer/operations.ts")).serviceOperations);
+const images = declared(async () => (await import("../nodes/image/operations.ts")).imageOperations);
 
 /**
  * Every command by heading and name, in the order of the help. Modules load on demand, so that a command starts without the others.
  * A name of two words belongs to one of the `subsystems` below, and its module defines only the second word.
  */
-const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promise<AddCommand>>>>> = {
+const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>>>> = {
   "Setup:": {
     setup: async () => (await import("./commands/setup/setup.ts")).addSetup,
     install: async () => (await import("./commands/setup/install.ts")).addInstall,
@@ -33,8 +48,8 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     console: async () => (await import("./commands/power/console.ts")).addConsole,
     exec: async () => (await import("./commands/nodes/exec.ts")).addExec,
     "wipe-disks": async () => (await import("./commands/nodes/wipe-disks.ts")).addWipeDisks,
-    "health accept": async () => (await import("./commands/nodes/accept-hardware.ts")).addAcceptHardware,
-    "tpm enroll": async () => (await import("./commands/nodes/enrol-tpm.ts")).addEnrolTpm,
+    "health accept": declared(async () => (await import("../nodes/health/operations.ts")).healthOperations),
+    "tpm enroll": declared(async () => (await import("../nodes/tpm/operations.ts")).tpmOperations),
     "add-group": async () => (await import("./commands/nodes/add-group.ts")).addAddGroup,
     "set-group": async () => (await import("./commands/nodes/set-group.ts")).addSetGroup,
     "remove-group": async () => (await import("./commands/nodes/remove-group.ts")).addRemoveGroup,
@@ -43,19 +58,19 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
   },
   "Remote jobs:": {
     drain: async () => (await import("./commands/jobs/drain.ts")).addDrain,
-    undrain: async () => (await import("./commands/jobs/undrain.ts")).addUndrain,
+    undrain: jobs,
     migrate: async () => (await import("./commands/jobs/migrate.ts")).addMigrate,
-    block: async () => (await import("./commands/jobs/block.ts")).addBlock,
-    unblock: async () => (await import("./commands/jobs/unblock.ts")).addUnblock,
-    limit: async () => (await import("./commands/jobs/limit.ts")).addLimit,
+    block: jobs,
+    unblock: jobs,
+    limit: jobs,
     "slurm enable": async () => (await import("./commands/slurm/slurm-enable.ts")).addSlurmEnable,
     "slurm disable": async () => (await import("./commands/slurm/slurm-enable.ts")).addSlurmDisable,
     "slurm status": async () => (await import("./commands/slurm/slurm-status.ts")).addSlurmStatus,
   },
   "HTTP services:": {
-    "add-service": async () => (await import("./commands/services/add-service.ts")).addAddService,
-    "set-service": async () => (await import("./commands/services/set-service.ts")).addSetService,
-    "remove-service": async () => (await import("./commands/services/remove-service.ts")).addRemoveService,
+    "add-service": services,
+    "set-service": services,
+    "remove-service": services,
     "list-services": async () => (await import("./commands/services/list-services.ts")).addListServices,
   },
   "Cluster file:": {
@@ -76,10 +91,10 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "import-image": async () => (await import("./commands/images/import-image.ts")).addImportImage,
     "shell-image": async () => (await import("./commands/images/shell-image.ts")).addShellImage,
     "list-images": async () => (await import("./commands/images/list-images.ts")).addListImages,
-    "promote-image": async () => (await import("./commands/images/promote-image.ts")).addPromoteImage,
-    "rollback-image": async () => (await import("./commands/images/rollback-image.ts")).addRollbackImage,
-    "remove-image": async () => (await import("./commands/images/remove-image.ts")).addRemoveImage,
-    "collect-images": async () => (await import("./commands/images/collect-images.ts")).addCollectImages,
+    "promote-image": images,
+    "rollback-image": images,
+    "remove-image": images,
+    "collect-images": images,
   },
   "Troubleshooting:": {
     dashboard: async () => (await import("./commands/inspect/dashboard.ts")).addDashboard,
@@ -175,8 +190,8 @@ export function loadCommands(words: readonly string[]): Promise<CommandGroup[]> 
       const commands = Object.entries(group).flatMap(([name, load]) => {
         const aliases = words.filter((word) => renamedCommands.get(word) === name);
         return [
-          ...(words.includes(firstWord(name)) ? [load().then((add) => inSubsystem(name, add))] : []),
-          ...aliases.map(async (alias) => asAlias(alias, name, await load())),
+          ...(words.includes(firstWord(name)) ? [load(name).then((add) => inSubsystem(name, add))] : []),
+          ...aliases.map(async (alias) => asAlias(alias, name, await load(name))),
         ];
       });
       return { heading, commands: await Promise.all(commands) };

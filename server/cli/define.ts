@@ -1,20 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import type { CommandText } from "../state/model/operation.ts";
 import { addGeneralOptions } from "./general-options.ts";
 import { isLocalCommand, localCommandError } from "./head-choice.ts";
 import { fullName } from "./root-command.ts";
 import { Run, type SharedOptions, type CliContext } from "./run.ts";
 
-/** The help text of a command, apart from its arguments and options. */
-export type CommandText = {
-  /** One line of `provision help commands`. */
-  summary: string;
-  /** The full description, in paragraphs. */
-  description: string;
-  /** Example command lines, each with its effect. */
-  examples: readonly (readonly [string, string])[];
-  /** Lines of the exit status section that differ from the usual. */
-  exitStatus?: readonly string[];
-};
+export type { CommandText };
 
 /** A command that `reads` gets --json. One that `changes` gets --dry-run and --json. */
 export type CommandKind = "reads" | "changes" | "other";

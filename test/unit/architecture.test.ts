@@ -335,8 +335,14 @@ test("only entry points read the environment or exit the process", () => {
 
 test("the use cases and the layers below them name no command-line flag", () => {
   const violations = sources
-    .filter(({ file }) =>
-      isIn(file, server("state/inventory", "admin/import", "state/model", "state/store", "admin/use-cases")),
+    .filter(
+      ({ file }) =>
+        isIn(
+          file,
+          server("state/inventory", "admin/import", "state/model", "state/store", "admin/use-cases"),
+        ) ||
+        file.endsWith("/use-cases.ts") ||
+        isIn(file, server("nodes/rollouts", "nodes/rotations")),
     )
     .flatMap(({ file, code }) =>
       (code.match(/(?<![\w-])--[a-z][a-z-]*/g) ?? []).map((flag) => `${file}: ${flag}`),

@@ -53,7 +53,7 @@ type Items<Item> = LazyList<Item> | readonly Item[];
 
 type PageRequest = { limit?: number; offset?: number; all?: boolean };
 
-type JsonRoute<Request, Response, Result = Response> = Definition<Request, Response, Result> & {
+export type JsonRoute<Request, Response, Result = Response> = Definition<Request, Response, Result> & {
   kind: "json";
 };
 

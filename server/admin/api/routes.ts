@@ -1,5 +1,12 @@
 import type { z } from "zod";
-import type { Page, RouteTable } from "./route.ts";
+import { operationResponses } from "../../state/model/responses/operations.ts";
+import {
+  operationList,
+  type OperationKey,
+  type RequestOf,
+  type ResponseOf,
+} from "../use-cases/operations.ts";
+import { jsonRoute, type JsonRoute, type Route, type Page, type RouteTable } from "./route.ts";
 import { bootRoutes } from "./routes/boots.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
@@ -18,9 +25,23 @@ import { serviceRoutes } from "./routes/services.ts";
 import { slurmRoutes } from "./routes/slurm.ts";
 import { tokenRoutes } from "./routes/tokens.ts";
 
+const operationRoutes = Object.fromEntries(
+  operationList.map(([key, { summary, role, slow, request, response }]): [string, Route] => [
+    key,
+    jsonRoute<unknown, object>({
+      summary,
+      role,
+      ...(slow && { slow }),
+      request,
+      response: operationResponses[response],
+      handler: (fields, { actions, author, signal }) => actions.run(key, fields as never, author, signal),
+    }),
+  ]),
+) as { [Key in OperationKey]: JsonRoute<RequestOf<Key>, ResponseOf<Key>> };
+
 /**
  * The admin API. The server, its access checks, the OpenAPI document and the types of the CLI's client all derive from
- * this table. Add a route, below `/api/v1`, to the file of its subject in `routes/`.
+ * this table. Add a route, below `/api/v1`, to the file of its subject in `routes/`, or declare an operation in its feature.
  */
 export const routes = {
   ...headRoutes,
@@ -40,6 +61,7 @@ export const routes = {
   ...tokenRoutes,
   ...rotationRoutes,
   ...dashboardRoutes,
+  ...operationRoutes,
 } satisfies RouteTable;
 
 type Routes = typeof routes;

@@ -23,7 +23,7 @@ const scheduleUser = "schedule";
 
 export type ImageSchedulesDeps = {
   config: Pick<Config, "images">;
-  actions: Pick<ActionUseCases, "collectImages">;
+  actions: Pick<ActionUseCases, "run">;
   catalog: Pick<ImageCatalog, "find">;
   build: BuildImage;
   log: Log;
@@ -53,7 +53,8 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
     try {
       log.info({ image, tag, architecture }, "starting a scheduled image build");
       await deps.build(image, tag, end.signal, architecture);
-      await deps.actions.collectImages(
+      await deps.actions.run(
+        "POST /api/v1/images/collect",
         { name: image, keep },
         { user: scheduleUser, command: "collect-images" },
       );

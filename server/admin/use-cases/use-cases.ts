@@ -46,37 +46,31 @@ export function createUseCases(deps: UseCaseDeps) {
   const power = new PowerUseCases(deps, powerTargets);
   const status = new StatusUseCases(deps, leases);
   const tokens = new TokenUseCases(deps);
-  const images = new ImageUseCases(deps);
   const jobRules = new JobRuleUseCases(deps);
   const nodes = new NodeUseCases(deps);
   const groups = new GroupUseCases(deps);
-  const slurm = new SlurmUseCases(deps, { nodes, groups });
-  const diskWipes = new DiskWipeUseCases(deps);
-  const identities = new IdentityUseCases(deps);
   const diagnose = new DiagnoseUseCases(deps, power);
   const fastReboots = new FastRebootUseCases(deps, power, systemClock);
-  const rollouts = new RolloutUseCases(deps, { jobRules, diagnose }, systemClock);
-  const health = new HealthUseCases(deps);
-  const rotations = new RotationUseCases(deps, systemClock);
-  const { history } = deps;
-  const actions = new ActionUseCases({
-    history,
+  /** The use cases that implement operations. */
+  const features = {
+    diskWipes: new DiskWipeUseCases(deps),
+    frontend: new HttpServiceUseCases(deps),
+    health: new HealthUseCases(deps),
+    identities: new IdentityUseCases(deps),
+    images: new ImageUseCases(deps),
     jobRules,
-    health,
-    rollouts,
-    rotations,
     power,
-    diskWipes,
-    identities,
-    slurm,
-    images,
-  });
+    rollouts: new RolloutUseCases(deps, { jobRules, diagnose }, systemClock),
+    rotations: new RotationUseCases(deps, systemClock),
+    slurm: new SlurmUseCases(deps, { nodes, groups }),
+  };
+  const actions = new ActionUseCases({ ...features, history: deps.history });
   return {
+    ...features,
     actions,
     heads: new HeadUseCases(deps, actions),
     nodes,
     groups,
-    frontend: new HttpServiceUseCases(deps),
     cluster: new ClusterUseCases(deps),
     queries: new InventoryQueryUseCases(deps),
     diagnose,
@@ -86,16 +80,8 @@ export function createUseCases(deps: UseCaseDeps) {
     runningJobs: new RunningJobUseCases(deps),
     logins: new LoginUseCases(status, tokens),
     render: new RenderUseCases(deps),
-    images,
-    jobRules,
     fastReboots,
-    rollouts,
-    rotations,
-    power,
     consoles: new ConsoleUseCases(deps, powerTargets),
-    slurm,
-    diskWipes,
-    identities,
     leases,
     discovery: new DiscoveryUseCases(deps),
     events: new EventUseCases(deps),

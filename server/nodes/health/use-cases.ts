@@ -1,6 +1,5 @@
 import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
-import type { AcceptHardwareRequest } from "../../state/model/requests.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import { mapInSlices } from "../../base/lib/steps.ts";
 import type { HealthDrains } from "./drains.ts";
@@ -17,7 +16,13 @@ export class HealthUseCases {
   }
 
   /** Makes the hardware that each node reported last the expected one. @throws AppError if the range is invalid */
-  async acceptHardware({ range, dryRun = false }: AcceptHardwareRequest): Promise<ChangeResponse> {
+  async acceptHardware({
+    range,
+    dryRun = false,
+  }: {
+    range: string;
+    dryRun?: boolean;
+  }): Promise<ChangeResponse> {
     const { directory, nodeChecks, healthDrains } = this.#deps;
     const all = await mapInSlices(nodesOfRange(range, directory), (node) => ({
       node,

@@ -4,13 +4,14 @@ import type { Directory } from "../../state/model/directory.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import type { EnrolTpmRequest } from "../../state/model/requests.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import type { IdentitySummary } from "../../state/model/responses/identities.ts";
 import { fingerprintForm, fingerprintPattern } from "../../state/model/settings/tpm-fingerprint.ts";
 import type { Identities } from "./identities.ts";
 
 type Deps = { directory: Directory; identities: Identities };
+
+type EnrolTpmRequest = { range: string; fingerprint?: string; forget?: boolean; dryRun?: boolean };
 
 /** What a request does to one node. A `fingerprint` of undefined removes the enrolment. */
 type Outcome =

@@ -2,14 +2,12 @@ import { z } from "zod";
 import { readIpv4, readMac } from "../../base/lib/read-address.ts";
 import { loaderKinds } from "./arch.ts";
 import { parseClientId, parseStoredRelayPort, parseUuid } from "./machine-identity.ts";
+import { flag, text } from "./request-fields.ts";
 import { settingsSchema } from "./settings/schema.ts";
 import type { Settings } from "./settings/settings.ts";
 
 /** A value that differs for each node of a node range: either a list in the order of the nodes, or a sequence counting up from `start`. */
 export type PerNode<T> = readonly T[] | { start: T };
-
-const text = z.string().max(100_000);
-const flag = z.boolean().exactOptional();
 
 function list<T>(item: z.ZodType<T>): z.ZodType<readonly T[]> {
   return z.array(item).max(10_000);
@@ -105,24 +103,6 @@ export const groupSchema = z.strictObject({ name: text, ...commonFields });
 
 export const removeGroupSchema = z.strictObject({ name: text, dryRun: flag });
 
-/** An absent field keeps its value, and `null` unsets it. A new service needs `nodes`, `port` and `listen`. */
-export const serviceSchema = z.strictObject({
-  name: text,
-  nodes: text.exactOptional(),
-  port: z.number().exactOptional(),
-  listen: text.exactOptional(),
-  check: text.nullable().exactOptional(),
-  checkHost: text.nullable().exactOptional(),
-  certificate: text.nullable().exactOptional(),
-  key: text.nullable().exactOptional(),
-  timeoutSeconds: z.number().nullable().exactOptional(),
-  dryRun: flag,
-});
-
-export const removeServiceSchema = z.strictObject({ name: text, dryRun: flag });
-
-export type ServiceRequest = z.output<typeof serviceSchema>;
-export type RemoveServiceRequest = z.output<typeof removeServiceSchema>;
 export type AddNodesRequest = z.output<typeof addNodesSchema>;
 export type UpdateNodesRequest = z.output<typeof updateNodesSchema>;
 export type RemoveNodesRequest = z.output<typeof removeNodesSchema>;

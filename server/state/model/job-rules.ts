@@ -1,7 +1,7 @@
 import { AppError } from "../../base/lib/errors.ts";
 import type { JobsReport, RebootReport } from "../../../common/contract.ts";
+import type { JobRulesChange } from "./job-rule-request.ts";
 import type { Phase } from "./phase.ts";
-import type { JobRulesChange } from "./requests.ts";
 import type { NodeJobsResponse } from "./responses/jobs.ts";
 
 /**

@@ -1,15 +1,9 @@
 import { z } from "zod";
-import { imageArchitectures } from "./image-architecture.ts";
 import { priorityNames } from "./node-log.ts";
 import { powerChanges } from "./power.ts";
+import { dryRun, flag, optionalText, text } from "./request-fields.ts";
 
-// These schemas check only the structure of a request. Its values are validated later, so that all errors are reported together. The
-// requests that change nodes, groups and HTTP services are in change-requests.ts.
-
-const text = z.string().max(100_000);
-const optionalText = text.exactOptional();
-const flag = z.boolean().exactOptional();
-export const dryRun = flag.describe("Validate and report, but change nothing.");
+// The requests that change nodes and groups are in change-requests.ts.
 
 export const wipeRequestSchema = z.strictObject({
   node: text,
@@ -24,48 +18,6 @@ export const wipeRequestSchema = z.strictObject({
 });
 export type WipeDisksRequest = z.output<typeof wipeRequestSchema>;
 
-export const acceptHardwareRequestSchema = z.strictObject({ range: text, dryRun });
-export type AcceptHardwareRequest = z.output<typeof acceptHardwareRequestSchema>;
-export const enrolTpmSchema = z.strictObject({
-  range: text.describe("The nodes, as a range."),
-  fingerprint: optionalText.describe(
-    "The TPM of a single node. Default: the TPM that waits for approval as each node.",
-  ),
-  forget: flag.describe("Remove the enrollment."),
-  dryRun,
-});
-export type EnrolTpmRequest = z.output<typeof enrolTpmSchema>;
-
-const now = z.boolean().describe("Stop running jobs.");
-const fast = flag.describe("Load the next kernel with kexec and skip the firmware, where that is possible.");
-
-export const jobRulesRequestSchema = z.strictObject({
-  range: text,
-  change: z.discriminatedUnion("kind", [
-    z.strictObject({ kind: z.literal("drain"), now }),
-    z.strictObject({ kind: z.literal("reboot"), now, fast }),
-    z.strictObject({ kind: z.literal(["undrain", "cancel-reboot"]) }),
-    z.strictObject({ kind: z.literal("block") }),
-    z.strictObject({ kind: z.literal("unblock") }),
-    z.strictObject({
-      kind: z.literal("limit"),
-      limit: z.int().min(0).nullable().describe("Null: no limit."),
-    }),
-  ]),
-  dryRun,
-});
-export type JobRulesRequest = z.output<typeof jobRulesRequestSchema>;
-export type JobRulesChange = JobRulesRequest["change"];
-
-export const rolloutRequestSchema = z.strictObject({
-  range: text.describe("The nodes, as a range. They reboot in its order."),
-  batch: z.union([z.number(), text]).describe("The size of a wave: a number, or a percentage such as `10%`."),
-  now: now.exactOptional(),
-  fast,
-  dryRun,
-});
-export type RolloutRequest = z.output<typeof rolloutRequestSchema>;
-
 export const powerRequestSchema = z.strictObject({
   range: z.string().min(1).describe("The nodes, as a range such as `n[001-004],@gpu`."),
   action: z.enum(powerChanges).describe("Only `shutdown` lets the operating system stop first."),
@@ -77,37 +29,6 @@ export const powerRequestSchema = z.strictObject({
   dryRun,
 });
 export type PowerRequest = z.output<typeof powerRequestSchema>;
-
-/** Limits a request about an image to one of its architectures. */
-export const architecture = z.enum(imageArchitectures).exactOptional();
-const tagMove = {
-  tag: optionalText.describe("The tag to move. Default: `current`."),
-  architecture,
-  dryRun,
-  withoutStandby: z
-    .boolean()
-    .exactOptional()
-    .describe("Move the tag even if the standby head lacks the version."),
-};
-
-export const promoteImageSchema = z.strictObject({
-  reference: text.describe("The version, as `NAME@VERSION` or `NAME:TAG`."),
-  ...tagMove,
-});
-export type PromoteImageRequest = z.output<typeof promoteImageSchema>;
-
-export const rollbackImageSchema = z.strictObject({ name: text, ...tagMove });
-export type RollbackImageRequest = z.output<typeof rollbackImageSchema>;
-
-export const removeImageSchema = z.strictObject({ reference: text, architecture, dryRun });
-export type RemoveImageRequest = z.output<typeof removeImageSchema>;
-
-export const collectImagesSchema = z.strictObject({
-  name: optionalText,
-  keep: z.int().min(0).max(10_000).exactOptional().describe("Untagged versions to keep. Default: 3."),
-  dryRun,
-});
-export type CollectImagesRequest = z.output<typeof collectImagesSchema>;
 
 export const planRequestSchema = z.strictObject({
   // No length limit here, because the YAML parser checks the size.

@@ -6,7 +6,7 @@ import { planServices } from "../../state/inventory/service-change.ts";
 import { ErrorList } from "../../state/inventory/validate/report.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { clipped } from "../../base/lib/limits.ts";
-import type { RemoveServiceRequest, ServiceRequest } from "../../state/model/change-requests.ts";
+import type { RemoveServiceRequest, ServiceRequest } from "../../state/model/service-request.ts";
 import type { ChangeResult, PlannedChange } from "../../state/model/responses/changes.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { DescribedService, HttpService } from "../../state/model/http-service.ts";

@@ -4,6 +4,7 @@ import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { HealthDrains } from "../../nodes/health/drains.ts";
 import type { RecoveryHistory } from "../../nodes/recovery/history.ts";
 import type { Directory } from "../../state/model/directory.ts";
+import type { JobRulesRequest } from "../../state/model/job-rule-request.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import {
   changedRules,
@@ -16,7 +17,6 @@ import {
 } from "../../state/model/job-rules.ts";
 import { unhealthyText } from "../../state/model/health.ts";
 import { crashCheck } from "../../state/model/recovery.ts";
-import type { JobRulesRequest } from "../../state/model/requests.ts";
 import type { JobStatusResponse, NodeJobsResponse } from "../../state/model/responses/jobs.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { dryRun } from "../../../state/model/requests.ts";
+import { dryRun } from "../../../state/model/request-fields.ts";
 import { ipv4 } from "../../../state/model/responses/fields.ts";
 import {
   handoverSchema,

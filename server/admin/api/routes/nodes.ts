@@ -5,7 +5,7 @@ import {
   updateNodesSchema,
 } from "../../../state/model/change-requests.ts";
 import { nameSchema, rangeFilterSchema } from "../request-schemas.ts";
-import { architecture } from "../../../state/model/requests.ts";
+import { architecture } from "../../../state/model/request-fields.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
 import { renderSchema } from "../../../state/model/responses/boots.ts";
 import { changeResultSchema } from "../../../state/model/responses/changes.ts";

@@ -15,14 +15,6 @@ export const powerRoutes = {
     response: powerSchema,
     handler: (request, { power, signal }) => power.status(request.range, { signal }),
   }),
-  "POST /api/v1/power": jsonRoute({
-    summary: "Power nodes on or off, power-cycle them, shut them down or reset them",
-    role: "operator",
-    slow: true,
-    request: powerRequestSchema,
-    response: powerSchema,
-    handler: (request, { actions, author, signal }) => actions.changePower(request, author, signal),
-  }),
   "POST /api/v1/power/certificates": jsonRoute({
     summary: "Accept the current certificates of the nodes' Redfish services, and return the power states",
     role: "admin",

@@ -1,6 +1,5 @@
 import { z } from "zod";
-import { rolloutRequestSchema } from "../../../state/model/requests.ts";
-import { rolloutSchema, rolloutStartSchema } from "../../../state/model/responses/rollouts.ts";
+import { rolloutSchema } from "../../../state/model/responses/rollouts.ts";
 import { withoutQuotations } from "../../use-cases/redaction.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
 
@@ -10,13 +9,6 @@ export const rolloutRoutes = {
     role: "viewer",
     item: rolloutSchema,
     items: (_filter, { rollouts, caller }) => withoutQuotations(rollouts.list(), caller),
-  }),
-  "POST /api/v1/rollouts": jsonRoute({
-    summary: "Start to reboot a range of nodes in waves; the job rule `cancel-reboot` stops that",
-    role: "operator",
-    request: rolloutRequestSchema,
-    response: rolloutStartSchema,
-    handler: (request, { actions, author }) => actions.startRollout(request, author),
   }),
   "GET /api/v1/rollouts/:number": jsonRoute({
     summary: "Get the progress or the result of a reboot in waves",

@@ -1,8 +1,8 @@
 import { z } from "zod";
+import { dryRun } from "../../../state/model/request-fields.ts";
 import { flag, text } from "../../../state/model/responses/fields.ts";
 import { newTokenSchema, role, tokenSchema } from "../../../state/model/responses/tokens.ts";
 import { nameSchema } from "../request-schemas.ts";
-import { dryRun } from "../../../state/model/requests.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
 
 export const tokenRoutes = {

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { AppError } from "../../../base/lib/errors.ts";
-import { architecture, dryRun } from "../../../state/model/requests.ts";
+import { architecture, dryRun } from "../../../state/model/request-fields.ts";
 
 // An empty or repeated query parameter counts as absent, and unknown ones are ignored.
 const queryText = z.string().min(1).optional().catch(undefined);

@@ -121,8 +121,10 @@ export const unversionedRoutes: AdapterRoutes = {
   "POST /api/wipe-disks": adapt(
     "POST /api/v1/nodes/:name/wipe-disks",
     wipeRequestSchema,
-    (request, { actions, author }) =>
-      renameFields({ disks: "--disk" }, () => actions.wipeDisks(request, author)),
+    ({ node, ...fields }, { actions, author }) =>
+      renameFields({ disks: "--disk" }, () =>
+        actions.run("POST /api/v1/nodes/:name/wipe-disks", { name: node, ...fields }, author),
+      ),
   ),
 
   "GET /api/leases": list("GET /api/v1/leases", async ({ leases }) => ({ leases: await leases.list() })),

@@ -1,17 +1,45 @@
-import { routes } from "../../api/routes.ts";
+import { checked } from "../../../netboot/http/checked.ts";
 import type { Role } from "../../../state/model/access.ts";
+import type { Button, Outcome } from "../../../state/model/operation.ts";
+import { routes } from "../../api/routes.ts";
+import { type OperationKey, operationList, operations } from "../../use-cases/operations.ts";
+import type { UseCases } from "../../use-cases/use-cases.ts";
+import type { Values } from "../text.ts";
 import type { Action } from "./action.ts";
-import { httpServiceActions } from "./http-services.ts";
-import { imageActions } from "./images.ts";
 import { inventoryActions } from "./inventory.ts";
-import { operationActions } from "./operations.ts";
+
+type AnyButton = Button<object, unknown, UseCases>;
 
 /** All actions, by the name in their URL. The history records that name as the command. */
-export const actions: ReadonlyMap<string, Action> = new Map(
-  Object.entries({ ...inventoryActions, ...operationActions, ...imageActions, ...httpServiceActions }),
-);
+export const actions: ReadonlyMap<string, Action> = new Map([
+  ...Object.entries(inventoryActions),
+  ...operationList.flatMap(([route, { buttons = {} }]) =>
+    Object.entries(buttons).map(([name, button]) => [name, actionOf(route, button)] as const),
+  ),
+]);
 
 /** Returns the least role that may run an action. */
 export function roleFor({ route }: Action): Role {
   return routes[route].role;
+}
+
+function actionOf(route: OperationKey, button: AnyButton): Action {
+  return {
+    ...button,
+    route,
+    run: async (values, { useCases, author, dryRun, signal }) => {
+      const request =
+        button.request?.(values) ??
+        checked<object>(operations[route].request, button.input?.(values) ?? defaultInput(button, values));
+      const response = await useCases.actions.run(route, { ...request, dryRun }, author, signal);
+      const { lines = [], failed = [] } =
+        button.outcome?.(response, dryRun) ?? (response as Partial<Outcome>);
+      return { lines, failed, notes: button.notes };
+    },
+  };
+}
+
+function defaultInput({ subject, carries = [], fields = [] }: AnyButton, values: Values): object {
+  const given = [...carries, ...fields.map(({ name }) => name)].filter((name) => values(name) !== "");
+  return Object.fromEntries([subject, ...given].map((name) => [name, values(name)]));
 }

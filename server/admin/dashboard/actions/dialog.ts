@@ -3,11 +3,12 @@ import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { clipped } from "../../../base/lib/limits.ts";
 import { namesText } from "../../../state/model/names-text.ts";
+import type { Outcome } from "../../../state/model/operation.ts";
 import type { UseCases } from "../../use-cases/use-cases.ts";
 import { filterNodes, inState } from "../node-filter.ts";
 import { problemView } from "../problem-view.ts";
 import { countText, type Values } from "../text.ts";
-import type { Action, ActionContext, Outcome } from "./action.ts";
+import type { Action, ActionContext } from "./action.ts";
 
 /** A user opens an action, enters values if it has a form, reviews the plan and applies it. */
 export const steps = ["open", "form", "plan", "apply"] as const;

@@ -9,18 +9,19 @@ import { linesOf } from "../../../state/inventory/plan-response.ts";
 import { ErrorList, type Report } from "../../../state/inventory/validate/report.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { namesText } from "../../../state/model/names-text.ts";
+import type { Field } from "../../../state/model/operation.ts";
 import type { UseCases } from "../../use-cases/use-cases.ts";
 import { countText, type Values } from "../text.ts";
-import type { Action, Field } from "./action.ts";
+import type { Action } from "./action.ts";
 
-const groups: Field = {
+const groups: Field<UseCases> = {
   name: "groups",
   label: "Groups",
   help: "Separate groups with commas. The first group that sets a value wins.",
   choices: async ({ queries }) => queries.groups().map(({ name }) => name),
 };
 
-const image: Field = {
+const image: Field<UseCases> = {
   name: "image",
   label: "Image",
   help: "NAME, NAME:TAG or NAME@VERSION. Without one, the image is inherited.",
@@ -36,7 +37,7 @@ const image: Field = {
   ],
 };
 
-const editFields: readonly Field[] = [
+const editFields: readonly Field<UseCases>[] = [
   groups,
   image,
   { name: "kernelArguments", label: "Kernel arguments", help: "One per line.", lines: true },
@@ -99,7 +100,7 @@ async function currentOfNodes(values: Values, { queries }: UseCases): Promise<Re
 
 const address = (values: Values): { ip?: string } => (values("ip") === "" ? {} : { ip: values("ip") });
 
-const ip: Field = {
+const ip: Field<UseCases> = {
   name: "ip",
   label: "IP address",
   help: "Default: the lowest free address outside the pool.",

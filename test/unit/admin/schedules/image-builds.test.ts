@@ -21,7 +21,8 @@ function scheduled(
   const schedules = createImageSchedules({
     config: { images: { "debian-13": nightly, tiny: { ...nightly, schedule: "0 4 * * *" } } },
     actions: {
-      collectImages: async ({ name, keep }, { user }) => {
+      run: async (route, { name, keep }, { user }) => {
+        assert.equal(route, "POST /api/v1/images/collect");
         assert.equal(user, "schedule");
         told.push(`collect ${name} ${keep}`);
         return { dryRun: false, lines: [], changed: [], freedBytes: 0 };

@@ -48,8 +48,8 @@ test("job rules, disk wipes and Slurm changes are recorded", async (t) => {
     "wipe-disks n1 --cancel",
   ])
     await run(...command.split(" "));
-  await core.useCases.actions.enableSlurm({ range: "all" }, anna);
-  await core.useCases.actions.disableSlurm({ force: true }, anna);
+  await core.useCases.actions.run("POST /api/v1/slurm/enable", { range: "all" }, anna);
+  await core.useCases.actions.run("POST /api/v1/slurm/disable", { force: true }, anna);
   assert.deepEqual(await summariesOf(core), [
     "drain n1",
     "drain n[2-3]",
@@ -187,7 +187,7 @@ test("a power request for each of 2,000 nodes makes one short entry, although an
   };
   const actions = new ActionUseCases({ ...core.useCases, history: core.history, power } as never);
   const powerOn = (range: string, user: string) =>
-    actions.changePower({ range, action: "on" }, { ...anna, user });
+    actions.run("POST /api/v1/power", { range, action: "on" }, { ...anna, user });
   await Promise.all(
     Array.from({ length: 2000 }, (_, index) => [
       powerOn(`n${index + 1}`, "anna"),
@@ -203,7 +203,7 @@ test("power works while the history cannot be written, and its entry is made onc
   const actions = new ActionUseCases({ history: core.history, power: { change } } as never);
   t.mock.method(core.history, "addAction", () => Promise.reject(new Error("disk is full")), { times: 1 });
   for (const name of ["n1", "n2"]) {
-    const { nodes } = await actions.changePower({ range: name, action: "off" }, anna);
+    const { nodes } = await actions.run("POST /api/v1/power", { range: name, action: "off" }, anna);
     assert.deepEqual(nodes, [{ name, changed: true }]);
   }
   assert.deepEqual(await summariesOf(core), ["power off n[1-2]"]);
@@ -225,12 +225,12 @@ test("Slurm's options keep their values, and a cluster of an earlier release get
   const { actions, slurm } = core.useCases;
   await run("add-node", "n[1-2]");
   await core.slurm.save({ allNodes: false, mungeKey: "a2V5" });
-  await actions.enableSlurm({ range: "n1", accounting: true }, anna);
-  await actions.enableSlurm({ powerOffIdleSeconds: 1800 }, anna);
+  await actions.run("POST /api/v1/slurm/enable", { range: "n1", accounting: true }, anna);
+  await actions.run("POST /api/v1/slurm/enable", { powerOffIdleSeconds: 1800 }, anna);
   const expected = { allNodes: false, mungeKey: "a2V5", accounting: true, powerOffIdleSeconds: 1800 };
   assert.deepEqual(core.slurm.setup, expected);
   assert.equal(slurm.hasOldLimits(), true);
-  await actions.enableSlurm({ enforceLimits: false }, anna);
+  await actions.run("POST /api/v1/slurm/enable", { enforceLimits: false }, anna);
   assert.equal(slurm.hasOldLimits(), false);
   assert.deepEqual(await summariesOf(core), [
     "enable Slurm on n1, accounting: on",

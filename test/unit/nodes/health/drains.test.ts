@@ -67,7 +67,7 @@ test("a node that boots with less memory is drained before its report is answere
   head.reboot("n1");
   await head.report("n1", { hardware });
   const accept = (dryRun: boolean) =>
-    head.core.useCases.actions.acceptHardware({ range: "n[1-2]", dryRun }, testAuthor);
+    head.core.useCases.actions.run("POST /api/v1/accept-hardware", { range: "n[1-2]", dryRun }, testAuthor);
   assert.deepEqual((await accept(true)).lines, ["n1: memory: 96.0 GiB instead of 128.0 GiB"]);
   assert.deepEqual(await head.after(), ["n1:memory"]);
   const { changed, unchanged } = await accept(false);
@@ -115,7 +115,7 @@ test("small changes of memory pass but do not add up, and added hardware is expe
 test("a cable that is plugged in long after the boot is not missed later", async (t) => {
   const head = await rack(t);
   await head.report("n1", { hardware: hardwareWith({ gpus: 2, links: 1 }) });
-  await head.core.useCases.actions.acceptHardware({ range: "n1" }, testAuthor);
+  await head.core.useCases.actions.run("POST /api/v1/accept-hardware", { range: "n1" }, testAuthor);
   for (const links of [2, 1])
     await head.report("n1", { uptimeSeconds: 9000, hardware: hardwareWith({ gpus: 2, links }) });
   assert.deepEqual(await head.after(), []);

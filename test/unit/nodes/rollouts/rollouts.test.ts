@@ -80,7 +80,7 @@ async function openHead(t: TestContext, state: string) {
     boot,
     inventory: inventoryCommands(useCases),
     start: async (batch: number | string, range = "all") => {
-      const response = await useCases.actions.startRollout({ range, batch }, author);
+      const response = await useCases.actions.run("POST /api/v1/rollouts", { range, batch }, author);
       await advance();
       return response;
     },
@@ -95,7 +95,7 @@ async function rack(t: TestContext) {
   const state = temporaryDirectory(t);
   writeImageVersions(join(state, "images"), [first, second]);
   const head = await openHead(t, state);
-  head.core.useCases.images.promote({ reference: `debian-13@${first}` });
+  head.core.useCases.images.library.promote(`debian-13@${first}`, "current", false);
   await head.inventory.addNodes({ range: "n[1-4]", macs: ["52:54:00:00:00:01+"], groups: ["compute"] });
   for (const name of ["n1", "n2", "n3", "n4"]) await head.boot(name);
   return { ...head, setClock };
@@ -232,7 +232,7 @@ test("neither a long drain nor a problem that the node already had stops a rollo
 });
 
 const promote = ({ core }: Head, tag = "current") =>
-  core.useCases.images.promote({ reference: `debian-13@${second}`, tag });
+  core.useCases.images.library.promote(`debian-13@${second}`, tag, false);
 const setArgument = ({ inventory }: Head, range: string, ...kernelArguments: string[]) =>
   inventory.setNodes({ range, kernelArguments });
 
@@ -294,9 +294,9 @@ test("cancelling the reboot of a waiting node cancels the whole rollout", async 
   const head = await rack(t);
   await head.start(1);
   const request = { range: "n4", change: { kind: "cancel-reboot" } } as const;
-  await head.core.useCases.actions.changeJobRules({ ...request, dryRun: true }, author);
+  await head.core.useCases.actions.run("POST /api/v1/job-rules", { ...request, dryRun: true }, author);
   assert.equal(head.rollout().state, "running");
-  const { lines } = await head.core.useCases.actions.changeJobRules(request, author);
+  const { lines } = await head.core.useCases.actions.run("POST /api/v1/job-rules", request, author);
   await head.advance();
   assert.deepEqual(lines, ["rollout 1: cancelled; not touched: n[2-4]"]);
   assert.deepEqual([head.rollout().state, head.ordered()], ["cancelled", []]);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { JobRulesChange } from "../../../../server/state/model/job-rule-request.ts";
 import {
   changedRules,
   changeText,
@@ -9,7 +10,6 @@ import {
   jobsWord,
   nodeJobs,
 } from "../../../../server/state/model/job-rules.ts";
-import type { JobRulesChange } from "../../../../server/state/model/requests.ts";
 import type { Phase } from "../../../../server/state/model/phase.ts";
 
 const said = { atMs: 100, by: "anna" };

@@ -1,0 +1,75 @@
+import { operation, type Button } from "../../state/model/operation.ts";
+import { startsMachine, type PowerChange } from "../../state/model/power.ts";
+import { powerRequestSchema, type PowerRequest } from "../../state/model/requests.ts";
+import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
+import type { PowerUseCases } from "./use-cases.ts";
+
+const cutNote = "The power is cut without a shutdown. Running jobs are lost.";
+
+const powerTexts: Readonly<Record<PowerChange, { planned: string; done: string; note?: string }>> = {
+  on: { planned: "power on", done: "powered on" },
+  off: { planned: "power off", done: "powered off", note: cutNote },
+  cycle: { planned: "power off, then on", done: "power-cycled", note: cutNote },
+  shutdown: { planned: "shut down", done: "shut down", note: "Running jobs are stopped." },
+  reset: {
+    planned: "reset",
+    done: "reset",
+    note: "The machine restarts without a shutdown. Running jobs are lost.",
+  },
+};
+
+export const powerOperations = {
+  "POST /api/v1/power": operation({
+    summary: "Power nodes on or off, power-cycle them, shut them down or reset them",
+    role: "operator",
+    slow: true,
+    request: powerRequestSchema,
+    response: "power",
+    run: (request, { power }: { power: PowerUseCases }, { author, signal }) =>
+      power.change(request, author.user, signal),
+    history: ({ range, action }) => ({
+      verb: `power ${action}`,
+      range,
+      nodes: ({ nodes }) => nodes.filter(({ changed, error }) => changed || error !== undefined),
+      // The command sends one request for each node.
+      isSeries: true,
+    }),
+    buttons: {
+      "power-on": button("Power on", "on"),
+      "power-off": button("Power off", "off"),
+      "power-cycle": button("Power-cycle", "cycle"),
+      "power-shutdown": button("Shut down", "shutdown"),
+      "power-reset": button("Reset", "reset"),
+    },
+  }),
+};
+
+function button(verb: string, action: PowerChange): Button<PowerRequest, PowerResponse> {
+  const { planned, done, note } = powerTexts[action];
+  const plannedFor = ({ state }: PowerResult): string => (state === "off" ? powerTexts.on.planned : planned);
+  return {
+    verb,
+    subject: "range",
+    isDestructive: action !== "on",
+    skipsRecheck: true,
+    options: [
+      ...(startsMachine(action) ? [{ name: "networkBoot", label: "Make the next boot a network boot" }] : []),
+      { name: "staggerSeconds", label: "Seconds between two nodes", isNumber: true },
+    ],
+    notes: note === undefined ? [] : [note],
+    request: (values) => ({
+      range: values("range"),
+      action,
+      networkBoot: values("networkBoot") !== "",
+      staggerSeconds: Number(values("staggerSeconds")),
+    }),
+    outcome: ({ nodes }, dryRun) => ({
+      lines: nodes.flatMap((node) =>
+        node.changed && node.error === undefined ? `${node.name}: ${dryRun ? plannedFor(node) : done}` : [],
+      ),
+      failed: nodes.flatMap(({ name, error, hint }) =>
+        error === undefined ? [] : { name, message: hint === undefined ? error : `${error}; try: ${hint}` },
+      ),
+    }),
+  };
+}

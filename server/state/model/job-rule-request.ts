@@ -1,0 +1,36 @@
+import { z } from "zod";
+import { dryRun, flag, text } from "./request-fields.ts";
+
+const now = z.boolean().describe("Stop running jobs.");
+const fast = flag.describe("Load the next kernel with kexec and skip the firmware, where that is possible.");
+
+export const jobRulesRequestSchema = z.strictObject({
+  range: text,
+  change: z.discriminatedUnion("kind", [
+    z.strictObject({ kind: z.literal("drain"), now }),
+    z.strictObject({ kind: z.literal("reboot"), now, fast }),
+    z.strictObject({ kind: z.literal(["undrain", "cancel-reboot"]) }),
+    z.strictObject({ kind: z.literal("block") }),
+    z.strictObject({ kind: z.literal("unblock") }),
+    z.strictObject({
+      kind: z.literal("limit"),
+      limit: z.int().min(0).nullable().describe("Null: no limit."),
+    }),
+  ]),
+  dryRun,
+});
+export type JobRulesRequest = z.output<typeof jobRulesRequestSchema>;
+export type JobRulesChange = JobRulesRequest["change"];
+
+export const rolloutRequestSchema = z.strictObject({
+  range: text.describe("The nodes, as a range. They reboot in its order."),
+  batch: z.union([z.number(), text]).describe("The size of a wave: a number, or a percentage such as `10%`."),
+  now: now.exactOptional(),
+  fast,
+  dryRun,
+});
+export type RolloutRequest = z.output<typeof rolloutRequestSchema>;
+
+/** The check boxes for `now` and `fast` in the dashboard. */
+export const nowOption = { name: "now", label: "Stop running jobs instead of waiting for them" };
+export const fastOption = { name: "fast", label: "Skip the firmware with kexec" };

@@ -1,0 +1,12 @@
+import { z } from "zod";
+import { imageArchitectures } from "./image-architecture.ts";
+
+// The schemas of requests check only their structure. Values are validated later, so that all errors are reported together.
+
+export const text = z.string().max(100_000);
+export const optionalText = text.exactOptional();
+export const flag = z.boolean().exactOptional();
+export const dryRun = flag.describe("Validate and report, but change nothing.");
+
+/** Limits a request about an image to one of its architectures. */
+export const architecture = z.enum(imageArchitectures).exactOptional();

@@ -1,0 +1,21 @@
+import { changeResultSchema, changeSchema } from "./changes.ts";
+import { imageChangeSchema } from "./images.ts";
+import { wipeDisksSchema } from "./jobs.ts";
+import { powerSchema } from "./power.ts";
+import { rolloutStartSchema } from "./rollouts.ts";
+import { rotationStartSchema } from "./rotations.ts";
+import { slurmChangeSchema } from "./slurm.ts";
+
+/** An operation names its response instead of importing it, so that a command starts without building these schemas. */
+export const operationResponses = {
+  change: changeSchema,
+  inventoryChange: changeResultSchema,
+  imageChange: imageChangeSchema,
+  wipe: wipeDisksSchema,
+  power: powerSchema,
+  rolloutStart: rolloutStartSchema,
+  rotationStart: rotationStartSchema,
+  slurmChange: slurmChangeSchema,
+};
+
+export type OperationResponses = typeof operationResponses;
