@@ -61,11 +61,9 @@ export class ActionUseCases {
       if (entry !== undefined) await this.#recordResult(entry, response, author).catch(keepResult);
       return response as ResponseOf<Key>;
     } catch (error) {
-      if (
-        entry !== undefined &&
-        !("isSeries" in entry) &&
-        !(error instanceof AppError && refusals.has(error.code))
-      ) {
+      const isRefusal = error instanceof AppError && refusals.has(error.code);
+      // A series records the errors of its nodes, which are part of each response.
+      if (entry !== undefined && !isRefusal && !("isSeries" in entry)) {
         const summary = "attempt" in entry ? entry.attempt : `${entry.verb} ${entry.range}`;
         await this.record({ summary, error: messageOf(error) }, author).catch(keepResult);
       }

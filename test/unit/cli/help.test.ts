@@ -4,6 +4,7 @@ import { basename, join } from "node:path";
 import { describe, it } from "node:test";
 import type { Command } from "commander";
 import { parseOptions } from "../../../agent/mon/options.ts";
+import { operationList } from "../../../server/admin/use-cases/operations.ts";
 import { renamedCommands } from "../../../server/cli/command-table.ts";
 import { createProgram } from "../../../server/cli/program.ts";
 import type { CliContext } from "../../../server/cli/run.ts";
@@ -41,11 +42,12 @@ function everyCommand(
 const commands = everyCommand(commandLine().program);
 
 describe("help", { concurrency: 2 }, () => {
-  it("every command has a file of its name", () => {
+  it("every command has a file of its name, unless an operation declares it", () => {
+    const declared = new Set(operationList.flatMap(([, operation]) => Object.keys(operation.commands ?? {})));
     const files = globSync("*/*.ts", { cwd: join(import.meta.dirname, "../../../server/cli/commands") });
     const renamed = new Set([...renamedCommands].flat().map((name) => name.split(" ")[0]));
     const names = commands
-      .filter(({ path }) => path.length === 1 && !renamed.has(path[0]))
+      .filter(({ path }) => path.length === 1 && !renamed.has(path[0]) && !declared.has(path[0]))
       .map(
         ({ path, command }) =>
           new RegExp(`^${path[0]}${command.commands.length > 0 ? "(?:-\\w+)?" : ""}\\.ts$`),

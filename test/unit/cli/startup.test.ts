@@ -13,10 +13,16 @@ test("the command line starts without loading the API server, its schemas or the
   await import("../../../server/cli/program.ts");
   hooks.deregister();
   assert.ok(loaded.some((url) => url.endsWith("/server/cli/client.ts")));
-  const serverOnly =
-    /\/node_modules\/(?:express|csv-parse|read-excel-file|fflate)\/|\/file\/import\/(?!formats\.ts)|\/server\/(?:wiring|netboot\/http|admin\/(?:node-api|dashboard))\/|\/use-cases\/(?!node-responses\.ts)|\/admin\/api\/(?!route-key\.ts|inventory-flags\.ts)|\/use-cases\.ts$/;
+  assert.ok(loaded.some((url) => url.endsWith("/server/nodes/health/operations.ts")));
+  const serverOnly = [
+    /\/node_modules\/(?:express|csv-parse|read-excel-file|fflate)\//,
+    /\/server\/(?:wiring|netboot\/http|state\/model\/responses|admin\/(?:node-api|dashboard))\//,
+    /\/server\/admin\/import\/(?!formats\.ts)/,
+    /\/server\/admin\/api\/(?!route-key\.ts|inventory-flags\.ts)/,
+    /\/server\/admin\/use-cases\/(?!node-responses\.ts)|\/use-cases\.ts$/,
+  ];
   assert.deepEqual(
-    loaded.filter((url) => serverOnly.test(url)),
+    loaded.filter((url) => serverOnly.some((pattern) => pattern.test(url))),
     [],
   );
 });
