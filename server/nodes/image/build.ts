@@ -15,7 +15,7 @@ import { installNodeFiles } from "./adapt/node-runtime.ts";
 import { selectUnits } from "./adapt/node-units.ts";
 import { type BuildProgress, createProgressReader } from "./progress.ts";
 import { createImageCatalog } from "./versions.ts";
-import { openWorkspace, removeWorkspace } from "./workspace.ts";
+import { openWorkspace, removeWorkspace, requireRootFilePrograms } from "./workspace.ts";
 
 export type BuildOptions = {
   /** `images/debian-13` */
@@ -62,12 +62,13 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 export async function buildVersion(
   name: string,
   digest: string,
-  options: Pick<BuildOptions, "store" | "force" | "tag" | "signal" | "log" | "partOf" | "onProgress">,
+  options: Omit<BuildOptions, "definitionDirectory" | "nodeBinary" | "architecture">,
   fill: (workspace: string) => Promise<Omit<Manifest, "version">>,
 ): Promise<BuildResult> {
   const { store } = options;
   const known = options.force ? undefined : versionWithDigest(store, name, digest);
   if (known !== undefined) return { version: await tagVersion(known, options), cached: true };
+  requireRootFilePrograms(options.environment);
   const workspace = await openWorkspace(store, name, options.partOf);
   let version: ImageVersion;
   try {

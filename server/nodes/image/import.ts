@@ -22,7 +22,7 @@ import { inspectNodeBinary } from "./node-binary.ts";
 import type { BuildProgress } from "./progress.ts";
 import { checkTree } from "./adapt/tree-check.ts";
 import { parseSource, unpack } from "./unpack.ts";
-import { openWorkspace, removeWorkspace } from "./workspace.ts";
+import { openWorkspace, removeWorkspace, requireRootFilePrograms } from "./workspace.ts";
 
 export type ImportOptions = {
   /** Of the image. */
@@ -82,6 +82,7 @@ export async function adoptTree(
   const definition = readDefinition(options.definitionDirectory);
   const node = await inspectNodeBinary(options.nodeBinary, options.architecture);
   const kernelOf = source.isCustomized === true ? undefined : kernelVersionOf(definition, options);
+  requireRootFilePrograms(options.environment);
   const workspace = await openWorkspace(store, name);
   let version: ImageVersion;
   try {

@@ -4,7 +4,7 @@ import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { execa } from "../../base/os/execa.ts";
 import { readOrEmpty } from "../../base/os/files.ts";
-import { parseProcessStat } from "../../base/os/processes.ts";
+import { parseProcessStat, requireProgram } from "../../base/os/processes.ts";
 import { checkOffer } from "./offer.ts";
 
 /**
@@ -38,6 +38,12 @@ export async function openWorkspace(store: string, name: string, partOf?: string
   const directory = path.join(store, partOf === undefined ? own : `${own}-part`);
   mkdirSync(directory, { mode: 0o755 });
   return directory;
+}
+
+/** Checks for the programs that write the root file, because a build would otherwise miss them only at its end. */
+export function requireRootFilePrograms({ PATH = "/usr/bin:/bin" }: NodeJS.ProcessEnv): void {
+  requireProgram("mksquashfs", "squashfs-tools", PATH);
+  requireProgram("veritysetup", "cryptsetup-bin", PATH);
 }
 
 /** Copies the root file system of a version to `root`, which must not exist. */

@@ -331,12 +331,20 @@ describe("build that fails", () => {
     rmSync(path.join(bench.bin, "mmdebstrap"));
     const empty = path.join(directory, "empty");
     mkdirSync(empty, { recursive: true });
+    writeFileSync(path.join(empty, "mksquashfs"), "");
     await assert.rejects(build({ environment: { PATH: empty } }), (error) => {
       assert.ok(error instanceof AppError);
       assert.equal(error.hint, "apt-get install mmdebstrap");
       return true;
     });
     assert.deepEqual(leftovers(), []);
+  });
+
+  it("misses the program that packs the root before it starts to build", async () => {
+    await assert.rejects(build({ environment: { PATH: bench.bin } }), {
+      hint: "apt-get install squashfs-tools",
+    });
+    assert.equal(existsSync(path.join(bench.bin, "calls")), false);
   });
 
   it("refuses a tree without a kernel", async () => {
