@@ -10,19 +10,13 @@ import { jsonRoute, type JsonRoute, type Route, type Page, type RouteTable } fro
 import { bootRoutes } from "./routes/boots.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
+import { featureRoutes } from "./routes/features.ts";
 import { groupRoutes } from "./routes/groups.ts";
 import { headRoutes } from "./routes/head.ts";
 import { pairRoutes } from "./routes/heads.ts";
-import { identityRoutes } from "./routes/identities.ts";
-import { imageRoutes } from "./routes/images.ts";
-import { jobRoutes } from "./routes/jobs.ts";
 import { logRoutes } from "./routes/logs.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
 import { powerRoutes } from "./routes/power.ts";
-import { rolloutRoutes } from "./routes/rollouts.ts";
-import { rotationRoutes } from "./routes/rotations.ts";
-import { serviceRoutes } from "./routes/services.ts";
-import { slurmRoutes } from "./routes/slurm.ts";
 import { tokenRoutes } from "./routes/tokens.ts";
 
 const operationRoutes = Object.fromEntries(
@@ -34,7 +28,7 @@ const operationRoutes = Object.fromEntries(
       ...(slow && { slow }),
       request,
       response: operationResponses[response],
-      handler: (fields, { actions, author, signal }) => actions.run(key, fields as never, author, signal),
+      handler: (fields, { actions, author, signal }) => actions.run(key, fields, author, signal),
     }),
   ]),
 ) as { [Key in OperationKey]: JsonRoute<RequestOf<Key>, ResponseOf<Key>> };
@@ -47,19 +41,13 @@ export const routes = {
   ...headRoutes,
   ...pairRoutes,
   ...nodeRoutes,
-  ...identityRoutes,
   ...groupRoutes,
-  ...serviceRoutes,
   ...clusterRoutes,
-  ...imageRoutes,
-  ...jobRoutes,
-  ...rolloutRoutes,
+  ...featureRoutes,
   ...powerRoutes,
-  ...slurmRoutes,
   ...bootRoutes,
   ...logRoutes,
   ...tokenRoutes,
-  ...rotationRoutes,
   ...dashboardRoutes,
   ...operationRoutes,
 } satisfies RouteTable;

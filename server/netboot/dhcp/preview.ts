@@ -1,8 +1,7 @@
 import { architectureNamed } from "../../state/model/arch.ts";
 import type { DhcpClientKind } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import type { Mac } from "../../base/lib/mac.ts";
-import { macToBytes } from "../../base/lib/mac.ts";
+import { type Mac, macToBytes } from "../../base/lib/mac.ts";
 import type { BootingClient, DhcpClient, DhcpRequest } from "./client.ts";
 import { settingsOf } from "./option-settings.ts";
 import { printOption, wireOrder } from "../../state/dhcp-options/option-table.ts";

@@ -1,7 +1,6 @@
 import type { Platform } from "../../../testbed/lab/firmware.ts";
 import { describeHardware } from "../../../testbed/lab/hardware.ts";
-import type { LabNode, LabStatus, MachineState } from "../../../testbed/lab/status.ts";
-import { stepsDone } from "../../../testbed/lab/status.ts";
+import { type LabNode, type LabStatus, type MachineState, stepsDone } from "../../../testbed/lab/status.ts";
 import { bootSteps } from "../../../state/model/phase.ts";
 import { formatDuration } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";

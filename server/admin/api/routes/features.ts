@@ -1,0 +1,93 @@
+import { z } from "zod";
+import { identitySummarySchema } from "../../../state/model/responses/identities.ts";
+import { imageSchema, unreadableImageSchema } from "../../../state/model/responses/images.ts";
+import { nodeJobRulesSchema } from "../../../state/model/responses/jobs.ts";
+import { plainNodeSchema } from "../../../state/model/responses/plain-nodes.ts";
+import { rolloutSchema } from "../../../state/model/responses/rollouts.ts";
+import { rotationSchema } from "../../../state/model/responses/rotations.ts";
+import { serviceSchema } from "../../../state/model/responses/services.ts";
+import { slurmStatusSchema } from "../../../state/model/responses/slurm.ts";
+import { rotatedSecretSchema } from "../../../state/model/rotation.ts";
+import { withoutQuotations } from "../../use-cases/redaction.ts";
+import { nameSchema, rangeFilterSchema } from "../request-schemas.ts";
+import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
+
+/** The routes that read the state of features. Those that change it follow from the features' operations. */
+export const featureRoutes = {
+  "GET /api/v1/identities": jsonRoute({
+    summary: "Summarize how the nodes are identified",
+    role: "viewer",
+    response: identitySummarySchema,
+    handler: (_, { identities }) => identities.summary(),
+  }),
+  "GET /api/v1/images": pageRoute({
+    summary: "List image versions with their tags and users",
+    role: "viewer",
+    item: imageSchema,
+    items: (_, { images }) => images.list(),
+  }),
+  "GET /api/v1/unreadable-images": pageRoute({
+    summary: "List image versions whose manifest cannot be read",
+    role: "viewer",
+    item: unreadableImageSchema,
+    items: (_, { images }) => images.unreadable(),
+  }),
+  "GET /api/v1/plain-nodes": pageRoute({
+    summary: "List the nodes that run or would boot an image version without TLS",
+    role: "viewer",
+    item: plainNodeSchema,
+    items: (_, { plainNodes }) => plainNodes.list(),
+  }),
+  "GET /api/v1/job-rules": pageRoute({
+    summary: "List the job rules and job counts of nodes",
+    role: "viewer",
+    filter: rangeFilterSchema,
+    item: nodeJobRulesSchema,
+    items: ({ range }, { jobRules }) => jobRules.list(range).nodes,
+  }),
+  "GET /api/v1/rollouts": pageRoute({
+    summary: "List the running and the last reboots in waves, newest first",
+    role: "viewer",
+    item: rolloutSchema,
+    items: (_filter, { rollouts, caller }) => withoutQuotations(rollouts.list(), caller),
+  }),
+  "GET /api/v1/rollouts/:number": jsonRoute({
+    summary: "Get the progress or the result of a reboot in waves",
+    role: "viewer",
+    request: z.strictObject({ number: z.string().regex(/^\d{1,9}$/, "expected the number of a rollout") }),
+    response: rolloutSchema,
+    handler: ({ number }, { rollouts, caller }) => withoutQuotations(rollouts.get(Number(number)), caller),
+  }),
+  "GET /api/v1/rotations": pageRoute({
+    summary: "List the latest rotation of each secret, newest first",
+    role: "viewer",
+    item: rotationSchema,
+    items: (_filter, { rotations }) => rotations.list(),
+  }),
+  "GET /api/v1/rotations/:secret": jsonRoute({
+    summary: "Get the progress or the result of the latest rotation of a secret",
+    role: "viewer",
+    request: z.strictObject({ secret: rotatedSecretSchema }),
+    response: rotationSchema,
+    handler: ({ secret }, { rotations }) => rotations.get(secret),
+  }),
+  "GET /api/v1/services": pageRoute({
+    summary: "List HTTP services with their backends",
+    role: "viewer",
+    item: serviceSchema,
+    items: (_, { frontend }) => frontend.list(),
+  }),
+  "GET /api/v1/services/:name": jsonRoute({
+    summary: "Get an HTTP service with its backends",
+    role: "viewer",
+    request: nameSchema,
+    response: serviceSchema,
+    handler: ({ name }, { frontend }) => frontend.get(name),
+  }),
+  "GET /api/v1/slurm": jsonRoute({
+    summary: "Show the state of Slurm's controller and nodes",
+    role: "viewer",
+    response: slurmStatusSchema,
+    handler: async (_request, { slurm, caller }) => withoutQuotations(await slurm.status(), caller),
+  }),
+} satisfies RouteTable;
