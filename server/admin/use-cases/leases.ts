@@ -7,20 +7,10 @@ import type { UseCaseDeps } from "./deps.ts";
 
 type Deps = Pick<UseCaseDeps, "directory" | "leaseLog" | "running">;
 
-/** Lists DHCP leases. */
-export class LeaseUseCases {
-  readonly #deps: Deps;
-
-  constructor(deps: Deps) {
-    this.#deps = deps;
-  }
-
-  /** Returns the leases of the running DHCP server, or the stored ones when no head is running. */
-  async list(): Promise<LazyList<LeaseResponse>> {
-    const { directory, leaseLog, running } = this.#deps;
-    const leases = running()?.leases() ?? (await leaseLog.loadLeases());
-    return lazyList(leases, (some) => leaseResponses(some, directory, systemClock.nowMs()));
-  }
+/** Returns the leases of the running DHCP server, or the stored ones when no head is running. */
+export async function listLeases({ directory, leaseLog, running }: Deps): Promise<LazyList<LeaseResponse>> {
+  const leases = running()?.leases() ?? (await leaseLog.loadLeases());
+  return lazyList(leases, (some) => leaseResponses(some, directory, systemClock.nowMs()));
 }
 
 function leaseResponses(leases: readonly Lease[], directory: Directory, nowMs: number): LeaseResponse[] {

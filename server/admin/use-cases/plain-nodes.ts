@@ -9,37 +9,32 @@ import type { UseCaseDeps } from "./deps.ts";
 type Deps = Pick<UseCaseDeps, "directory" | "catalog" | "tracker" | "bootScripts" | "exchanges">;
 
 /** Finds the nodes that keep an administrator from turning off the exchange in plain text. */
-export class PlainNodeUseCases {
-  readonly #deps: Deps;
-
-  constructor(deps: Deps) {
-    this.#deps = deps;
-  }
-
-  async list(): Promise<PlainNodeResponse[]> {
-    const { directory, catalog, tracker, bootScripts, exchanges } = this.#deps;
-    const planOf = bootScripts.planner();
-    const find = cachedFind(catalog);
-    const runsPlain = (node: ClusterNode): boolean => {
-      const { phase, image } = tracker.bootFactsOf(node);
-      const booted = image === undefined ? undefined : find(image);
-      return (
-        phase === "up" && (!exchanges.hasUsedTls(node) || (booted !== undefined && !hasTlsInitrd(booted)))
-      );
-    };
-    const causeOf = (node: ClusterNode): Pick<PlainNodeResponse, "reason" | "image"> | undefined => {
-      const { image } = planOf(node);
-      if (image !== undefined && !hasTlsInitrd(image) && !bootsLocally(node, directory))
-        return { reason: "image", image: `${image.name}@${image.version}` };
-      if (runsPlain(node)) return { reason: "running" };
-      return effectiveSettings(node, directory).allowPlainBoot === true ? { reason: "setting" } : undefined;
-    };
-    const found = await inSlices(
-      mapInSteps(directory.nodes(), (node) => {
-        const cause = causeOf(node);
-        return cause && { name: node.name, ...cause, refused: exchanges.plainObstacle(node) !== undefined };
-      }),
-    );
-    return found.filter((each) => each !== undefined);
-  }
+export async function listPlainNodes({
+  directory,
+  catalog,
+  tracker,
+  bootScripts,
+  exchanges,
+}: Deps): Promise<PlainNodeResponse[]> {
+  const planOf = bootScripts.planner();
+  const find = cachedFind(catalog);
+  const runsPlain = (node: ClusterNode): boolean => {
+    const { phase, image } = tracker.bootFactsOf(node);
+    const booted = image === undefined ? undefined : find(image);
+    return phase === "up" && (!exchanges.hasUsedTls(node) || (booted !== undefined && !hasTlsInitrd(booted)));
+  };
+  const causeOf = (node: ClusterNode): Pick<PlainNodeResponse, "reason" | "image"> | undefined => {
+    const { image } = planOf(node);
+    if (image !== undefined && !hasTlsInitrd(image) && !bootsLocally(node, directory))
+      return { reason: "image", image: `${image.name}@${image.version}` };
+    if (runsPlain(node)) return { reason: "running" };
+    return effectiveSettings(node, directory).allowPlainBoot === true ? { reason: "setting" } : undefined;
+  };
+  const found = await inSlices(
+    mapInSteps(directory.nodes(), (node) => {
+      const cause = causeOf(node);
+      return cause && { name: node.name, ...cause, refused: exchanges.plainObstacle(node) !== undefined };
+    }),
+  );
+  return found.filter((each) => each !== undefined);
 }

@@ -5,17 +5,15 @@ import { storageWord } from "../../state/model/storage-word.ts";
 import { provisionVersion } from "../../paths.ts";
 import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
 import type { UseCaseDeps } from "./deps.ts";
-import type { LeaseUseCases } from "./leases.ts";
+import { listLeases } from "./leases.ts";
 import { featureFindings } from "./findings.ts";
 
 /** Summarizes the state of the head and its nodes. */
 export class StatusUseCases {
   readonly #deps: UseCaseDeps;
-  readonly #leases: LeaseUseCases;
 
-  constructor(deps: UseCaseDeps, leases: LeaseUseCases) {
+  constructor(deps: UseCaseDeps) {
     this.#deps = deps;
-    this.#leases = leases;
   }
 
   /** Returns the state of the TCP listener, or undefined if it is disabled or no head is running. */
@@ -24,7 +22,7 @@ export class StatusUseCases {
   }
 
   async get(): Promise<StatusResponse> {
-    const { length: leases } = await this.#leases.list();
+    const { length: leases } = await listLeases(this.#deps);
     const deps = this.#deps;
     const running = deps.running();
     const { config, directory, tracker } = deps;

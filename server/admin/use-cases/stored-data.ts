@@ -4,25 +4,16 @@ import type { UseCaseDeps } from "./deps.ts";
 type Deps = Pick<UseCaseDeps, "database" | "catalog" | "running">;
 
 /** Finds stored data that is damaged or that this version cannot read. */
-export class StoredDataUseCases {
-  readonly #deps: Deps;
-
-  constructor(deps: Deps) {
-    this.#deps = deps;
-  }
-
-  problems(): StoredProblem[] {
-    const { database, catalog, running } = this.#deps;
-    // A running head must keep answering packets. It verifies all tables with each backup instead.
-    if (running() === undefined) database.checkDisplayedTables();
-    const problem = database.health.problem();
-    const found = catalog
-      .unreadable()
-      .map(({ message, hint }): StoredProblem => ({ subject: "image store", message, hint }));
-    if (problem === undefined) return found;
-    return [
-      { subject: "database", message: problem.message, hint: problem.hint ?? "provision status" },
-      ...found,
-    ];
-  }
+export function storedDataProblems({ database, catalog, running }: Deps): StoredProblem[] {
+  // A running head must keep answering packets. It verifies all tables with each backup instead.
+  if (running() === undefined) database.checkDisplayedTables();
+  const problem = database.health.problem();
+  const found = catalog
+    .unreadable()
+    .map(({ message, hint }): StoredProblem => ({ subject: "image store", message, hint }));
+  if (problem === undefined) return found;
+  return [
+    { subject: "database", message: problem.message, hint: problem.hint ?? "provision status" },
+    ...found,
+  ];
 }

@@ -5,7 +5,7 @@ import { ClusterUseCases } from "./cluster.ts";
 import { ConsoleUseCases } from "../../nodes/power/consoles.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { DiagnoseUseCases } from "./diagnose.ts";
-import { DiscoveryUseCases } from "./discovery.ts";
+import { listDiscovered } from "./discovery.ts";
 import { DiskWipeUseCases } from "../../nodes/disks/use-cases.ts";
 import { EventUseCases } from "./events.ts";
 import { FastRebootUseCases } from "../../nodes/rollouts/fast-reboots.ts";
@@ -17,7 +17,7 @@ import { IdentityUseCases } from "../../nodes/tpm/use-cases.ts";
 import { ImageUseCases } from "../../nodes/image/use-cases.ts";
 import { InventoryQueryUseCases } from "./inventory-queries.ts";
 import { JobRuleUseCases } from "../../workload/jobs/use-cases.ts";
-import { LeaseUseCases } from "./leases.ts";
+import { listLeases } from "./leases.ts";
 import { LoginUseCases } from "./logins.ts";
 import { MetricsUseCases } from "./metrics/metrics.ts";
 import { NodeLogUseCases } from "./node-logs.ts";
@@ -25,26 +25,25 @@ import { NodeReportUseCases } from "./node-reports.ts";
 import { NodeUseCases } from "./nodes.ts";
 import { PowerTargets } from "../../nodes/power/targets.ts";
 import { PowerUseCases } from "../../nodes/power/use-cases.ts";
-import { PlainNodeUseCases } from "./plain-nodes.ts";
+import { listPlainNodes } from "./plain-nodes.ts";
 import { RackUseCases } from "./rack.ts";
 import { RenderUseCases } from "./render.ts";
 import { RolloutUseCases } from "../../nodes/rollouts/rollouts.ts";
 import { RotationUseCases } from "../../nodes/rotations/rotations.ts";
-import { RunningJobUseCases } from "./running-jobs.ts";
+import { listRunningJobs } from "./running-jobs.ts";
 import { SlurmUseCases } from "../../workload/slurm/use-cases.ts";
-import { SnapshotUseCases } from "./snapshots.ts";
+import { createSnapshot } from "./snapshots.ts";
 import { StatusUseCases } from "./status.ts";
-import { StoredDataUseCases } from "./stored-data.ts";
+import { storedDataProblems } from "./stored-data.ts";
 import { TokenUseCases } from "./tokens.ts";
 
 /** Every use case of the head. They take and return typed values and know nothing of flags, HTTP or terminals. */
 export type UseCases = ReturnType<typeof createUseCases>;
 
 export function createUseCases(deps: UseCaseDeps) {
-  const leases = new LeaseUseCases(deps);
   const powerTargets = new PowerTargets(deps);
   const power = new PowerUseCases(deps, powerTargets);
-  const status = new StatusUseCases(deps, leases);
+  const status = new StatusUseCases(deps);
   const tokens = new TokenUseCases(deps);
   const jobRules = new JobRuleUseCases(deps);
   const nodes = new NodeUseCases(deps);
@@ -75,21 +74,21 @@ export function createUseCases(deps: UseCaseDeps) {
     queries: new InventoryQueryUseCases(deps),
     diagnose,
     status,
-    plainNodes: new PlainNodeUseCases(deps),
+    plainNodes: { list: () => listPlainNodes(deps) },
     rack: new RackUseCases(deps),
-    runningJobs: new RunningJobUseCases(deps),
+    runningJobs: { on: (name: string) => listRunningJobs(deps, name) },
     logins: new LoginUseCases(status, tokens),
     render: new RenderUseCases(deps),
     fastReboots,
     consoles: new ConsoleUseCases(deps, powerTargets),
-    leases,
-    discovery: new DiscoveryUseCases(deps),
+    leases: { list: () => listLeases(deps) },
+    discovery: { list: () => listDiscovered(deps) },
     events: new EventUseCases(deps),
     nodeLogs: new NodeLogUseCases(deps),
     nodeReports: new NodeReportUseCases({ ...deps, fastReboots }),
-    snapshots: new SnapshotUseCases(deps),
+    snapshots: { create: () => createSnapshot(deps) },
     backups: new BackupUseCases(deps),
-    storedData: new StoredDataUseCases(deps),
+    storedData: { problems: () => storedDataProblems(deps) },
     metrics: new MetricsUseCases(deps),
     tokens,
   };

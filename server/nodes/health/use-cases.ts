@@ -6,6 +6,7 @@ import type { HealthDrains } from "./drains.ts";
 import type { NodeChecks } from "./node-checks.ts";
 
 type Deps = { directory: Directory; nodeChecks: NodeChecks; healthDrains: HealthDrains };
+type Request = { range: string; dryRun?: boolean };
 
 /** The administrator's actions on health checks. */
 export class HealthUseCases {
@@ -16,13 +17,7 @@ export class HealthUseCases {
   }
 
   /** Makes the hardware that each node reported last the expected one. @throws AppError if the range is invalid */
-  async acceptHardware({
-    range,
-    dryRun = false,
-  }: {
-    range: string;
-    dryRun?: boolean;
-  }): Promise<ChangeResponse> {
+  async acceptHardware({ range, dryRun = false }: Request): Promise<ChangeResponse> {
     const { directory, nodeChecks, healthDrains } = this.#deps;
     const all = await mapInSlices(nodesOfRange(range, directory), (node) => ({
       node,
