@@ -23,61 +23,55 @@ const previewedFirmware: Readonly<Record<ImageArchitecture, readonly string[]>> 
   arm64: ["uefi-arm64"],
 };
 
-/** Previews what a node receives when it boots. */
-export class RenderUseCases {
-  readonly #deps: Deps;
-
-  constructor(deps: Deps) {
-    this.#deps = deps;
+/**
+ * Previews the DHCP options, boot script, kernel arguments and overlay files of a node. `wanted` overrides the architecture of
+ * its machine.
+ * @throws AppError("not-found")
+ */
+export async function renderNode(
+  deps: Deps,
+  name: string,
+  wanted?: ImageArchitecture,
+): Promise<RenderResponse> {
+  const { directory, bootScripts } = deps;
+  const node = nodeNamed(name, directory);
+  const { reference, image, root, architecture } = bootScripts.planOf(node, wanted);
+  if (wanted !== undefined && image !== undefined && image.architecture !== wanted) {
+    throw new AppError("not-found", `image ${reference} has no version for ${wanted}`, {
+      hint: buildCommand(reference, wanted),
+    });
   }
-
-  /**
-   * Returns the DHCP options, boot script, kernel arguments and overlay files of a node. `wanted` overrides the architecture of
-   * its machine.
-   * @throws AppError("not-found")
-   */
-  async node(name: string, wanted?: ImageArchitecture): Promise<RenderResponse> {
-    const deps = this.#deps;
-    const { directory, bootScripts } = deps;
-    const node = nodeNamed(name, directory);
-    const { reference, image, root, architecture } = bootScripts.planOf(node, wanted);
-    if (wanted !== undefined && image !== undefined && image.architecture !== wanted) {
-      throw new AppError("not-found", `image ${reference} has no version for ${wanted}`, {
-        hint: buildCommand(reference, wanted),
-      });
-    }
-    const [mac = parseMac("00:00:00:00:00:00") ?? ("" as never)] = node.macs;
-    const firmware = wanted === "amd64" ? undefined : deps.tracker.bootFactsOf(node).firmware;
-    const files = await deps.overlay(node, undefined, image);
-    return {
-      node: node.name,
-      image: image === undefined ? reference : `${image.name}@${image.version}`,
-      ...networkText(node, deps),
-      dhcp: dhcpPreviews(
-        node,
-        deps,
-        firmware === uboot.name
-          ? [firmware]
-          : previewedFirmware[architecture ?? image?.architecture ?? hostArchitecture],
-      ),
-      bootScript: bootScripts.preview(
-        node,
-        askerOf(loaderKindFor(firmware, deps.loaderFor(node))),
-        architecture,
-      ),
-      kernelArguments:
-        image === undefined ? "" : bootScripts.argumentsOf({ mac }, node, { image, root }).join(" "),
-      files: files.map((file) => ({
-        path: file.place === "root" ? file.path : `initrd:${file.path}`,
-        mode: file.mode.toString(8).padStart(4, "0"),
-        bytes: file.content.length,
-        secret: file.secret,
-        ...(file.secret || file.path.endsWith(".mjs") || !isUtf8(file.content)
-          ? {}
-          : { text: Buffer.from(file.content).toString("utf8") }),
-      })),
-    };
-  }
+  const [mac = parseMac("00:00:00:00:00:00") ?? ("" as never)] = node.macs;
+  const firmware = wanted === "amd64" ? undefined : deps.tracker.bootFactsOf(node).firmware;
+  const files = await deps.overlay(node, undefined, image);
+  return {
+    node: node.name,
+    image: image === undefined ? reference : `${image.name}@${image.version}`,
+    ...networkText(node, deps),
+    dhcp: dhcpPreviews(
+      node,
+      deps,
+      firmware === uboot.name
+        ? [firmware]
+        : previewedFirmware[architecture ?? image?.architecture ?? hostArchitecture],
+    ),
+    bootScript: bootScripts.preview(
+      node,
+      askerOf(loaderKindFor(firmware, deps.loaderFor(node))),
+      architecture,
+    ),
+    kernelArguments:
+      image === undefined ? "" : bootScripts.argumentsOf({ mac }, node, { image, root }).join(" "),
+    files: files.map((file) => ({
+      path: file.place === "root" ? file.path : `initrd:${file.path}`,
+      mode: file.mode.toString(8).padStart(4, "0"),
+      bytes: file.content.length,
+      secret: file.secret,
+      ...(file.secret || file.path.endsWith(".mjs") || !isUtf8(file.content)
+        ? {}
+        : { text: Buffer.from(file.content).toString("utf8") }),
+    })),
+  };
 }
 
 /** As whom a node's loader asks when it came by TFTP, as most do. */

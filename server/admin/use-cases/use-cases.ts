@@ -1,4 +1,5 @@
 import { systemClock } from "../../base/lib/clock.ts";
+import type { ImageArchitecture } from "../../state/model/image-architecture.ts";
 import { ActionUseCases } from "./actions.ts";
 import { BackupUseCases } from "./backups.ts";
 import { ClusterUseCases } from "./cluster.ts";
@@ -27,7 +28,7 @@ import { PowerTargets } from "../../nodes/power/targets.ts";
 import { PowerUseCases } from "../../nodes/power/use-cases.ts";
 import { listPlainNodes } from "./plain-nodes.ts";
 import { RackUseCases } from "./rack.ts";
-import { RenderUseCases } from "./render.ts";
+import { renderNode } from "./render.ts";
 import { RolloutUseCases } from "../../nodes/rollouts/rollouts.ts";
 import { RotationUseCases } from "../../nodes/rotations/rotations.ts";
 import { listRunningJobs } from "./running-jobs.ts";
@@ -78,7 +79,7 @@ export function createUseCases(deps: UseCaseDeps) {
     rack: new RackUseCases(deps),
     runningJobs: { on: (name: string) => listRunningJobs(deps, name) },
     logins: new LoginUseCases(status, tokens),
-    render: new RenderUseCases(deps),
+    render: { node: (name: string, wanted?: ImageArchitecture) => renderNode(deps, name, wanted) },
     fastReboots,
     consoles: new ConsoleUseCases(deps, powerTargets),
     leases: { list: () => listLeases(deps) },

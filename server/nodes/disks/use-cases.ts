@@ -77,16 +77,12 @@ function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], n
     throw new AppError("not-found", `${node} has not reported any disks`, {
       hint: "boot the node first; it reports its disks once it is up",
     });
-  const chosen = known.filter(
-    ({ name, serial, path }) =>
-      wanted.length === 0 || wanted.some((word) => [name, serial, path, `/dev/${name}`].includes(word)),
-  );
+  const isNamed = ({ name, serial, path }: DiskContent, word: string): boolean =>
+    [name, serial, path, `/dev/${name}`].includes(word);
+  const chosen = known.filter((disk) => wanted.length === 0 || wanted.some((word) => isNamed(disk, word)));
   const faults = [
     ...wanted
-      .filter(
-        (word) =>
-          !chosen.some(({ name, serial, path }) => [name, serial, path, `/dev/${name}`].includes(word)),
-      )
+      .filter((word) => !chosen.some((disk) => isNamed(disk, word)))
       .map((word) => ({ path: ["disks"], message: `${node} has no disk ${word}` })),
     // A name like sda is another disk's after the next boot.
     ...chosen
