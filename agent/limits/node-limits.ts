@@ -14,8 +14,9 @@ const checkMs = 5000;
 
 /** Applies the limits for users if the image has no systemd. It must finish before mexecd starts. */
 export async function applyLimitsWithoutSystemd(root: string): Promise<void> {
-  const script = join(root, limitsScript);
-  if (existsSync(script) && !existsSync("/run/systemd/system")) await runProgram([script, "no-systemd"]);
+  // An agent with another root directory shares its mounts and its kernel with a machine that is not the node.
+  if (root === "/" && existsSync(limitsScript) && !existsSync("/run/systemd/system"))
+    await runProgram([limitsScript, "no-systemd"]);
 }
 
 /** Removes the files that absent users have left in RAM, until the signal aborts. */

@@ -102,6 +102,11 @@ async function untilDrained(...drained: string[]): Promise<void> {
     return names.every(
       (name) => (backends.find(({ node }) => node === name)?.state === "drained") === drained.includes(name),
     );
+  }).catch(async (cause: unknown) => {
+    const stories = await Promise.all(names.map((name) => cluster.head.provision("why", name)));
+    throw new Error([await cluster.run("events"), ...stories.map(({ stdout }) => stdout)].join("\n"), {
+      cause,
+    });
   });
 }
 
