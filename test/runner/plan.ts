@@ -97,6 +97,9 @@ const storm = "test/interop/simulate.full.test.ts";
 /** Each of these files runs two heads and three members of etcd, and restarts them all the time. */
 const pairFaults = "test/interop/pair-faults/";
 
+/** These files need the images, but boot no machine and mostly wait for Slurm. */
+const slurmInNamespaces = "test/boot/one-core/slurm-";
+
 /** The longest scenario boots sixteen emulated machines, which takes more than an hour on two slow cores. */
 const longTimeoutMinutes = 150;
 
@@ -125,6 +128,7 @@ export function planRun(files: readonly string[], { patterns, level }: Selection
   for (const job of tests.filter(({ name }) => name === arm64.test))
     job.needs = [...job.needs, ...arm64.jobs.map(({ name }) => name)];
   for (const job of tests.filter(({ name }) => name.startsWith(pairFaults))) job.cores = 1;
+  for (const job of tests.filter(({ name }) => name.startsWith(slurmInNamespaces))) job.cores = 0.5;
   const all = [
     ...images,
     ...staticChecks,
