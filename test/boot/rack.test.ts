@@ -16,6 +16,7 @@ import {
   machineBefore,
   namespaceInode,
   tracesOf,
+  waitForNoFindings,
 } from "../support/boot-lab.ts";
 import { longTest } from "../support/long-test.ts";
 import { compileNfsPairs } from "../support/nfs-guest.ts";
@@ -315,15 +316,7 @@ test("why says of a healthy node that it is up, with every step of its boot", as
     const steps = answer.steps.filter(({ step }) => step !== "loader" || firmware === "uefi");
     for (const step of steps) assert.equal(step.state, "done", `${name}: ${step.step}`);
     // Earlier tests have stopped the NFS server and the watchdog's feeder, and the agent reports that until its next check.
-    const hasNoFindings = async (): Promise<true | undefined> => {
-      const { findings } = await why(name);
-      // On a slow host, an emulated node can miss its heartbeats for a while.
-      const wasLost = (await eventsOf(name)).some(({ kind }) => kind === "lost");
-      const isSlowness = (line: string) =>
-        wasLost && /has lost contact|ago, (?:silence|kernel stall)/.test(line);
-      return findings.every(isSlowness) || undefined;
-    };
-    await eventually(`why has no findings for ${name}`, 90, hasNoFindings, () => story(name));
+    await waitForNoFindings(rack, name);
   }
 });
 

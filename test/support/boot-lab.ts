@@ -116,6 +116,22 @@ export async function eventually<T>(
   }
 }
 
+/** Waits until `why` finds nothing wrong with a node. On a slow host, an emulated node may have missed its heartbeats for a while. */
+export async function waitForNoFindings({ why, eventsOf }: BootLab, node: string): Promise<void> {
+  const findings = async (): Promise<string> => {
+    const answer = await why(node);
+    const wasLost = (await eventsOf(node)).some(({ kind }) => kind === "lost");
+    const slowness = /has lost contact|ago, (?:silence|kernel stall)/;
+    return answer.findings.filter((line) => !(wasLost && slowness.test(line))).join("\n");
+  };
+  await eventually(
+    `why has no findings for ${node}`,
+    90,
+    async () => (await findings()) === "" || undefined,
+    findings,
+  );
+}
+
 /** What a lab must not leave behind; taken before it is made. */
 export type MachineBefore = { interfaces: readonly string[]; temporary: readonly string[] };
 

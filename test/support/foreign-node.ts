@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { ImageVersion } from "../../server/state/model/image.ts";
-import { type BootLab, eventually, expectSuccess } from "./boot-lab.ts";
+import { type BootLab, eventually, expectSuccess, waitForNoFindings } from "./boot-lab.ts";
 import { labJobs } from "./lab-jobs.ts";
 import { jobUser } from "./migration-job.ts";
 import type { PrivateStore } from "./private-store.ts";
@@ -16,10 +16,11 @@ export async function importTree(
   return JSON.parse(expectSuccess(await run(words), words).stdout);
 }
 
-export async function assertNoFailedUnit({ on, why }: BootLab, node: string): Promise<void> {
+export async function assertNoFailedUnit(rack: BootLab, node: string): Promise<void> {
+  const { on } = rack;
   const state = await on(node, "systemctl is-system-running --wait; systemctl --failed --no-legend");
   assert.equal(state, "running", await on(node, "journalctl -b -p warning --no-pager | tail -n 40"));
-  assert.deepEqual((await why(node)).findings, []);
+  await waitForNoFindings(rack, node);
 }
 
 export async function assertRunsJob(rack: BootLab, node: string): Promise<void> {
