@@ -36,7 +36,7 @@ import { wireWatch } from "./rack/wire.ts";
 
 /** One rack for all: two nodes are booted once, and everything is asked of them in the order of this file. */
 const rack = bootLab();
-const { lab, name: labName, on, json, provision, status, paths, eventsOf, nodeOf, why, waitForPhase } = rack;
+const { lab, name: labName, on, json, provision, status, paths, nodeOf, why, waitForPhase } = rack;
 const nodes = [
   { name: "n001", ip: "10.77.0.11", mac: "52:54:00:77:00:01", firmware: "bios" },
   { name: "n002", ip: "10.77.0.12", mac: "52:54:00:77:00:02", firmware: "uefi" },
