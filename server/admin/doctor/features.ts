@@ -18,7 +18,7 @@ import { nfsLeaseWarnings } from "./nfs-checks.ts";
 import { timeZoneChecks } from "./time-zone-check.ts";
 import { tlsChecks } from "./tls-checks.ts";
 
-/** What the head or its database has reported. All fields are absent if neither can be read. */
+/** These facts come from the head or its database. All fields are absent if neither can be read. */
 export type Reported = {
   status?: StatusResponse;
   images?: readonly ImageVersion[];

@@ -44,7 +44,7 @@ export type RunningHead = {
   faults: () => readonly HeadFault[];
 };
 
-/** What use cases are built on. Each use case picks what it needs. */
+/** The use cases are built on these objects. Each picks those that it needs. */
 export type UseCaseDeps = Stores & Tracking & BootAccessParts & Health & OtherDeps;
 
 type OtherDeps = {

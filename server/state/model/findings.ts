@@ -13,7 +13,7 @@ export type LastBoot = {
   nowMs: number;
 };
 
-/** What a feature tells the administrator about nodes. `Deps` are the objects of the head that it reads. */
+/** A feature reports its findings about nodes through these functions. `Deps` are the objects of the head that it reads. */
 export type FeatureFindings<Deps = unknown> = {
   /** Extends the diagnosis of a node. */
   why?: (why: WhyResponse, boot: LastBoot, deps: Deps) => WhyResponse | Promise<WhyResponse>;

@@ -95,7 +95,7 @@ export type Field<Deps = unknown> = {
   choices?: (useCases: Deps) => Promise<readonly string[]>;
 };
 
-/** What an action would do, or did. */
+/** An outcome describes what an action would do, or did. */
 export type Outcome = Pick<ChangeResponse, "lines" | "failed"> & {
   /** Consequences that the user should know before applying. */
   notes?: readonly string[] | undefined;
