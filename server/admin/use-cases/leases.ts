@@ -16,7 +16,7 @@ export async function listLeases({ directory, leaseLog, running }: Deps): Promis
 function leaseResponses(leases: readonly Lease[], directory: Directory, nowMs: number): LeaseResponse[] {
   return leases.map((lease) => {
     const { knownBy: _, ...shown } = lease;
-    // Of a machine that is known by something else than its port, the address tells.
+    // The address finds a node that is identified by something other than its MAC address.
     const node = directory.byMac(lease.mac) ?? directory.byIp(lease.ip);
     return {
       ...shown,
