@@ -123,6 +123,7 @@ export const flagNames: ReadonlyMap<string, string> = new Map([
   ["addMacs", "--add-mac"],
   ["fromDiscovered", "--from-discovered"],
   ["ip", "--ip"],
+  ["serial", "--serial"],
   ["uuid", "--uuid"],
   ["relayPort", "--relay-port"],
   ["clientIds", "--client-id"],

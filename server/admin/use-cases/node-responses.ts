@@ -50,6 +50,7 @@ export function nodeResponse(node: ClusterNode, facts: NodeFacts): NodeResponse 
   return {
     name: node.name,
     macs: node.macs,
+    ...(node.serial === undefined ? {} : { serial: node.serial }),
     ...(node.uuid === undefined ? {} : { uuid: node.uuid }),
     clientIds: (node.clientIds ?? []).map(clientIdText),
     ...(node.relayPort === undefined ? {} : { relayPort: relayPortText(node.relayPort) }),

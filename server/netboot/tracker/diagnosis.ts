@@ -184,8 +184,8 @@ function neverSeen(given: Case): Verdict {
     "power on the node; check the cable, the VLAN of the switch port, and that network boot is enabled in the firmware",
   ];
   const findings: string[] = [];
-  const { uuid, clientIds, relayPort } = given.node ?? {};
-  if (macs.length === 0 && uuid === undefined && clientIds === undefined && relayPort === undefined) {
+  const { serial, uuid, clientIds, relayPort } = given.node ?? {};
+  if (macs.length === 0 && (serial ?? uuid ?? clientIds ?? relayPort) === undefined) {
     findings.push(`${given.subject} has no MAC address in the inventory, so the head cannot identify it`);
     tryNext.unshift(`provision set-node ${given.subject} --mac MAC`);
   }

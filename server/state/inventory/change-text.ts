@@ -12,8 +12,9 @@ import type { NodeUpdate } from "./change.ts";
 
 /** What a change says of a node that comes or goes. */
 export function nodeText(node: NodeValues): string {
-  const { uuid, clientIds = [], relayPort } = node;
+  const { serial, uuid, clientIds = [], relayPort } = node;
   const identifiers = [
+    ...(serial === undefined ? [] : [`serial number ${serial}`]),
     ...(uuid === undefined ? [] : [`UUID ${uuid}`]),
     ...clientIds.map((id) => `client identifier ${clientIdText(id)}`),
     ...(relayPort === undefined ? [] : [`relay port ${relayPortText(relayPort)}`]),
@@ -43,6 +44,7 @@ export function groupText(group: Group): string {
 const labels: ReadonlyMap<string, string> = new Map([
   ["ip", "ip"],
   ["macs", "mac"],
+  ["serial", "serial number"],
   ["uuid", "uuid"],
   ["clientIds", "client identifier"],
   ["relayPort", "relay port"],

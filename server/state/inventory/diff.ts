@@ -63,11 +63,12 @@ function diff<T extends { name: string }>(
 }
 
 function nodeValues(node: NodeValues, secret: SecretFiles): Values {
-  const { ip, macs, uuid, clientIds = [], relayPort, groups } = node;
+  const { ip, macs, serial, uuid, clientIds = [], relayPort, groups } = node;
   return valuesOf(
     [
       ["ip", ip],
       ["macs", listed(macs)],
+      ["serial", serial],
       ["uuid", uuid],
       ["clientIds", listed(clientIds.map(clientIdText))],
       ["relayPort", relayPort === undefined ? undefined : relayPortText(relayPort)],

@@ -7,6 +7,7 @@ import { type Lineage, lineagesOf } from "../model/lineage.ts";
 import type { Identifier } from "../model/machine-identity.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
+import type { Serial } from "../model/serial-number.ts";
 import { bmcReservation } from "../model/settings/bmc.ts";
 
 /** A larger change builds a new index instead. */
@@ -17,6 +18,7 @@ export class LiveDirectory implements Directory {
   #byId = new Map<number, ClusterNode>();
   #byMac = new Map<Mac, ClusterNode>();
   #byIdentifier = new Map<Identifier, ClusterNode>();
+  #bySerial = new Map<Serial, ClusterNode>();
   #byIp = new Map<Ipv4, ClusterNode>();
   #byBmc = new Map<Mac | Ipv4, ClusterNode>();
   #byName = new Map<string, ClusterNode>();
@@ -27,6 +29,7 @@ export class LiveDirectory implements Directory {
 
   byMac = (mac: Mac): ClusterNode | undefined => this.#byMac.get(mac);
   byIdentifier = (identifier: Identifier): ClusterNode | undefined => this.#byIdentifier.get(identifier);
+  bySerial = (serial: Serial): ClusterNode | undefined => this.#bySerial.get(serial);
   byIp = (ip: Ipv4): ClusterNode | undefined => this.#byIp.get(ip);
   byBmc = (key: Mac | Ipv4): ClusterNode | undefined => this.#byBmc.get(key);
   byName = (name: string): ClusterNode | undefined => this.#byName.get(name);
@@ -66,6 +69,7 @@ export class LiveDirectory implements Directory {
     this.#sorted = yield* sortInSteps(nodes, (a, b) => naturalOrder(a.name, b.name));
     this.#byId = next.#byId;
     this.#byName = next.#byName;
+    this.#bySerial = next.#bySerial;
     this.#byIp = next.#byIp;
     this.#byBmc = next.#byBmc;
     this.#byMac = next.#byMac;
@@ -94,6 +98,7 @@ export class LiveDirectory implements Directory {
     this.#byId.set(node.id, node);
     this.#byName.set(node.name, node);
     this.#byIp.set(node.ip, node);
+    if (node.serial !== undefined) this.#bySerial.set(node.serial, node);
     for (const mac of node.macs) this.#byMac.set(mac, node);
     for (const key of bmcKeysOf(node)) this.#byBmc.set(key, node);
     for (const identifier of identifiersOf(node)) this.#byIdentifier.set(identifier, node);
@@ -105,6 +110,7 @@ export class LiveDirectory implements Directory {
     this.#byId.delete(id);
     this.#byName.delete(node.name);
     this.#byIp.delete(node.ip);
+    if (node.serial !== undefined) this.#bySerial.delete(node.serial);
     for (const mac of node.macs) this.#byMac.delete(mac);
     for (const key of bmcKeysOf(node)) this.#byBmc.delete(key);
     for (const identifier of identifiersOf(node)) this.#byIdentifier.delete(identifier);

@@ -16,6 +16,7 @@ import {
   type Uuid,
 } from "../model/machine-identity.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { readSerial, type Serial } from "../model/serial-number.ts";
 import { below, type Report } from "./validate/report.ts";
 
 /** A type of value that differs from node to node. */
@@ -37,6 +38,7 @@ function reader<T>(parseText: (text: string) => T | undefined, expected: string)
 const macKind: Kind<Mac> = { read: readMac, next: nextMac };
 const ipKind: Kind<Ipv4> = { read: readIpv4, next: nextIp };
 const uuidKind: Kind<Uuid> = { read: reader(parseUuid, "a UUID in the format that dmidecode prints") };
+const serialKind: Kind<Serial> = { read: readSerial };
 const clientIdKind: Kind<ClientId> = {
   read: reader(
     parseClientId,
@@ -58,15 +60,16 @@ function nextIp(ip: Ipv4, step: number): Ipv4 | undefined {
 }
 
 /** The fields of a request that have one value for each node. */
-export type PerNodeFields = Pick<NodeFields, "macs" | "ip" | "uuid" | "clientIds" | "relayPort">;
+export type PerNodeFields = Pick<NodeFields, "macs" | "ip" | "serial" | "uuid" | "clientIds" | "relayPort">;
 
 /**
  * The same fields in the notation of cluster files and the command line: `X` for a single node, `X+` to count up, or one value for each
- * node with commas. An empty `uuid` or `relayPort` means unset.
+ * node with commas. An empty `serial`, `uuid` or `relayPort` means unset.
  */
 export type PerNodeText = {
   macs?: readonly string[];
   ip?: string;
+  serial?: string;
   uuid?: string;
   clientIds?: readonly string[];
   relayPort?: string;
@@ -74,12 +77,14 @@ export type PerNodeText = {
 
 /** Parses the text notation. A value with a syntax error is reported and becomes an empty list. */
 export function parsePerNodeFields(
-  { macs, ip, uuid, clientIds, relayPort }: PerNodeText,
+  { macs, ip, serial, uuid, clientIds, relayPort }: PerNodeText,
   report: Report,
 ): PerNodeFields {
   const fields: PerNodeFields = {};
   if (macs !== undefined) fields.macs = parseMacs(macs, below(report, ["macs"]));
   if (ip !== undefined) fields.ip = parse(ip, ipKind, below(report, ["ip"]));
+  if (serial !== undefined)
+    fields.serial = serial === "" ? null : parseList(serial, serialKind, below(report, ["serial"]));
   if (uuid !== undefined)
     fields.uuid = uuid === "" ? null : parseList(uuid, uuidKind, below(report, ["uuid"]));
   if (relayPort !== undefined)
@@ -135,7 +140,7 @@ function oneValueText(nodes: string, advice: string): string {
 }
 
 /** The values by which a node is recognized, apart from its MACs. */
-type Identity = Pick<ClusterNode, "uuid" | "clientIds" | "relayPort">;
+type Identity = Pick<ClusterNode, "serial" | "uuid" | "clientIds" | "relayPort">;
 
 export type ExpandedFields = {
   /** Returns the MACs of the node at this index of the range. */
@@ -156,16 +161,19 @@ export function expandPerNodeFields(fields: PerNodeFields, count: number, report
     values === undefined || values === null ? undefined : expand(values, kind, count, below(report, path));
   const macs = expandMacs(fields.macs ?? [], count, below(report, ["macs"]));
   const ips = column(fields.ip, ipKind, "ip");
+  const serials = column(fields.serial, serialKind, "serial");
   const uuids = column(fields.uuid, uuidKind, "uuid");
   const ports = column(fields.relayPort, relayPortKind, "relayPort");
   const ids = fields.clientIds?.map((values, index) =>
     column(values, clientIdKind, "clientIds", String(index)),
   );
   const identity = (index: number, before: Identity = {}): Identity => {
+    const serial = fields.serial === undefined ? before.serial : serials?.[index];
     const uuid = fields.uuid === undefined ? before.uuid : uuids?.[index];
     const clientIds = ids?.flatMap((values) => values?.[index] ?? []) ?? before.clientIds ?? [];
     const relayPort = fields.relayPort === undefined ? before.relayPort : ports?.[index];
     return {
+      ...(serial === undefined ? {} : { serial }),
       ...(uuid === undefined ? {} : { uuid }),
       ...(clientIds.length === 0 ? {} : { clientIds: [...new Set(clientIds)] }),
       ...(relayPort === undefined ? {} : { relayPort }),

@@ -3,6 +3,7 @@ import { readIpv4, readMac } from "../../base/lib/read-address.ts";
 import { loaderKinds } from "./arch.ts";
 import { parseClientId, parseStoredRelayPort, parseUuid } from "./machine-identity.ts";
 import { flag, text } from "./request-fields.ts";
+import { readSerial } from "./serial-number.ts";
 import { settingsSchema } from "./settings/schema.ts";
 import type { Settings } from "./settings/settings.ts";
 
@@ -30,6 +31,7 @@ function perNode<T>(value: z.ZodType<T>): z.ZodType<PerNode<T>> {
 const mac = branded((input) => readMac(input).value, "a MAC address");
 const ip = branded((input) => readIpv4(input).value, "an IPv4 address");
 const uuid = branded(parseUuid, "a UUID");
+const serial = branded((input) => readSerial(input).value, "a serial number that is not a placeholder");
 const clientId = branded(parseClientId, "a client identifier of 2 to 255 bytes in hexadecimal");
 const relayPort = branded(
   parseStoredRelayPort,
@@ -77,6 +79,7 @@ const nodeFields = {
   /** The IPv4 addresses. Default for new nodes: the lowest free addresses outside the DHCP pool. */
   ip: perNode(ip).exactOptional(),
   uuid: z.array(uuid).readonly().nullable().exactOptional(),
+  serial: z.array(serial).readonly().nullable().exactOptional(),
   /** The DHCP client identifiers. Each item is a list with one identifier for every node in the range. */
   clientIds: list(z.array(clientId).readonly()).exactOptional(),
   relayPort: perNode(relayPort).nullable().exactOptional(),

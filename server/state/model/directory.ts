@@ -4,12 +4,14 @@ import type { HttpService } from "./http-service.ts";
 import type { Lineage } from "./lineage.ts";
 import type { Identifier } from "./machine-identity.ts";
 import type { ClusterNode, Group } from "./node.ts";
+import type { Serial } from "./serial-number.ts";
 
 /** A read-only, in-memory index of the current inventory. All lookups are synchronous. */
 export type Directory = {
   byId: (id: number) => ClusterNode | undefined;
   byMac: (mac: Mac) => ClusterNode | undefined;
   byIdentifier: (identifier: Identifier) => ClusterNode | undefined;
+  bySerial: (serial: Serial) => ClusterNode | undefined;
   byIp: (ip: Ipv4) => ClusterNode | undefined;
   /** Finds a node by the MAC or IP address of its BMC. A `bmc.mac` that is inherited from a group is ignored. */
   byBmc: (key: Mac | Ipv4) => ClusterNode | undefined;

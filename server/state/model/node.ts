@@ -3,6 +3,7 @@ import type { Mac } from "../../base/lib/mac.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { ClientId, Identifier, RelayPort, Uuid } from "./machine-identity.ts";
 import type { DiscoveredMachineResponse, LeaseResponse } from "./responses/leases.ts";
+import type { Serial } from "./serial-number.ts";
 import type { Settings } from "./settings/settings.ts";
 
 /** A node in the inventory. */
@@ -17,6 +18,8 @@ export type ClusterNode = {
   uuid?: Uuid;
   clientIds?: readonly ClientId[];
   relayPort?: RelayPort;
+  /** The machine that reports this serial number becomes the node, as long as the node has no MAC address. */
+  serial?: Serial;
   ip: Ipv4;
   /** The node's groups in order of precedence: the first group that sets a value wins. */
   groups: readonly string[];

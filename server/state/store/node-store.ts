@@ -6,6 +6,7 @@ import type { LoaderKind } from "../model/arch.ts";
 import type { HttpService } from "../model/http-service.ts";
 import type { ClientId, RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { ClusterNode, DhcpOption, Group, SshHostKey } from "../model/node.ts";
+import type { Serial } from "../model/serial-number.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { Database } from "./database.ts";
 import { pagesOf } from "./pages.ts";
@@ -43,6 +44,7 @@ const settingColumns = [
   "uuid",
   "client_ids",
   "relay_port",
+  "serial",
 ] as const;
 const loadedColumns = ["id", ...settingColumns, "machine_id", "ssh_public_key", "added_at_ms"] as const;
 type LoadedRow = Pick<Selectable<Tables["nodes"]>, (typeof loadedColumns)[number]>;
@@ -57,7 +59,7 @@ const addNode = `${insertInto("nodes", [
 const setNode = `update nodes set ${settingColumns.map((column) => `${column} = ?`).join(", ")} where id = ?`;
 /** Clears a node's unique values before new ones are written, so that nodes can swap MACs, names, addresses and identifiers. */
 const clearNode =
-  "update nodes set name = '#' || id, ip = '#' || id, uuid = null, relay_port = null where id = ?";
+  "update nodes set name = '#' || id, ip = '#' || id, uuid = null, relay_port = null, serial = null where id = ?";
 const clearPorts = "delete from node_ports where node_id = ?";
 const clearGroups = "delete from node_groups where node_id = ?";
 /** Adds a NIC to a node. It finds the node by name, because the ID of a new node is not known yet. */
@@ -110,9 +112,9 @@ export class NodeStore {
     const after = updated.map((pair) => pair.after);
     const replugged = updated.filter((pair) => !isSameList(pair.before.macs, pair.after.macs));
     const regrouped = updated.filter((pair) => !isSameList(pair.before.groups, pair.after.groups));
-    const moved = updated.filter(({ before, after: { name, ip, uuid, relayPort } }) => {
+    const moved = updated.filter(({ before, after: { name, ip, uuid, relayPort, serial } }) => {
       const isPlaced = before.name === name && before.ip === ip;
-      return !isPlaced || before.uuid !== uuid || before.relayPort !== relayPort;
+      return !isPlaced || before.uuid !== uuid || before.relayPort !== relayPort || before.serial !== serial;
     });
     const idsOf = (pairs: typeof updated): SqlValue[][] => pairs.map((pair) => [pair.after.id]);
     const returned = await this.#database.write([
@@ -215,6 +217,7 @@ export class NodeStore {
       if (row.uuid !== null) node.uuid = row.uuid as Uuid;
       if (row.client_ids !== "[]") node.clientIds = JSON.parse(row.client_ids) as ClientId[];
       if (row.relay_port !== null) node.relayPort = row.relay_port as RelayPort;
+      if (row.serial !== null) node.serial = row.serial as Serial;
       return node;
     });
   }
@@ -263,6 +266,7 @@ function valuesOf(node: NodeValues): SqlValue[] {
     node.uuid ?? null,
     JSON.stringify(node.clientIds ?? []),
     node.relayPort ?? null,
+    node.serial ?? null,
   ];
 }
 

@@ -18,6 +18,7 @@ export type Tables = {
     /** JSON: string[] */
     client_ids: string;
     relay_port: string | null;
+    serial: string | null;
     machine_id: string;
     ssh_private_key: string;
     ssh_public_key: string;

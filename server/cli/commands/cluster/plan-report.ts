@@ -39,7 +39,7 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
 }
 
 /** The fields by which the head recognizes a machine. */
-const identifiers = ["macs", "uuid", "clientIds", "relayPort"];
+const identifiers = ["macs", "serial", "uuid", "clientIds", "relayPort"];
 
 /** Only the content of a file is longer than this. */
 const longestValue = 2000;

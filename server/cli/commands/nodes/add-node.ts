@@ -32,6 +32,7 @@ To add several nodes at once, give --mac, --ip and --relay-port either a comma-s
       "provision add-node 'n[001-048]' --relay-port 00:1b:21:aa:00:01/ge-0/0/1+",
       "identify 48 nodes by their switch ports, ge-0/0/1 to ge-0/0/48",
     ],
+    ["provision add-node n022 --serial 7XK4Q93", "add a machine by the serial number on its label"],
     ["provision add-node n021 --from-discovered", "add the first machine in provision list-discovered"],
     ["provision add-node 'n[001-014]' --ip 10.0.1.11+ --dry-run", "show what would be added"],
   ],
@@ -42,6 +43,10 @@ const flags: readonly FieldFlag[] = [
     "--mac <macs>",
     "MAC address: one address, FIRST+ to increment, or a list with one per node; repeat the option for each NIC",
     collect,
+  ],
+  [
+    "--serial <serials>",
+    "serial number that identifies the machine at its first boot, or a list with one per node",
   ],
   ["--uuid <uuids>", "SMBIOS UUID that identifies the node, or a list with one per node"],
   [

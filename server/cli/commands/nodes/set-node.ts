@@ -43,6 +43,11 @@ const flags: readonly FieldFlag[] = [
     collect,
   ],
   ["--add-mac <macs>", "add a MAC address; same syntax as --mac", collect],
+  [
+    "--serial <serials>",
+    "serial number that identifies the machine at its first boot, or a list with one per node",
+  ],
+  ["--no-serial", "remove the serial number"],
   ["--uuid <uuids>", "SMBIOS UUID that identifies the node, or a list with one per node"],
   ["--no-uuid", "remove the UUID"],
   [

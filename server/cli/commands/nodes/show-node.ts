@@ -93,6 +93,7 @@ function fieldsOf(
       : [["updates", [updatesText(node.updates), ...node.updates.errors].join("\n")] as const]),
     ["address", node.ip],
     ["mac addresses", node.macs.join("\n") || "none"],
+    ...(node.serial === undefined ? [] : [["serial number", node.serial] as const]),
     ...(node.uuid === undefined ? [] : [["uuid", node.uuid] as const]),
     ...(node.clientIds.length === 0 ? [] : [["client identifiers", node.clientIds.join("\n")] as const]),
     ...(node.relayPort === undefined ? [] : [["switch port", node.relayPort] as const]),

@@ -73,6 +73,7 @@ export const nodeSchema = z.strictObject(
         "the import could not read this node's address; enter it, or delete this line to keep the current address or get a free one",
       )
       .exactOptional(),
+    serial: text.exactOptional(),
     uuid: text.exactOptional(),
     clientIds: texts.exactOptional(),
     relayPort: text.exactOptional(),

@@ -59,7 +59,7 @@ function likeness(node: DescribedNode, step: number): string {
 function follows(first: DescribedNode, node: DescribedNode, step: number): boolean {
   const { uuid, clientIds = [], machineId, sshHostKey } = node;
   const isAlone = [first, node].some(
-    (each) => each.uuid !== undefined || (each.clientIds ?? []).length > 0 || each.machineId !== undefined,
+    (each) => (each.serial ?? each.uuid ?? each.machineId) !== undefined || (each.clientIds ?? []).length > 0,
   );
   if (
     isAlone ||

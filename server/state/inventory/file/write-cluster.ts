@@ -82,11 +82,23 @@ function groupEntry(group: Group, hidden: ReadonlySet<string>): Map<string, unkn
 }
 
 function nodeEntry({ first, count }: NodeRun): Map<string, unknown> {
-  const { macs, ip, uuid, clientIds = [], relayPort, groups, settings, machineId, sshHostKey } = first;
+  const {
+    macs,
+    ip,
+    serial,
+    uuid,
+    clientIds = [],
+    relayPort,
+    groups,
+    settings,
+    machineId,
+    sshHostKey,
+  } = first;
   const counting = count > 1 ? "+" : "";
   return said([
     ["macs", listed(macs.map((mac) => mac + counting))],
     ["ip", ip === undefined ? unreadEntry(first) : ip + counting],
+    ["serial", serial],
     ["uuid", uuid],
     ["clientIds", listed(clientIds.map(clientIdText))],
     ["relayPort", relayPort === undefined ? undefined : counted(relayPortText(relayPort), counting)],

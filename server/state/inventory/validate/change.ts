@@ -119,8 +119,8 @@ function validateChangedValues(
 }
 
 function identityKey(node: ClusterNode): string {
-  const { name, ip, macs, uuid, clientIds = [], relayPort } = node;
-  return JSON.stringify([name, ip, macs, uuid, clientIds, relayPort, bmcReservation(node)]);
+  const { name, ip, macs, serial, uuid, clientIds = [], relayPort } = node;
+  return JSON.stringify([name, ip, macs, serial, uuid, clientIds, relayPort, bmcReservation(node)]);
 }
 
 type Claimant = ClusterNode | NewNode;
@@ -137,8 +137,10 @@ function addressClaim(path: FieldPath, ip: Ipv4): Claim {
 }
 
 function* claims(node: Claimant): Generator<Claim> {
-  const { macs, uuid, clientIds = [], relayPort, ip, machineId } = node;
+  const { macs, serial, uuid, clientIds = [], relayPort, ip, machineId } = node;
   for (const [index, mac] of macs.entries()) yield macClaim(["macs", String(index)], mac);
+  if (serial !== undefined)
+    yield { path: ["serial"], label: `serial number ${serial}`, find: (all) => all.bySerial(serial) };
   if (uuid !== undefined)
     yield { path: ["uuid"], label: `UUID ${uuid}`, find: (all) => all.byIdentifier(uuid) };
   for (const [index, id] of clientIds.entries()) {

@@ -64,6 +64,7 @@ const summary = {
 export const nodeSchema = named("Node", "A node with its own settings, its state and its hardware.", {
   ...summary,
   ...inheritable,
+  serial: optionalText.describe("The serial number that identifies the machine, in upper case."),
   uuid: optionalText.describe("The UUID that identifies the machine."),
   clientIds: texts.describe("The DHCP client identifiers that identify the machine."),
   relayPort: optionalText.describe("The switch port that identifies the machine, as `REMOTE/CIRCUIT`."),

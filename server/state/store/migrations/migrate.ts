@@ -26,6 +26,7 @@ import * as expectedHardware from "./0017-expected-hardware.ts";
 import * as tpmEnrolments from "./0018-tpm-enrolments.ts";
 import * as incidents from "./0019-incidents.ts";
 import * as nodeRecovery from "./0020-node-recovery.ts";
+import * as serialNumbers from "./0021-serial-numbers.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -49,6 +50,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0018-tpm-enrolments": tpmEnrolments,
     "0019-incidents": incidents,
     "0020-node-recovery": nodeRecovery,
+    "0021-serial-numbers": serialNumbers,
   };
 }
 
