@@ -23,6 +23,7 @@ install() {
     inst_script "$moddir/provision-fetch.sh" /usr/bin/provision-fetch
     inst_script "$moddir/fetch-overlay.sh" /usr/bin/provision-overlay
     inst_script "$moddir/watch-boot.sh" /usr/bin/provision-watch-boot
+    inst_script "$moddir/retry-whole.sh" /usr/bin/provision-retry-whole
     inst_script "$moddir/ram-root.sh" /sbin/ramroot
     inst_script "$moddir/nfs-file-root.sh" /sbin/nfsfileroot
     inst_script "$moddir/disk-root.sh" /usr/bin/provision-disk-root
@@ -36,6 +37,7 @@ install() {
     inst_simple "$moddir/wait-online.conf" /usr/lib/systemd/system/systemd-networkd-wait-online.service.d/99-provision.conf
     inst_simple "$moddir/journald.conf" /usr/lib/systemd/system/systemd-journald.service.d/99-provision.conf
 
+    inst_hook cmdline 10 "$moddir/check-cpu.sh"
     inst_hook cmdline 91 "$moddir/root-config.sh" # after parse-nfsroot (90)
     inst_hook cmdline 98 "$moddir/boot-interface.sh" # before networkd-config (99)
     inst_hook initqueue/online 50 "$moddir/report-online.sh"

@@ -31,6 +31,9 @@ export const initrdScriptPlace = "/usr/lib/provision/build-initrd";
 /** The drivers that an image's definitions add to its initrd, one per line. */
 export const driverListPlace = "/usr/lib/provision/initrd-drivers";
 
+/** This file in the initrd maps the name of each module to its firmware files, so that the head can leave out both together. */
+export const firmwareListPlace = "/usr/lib/provision/module-firmware.json";
+
 export type InitrdOptions = {
   architecture: ImageArchitecture;
   /** If true, a listed NIC driver that lacks firmware is an error instead of a warning. */
@@ -93,14 +96,17 @@ async function kernelEntries(tree: Tree, kernel: Kernel, options: InitrdOptions)
   // debian-13 installs the firmware of every NIC that it supports. A foreign tree may have none, and many NICs work without theirs.
   const unusable = tree.has(initrdScriptPlace) ? lacking.filter(({ hasNone }) => hasNone) : [];
   const omitted = new Set(unusable.map(({ name }) => name));
+  const firmware: Record<string, string[]> = {};
   for (const { name, file, needs } of candidates) {
     if (!required.has(name) && [name, ...needs].some((each) => omitted.has(each))) {
       stage.remove(`${directory}/${file}`);
       continue;
     }
-    for (const each of (declared.get(name) ?? []).flatMap((wanted) => firmwareFiles(tree, kernel, wanted)))
-      copy(`${firmwareDirectory(tree)}/${each}`, `/usr/lib/firmware/${each}`);
+    const files = (declared.get(name) ?? []).flatMap((wanted) => firmwareFiles(tree, kernel, wanted));
+    for (const each of files) copy(`${firmwareDirectory(tree)}/${each}`, `/usr/lib/firmware/${each}`);
+    if (files.length > 0) firmware[name] = files.map((each) => `/usr/lib/firmware/${each}`);
   }
+  stage.write(firmwareListPlace, JSON.stringify(firmware));
 
   for (const name of ["modules.order", "modules.builtin", "modules.builtin.modinfo"])
     copy(`${kernel.modules}/${name}`, `${directory}/${name}`);
