@@ -7,6 +7,7 @@ type Table =
   | "node_storage"
   | "expected_hardware"
   | "node_recovery"
+  | "node_initrds"
   | "wipe_orders"
   | "member_keys"
   | "job_rules"

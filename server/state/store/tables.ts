@@ -86,6 +86,8 @@ export type Tables = {
   expected_hardware: { node_id: number; value: string };
   /** JSON: RecoveryRecord */
   node_recovery: { node_id: number; value: string };
+  /** JSON: InitrdRecord */
+  node_initrds: { node_id: number; value: string };
   /** JSON: JobRules */
   job_rules: { node_id: number; value: string };
   /** JSON: SeenAddresses */

@@ -27,6 +27,7 @@ import * as tpmEnrolments from "./0018-tpm-enrolments.ts";
 import * as incidents from "./0019-incidents.ts";
 import * as nodeRecovery from "./0020-node-recovery.ts";
 import * as serialNumbers from "./0021-serial-numbers.ts";
+import * as nodeInitrds from "./0022-node-initrds.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -51,6 +52,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0019-incidents": incidents,
     "0020-node-recovery": nodeRecovery,
     "0021-serial-numbers": serialNumbers,
+    "0022-node-initrds": nodeInitrds,
   };
 }
 
