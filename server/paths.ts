@@ -10,7 +10,7 @@ export const installationRoot: string = dirname(import.meta.dirname);
 const root = installationRoot;
 const isBundled = import.meta.filename.endsWith(".js");
 
-/** How this copy of Provision was installed. Only the Debian package has no sources. */
+/** How this copy of Provision was installed. `deb` also stands for the rpm and the OCI image, which have the same files and no sources. */
 export const installation: "checkout" | "npm" | "deb" = existsSync(join(root, "server"))
   ? basename(dirname(root)) === "node_modules"
     ? "npm"
@@ -33,10 +33,10 @@ export const commandDirectory: string = join(root, "scripts");
 /** The `provision` command. */
 export const provisionCommand: string = join(commandDirectory, "provision");
 
-/** Script that installs Debian packages without starting their services. */
+/** Script that installs system packages without starting their services. */
 export const packageInstallScript: string = join(root, "scripts/install-packages");
 
-/** List of the system packages that Provision uses. */
+/** Table of the system packages and files that Provision uses, for each distribution. */
 export const requirementsFile: string = join(root, "packaging/requirements.txt");
 
 /** The systemd unit of the head, as the Debian package has it. */

@@ -2,6 +2,7 @@ import { globSync } from "node:fs";
 import type { Config } from "../state/config/config.ts";
 import type { HeadsResponse } from "../state/model/responses/heads.ts";
 import { readOrEmpty } from "../base/os/files.ts";
+import { installHint } from "../base/os/system-packages.ts";
 import { findServerProgram, serverPrograms } from "../state/host/server-programs.ts";
 import { type Check, fail, ok, warn } from "../state/model/check.ts";
 
@@ -52,7 +53,7 @@ function memberChecks(config: Config, ownAddress: string, searchPath: string): C
         ),
       ),
     ...missing.map(({ program, debianPackage }) =>
-      fail("failover", `${program} is not installed on this head`, `apt-get install ${debianPackage}`),
+      fail("failover", `${program} is not installed on this head`, installHint(debianPackage)),
     ),
   ];
 }

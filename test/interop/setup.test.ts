@@ -20,17 +20,17 @@ test("on another distribution, setup lists what is missing and installs nothing"
   const directory = temporaryDirectory(t);
   writeFileSync(
     join(directory, "os-release"),
-    'ID="rocky"\nVERSION_ID="9.4"\nPRETTY_NAME="Rocky Linux 9.4"\n',
+    'ID="opensuse-leap"\nVERSION_ID="15.6"\nPRETTY_NAME="openSUSE Leap 15.6"\n',
   );
   const prepare = 'mount --bind "$d/os-release" /etc/os-release; mount -t tmpfs tmpfs /usr/share/OVMF';
   const { stdout, exitCode } = await setup(directory, prepare);
   assert.equal(exitCode, 0);
   assert.match(
     stdout,
-    /on Rocky Linux 9\.4\. .*\nDEBIAN PACKAGE .*\novmf +\/usr\/share\/OVMF\/\S+ +UEFI machines in provision lab$/,
+    /on openSUSE Leap 15\.6\. .*\nDEBIAN PACKAGE .*\novmf +\/usr\/share\/OVMF\/\S+ +UEFI machines in provision lab$/,
   );
   assert.deepEqual(JSON.parse((await setup(directory, prepare, "--without-lab", "--json")).stdout), {
-    distribution: "Rocky Linux 9.4",
+    distribution: "openSUSE Leap 15.6",
     supported: false,
     installed: [],
     missing: [],
@@ -66,4 +66,27 @@ test("setup shows apt's error and fails", async (t) => {
   const { stderr, exitCode } = await setup(directory, prepare);
   assert.equal(exitCode, 1);
   assert.match(stderr, /E: Failed to fetch[^]*cannot install skopeo/);
+});
+
+test("on Enterprise Linux, setup installs EL's packages with dnf, and names those that EL lacks", async (t) => {
+  const directory = temporaryDirectory(t);
+  writeFileSync(
+    join(directory, "os-release"),
+    'ID="rocky"\nID_LIKE="rhel centos fedora"\nVERSION_ID="9.4"\n',
+  );
+  mkdirSync(join(directory, "bin"));
+  writeFileSync(join(directory, "bin/dnf"), `#!/bin/sh\necho "$*" >${directory}/calls\n`, { mode: 0o755 });
+  // Debian's rpm keeps its database in the home directory, so it finds no package here.
+  const prepare =
+    'mount --bind "$d/os-release" /etc/os-release; mount -t tmpfs tmpfs /usr/share/OVMF; HOME=$d; PATH=$d/bin:$PATH';
+  const { stdout, stderr, exitCode } = await setup(directory, prepare);
+  assert.equal(exitCode, 0, stderr);
+  const calls = readFileSync(join(directory, "calls"), "utf8");
+  assert.match(calls, /^install -y \S+ iproute libatomic .* nfs-utils .* veritysetup /);
+  assert.doesNotMatch(calls, /ganesha|mmdebstrap|qemu/);
+  assert.match(
+    stdout,
+    /^For UEFI machines in provision lab: Enterprise Linux has no suitable package for ovmf; /m,
+  );
+  assert.doesNotMatch(stdout + stderr, /\bapt/);
 });

@@ -5,6 +5,7 @@ import {
 } from "../../state/model/image-architecture.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { type Check, ok, warn } from "../../state/model/check.ts";
+import { installHint, packageName } from "../../base/os/system-packages.ts";
 
 /** Checks the packages for nodes of another architecture than the head's. They are optional until the store has an image for it. */
 export async function architectureChecks(
@@ -16,12 +17,14 @@ export async function architectureChecks(
   const check = async (architecture: ImageArchitecture): Promise<Check> => {
     const name = `${architecture} nodes`;
     const emulation = await missingEmulationPackages(architecture, searchPath);
-    const missing = [...emulation, ...(await missingCrossPackages(architecture))].join(", ");
-    const fix = `provision setup --architecture ${architecture}`;
+    const packages = [...emulation, ...(await missingCrossPackages(architecture))];
+    const missing = packages.join(", ");
+    const isPackaged = packages.every((each) => packageName(each) !== undefined);
+    const fix = isPackaged ? `provision setup --architecture ${architecture}` : installHint(...packages);
     if (missing === "") return ok(name, "the packages for their images and their mexec are installed");
     return images.some((image) => image.architecture === architecture)
       ? warn(name, `not installed: ${missing}; needed to build their images and their mexec`, fix)
-      : ok(name, `optional; ${fix} installs ${missing}`);
+      : ok(name, isPackaged ? `optional; ${fix} installs ${missing}` : `optional; ${fix}`);
   };
   return await Promise.all(imageArchitectures.filter((each) => each !== hostArchitecture).map(check));
 }

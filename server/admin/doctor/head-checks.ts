@@ -14,6 +14,7 @@ import type { HeadFault } from "../../state/model/problem.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { rivalAmong } from "../../base/net/port-rivals.ts";
 import type { UdpListener } from "../../base/net/udp-listeners.ts";
+import { installHint } from "../../base/os/system-packages.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 import { kernelArgumentChecks } from "./kernel-argument-checks.ts";
 import { exportChecks, nfsAccessChecks } from "./nfs-checks.ts";
@@ -88,7 +89,7 @@ function interfaceCheck(config: Config, { network }: HeadFacts): Check {
   return warn("interface", `${device} has ${address}, but no link`, "check the cable and the switch port");
 }
 
-const debianPackage = "apt-get install ipxe";
+const debianPackage = installHint("ipxe");
 const loaders = [
   { file: "undionly.kpxe", firmware: "BIOS", state: fail, fix: debianPackage },
   { file: "snponly.efi", firmware: "UEFI x64", state: fail, fix: debianPackage },
@@ -106,19 +107,19 @@ const otherLoaders = {
     name: "loader GRUB",
     firmware: "UEFI x64",
     files: [grub.x64],
-    fix: "apt-get install grub-efi-amd64-bin",
+    fix: installHint("grub-efi-amd64-bin"),
   },
   pxelinux: {
     name: "loader PXELINUX",
     firmware: "BIOS",
     files: Object.values(pxelinux),
-    fix: "apt-get install pxelinux syslinux-common",
+    fix: installHint("pxelinux", "syslinux-common"),
   },
   shim: {
     name: "loader shim",
     firmware: "UEFI x64",
     files: [shim.x64, shim.x64Grub],
-    fix: "apt-get install shim-signed grub-efi-amd64-signed",
+    fix: installHint("shim-signed", "grub-efi-amd64-signed"),
   },
 } as const;
 
@@ -181,7 +182,7 @@ function nfsCheck(facts: HeadFacts): Check {
   return fail(
     "nfs server",
     nfs.problem.message,
-    nfs.problem.hint ?? "apt-get install nfs-ganesha nfs-ganesha-vfs",
+    nfs.problem.hint ?? installHint("nfs-ganesha", "nfs-ganesha-vfs"),
   );
 }
 

@@ -1,5 +1,6 @@
 import type { Requirement } from "../../state/host/requirements.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
+import { installHint, packageName } from "../../base/os/system-packages.ts";
 
 /** Facts about the machine that do not depend on the configuration. */
 export type MachineFacts = {
@@ -53,12 +54,10 @@ function programChecks({ program, requirements }: MachineFacts): readonly Check[
   return requirements.flatMap(({ debianPackage, kind, check, use }) => {
     if (kind === "nfs" || check === undefined || check.startsWith("/")) return [];
     const path = program(check);
-    return path === undefined
-      ? warn(
-          check,
-          `not installed; needed for ${use}`,
-          `provision setup, or install the package ${debianPackage}`,
-        )
-      : ok(check, `${path}, used for ${use}`);
+    if (path !== undefined) return ok(check, `${path}, used for ${use}`);
+    const name = packageName(debianPackage);
+    const fix =
+      name === undefined ? installHint(debianPackage) : `provision setup, or install the package ${name}`;
+    return warn(check, `not installed; needed for ${use}`, fix);
   });
 }

@@ -1,6 +1,7 @@
 import type { Config } from "../../state/config/config.ts";
 import { ntpPort } from "../../site/ntp/probe.ts";
 import { run } from "../../base/os/processes.ts";
+import { installHint } from "../../base/os/system-packages.ts";
 import { findServerProgram, serverPrograms } from "../../state/host/server-programs.ts";
 import { type Port, tryPort } from "./facts.ts";
 import type { Problem } from "../../state/model/problem.ts";
@@ -17,7 +18,7 @@ export async function startObstacle(
 ): Promise<Required<Problem> | undefined> {
   if ((server === "nat" || server === "ntp") && findServerProgram(server, searchPath) === undefined) {
     const { program, debianPackage } = serverPrograms[server];
-    return { message: `${program} is not installed`, hint: `apt-get install ${debianPackage}` };
+    return { message: `${program} is not installed`, hint: installHint(debianPackage) };
   }
   for (const { port, transport } of portsOf(server, config)) {
     const { problem } = await tryPort(config, { server, port, transport, address: config.address });

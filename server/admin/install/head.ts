@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { AppError } from "../../base/lib/errors.ts";
+import { removeHint } from "../../base/os/system-packages.ts";
 import { exportsFile } from "../../netboot/nfs/kernel.ts";
 import { headUnitFile } from "../../paths.ts";
 import { applyFeature, type Change, installedFeatures, undoFeature } from "./changes.ts";
@@ -54,9 +55,9 @@ export async function installHead(session: Session, source: Source): Promise<voi
   if (source.kind !== "deb" && session.root.exists(packagedUnit)) {
     throw new AppError(
       "conflict",
-      "the Debian package of Provision is installed, and this copy would shadow it",
+      "the system package of Provision is installed, and this copy would shadow it",
       {
-        hint: "apt remove provision, which keeps the data; then run this again",
+        hint: `${removeHint()}, which keeps the data; then run this again`,
       },
     );
   }

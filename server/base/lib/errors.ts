@@ -143,11 +143,6 @@ export class DecodeError extends Error {
   }
 }
 
-/** Returns the error for a missing program, with the Debian packages that provide it. */
-export function notInstalled(program: string, packages = program): AppError {
-  return new AppError("environment", `${program} is not installed`, { hint: `apt-get install ${packages}` });
-}
-
 /** Returns the result of `read`, or undefined if it throws a DecodeError. */
 export function unlessMalformed<T>(read: () => T): T | undefined {
   try {

@@ -2,7 +2,8 @@ import { once } from "node:events";
 import { createWriteStream, existsSync, readdirSync, statSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { AppError, messageOf, notInstalled, orUndefined } from "../lib/errors.ts";
+import { AppError, messageOf, orUndefined } from "../lib/errors.ts";
+import { notInstalled } from "./system-packages.ts";
 import { execa } from "./execa.ts";
 import { readOrEmpty } from "./files.ts";
 

@@ -1,6 +1,7 @@
 import { accessSync, constants } from "node:fs";
 import { join } from "node:path";
 import { errnoOf } from "../../base/lib/errors.ts";
+import { installHint } from "../../base/os/system-packages.ts";
 import {
   grub,
   loaderImage,
@@ -85,9 +86,7 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
     if (problems.includes(undefined)) continue;
     const message = `the boot loader ${paths[0]} ${problems[0]}`;
     const hint =
-      debianPackage === undefined
-        ? buildCommand(loaderImage.name, "arm64")
-        : `apt-get install ${debianPackage}`;
+      debianPackage === undefined ? buildCommand(loaderImage.name, "arm64") : installHint(debianPackage);
     faults.push({ stops: "loader", message, hint });
   }
   return faults;

@@ -1,4 +1,5 @@
 import { AppError } from "../../base/lib/errors.ts";
+import { installHint } from "../../base/os/system-packages.ts";
 import type { BackendName } from "./backend.ts";
 import type { Problem } from "../../state/model/problem.ts";
 
@@ -46,14 +47,14 @@ function kernelObstacle(kernel: ServersFound["kernel"]): Problem | undefined {
   if (kernel.missing.length > 0) {
     return {
       message: `${kernel.missing.join(", ")} not installed`,
-      hint: "apt-get install nfs-kernel-server",
+      hint: installHint("nfs-kernel-server"),
     };
   }
   return undefined;
 }
 
 function ganeshaObstacle(ganesha: ServersFound["ganesha"]): Problem | undefined {
-  const hint = "apt-get install nfs-ganesha nfs-ganesha-vfs";
+  const hint = installHint("nfs-ganesha", "nfs-ganesha-vfs");
   if (ganesha.program === undefined) return { message: "ganesha.nfsd is not installed", hint };
   if (!ganesha.vfs) return { message: "its VFS module is not installed", hint };
   return undefined;

@@ -1,5 +1,6 @@
 import { existsSync, globSync, readFileSync, readlinkSync } from "node:fs";
 import { findProgram } from "../../base/os/processes.ts";
+import { systemPath } from "../../base/os/system-packages.ts";
 import type { Run } from "./backend.ts";
 import type { ServersFound } from "./choice.ts";
 
@@ -18,7 +19,7 @@ export async function findServers(searchPath: string, run: Run): Promise<Servers
     ganesha: {
       ...(program === undefined ? {} : { program }),
       ...(release === undefined ? {} : { release }),
-      vfs: globSync("/usr/lib/{,*/}ganesha/libfsalvfs.so").length > 0,
+      vfs: globSync(systemPath("/usr/lib/{,*/}ganesha/libfsalvfs.so")).length > 0,
     },
   };
 }

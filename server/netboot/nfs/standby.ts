@@ -57,7 +57,7 @@ export async function checkNfsTakeover(
   const chosen = chooseBackend(backend === "auto" ? inUse : backend, found);
   if (chosen === "ganesha" && found.ganesha.release === undefined)
     throw new AppError("environment", `${found.ganesha.program} does not run`, {
-      hint: "apt-get install --reinstall nfs-ganesha",
+      hint: "reinstall the package nfs-ganesha",
     });
   if (found.kernel.namespaced || !kernelListensOn(config.ports.nfs)) return;
   throw new AppError(

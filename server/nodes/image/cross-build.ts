@@ -1,5 +1,6 @@
 import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
+import { installHint } from "../../base/os/system-packages.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
 import { pinnedNode } from "../../paths.ts";
 import { missingCrossPackages } from "../../state/host/cross-compiler.ts";
@@ -38,7 +39,7 @@ export async function prepareArchitecture<Options extends Preparation>(given: Op
   const searchPath = environment["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin";
   const forBuild = await missingEmulationPackages(architecture, searchPath);
   const missing = [...forBuild, ...(await missingCrossPackages(architecture))];
-  const hint = `apt-get install ${missing.join(" ")}    (or: provision setup --architecture ${architecture})`;
+  const hint = `${installHint(...missing)}    (or: provision setup --architecture ${architecture})`;
   if (forBuild.length > 0) {
     throw new AppError(
       "environment",

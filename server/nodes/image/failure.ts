@@ -1,3 +1,5 @@
+import { installHint } from "../../base/os/system-packages.ts";
+
 /** What to do about a failed mmdebstrap, from the last of its words. */
 export function failureHint(lines: readonly string[]): string | undefined {
   const text = lines.join("\n");
@@ -75,11 +77,11 @@ const causes: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /exec format error|cannot be executed/i,
-    "apt-get install qemu-user-static binfmt-support (this machine cannot run programs of the image's architecture)",
+    `${installHint("qemu-user-static", "binfmt-support")} (this machine cannot run programs of the image's architecture)`,
   ],
   [
     /no_pubkey|not signed|signatures couldn't be verified|keyring/i,
-    "apt-get install debian-archive-keyring (the signing keys of the Debian archive are missing)",
+    `${installHint("debian-archive-keyring")} (the signing keys of the Debian archive are missing)`,
   ],
   [
     /operation not permitted|permission denied|need to be root|must be root|superuser|unshare failed|mount failed/i,

@@ -1,10 +1,11 @@
 import { type WriteStream, createWriteStream } from "node:fs";
 import path from "node:path";
-import { AppError, errnoOf, notInstalled } from "../../base/lib/errors.ts";
+import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { shellQuoted } from "../../base/lib/shell-quote.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
 import { execa } from "../../base/os/execa.ts";
 import { signalGroup } from "../../base/os/processes.ts";
+import { notInstalled } from "../../base/os/system-packages.ts";
 import { commonImageFiles } from "../../paths.ts";
 import { type ImageDefinition, customizeScript } from "./definition.ts";
 import { emulationPrefix } from "./emulation.ts";

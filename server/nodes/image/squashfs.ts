@@ -1,5 +1,6 @@
-import { AppError, errnoOf, notInstalled } from "../../base/lib/errors.ts";
+import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
+import { notInstalled } from "../../base/os/system-packages.ts";
 import { lastWords } from "./failure.ts";
 
 export type SquashfsJob = {

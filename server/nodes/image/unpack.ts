@@ -9,9 +9,10 @@ import {
   statSync,
 } from "node:fs";
 import path from "node:path";
-import { AppError, errnoOf, notInstalled } from "../../base/lib/errors.ts";
+import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import type { ImageArchitecture } from "../../state/model/image-architecture.ts";
 import { execa } from "../../base/os/execa.ts";
+import { notInstalled } from "../../base/os/system-packages.ts";
 import { diskFullHint, lastWords } from "./failure.ts";
 import { pathsText, removeInvalidNames } from "./foreign-tree.ts";
 import {
@@ -124,7 +125,12 @@ const volatile = /^\/(?:dev|proc|sys|run|tmp)(?:\/|$)/;
 /** Copies one file system, and returns the directory that has become the root. */
 async function copyDirectory(directory: string, job: Unpacking): Promise<string> {
   const top = realpathSync(rootWithin(directory) ?? directory);
-  await runProgram("cp", ["-a", "-x", "--reflink=auto", "--no-target-directory", top, job.root], "cp", job);
+  await runProgram(
+    "cp",
+    ["-a", "-x", "--reflink=auto", "--no-target-directory", top, job.root],
+    "coreutils",
+    job,
+  );
   return top;
 }
 
@@ -143,12 +149,7 @@ async function unpackArchive(wanted: WantedImage, job: Unpacking): Promise<void>
   mkdirSync(archive);
   const words = ["--extract", "--force-local", "--file", wanted.origin, "--directory", archive];
   const attributes = ["--numeric-owner", "--same-permissions", "--xattrs", "--xattrs-include=*"];
-  const output = await runProgram(
-    "tar",
-    [...words, ...attributes, "--block-number"],
-    "tar zstd xz-utils",
-    job,
-  );
+  const output = await runProgram("tar", [...words, ...attributes, "--block-number"], "tar", job);
   const saved = findSavedImages(archive);
   if (saved !== undefined) return await unpackSaved(saved, wanted, job);
   // tar succeeds if an archive is cut off between two files. Only this line of --block-number shows it.
@@ -238,7 +239,7 @@ function removeDevices(root: string): string[] {
 async function runProgram(
   name: string,
   args: readonly string[],
-  packages: string,
+  debianPackage: string,
   { workspace, signal }: Unpacking,
 ): Promise<string> {
   // A program that outlived a killed import would keep writing into a workspace that the next build removes.
@@ -253,7 +254,7 @@ async function runProgram(
   });
   signal.throwIfAborted();
   if (errnoOf(result.cause) === "ENOENT") throw notInstalled("setpriv", "util-linux");
-  if (result.exitCode === 127) throw notInstalled(name, packages);
+  if (result.exitCode === 127) throw notInstalled(name, debianPackage);
   if (!result.failed) return result.all;
   const lines = result.all.split("\n").filter((line) => !/^block \d+: \*\* /.test(line));
   const message = [`${name} could not unpack the source:`, ...lastWords(lines)].join("\n  ");

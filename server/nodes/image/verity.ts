@@ -1,7 +1,8 @@
 import { statSync } from "node:fs";
-import { AppError, errnoOf, notInstalled } from "../../base/lib/errors.ts";
+import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { type RootVerity, verityBlockBytes } from "../../state/model/root-verity.ts";
 import { execa } from "../../base/os/execa.ts";
+import { notInstalled } from "../../base/os/system-packages.ts";
 
 /** Returns the options of veritysetup(8) for the layout that the initrd expects (provision-root.sh). Without a salt, builds are reproducible. */
 function layout(dataBytes: number): string[] {

@@ -9,6 +9,7 @@ import {
 import { imageNameOf } from "../../state/model/image-reference.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { findProgram } from "../../base/os/processes.ts";
+import { installHint, packageName } from "../../base/os/system-packages.ts";
 import { bootMethod } from "./boot-loader.ts";
 import { missingFirmware } from "./firmware.ts";
 import type { LabHardware } from "./hardware.ts";
@@ -130,8 +131,8 @@ function architecturesOf(machines: readonly LabHardware[]): ImageArchitecture[] 
 
 /** `isInSetup` is true if `provision setup` installs the package. */
 function notInstalled(thing: string, debianPackage: string, isInSetup: boolean): ValidationError {
-  const setup = isInSetup ? " or run provision setup" : "";
-  return { path: [thing], message: `not found; install the Debian package ${debianPackage}${setup}` };
+  const setup = isInSetup && packageName(debianPackage) !== undefined ? " or provision setup" : "";
+  return { path: [thing], message: `not found; try: ${installHint(debianPackage)}${setup}` };
 }
 
 /** Returns a fault for each architecture of the machines that the image lacks. */

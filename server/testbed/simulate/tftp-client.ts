@@ -57,7 +57,7 @@ export class TftpRefusal extends BootFailure {
     super(
       `TFTP: the head rejected the request for ${path}: ${message} (error ${code})`,
       code === errorCodes.fileNotFound
-        ? "check that the boot loader is in the head's loaderDirectory (apt-get install ipxe)"
+        ? "check that the boot loader is in the head's loaderDirectory; provision doctor names its package"
         : undefined,
     );
     this.code = code;

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { AppError } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { findProgram } from "../../base/os/processes.ts";
+import { installHint } from "../../base/os/system-packages.ts";
 
 export type ToolContext = {
   environment: Readonly<Record<string, string | undefined>>;
@@ -36,6 +37,6 @@ export function requireTools(tools: Readonly<Record<string, string>>, searchPath
   );
   if (missing.length === 0) return;
   throw new AppError("environment", `not installed: ${missing.map(([name]) => name).join(", ")}`, {
-    hint: `apt-get install ${[...new Set(missing.map(([, debianPackage]) => debianPackage))].join(" ")}`,
+    hint: installHint(...missing.flatMap(([, packages]) => packages.split(" "))),
   });
 }

@@ -52,10 +52,12 @@ export async function readFromHeads(stateDirectory: string): Promise<HeadsRespon
   return askHeads(stateDirectory);
 }
 
-/** Installs etcd on Debian. Elsewhere, the next step names the missing program. */
+/** Installs etcd if the distribution has it. Otherwise, the next step names the missing program. */
 export async function installEtcd(run: Run): Promise<void> {
   const { findProgram } = await import("../../../base/os/processes.ts");
-  const { installDebianPackages, readDistribution } = await import("../../../state/host/system-packages.ts");
+  const { readDistribution } = await import("../../../base/os/distribution.ts");
+  const { installableName, installPackages } = await import("../../../state/host/install-packages.ts");
   const isMissing = findProgram("etcd", run.context.env["PATH"] ?? "") === undefined;
-  if (isMissing && readDistribution().isSupported) await installDebianPackages(["etcd-server"]);
+  const name = installableName("etcd-server", readDistribution());
+  if (isMissing && name !== undefined) await installPackages([name]);
 }

@@ -1,11 +1,13 @@
 import type { Command } from "commander";
 import { AppError } from "../../../base/lib/errors.ts";
+import { readDistribution } from "../../../base/os/distribution.ts";
+import { installHint, packageName, systemPath } from "../../../base/os/system-packages.ts";
 import { readRequirements, type Requirement } from "../../../state/host/requirements.ts";
 import {
-  installDebianPackages,
+  installableName,
+  installPackages,
   missingRequirements,
-  readDistribution,
-} from "../../../state/host/system-packages.ts";
+} from "../../../state/host/install-packages.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { renderTable } from "../../output/table.ts";
 import type { CliContext, Run } from "../../run.ts";
@@ -15,7 +17,7 @@ const text: CommandText = {
   summary: "install the system packages that Provision uses",
   description: `Installs the NFS servers, the boot loaders, the image builder and QEMU for the lab. The services that come with these packages are not started or enabled. Running the command again is harmless.
 
-Packages are installed on Debian 12 and 13. On any other distribution, the command lists the programs and files that are missing, so that you can install them; provision doctor checks for them too.`,
+Packages are installed on Debian 12 and 13, Ubuntu 24.04 and Enterprise Linux 9 and 10. The command names those that Enterprise Linux lacks, and what to do instead. On any other distribution, the command lists the programs and files that are missing, so that you can install them; provision doctor checks for them too.`,
   examples: [
     ["sudo provision setup", "install everything that is missing"],
     ["sudo provision setup --without-lab", "the same on a head that does not need QEMU"],
@@ -46,37 +48,47 @@ export function addSetup(program: Command, context: CliContext): void {
       ({ kind }) => !(withoutLab && kind === "lab"),
     );
     const missing = await missingRequirements(wanted, distribution, context.env["PATH"] ?? "");
-    const installs = missing.length > 0 && distribution.isSupported && !dryRun;
-    if (installs) await install(missing, architecture);
+    const nameOf = ({ debianPackage }: Requirement) => installableName(debianPackage, distribution);
+    const installable = missing.filter((each) => nameOf(each) !== undefined);
+    const lacking = missing.filter((each) => nameOf(each) === undefined);
+    const installs = installable.length > 0 && !dryRun;
+    if (installs)
+      await install(
+        installable.flatMap((each) => nameOf(each) ?? []),
+        architecture,
+      );
     if (json) {
-      const [installed, left] = installs ? [missing, []] : [[], missing];
       run.json({
         distribution: distribution.name,
         supported: distribution.isSupported,
-        installed,
-        missing: left,
+        installed: (installs ? installable : []).map(withPackage),
+        missing: (installs ? lacking : missing).map(withPackage),
       });
-    } else if (installs || missing.length === 0) {
-      run.terminal.out("All system packages are installed.");
-    } else if (distribution.isSupported) {
-      printMissing(run, "Would install:", missing);
-    } else {
-      printMissing(
-        run,
-        `Provision cannot install packages on ${distribution.name}. Install these, then run provision doctor:`,
-        missing,
-      );
+      return;
     }
+    if (!distribution.isSupported && missing.length > 0) {
+      const heading = `Provision cannot install packages on ${distribution.name}. Install these, then run provision doctor:`;
+      printMissing(run, heading, missing);
+      return;
+    }
+    if (dryRun && installable.length > 0) printMissing(run, "Would install:", installable);
+    else run.terminal.out(`All ${lacking.length > 0 ? "available " : ""}system packages are installed.`);
+    for (const { debianPackage, use } of lacking)
+      run.terminal.out(`For ${use}: ${installHint(debianPackage)}`);
   });
 }
 
-async function install(missing: readonly Requirement[], architecture: string | undefined): Promise<void> {
-  const names = missing.map(({ debianPackage }) => debianPackage);
+/** Adds the package's name on this distribution, if it has one. */
+function withPackage(requirement: Requirement): Requirement & { package: string | undefined } {
+  return { ...requirement, package: packageName(requirement.debianPackage) };
+}
+
+async function install(names: readonly string[], architecture: string | undefined): Promise<void> {
   if (process.getuid?.() !== 0)
     throw new AppError("forbidden", `installing ${names.join(", ")} requires root`, {
       hint: `sudo provision setup${architecture === undefined ? "" : ` --architecture ${architecture}`}`,
     });
-  await installDebianPackages(names);
+  await installPackages(names);
 }
 
 function printMissing({ terminal }: Run<Options>, heading: string, missing: readonly Requirement[]): void {
@@ -84,8 +96,11 @@ function printMissing({ terminal }: Run<Options>, heading: string, missing: read
   terminal.out(
     renderTable<Requirement>(
       [
-        { title: "DEBIAN PACKAGE", value: ({ debianPackage }) => debianPackage },
-        { title: "PROVIDES", value: ({ check }) => check ?? "-" },
+        {
+          title: readDistribution().family === "el" ? "PACKAGE" : "DEBIAN PACKAGE",
+          value: ({ debianPackage }) => packageName(debianPackage) ?? "-",
+        },
+        { title: "PROVIDES", value: ({ check }) => (check === undefined ? "-" : systemPath(check)) },
         { title: "USED FOR", value: ({ use }) => use },
       ],
       missing,

@@ -10,6 +10,7 @@ import { purgeData, savePurgeList } from "../../../admin/install/purge.ts";
 import { reloadUnits, stopUnit } from "../../../admin/install/unit.ts";
 import type { Session } from "../../../admin/install/session.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
+import { removeHint } from "../../../base/os/system-packages.ts";
 import { installation } from "../../../paths.ts";
 import { headListens } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
@@ -52,7 +53,7 @@ export function addUninstall(program: Command, context: CliContext): void {
         "undo only the changes of one feature, and leave the head running",
       ).conflicts("purge"),
     )
-    .option("--save-purge-list", "record the data for a later apt purge; the Debian package uses this");
+    .option("--save-purge-list", "record the data for a later purge; the Debian package uses this");
   act<Options>(addInstallOptions(command), text, "changes", context, (run) =>
     runSession(run, (session) => {
       const { feature, purge } = run.options;
@@ -133,6 +134,6 @@ function configFile({ options, context }: Run<Options>): string {
 
 function packageNote(): string[] {
   if (installation === "checkout") return [];
-  const command = installation === "deb" ? "apt remove provision" : "npm uninstall --global provision";
+  const command = installation === "deb" ? removeHint() : "npm uninstall --global provision";
   return [`To remove the software itself: ${command}`];
 }

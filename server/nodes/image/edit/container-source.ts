@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
-import { AppError, errnoOf, notInstalled } from "../../../base/lib/errors.ts";
+import { AppError, errnoOf } from "../../../base/lib/errors.ts";
 import type { ImageArchitecture } from "../../../state/model/image-architecture.ts";
 import { execa } from "../../../base/os/execa.ts";
+import { notInstalled } from "../../../base/os/system-packages.ts";
 import type { ContainerReference } from "./container-reference.ts";
 import { lastWords } from "../failure.ts";
 import { selectImage } from "../saved-images.ts";

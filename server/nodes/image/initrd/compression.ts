@@ -1,7 +1,8 @@
 import { gunzipSync, zstdDecompressSync } from "node:zlib";
 import { ExecaSyncError } from "execa";
-import { AppError, errnoOf, messageOf, notInstalled } from "../../../base/lib/errors.ts";
+import { AppError, errnoOf, messageOf } from "../../../base/lib/errors.ts";
 import { execaSync } from "../../../base/os/execa.ts";
+import { notInstalled } from "../../../base/os/system-packages.ts";
 
 /** Returns the contents of a file that may be compressed with gzip, zstd or xz. `name` is used in error messages. */
 export function decompressed(bytes: Buffer, name: string): Buffer {

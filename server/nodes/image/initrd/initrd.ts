@@ -2,10 +2,11 @@ import { mkdirSync, mkdtempDisposableSync } from "node:fs";
 import path from "node:path";
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
 import { type CpioEntry, newcArchive } from "../../../base/lib/cpio.ts";
-import { AppError, errnoOf, notInstalled } from "../../../base/lib/errors.ts";
+import { AppError, errnoOf } from "../../../base/lib/errors.ts";
 import type { Log } from "../../../base/lib/log.ts";
 import type { ImageArchitecture } from "../../../state/model/image-architecture.ts";
 import { execa } from "../../../base/os/execa.ts";
+import { notInstalled } from "../../../base/os/system-packages.ts";
 import { decompressed } from "./compression.ts";
 import { Tree } from "../foreign-tree.ts";
 import {

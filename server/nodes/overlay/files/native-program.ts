@@ -7,6 +7,7 @@ import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../../state/model/image-architecture.ts";
 import { execa } from "../../../base/os/execa.ts";
 import { replaceWithAsync } from "../../../base/os/files.ts";
+import { installHint } from "../../../base/os/system-packages.ts";
 import { nativeSources, prebuiltNativeProgram } from "../../../paths.ts";
 import { crossCompiler, missingCrossPackages } from "../../../state/host/cross-compiler.ts";
 
@@ -80,7 +81,7 @@ async function compile(
       "environment",
       `cannot compile mexec for ${architecture}: the head lacks ${missing.join(" and ")}`,
       {
-        hint: `apt-get install ${missing.join(" ")}`,
+        hint: installHint(...missing),
       },
     );
   }

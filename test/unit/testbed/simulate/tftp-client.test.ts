@@ -172,7 +172,7 @@ test("a refusal and a silent server are told apart", () => {
     })),
   );
   assert.ok(refused instanceof TftpRefusal && refused.code === 1);
-  assert.match(refused.hint ?? "", /apt-get install ipxe/);
+  assert.match(refused.hint ?? "", /provision doctor names its package/);
   let asked = 0;
   const silent = failureOf(() =>
     drive(fetchFile(romTftp, head, "undionly.kpxe"), () => {
