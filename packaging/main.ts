@@ -1,11 +1,11 @@
 import { join, resolve } from "node:path";
-import { Command, InvalidArgumentError } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import { execa } from "execa";
 import { describeError } from "../server/cli/output/problem.ts";
 import { installationRoot, provisionVersion } from "../server/paths.ts";
-import { buildDebianPackage } from "./debian-package.ts";
+import { buildDebianPackage, buildNodeImageDeb } from "./debian-package.ts";
 
-type Options = { version: string; out: string; fast?: boolean };
+type Options = { version: string; out: string; fast?: boolean; nodeImage?: string };
 
 const options = new Command("npm run package --")
   .description(
@@ -14,6 +14,12 @@ const options = new Command("npm run package --")
   )
   .option("--version <version>", "version of the package", versionOf, provisionVersion)
   .option("--out <directory>", "where to write the package", join(installationRoot, "dist"))
+  .addOption(
+    new Option(
+      "--node-image [store]",
+      "also build provision-node-image, from debian-13 in an image store; needs root",
+    ).preset("/var/lib/provision/images"),
+  )
   .option("--fast", "compress less; for tests")
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
   .parse()
@@ -41,6 +47,8 @@ const maintainer = `${process.env["DEBFULLNAME"] ?? "The Provision authors"} <${
 try {
   const release = { version: options.version, maintainer, date: await releaseDate() };
   process.stderr.write(`package: building version ${release.version}\n`);
+  if (options.nodeImage !== undefined)
+    process.stdout.write(`${await buildNodeImageDeb(release, resolve(options.out), options.nodeImage)}\n`);
   process.stdout.write(`${await buildDebianPackage(release, resolve(options.out), options.fast === true)}\n`);
 } catch (error) {
   process.stderr.write(`${describeError(error)}\n`);

@@ -89,6 +89,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
   "Images:": {
     "build-image": async () => (await import("./commands/images/build-image.ts")).addBuildImage,
     "import-image": async () => (await import("./commands/images/import-image.ts")).addImportImage,
+    "export-image": async () => (await import("./commands/images/export-image.ts")).addExportImage,
     "shell-image": async () => (await import("./commands/images/shell-image.ts")).addShellImage,
     "list-images": async () => (await import("./commands/images/list-images.ts")).addListImages,
     "promote-image": images,

@@ -14,6 +14,7 @@ const localCommands: ReadonlySet<string> = new Set([
   "restore",
   "build-image",
   "import-image",
+  "export-image",
   "shell-image",
   "mon",
   "simulate",

@@ -1,8 +1,9 @@
 import type { Config } from "../../state/config/config.ts";
 import {
-  debianLoaderDirectories,
+  packagedLoaderDirectories,
   grub,
   loaderImage,
+  nodeImagePackage,
   placesOfLoader,
   pxelinux,
   shim,
@@ -128,7 +129,7 @@ function loaderChecks(config: Config, { fileExists, store, secureBootFault }: He
   const others = kinds.flatMap((kind) => {
     if (kind === "ipxe") return [];
     const { name, firmware, files, fix } = otherLoaders[kind];
-    const directories = [config.loaderDirectory, ...debianLoaderDirectories];
+    const directories = [config.loaderDirectory, ...packagedLoaderDirectories];
     const missing = files.filter((file) =>
       placesOfLoader(file, directories).every((place) => !fileExists(`${place.directory}/${place.file}`)),
     );
@@ -151,7 +152,11 @@ function loaderChecks(config: Config, { fileExists, store, secureBootFault }: He
       ({ name, architecture, current }) => name === loaderImage.name && architecture === "arm64" && current,
     )
     .map(({ root }) => `${root}/${loaderImage.directory}`);
-  return [...others, ...untrusted, ...ipxeChecks([config.loaderDirectory, ...fromImage], fileExists)];
+  return [
+    ...others,
+    ...untrusted,
+    ...ipxeChecks([config.loaderDirectory, nodeImagePackage.loaders, ...fromImage], fileExists),
+  ];
 }
 
 function ipxeChecks(directories: readonly string[], fileExists: HeadFacts["fileExists"]): readonly Check[] {

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { arm64Loaders, debianLoaderDirectories, loaderImage } from "../../state/model/arch.ts";
+import { arm64Loaders, packagedLoaderDirectories, loaderImage } from "../../state/model/arch.ts";
 import type { ImageCatalog } from "../../state/model/image.ts";
 
 type Site = { loaderDirectory: string; stateDirectory: string };
@@ -19,7 +19,7 @@ export function loaderDirectories(site: Site, catalog: Pick<ImageCatalog, "find"
   return [
     site.loaderDirectory,
     builtLoaders(site),
-    ...debianLoaderDirectories,
+    ...packagedLoaderDirectories,
     ...(image === undefined ? [] : [join(image.root, loaderImage.directory)]),
   ];
 }

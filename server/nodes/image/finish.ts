@@ -93,7 +93,7 @@ export async function finishVersion(
   const file = path.join(workspace, versionFiles.squashfs);
   const rootFile = await createRootFile(tree, kernel, file, finishing);
   onProgress({ phase: "flushing to disk", percent: 99 });
-  await flush(workspace);
+  await flushTree(workspace);
   signal.throwIfAborted();
   return {
     ...facts,
@@ -141,14 +141,19 @@ export function changesOnly(
   };
 }
 
-/** Turns the workspace into an untagged version in one step. */
+/** Turns the workspace into an untagged version in one step. The version gets the name `wanted` unless that is taken. */
 export function publishVersion(
   workspace: string,
   built: Omit<Manifest, "version">,
   store: string,
+  wanted?: string,
 ): ImageVersion {
   const directory = path.join(store, built.name);
-  const version = versionName(built.builtAtMs, built.inputsDigest, new Set(readdirSync(directory)));
+  const taken = new Set(readdirSync(directory));
+  const version =
+    wanted === undefined || taken.has(wanted)
+      ? versionName(built.builtAtMs, built.inputsDigest, taken)
+      : wanted;
   const others = createImageCatalog(store)
     .list()
     .filter(({ name }) => name === built.name);
@@ -204,7 +209,7 @@ function linkBootFiles(root: string, workspace: string): void {
 }
 
 /** A machine that loses its power after the rename must not have a version of empty files. */
-async function flush(directory: string): Promise<void> {
+export async function flushTree(directory: string): Promise<void> {
   const result = await execa("sync", ["-f", directory], { reject: false, stdin: "ignore" });
   if (result.failed) {
     throw new AppError(

@@ -321,7 +321,7 @@ function nameOf({ name, version }: ImageVersion): string {
 }
 
 /** A version out of which somebody took a file would let nodes hang: better that the tag stays where it is. */
-function checkWhole(image: ImageVersion): void {
+export function checkWhole(image: ImageVersion): void {
   for (const file of [
     image.kernel,
     image.initrd,

@@ -1,9 +1,9 @@
-import { mkdirSync, readFileSync, readdirSync, rmSync, statfsSync } from "node:fs";
+import { mkdirSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import path from "node:path";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { execa } from "../../base/os/execa.ts";
-import { readOrEmpty } from "../../base/os/files.ts";
+import { freeBytes, readOrEmpty } from "../../base/os/files.ts";
 import { parseProcessStat, requireProgram } from "../../base/os/processes.ts";
 import { checkOffer } from "./offer.ts";
 
@@ -14,13 +14,18 @@ import { checkOffer } from "./offer.ts";
 const prefix = ".building-";
 
 /** What a build of the usual size needs at its height: packages, tree and squashfs. */
-const neededBytes = 1.75 * 1024 ** 3;
+const buildBytes = 1.75 * 1024 ** 3;
 
 /**
  * Makes the directory for a version of the image `name`. First what dead builders have left is removed, which may be what the disk is
  * full of. One build at a time in a store, except that the build in the workspace `partOf` may wait for this one.
  */
-export async function openWorkspace(store: string, name: string, partOf?: string): Promise<string> {
+export async function openWorkspace(
+  store: string,
+  name: string,
+  partOf?: string,
+  neededBytes = buildBytes,
+): Promise<string> {
   await checkOffer(store);
   makeStore(store, name);
   for (const entry of readdirSync(store).filter((each) => each.startsWith(prefix))) {
@@ -33,7 +38,7 @@ export async function openWorkspace(store: string, name: string, partOf?: string
     }
     await removeWorkspace(path.join(store, entry));
   }
-  checkRoom(store);
+  checkRoom(store, neededBytes);
   const own = `${prefix}${process.pid}-${startTicksOf(process.pid) ?? 0}`;
   const directory = path.join(store, partOf === undefined ? own : `${own}-part`);
   mkdirSync(directory, { mode: 0o755 });
@@ -83,13 +88,13 @@ function makeStore(store: string, name: string): void {
   }
 }
 
-function checkRoom(store: string): void {
-  const { bavail, bsize } = statfsSync(store);
-  if (bavail * bsize < neededBytes) {
+export function checkRoom(store: string, neededBytes: number): void {
+  const free = freeBytes(path.resolve(store)) ?? Infinity;
+  if (free < neededBytes) {
     const gigabytes = (bytes: number): string => (bytes / 1024 ** 3).toFixed(1);
     throw new AppError(
       "environment",
-      `${store} has ${gigabytes(bavail * bsize)} GB free, but a build needs ${gigabytes(neededBytes)} GB`,
+      `${store} has ${gigabytes(free)} GB free, but ${neededBytes === buildBytes ? "a build" : "the version"} needs ${gigabytes(neededBytes)} GB`,
       {
         hint: "remove old versions (provision collect-images), or set another imageStore in the configuration",
       },

@@ -1,27 +1,21 @@
-// Copies an image version between the heads as a tar stream. It keeps owners, hard links, devices and extended attributes.
+// Copies an image version between the heads as a tar stream.
 import { existsSync, mkdirSync, readFileSync, renameSync, statfsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import { formatBytes } from "../../../common/sizes.ts";
 import { type Manifest, versionFiles } from "../../nodes/image/manifest.ts";
 import { removeVersions } from "../../nodes/image/removal.ts";
+import { packVersion, storedBytes, unpackVersion } from "../../nodes/image/transfer/version-tar.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { isImageName, isVersionName } from "../../state/model/image-reference.ts";
-import { execa } from "../../base/os/execa.ts";
 import { flush } from "../../base/os/files.ts";
 import { run } from "../../base/os/processes.ts";
 
 export type VersionName = Pick<Manifest, "name" | "version">;
 
-const tar = ["-n", "19", "tar", "--numeric-owner", "--xattrs", "--xattrs-include=*"];
-
 /** A copy leaves this much space free, because the database and etcd can be on the same disk. */
 const reservedBytes = 1024 ** 3;
-
-/** Files take up whole blocks, which the size in the manifest does not count. */
-const blockOverhead = 1.2;
 
 /** Writes a version to `output`. A failure destroys `output`, so that the receiver does not take a part for the whole. */
 export async function sendVersion(
@@ -33,31 +27,7 @@ export async function sendVersion(
   const manifest = join(directory, versionFiles.manifest);
   if (!isImageName(name) || !isVersionName(version) || !existsSync(manifest))
     throw new AppError("not-found", `the other head does not have ${name}@${version} either`);
-  const flags = [
-    "--create",
-    "--format=posix",
-    "--one-file-system",
-    "--blocking-factor=256",
-    "--directory",
-    directory,
-    ".",
-  ];
-  const packing = execa("nice", [...tar, ...flags], {
-    buffer: { stdout: false },
-    stdin: "ignore",
-    reject: false,
-  });
-  try {
-    await pipeline(packing.stdout, output, { end: false });
-    const { failed, stderr } = await packing;
-    if (failed) throw new Error(`cannot read ${directory}: ${stderr.split("\n")[0]}`);
-    if (!existsSync(manifest)) throw new Error(`${directory} was removed during the copy`);
-    output.end();
-  } catch (error) {
-    packing.kill();
-    output.destroy();
-    throw error;
-  }
+  await packVersion(directory, output);
 }
 
 export type Download = {
@@ -78,10 +48,10 @@ export async function receiveVersion(
   const [draft, directory] = [join(store, draftName), join(store, name, version)];
   await rm(draft, { recursive: true, force: true });
   mkdirSync(join(store, name), { recursive: true, mode: 0o755 });
-  checkSpace(store, (bytes + squashfsBytes) * blockOverhead + reservedBytes);
+  checkSpace(store, storedBytes({ bytes, squashfsBytes }) + reservedBytes);
   try {
     mkdirSync(draft, { mode: 0o700 });
-    await unpack(await open(), draft, signal, (received) =>
+    await unpackVersion(await open(), draft, signal, (received) =>
       onProgress(Math.min(99, Math.floor((100 * received) / (bytes + squashfsBytes)))),
     );
     if (!readFileSync(join(draft, versionFiles.manifest)).equals(manifest))
@@ -94,34 +64,6 @@ export async function receiveVersion(
   } finally {
     await rm(draft, { recursive: true, force: true });
   }
-}
-
-async function unpack(
-  input: Readable,
-  directory: string,
-  signal: AbortSignal,
-  onBytes: (total: number) => void,
-): Promise<void> {
-  const flags = [
-    "--extract",
-    "--same-permissions",
-    "--ignore-zeros",
-    "--warning=no-timestamp",
-    "--directory",
-    directory,
-  ];
-  const unpacking = execa("nice", [...tar, ...flags], { reject: false, env: { LC_ALL: "C" } });
-  let total = 0;
-  const piped = pipeline(input, unpacking.stdin, { signal }).catch((error: Error) => error);
-  input.on("data", (chunk: Buffer) => onBytes((total += chunk.length)));
-  const [{ failed, stderr }, error] = await Promise.all([unpacking, piped]);
-  // tar only warns if it cannot set an extended attribute, such as a program's capabilities.
-  const complaint = stderr
-    .split("\n")
-    .find((line) => line !== "" && !/Unexpected EOF|Error is not recoverable/.test(line));
-  if (complaint !== undefined) throw new Error(complaint);
-  if (error !== undefined || failed)
-    throw new Error(`the transfer was interrupted: ${error?.message ?? "the archive is incomplete"}`);
 }
 
 function checkSpace(store: string, neededBytes: number): void {

@@ -31,7 +31,8 @@ export function directoryProblems(config: Config, mountinfo?: string): PairProbl
   );
   // A file server that does not respond would block the head, so its directories are not touched.
   const missing = [
-    loaderDirectory,
+    // A head with the node image package lacks the default directory. The loaders themselves are compared file by file.
+    loaderDirectory === "/usr/lib/ipxe" ? [] : loaderDirectory,
     raspberryPiDirectory ?? [],
     exports.flatMap(({ path, source }) => (source ? [] : path)),
   ]

@@ -55,12 +55,20 @@ export function grubModuleDirectory(format: "x86_64-efi" | "arm64-efi"): string 
   return `/usr/lib/grub/${format}`;
 }
 
-/** The directories in which Debian installs the prebuilt GRUB files, PXELINUX and its module. */
-export const debianLoaderDirectories = [
+/** The package with a built debian-13, as a file of export-image, and with boot loaders (packaging/node-image-tree.ts). */
+export const nodeImagePackage = {
+  name: "provision-node-image",
+  file: "/usr/lib/provision-node-image/debian-13.tar.zst",
+  loaders: "/usr/lib/provision-node-image/loaders",
+} as const;
+
+/** The directories in which Debian installs the prebuilt GRUB files, PXELINUX and its module, and then that of the node image package. */
+export const packagedLoaderDirectories = [
   `${grubModuleDirectory("x86_64-efi")}/monolithic`,
   `${grubModuleDirectory("arm64-efi")}/monolithic`,
   "/usr/lib/PXELINUX",
   "/usr/lib/syslinux/modules/bios",
+  nodeImagePackage.loaders,
 ] as const;
 
 /** The image and the directory in it that supply the arm64 boot loaders, if they are not installed on the head. Any image
@@ -171,7 +179,8 @@ export function parseLoaderKind(text: string): LoaderKind | undefined {
 
 /**
  * Returns the locations to search for a boot loader, in order. A signed loader is searched only in the administrator's directory
- * (`directories[0]`), in the node's image and at Debian's path. Other directories may hold an unsigned file of the same name, which Secure Boot rejects.
+ * (`directories[0]`), in the node's image, at Debian's path and in the node image package. Other directories may hold
+ * an unsigned file of the same name, which Secure Boot rejects.
  */
 export function placesOfLoader(
   path: string,
@@ -185,6 +194,7 @@ export function placesOfLoader(
     ...directories.slice(0, 1).map((directory) => ({ directory, file: path })),
     ...(imageRoot === undefined ? [] : [{ directory: imageRoot, file: `${loaderImage.directory}/${path}` }]),
     { directory: signed.slice(0, slash), file: signed.slice(slash + 1) },
+    { directory: nodeImagePackage.loaders, file: path },
   ];
 }
 

@@ -11,6 +11,7 @@ import path from "node:path";
 import type { Config } from "../../state/config/config.ts";
 import { parseConfig } from "../../state/config/load.ts";
 import { AppError } from "../../base/lib/errors.ts";
+import { nodeImagePackage } from "../../state/model/arch.ts";
 import { imageNameOf } from "../../state/model/image-reference.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
 import { onWireOf } from "../../state/model/network.ts";
@@ -171,7 +172,9 @@ function inventedStore(
     writeSyntheticImage(imageStore, image, bytes, { tls: true });
   }
   let loaderDirectory = config?.loaderDirectory ?? "/usr/lib/ipxe";
-  if (!["undionly.kpxe", "snponly.efi"].every((name) => existsSync(path.join(loaderDirectory, name)))) {
+  const hasLoaders = (place: string): boolean =>
+    ["undionly.kpxe", "snponly.efi"].every((name) => existsSync(path.join(place, name)));
+  if (![loaderDirectory, nodeImagePackage.loaders].some(hasLoaders)) {
     notes.push(`boot loaders not found in ${loaderDirectory}; using dummy files instead`);
     loaderDirectory = path.join(directory, "loaders");
     writeSyntheticLoaders(loaderDirectory);

@@ -1,5 +1,8 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { ImageArchitecture } from "../../../state/model/image-architecture.ts";
+import type { ImageVersion } from "../../../state/model/image.ts";
 import { defaultConfigFile } from "../../../state/config/load.ts";
 import { siteDefinitions } from "../../../nodes/image/find-definition.ts";
 import { chooseConfigFile } from "../../config-file.ts";
@@ -11,6 +14,25 @@ const defaultStore = "/var/lib/provision/images";
 export function imageStoreOf(run: Run): string {
   const explicit = run.options.config !== undefined;
   return explicit || existsSync(run.configFile()) ? run.config().imageStore : defaultStore;
+}
+
+/** Returns the version that a reference selects in a store. @throws AppError if there is none, or it is damaged */
+export async function findStored(
+  store: string,
+  reference: string,
+  architecture: ImageArchitecture | undefined,
+): Promise<ImageVersion> {
+  const { createImageCatalog, findUnreadable } = await import("../../../nodes/image/versions.ts");
+  const catalog = createImageCatalog(store);
+  const image = catalog.find(reference, architecture);
+  if (image !== undefined) return image;
+  const unreadable = findUnreadable(catalog, reference);
+  if (unreadable !== undefined)
+    throw new AppError("environment", unreadable.message, { hint: unreadable.hint });
+  const which = architecture === undefined ? "" : ` for ${architecture}`;
+  throw new AppError("not-found", `image ${reference}${which} not found in ${store}`, {
+    hint: "provision list-images",
+  });
 }
 
 /** Returns the directory of the site's image definitions. A running lab does not change it. */

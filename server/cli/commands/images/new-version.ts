@@ -26,7 +26,7 @@ export async function withImageUmask<Result>(build: () => Promise<Result>): Prom
  */
 export async function createVersion<Result extends { version: ImageVersion | undefined }>(
   run: Run,
-  { verb, name, tag, store }: { verb: string; name: string; tag: string; store: string },
+  { verb, name, tag, store }: { verb: string; name: string; tag: string | undefined; store: string },
   work: (controls: Controls) => Promise<Result>,
   report: Report = createProgressReport(run.terminal, monotonicClock),
 ): Promise<Result> {
@@ -53,7 +53,9 @@ export async function createVersion<Result extends { version: ImageVersion | und
   if (version !== undefined)
     await recordAction(
       run,
-      { summary: `${verb} ${version.name}@${version.version} and tag it ${tag}` },
+      {
+        summary: `${verb} ${version.name}@${version.version}${tag === undefined ? "" : ` and tag it ${tag}`}`,
+      },
       store,
     );
   return result;

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { AppError } from "../../../base/lib/errors.ts";
 import { imageNameOf } from "../../../state/model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
+import { findStored } from "./image-store.ts";
 import {
   addNodeImageFlags,
   flagSettings,
@@ -52,14 +52,7 @@ export function addShellImage(program: Command, context: CliContext): void {
     const { yes = false, dryRun = false, json = false } = run.options;
     const { terminal } = run;
     const { store } = flagSettings(run);
-    const { createImageCatalog } = await import("../../../nodes/image/versions.ts");
-    const image = createImageCatalog(store).find(reference, run.options.architecture);
-    if (image === undefined) {
-      const which = run.options.architecture === undefined ? "" : ` for ${run.options.architecture}`;
-      throw new AppError("not-found", `image ${reference}${which} not found in ${store}`, {
-        hint: "provision list-images",
-      });
-    }
+    const image = await findStored(store, reference, run.options.architecture);
     const { Tree } = await import("../../../nodes/image/foreign-tree.ts");
     const { systemdOf } = await import("../../../nodes/image/adapt/tree-check.ts");
     const detected = systemdOf(new Tree(image.root)) === undefined ? "busybox" : "debian-13";

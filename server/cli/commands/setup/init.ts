@@ -8,10 +8,12 @@ import { type ConfigValues, renderConfigFile } from "../../../state/config/templ
 import type { Config } from "../../../state/config/config.ts";
 import { serverNames } from "../../../admin/doctor/server-obstacles.ts";
 import { AppError, errorLocation } from "../../../base/lib/errors.ts";
+import { loaderImage } from "../../../state/model/arch.ts";
 import { replaceFile } from "../../../base/os/files.ts";
 import { ask } from "../../prompt.ts";
 import { act, collect, collectList, type CommandText, define, wholeNumber } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
+import { importPackagedImage } from "./init-image.ts";
 import { chooseServers, type ServerChoice } from "./init-servers.ts";
 import { flagOfKey, type InitFlags, valuesOf } from "./init-values.ts";
 import { flagsOf, type Proposal, proposals, proposalsOf } from "./proposal.ts";
@@ -26,7 +28,9 @@ The head serves exactly one network interface. With --interface, the address, su
 
 Unless you give --pool or --proxy, init first probes the network for another DHCP server. If it finds one, choose --proxy (the other server assigns addresses and the head supplies only boot information) or --pool (the head assigns addresses anyway). One of the two is also required if init cannot probe, for example without root privileges or a link.
 
-init turns on the head's DNS server, NAT, NTP server and collection of node logs, and prints the reason for each that it leaves off: its port is in use, its package is missing, or the network already has one (--dns, --router, --proxy).`,
+init turns on the head's DNS server, NAT, NTP server and collection of node logs, and prints the reason for each that it leaves off: its port is in use, its package is missing, or the network already has one (--dns, --router, --proxy).
+
+If the package provision-node-image is installed, init also imports its debian-13 into the image store, so that no image has to be built.`,
   examples: [
     [
       "sudo provision init --interface eth1",
@@ -271,6 +275,7 @@ async function write(
   await core.close();
   replaceFile(config.file, content);
   markInitialized(config.file);
+  const image = await importPackagedImage(run, config);
   if (run.options.json === true)
     run.json({
       config: config.file,
@@ -279,14 +284,17 @@ async function write(
     });
   else {
     const file = run.options.config;
-    run.terminal.out(services.summary.join("\n"));
-    run.terminal.out(nextSteps(config, file === undefined ? "" : ` --config ${file}`));
+    run.terminal.out([...services.summary, ...image].join("\n"));
+    const hasImage = image.length > 0 && config.image === loaderImage.name;
+    run.terminal.out(nextSteps(config, file === undefined ? "" : ` --config ${file}`, hasImage));
   }
 }
 
-function nextSteps(config: Config, flag: string): string {
+function nextSteps(config: Config, flag: string, hasImage: boolean): string {
   const steps = [
-    [`build-image ${config.image.split("@")[0]}`, "build the node image (takes a few minutes)"],
+    ...(hasImage
+      ? []
+      : [[`build-image ${config.image.split("@")[0]}`, "build the node image (takes a few minutes)"]]),
     ["doctor", "check that the head has everything it needs"],
     ["serve", "start the head"],
     ["list-discovered", "list the machines that have tried to boot"],

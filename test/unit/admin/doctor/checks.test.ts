@@ -145,6 +145,16 @@ describe("doctor on a head", () => {
     assert.equal(find(checks, "loader UEFI arm64").state, "warn");
     assert.match(find(checks, "loader BIOS").detail, /\/usr\/lib\/ipxe\/undionly\.kpxe is missing/);
   });
+  it("the node image package supplies every x86 loader", () => {
+    const fileExists = (path: string): boolean => path.startsWith("/usr/lib/provision-node-image/loaders/");
+    const store = {
+      status: { ...status, loaders: ["grub", "shim", "pxelinux"] as const },
+      images: [image],
+      faults: [],
+    };
+    const checks = head({ fileExists, store }).filter(({ name }) => name.startsWith("loader"));
+    assert.deepEqual(new Set(checks.map(({ state }) => state)), new Set(["ok"]));
+  });
   it("GRUB is needed where some node is given it, whatever the site's loader", () => {
     const fileExists = (path: string): boolean => !path.endsWith("grubnetx64.efi");
     assert.equal(
@@ -157,7 +167,7 @@ describe("doctor on a head", () => {
   });
   it("shim needs its GRUB too", () => {
     const fileExists = (path: string): boolean =>
-      !path.includes("-efi-signed/") && !path.startsWith("/usr/lib/ipxe/g");
+      !path.includes("-efi-signed/") && !path.endsWith("/grubx64.efi");
     const store = { status: { ...status, loaders: ["shim"] as const }, images: [image], faults: [] };
     const check = find(head({ fileExists, store }), "loader shim");
     assert.deepEqual(

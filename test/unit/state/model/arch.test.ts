@@ -62,13 +62,21 @@ test("shim falls back to GRUB, and then to iPXE, if the firmware type lacks it",
   assert.deepEqual(files, [signed, signed, "grubnetaa64.efi", "grubhttpx64.efi", "undionly.kpxe", undefined]);
 });
 
-test("a signed loader is searched only in the site's directory and at Debian's path for signed files", () => {
+test("a signed loader is searched only in the site's directory, at Debian's path for signed files and in the node image package", () => {
   const directories = ["/own", "/usr/lib/grub/x86_64-efi/monolithic"];
   const paths = (file: string): string[] =>
     placesOfLoader(file, directories).map((place) => `${place.directory}/${place.file}`);
   assert.deepEqual(paths("snponly.efi"), ["/own/snponly.efi", `${directories[1]}/snponly.efi`]);
-  assert.deepEqual(paths("shimx64.efi"), ["/own/shimx64.efi", "/usr/lib/shim/shimx64.efi.signed"]);
+  assert.deepEqual(paths("shimx64.efi"), [
+    "/own/shimx64.efi",
+    "/usr/lib/shim/shimx64.efi.signed",
+    "/usr/lib/provision-node-image/loaders/shimx64.efi",
+  ]);
   const signedGrub = "/usr/lib/grub/x86_64-efi-signed/grubnetx64.efi.signed";
-  assert.deepEqual(paths("grubx64.efi"), ["/own/grubx64.efi", signedGrub]);
-  assert.equal(paths("/grubx64.efi").at(-1), signedGrub);
+  assert.deepEqual(paths("grubx64.efi"), [
+    "/own/grubx64.efi",
+    signedGrub,
+    "/usr/lib/provision-node-image/loaders/grubx64.efi",
+  ]);
+  assert.equal(paths("/grubx64.efi").at(1), signedGrub);
 });
