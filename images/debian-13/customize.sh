@@ -23,24 +23,33 @@ if [[ -e $root/usr/lib/ld-linux-aarch64.so.1 ]]; then
     rm -r "$work"
 fi
 
-# tpm2 links libcurl for one command that the initrd does not use. With its dependencies, that library would add about 4 MB to every boot
-# and slow down each call, so the initrd gets a stub. Without a compiler for the image's architecture, it gets the real library.
-stub_libcurl() {
-    local compiler=x86_64-linux-gnu-gcc directory=/usr/lib/provision/tpm names library
-    [[ ! -e $root/usr/lib/ld-linux-aarch64.so.1 ]] || compiler=aarch64-linux-gnu-gcc
-    [[ -x $root/usr/bin/tpm2 ]] && command -v $compiler >/dev/null || return 0
-    names=$(tr '\0' '\n' <"$root/usr/bin/tpm2" | grep -axE 'curl_[a-z_]+|CURL_[A-Z]+_[0-9]+|libcurl[a-z-]*\.so\.[0-9]+' | sort -u) || return 0
-    # Debian has one libcurl for each TLS library.
-    library=$(grep -m 1 ^libcurl <<<"$names") || return 0
-    mkdir -p "$root$directory"
-    sed -n 's/^CURL_.*/& { global: *; };/p' <<<"$names" >"$root$directory/versions"
-    sed -n 's/^curl_.*/void &(void) { __builtin_trap(); }/p' <<<"$names" \
-        | $compiler -x c - -shared -nostdlib -s -Wl,-soname,"$library",--version-script,"$root$directory/versions" -o "$root$directory/$library" \
-        && chroot "$root" env LD_LIBRARY_PATH=$directory LD_BIND_NOW=1 /usr/bin/tpm2 rc_decode 0 >/dev/null \
-        || rm -r "${root:?}$directory"
-    rm -f "$root$directory/versions"
+compiler=x86_64-linux-gnu-gcc
+[[ ! -e $root/usr/lib/ld-linux-aarch64.so.1 ]] || compiler=aarch64-linux-gnu-gcc
+
+# stub DIRECTORY USER LIBRARY VERSIONS: builds a library in DIRECTORY with the symbols that the file USER imports from it, all of which crash.
+# LIBRARY and VERSIONS are prefixes of the library's name and of its symbol versions. Without a compiler for the image's architecture,
+# the initrd gets the real library.
+stub() {
+    local directory=$root$1 user=$2 library symbols version
+    [[ -e $user ]] && command -v $compiler >/dev/null || return 0
+    library=$(readelf --dynamic "$user" | grep -oP "(?<=\[)$3[a-z0-9_-]*\.so\.\d+") || return 0
+    symbols=$(readelf --wide --dyn-syms "$user" | grep -oP "(?<= UND )\w+@$4\S*") || return 0
+    mkdir -p "$directory"
+    for version in $(cut -d @ -f 2 <<<"$symbols" | sort -u); do
+        echo "$version { global: $(sed -n "s/@$version\$/;/p" <<<"$symbols") };"
+    done >"$directory/versions"
+    sed 's/\(.*\)@.*/void \1(void) { __builtin_trap(); }/' <<<"$symbols" \
+        | $compiler -x c - -shared -nostdlib -s -Wl,-soname,"$library",--version-script,"$directory/versions" -o "$directory/$library" || true
+    rm "$directory/versions"
 }
-stub_libcurl
+
+# These programs link libraries for functions that the initrd does not use. libcurl alone, with its dependencies, would add 4 MB to every boot.
+stub /usr/lib/provision/tpm "$root/usr/bin/tpm2" libcurl CURL_
+chroot "$root" env LD_LIBRARY_PATH=/usr/lib/provision/tpm LD_BIND_NOW=1 /usr/bin/tpm2 rc_decode 0 >/dev/null || rm -rf "$root/usr/lib/provision/tpm"
+# trim.sh in the dracut module checks and installs these.
+stub /usr/lib/provision/stubs "$(echo "$root"/usr/lib/*-linux-gnu/libtirpc.so.3)" libgssapi_krb5 gssapi_
+stub /usr/lib/provision/stubs "$root/usr/bin/ip" libbpf LIBBPF_
+stub /usr/lib/provision/stubs "$root/usr/bin/ip" libelf ELFUTILS_
 
 # The image keeps the dracut module and the script, so that a derived image can build the initrd with its own dracut configuration.
 install -D -m 0755 -t "$root/usr/lib/dracut/modules.d/96provision" "$COMMON_DIRECTORY"/dracut/96provision/*.sh

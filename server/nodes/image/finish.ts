@@ -13,6 +13,7 @@ import type { Log } from "../../base/lib/log.ts";
 import type { ImageSystem } from "../../state/model/image-system.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { execa } from "../../base/os/execa.ts";
+import { listReusablePrograms } from "./boot-files.ts";
 import { removeInvalidNames, Tree } from "./foreign-tree.ts";
 import { assembleInitrd, commonInitrdPlace } from "./initrd/initrd.ts";
 import { installKernel, type Kernel, onlyKernel } from "./initrd/kernel.ts";
@@ -75,6 +76,7 @@ export async function finishVersion(
     finishing.onNote?.(note);
   const kernel = onlyKernel(tree);
   const system = tree.has(commonInitrdPlace) ? await completeTree(tree, kernel, facts, finishing) : undefined;
+  listReusablePrograms(tree);
   linkBootFiles(root, workspace);
   if (!tree.has(init)) {
     throw new AppError("invalid", `the init program ${init} is missing from the image`, {

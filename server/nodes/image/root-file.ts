@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
 import type { Log } from "../../base/lib/log.ts";
+import { bootFiles } from "./boot-files.ts";
 import type { Tree } from "./foreign-tree.ts";
 import { verityModule } from "./initrd/initrd-modules.ts";
 import { initrdFeaturesPlace } from "./initrd/initrd.ts";
@@ -18,7 +19,15 @@ export async function createRootFile(
   { epochSeconds, signal, environment, log }: RootFileOptions,
 ): Promise<Pick<Manifest, "squashfsBytes" | "verity" | "initrdFeatures">> {
   const zstd = readsZstd(tree, kernel, "SQUASHFS_ZSTD");
-  await packSquashfs({ root: tree.root, file, epochSeconds, zstd, signal, environment });
+  await packSquashfs({
+    root: tree.root,
+    file,
+    first: bootFiles(tree),
+    epochSeconds,
+    zstd,
+    signal,
+    environment,
+  });
   const initrdFeatures = tree.text(initrdFeaturesPlace).split("\n").filter(Boolean);
   const obstacle = verityObstacle(tree, kernel, initrdFeatures);
   if (obstacle !== undefined)

@@ -1,3 +1,5 @@
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import path from "node:path";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { notInstalled } from "../../base/os/system-packages.ts";
@@ -7,6 +9,8 @@ export type SquashfsJob = {
   /** A sealed tree. */
   root: string;
   file: string;
+  /** Relative paths of the files to store first, in this order. Small files share blocks, so a node that reads these fetches fewer others. */
+  first: readonly string[];
   /** Of the file system itself: the same tree is the same bytes. */
   epochSeconds: number;
   /** False for a kernel that cannot read zstd, such as that of Enterprise Linux 8. */
@@ -24,10 +28,21 @@ const leftOut = [
   "usr/lib/firmware/amd-ucode",
 ];
 
+/** The limit of a priority in a sort file. Other files have priority 0. */
+const highestPriority = 32_767;
+
 /** Packs the tree into a squashfs (mksquashfs(1)). */
 export async function packSquashfs(job: SquashfsJob): Promise<void> {
   const { PATH } = job.environment;
+  using scratch = mkdtempDisposableSync(`${job.file}.`);
+  const sortFile = path.join(scratch.path, "order");
+  const order = job.first
+    .slice(0, highestPriority)
+    .map((name, index) => `${name} ${highestPriority - index}\n`);
+  writeFileSync(sortFile, order.join(""));
   const options = [
+    "-sort",
+    sortFile,
     ...(job.zstd ? ["-comp", "zstd", "-Xcompression-level", "9"] : ["-comp", "gzip"]),
     "-noappend",
     "-no-progress",

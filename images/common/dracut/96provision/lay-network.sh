@@ -36,11 +36,24 @@ complete_links() {
     [ -z "$_waiting" ] || "${LIB:-/usr/lib}/systemd/systemd-networkd-wait-online" --timeout=15 $_waiting
 }
 
-# An older systemd-networkd takes each member of a bond down when it starts, and then waits forever for its own code on NFS.
-protect_bond_members() {
+image_has_systemd_257() {
     for _file in "$NEWROOT"/usr/lib*/systemd/libsystemd-shared-* "$NEWROOT"/usr/lib/*-linux-gnu/systemd/libsystemd-shared-*; do
         case ${_file##*-shared-} in 25[7-9]* | 2[6-9]* | [3-9]*) return 0 ;; esac
     done
+    return 1
+}
+
+# systemd-networkd leaves a link alone until udev has a record of it, so network-online.target would wait for the image's udev.
+# The sticky bit keeps a record when the initrd ends (db_persist in udev(7)).
+keep_udev_records() {
+    for _link in $_stack; do
+        read -r _index 2>/dev/null <"$SYS/class/net/$_link/ifindex" && [ -e "$RUN/udev/data/n$_index" ] && chmod +t "$RUN/udev/data/n$_index"
+    done
+}
+
+# An older systemd-networkd takes each member of a bond down when it starts, and then waits forever for its own code on NFS.
+protect_bond_members() {
+    ! image_has_systemd_257 || return 0
     for _link in $_stack; do
         _file=$_net/20-provision-$_link.network
         grep -qs '^Bond=' "$_file" && [ -e "$SYS/class/net/$_link/master" ] || continue
@@ -103,5 +116,6 @@ if [ -e "$_plan/plan" ]; then
         simplify_link_files
     fi
 fi
+if image_has /lib/systemd/systemd-networkd && image_has_systemd_257; then keep_udev_records; fi
 if image_has /lib/systemd/system/NetworkManager.service; then restrain_network_manager; fi
-unset _root _plan _net _stack _master _renderer _added _changed _waiting _unmanaged _link _file
+unset _index _root _plan _net _stack _master _renderer _added _changed _waiting _unmanaged _link _file

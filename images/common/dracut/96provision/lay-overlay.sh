@@ -28,8 +28,11 @@ if [ -d "$PROVISION/root" ]; then
         cd "$PROVISION/root" || exit 0
         find . -type d -printf '%m %P\n' | while read -r _mode _dir; do
             [ -d "$NEWROOT/$_dir" ] || mkdir -m "$_mode" "$NEWROOT/$_dir"
-            find "./$_dir" -maxdepth 1 ! -type d -exec \
-                cp -P --remove-destination --preserve=mode,timestamps -t "$NEWROOT/$_dir" {} +
+            set --
+            for _file in "./$_dir"/* "./$_dir"/.[!.]* "./$_dir"/..?*; do
+                if [ -L "$_file" ] || [ -f "$_file" ]; then set -- "$@" "$_file"; fi
+            done
+            [ "$#" = 0 ] || cp -P --remove-destination --preserve=mode,timestamps -t "$NEWROOT/$_dir" "$@"
         done
     ) 2>&1 | record_problems file overlay
     # systemd-sysusers.service does not run on a node, because /etc counts as up to date. It would also be too late for the owners below.

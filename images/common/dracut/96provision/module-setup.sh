@@ -32,10 +32,12 @@ install() {
     inst_simple "$moddir/provision-head.sh" /usr/lib/provision-head.sh
     inst_simple "$moddir/provision-root.sh" /usr/lib/provision-root.sh
     inst_simple "$moddir/provision-ports.sh" /usr/lib/provision-ports.sh
+    inst_simple "$moddir/provision-arguments.sh" /usr/lib/provision-arguments.sh
     install_tpm_support
     # Waits before the initqueue, which knows better what to do when nothing comes up.
     inst_simple "$moddir/wait-online.conf" /usr/lib/systemd/system/systemd-networkd-wait-online.service.d/99-provision.conf
     inst_simple "$moddir/journald.conf" /usr/lib/systemd/system/systemd-journald.service.d/99-provision.conf
+    inst_simple "$moddir/coldplug.conf" /usr/lib/systemd/system/systemd-udev-trigger.service.d/99-provision.conf
 
     inst_hook cmdline 10 "$moddir/check-cpu.sh"
     inst_hook cmdline 91 "$moddir/root-config.sh" # after parse-nfsroot (90)
@@ -45,7 +47,8 @@ install() {
     inst_hook initqueue/settled 97 "$moddir/network-fallback.sh"
     inst_hook initqueue/settled 98 "$moddir/retry-root.sh"
     inst_hook pre-mount 00 "$moddir/overlay-memory.sh" # before prepare-overlayfs (01)
-    inst_hook pre-pivot 17 "$moddir/check-root.sh" # after mount-overlayfs (10)
+    inst_hook pre-pivot 16 "$moddir/reuse-programs.sh" # after mount-overlayfs (10)
+    inst_hook pre-pivot 17 "$moddir/check-root.sh"
     inst_hook pre-pivot 18 "$moddir/private-overlay.sh"
     inst_hook pre-pivot 19 "$moddir/lay-network.sh"
     inst_hook pre-pivot 20 "$moddir/lay-overlay.sh"

@@ -70,7 +70,7 @@ provision_open_root() {
     _device=/dev/mapper/provision-root
     if { [ "${3-}" != whole ] || cat "$_device" >/dev/null; } && provision_mount_squashfs ro "$_device" "$2"; then
         # squashfs always reads a whole block of 128 KiB. With the default read-ahead, a page fault would also fetch a neighbouring one.
-        echo 16 >"/sys/class/bdi/$(stat -L -c %Hr:%Lr "$_device")/read_ahead_kb"
+        echo 4 >"/sys/class/bdi/$(stat -L -c %Hr:%Lr "$_device")/read_ahead_kb"
         return 0
     fi
     DM_DISABLE_UDEV=1 dmsetup remove --retry provision-root 2>/dev/null

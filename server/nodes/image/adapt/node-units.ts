@@ -39,7 +39,7 @@ const masked = names(`
 
 /** Each generator is a program that every boot would load over the network. */
 const maskedGenerators = [
-  ...names("cryptsetup gpt-auto hibernate-resume integritysetup ssh tpm2 veritysetup").map(
+  ...names("cryptsetup gpt-auto hibernate-resume integritysetup ssh system-update tpm2 veritysetup").map(
     (name) => `systemd-${name}-generator`,
   ),
   "nfs-server-generator",

@@ -524,3 +524,16 @@ test("the members of the root's bond are hidden from a networkd older than 257",
   );
   assert.deepEqual(hiddenFrom("257"), []);
 });
+
+test("udev's records of the root's links outlast the initrd, but only for a systemd that is as new as the initrd's", (t) => {
+  const keptFor = (version: string): string => {
+    const { describe, shell, unpack, install } = machine(t, named);
+    install("systemd-networkd", `libsystemd-shared-${version}.so`);
+    describe(unpack(render(withVlans)), "52:54:00:00:00:02");
+    const records =
+      'mkdir -p "$RUN/udev/data"; for each in lan1 lan2 zn2; do echo $each >"$SYS/class/net/$each/ifindex"; : >"$RUN/udev/data/n$each"; done';
+    const kept = 'find "$RUN/udev/data" -type f -perm -1000 -printf "%f\\n" | sort';
+    return shell(hooks("52:54:00:00:00:02", records, "lay-network.sh", kept)).trim();
+  };
+  assert.deepEqual([keptFor("257"), keptFor("255")], ["nlan1\nnlan2", ""]);
+});
