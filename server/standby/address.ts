@@ -15,7 +15,7 @@ const announceEveryMs = 1000;
 const probeMs = 30;
 const maxProbeMs = 2000;
 
-type AddressConfig = Pick<Config, "interface" | "address" | "subnet" | "ipv6">;
+type AddressConfig = Pick<Config, "interface" | "address" | "subnet" | "ipv6" | "management">;
 
 /**
  * The address that nodes use for the head. It always has a lifetime, so that the kernel removes it in time even if
@@ -24,12 +24,15 @@ type AddressConfig = Pick<Config, "interface" | "address" | "subnet" | "ipv6">;
 export class MovingAddress {
   readonly #config: AddressConfig;
   readonly #addresses: readonly InterfaceAddress[];
+  /** Its errors are ignored, because a missing interface must not end the term. The status of its components reports it. */
+  readonly #management: MovingAddress | undefined;
   #expiresAtMs = -Infinity;
   #announcedAtMs = -Infinity;
 
   constructor(config: AddressConfig) {
     const { address, subnet, ipv6 } = config;
     this.#config = config;
+    this.#management = config.management && new MovingAddress(config.management);
     this.#addresses = [
       { bytes: Uint8Array.from(address.split("."), Number), prefixBits: subnet.bits },
       ...(ipv6 === undefined ? [] : [{ bytes: ipv6ToBytes(ipv6.address), prefixBits: 64 }]),
@@ -38,6 +41,7 @@ export class MovingAddress {
 
   /** Holds the address until `deadlineMs` at the latest, on the clock of `performance.now`. @throws AppError */
   holdUntil(deadlineMs: number): void {
+    orUndefined(() => this.#management?.holdUntil(deadlineMs));
     const device = this.#config.interface;
     const nowMs = performance.now();
     const seconds = Math.floor((deadlineMs - kernelDelayMs - nowMs) / 1000);
@@ -58,6 +62,7 @@ export class MovingAddress {
 
   /** Removes the address, even if the system's network configuration has added it. @throws AppError */
   release(): void {
+    orUndefined(() => this.#management?.release());
     const device = this.#config.interface;
     this.#expiresAtMs = -Infinity;
     this.#announcedAtMs = -Infinity;

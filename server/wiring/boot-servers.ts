@@ -18,6 +18,7 @@ import { monotonicClock, systemClock as clock } from "../base/lib/clock.ts";
 import { type Ip, prefixOf } from "../base/lib/ipv6.ts";
 import type { Log } from "../base/lib/log.ts";
 import { nodeOfIdentity } from "../state/model/boot-identity.ts";
+import { isBmc } from "../state/model/identify.ts";
 import { hasTlsInitrd } from "../state/model/image.ts";
 import { bootsLocally } from "../state/model/settings/local-boot.ts";
 import { textFile } from "../nodes/overlay/files/overlay-file.ts";
@@ -201,13 +202,17 @@ export function proxyDhcpComponent(core: Core, log: Log): Component {
 
 /** Creates the DHCP server that assigns addresses. There is none in proxy mode. */
 export function createAddressServer(core: Core, store: LeaseStore, log: Log): DhcpServer {
-  const { urls, fence } = core;
+  const { urls, fence, tracker, unknownBmcs } = core;
   return createDhcpServer({
     config: dhcpConfig(core),
     store,
     isActive: fence?.holds,
     urls,
     ...dhcpDeps(core, log),
+    note: (contact, said) => {
+      tracker.contacts.note(contact, said);
+      if (said !== undefined && isBmc(said)) unknownBmcs.note("nodes", contact);
+    },
   });
 }
 

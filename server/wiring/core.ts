@@ -21,6 +21,7 @@ import { systemClock as clock } from "../base/lib/clock.ts";
 import { AppError, messageOf } from "../base/lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../base/lib/log.ts";
 import { JournalStore } from "../site/logs/store.ts";
+import { UnknownBmcs } from "../site/management/unknown-bmcs.ts";
 import { inherited } from "../state/model/inherited.ts";
 import type { Restart } from "../state/model/member.ts";
 import type { ClusterNode } from "../state/model/node.ts";
@@ -233,6 +234,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     ...bootFiles,
     leaseLog,
     journals,
+    unknownBmcs: new UnknownBmcs(),
     nodeChecks,
     healthDrains,
     recoveryHistory,

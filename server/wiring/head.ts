@@ -35,6 +35,7 @@ import {
   tftpComponent,
 } from "./boot-servers.ts";
 import { type Core, openCore } from "./core.ts";
+import { createManagement } from "./management.ts";
 import { natComponent, serverComponents } from "./network-servers.ts";
 import { agentComponent, nfsComponent, nfsFaults, nfsNodes, slurmComponent } from "./programs.ts";
 import { recoveryComponent } from "./recovery.ts";
@@ -83,8 +84,6 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
     reachable: () => link.usable(),
     searchPath,
   });
-  const dhcp =
-    config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, active?.publisher ?? leaseLog, log);
   const networkApp = createNetworkApp(useCases, log, {
     pages: createDashboard(useCases, log),
     adapter: unversionedRoutes,
@@ -94,6 +93,9 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
     descriptor: apiDescriptor,
     mayFail: active !== undefined,
   });
+  const management = createManagement(core, active?.publisher ?? leaseLog, listener.port, log);
+  const dhcp =
+    config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, management.nodeStore, log);
   const slurm = slurmComponent(core, searchPath, log);
   const recovery = recoveryComponent(core, log);
   const nfsServer = reachedByInterface(nfsComponent(config, nfs), link);
@@ -134,6 +136,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       { name: "tracker", start: async () => {}, stop: () => tracker.stop() },
       { ...componentOf("health", core.healthDrains), isShown: () => core.healthDrains.hasAlarms },
       rebootComponent(core, log),
+      ...management.firewall,
       natComponent(config, searchPath, log),
       ...servers.map(([start]) => start),
       ...[
@@ -148,6 +151,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       rotationComponent(useCases, log),
       ...awaitNfs,
       { name: "silence", start: async () => tracker.start(active && reconnectMs), stop: async () => {} },
+      ...management.servers,
       recovery.component,
       ...servers.flatMap(([, ...finish]) => finish),
     ],
@@ -155,7 +159,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
   );
   const running: RunningHead = {
     startedAtMs: clock.nowMs(),
-    leases: () => dhcp?.leases() ?? [],
+    leases: () => (dhcp?.leases() ?? []).concat(management.leases()),
     listener: listener.status,
     hasStarted: () => components.hasStarted,
     faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(components, link)],

@@ -47,7 +47,12 @@ export function serverComponents(
   ];
 }
 
-function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined, log: Log): Component {
+export function dnsComponent(
+  { config, directory }: Pick<Core, "config" | "directory">,
+  dhcp: DhcpServer | undefined,
+  log: Log,
+  name = "dns",
+): Component {
   const { interface: device, address, domain, ipv6, networks } = config;
   const head = { name: headName(config), addresses: headAddresses(config) };
   const { dnsForwarders, dnsRecords = {} } = config.networkServices;
@@ -64,7 +69,9 @@ function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined,
     zones: {
       domains: [domain, ...networks.map((network) => network.domain).filter((other) => other !== domain)],
       // In proxy mode, the site's DNS knows the other hosts of these networks.
-      subnets: config.dhcp.mode === "proxy" ? [] : networks.map(({ subnet }) => subnet),
+      subnets: [config.dhcp.mode === "proxy" ? [] : networks, config.management ?? []]
+        .flat()
+        .map(({ subnet }) => subnet),
       prefix: ipv6 === undefined ? undefined : prefixOf(ipv6.address),
       headName: head.name,
       hosts,
@@ -81,7 +88,7 @@ function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined,
     const isFailing = server.forwarder.failures >= failuresUntilDegraded;
     const forwarding = isFailing ? `no response from the forwarders ${servers}` : `forwarding to ${servers}`;
     const detail = `${address}:${dnsPort} on ${device}, ${domain}; ${servers === "" ? "no forwarders" : forwarding}`;
-    const taken = Object.keys(dnsRecords).filter((name) => hosts.recordOf(name) === undefined);
+    const taken = Object.keys(dnsRecords).filter((each) => hosts.recordOf(each) === undefined);
     const ignored = `; ignoring the dnsRecords ${namesText(taken)}, because a node or the head has the same name`;
     return {
       detail: taken.length === 0 ? detail : detail + ignored,
@@ -89,10 +96,7 @@ function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined,
       ...((isFailing && servers !== "") || taken.length > 0 ? { state: "degraded" } : {}),
     };
   };
-  return optionalComponent(
-    { name: "dns", start: () => server.start(), stop: () => server.stop(), status },
-    log,
-  );
+  return optionalComponent({ name, start: () => server.start(), stop: () => server.stop(), status }, log);
 }
 
 function servedSubnets({ networks, boot }: Config): Subnet[] {
@@ -120,7 +124,11 @@ export function natComponent(config: Config, searchPath: string, log: Log): Comp
       name: "nat",
       start: async () => {
         const subnets = networks.map(({ subnet }) => subnet);
-        gateway ??= new NatGateway(requireServerProgram("nat", searchPath), { device, subnets });
+        gateway ??= new NatGateway(
+          requireServerProgram("nat", searchPath),
+          { device, subnets },
+          config.management?.interface,
+        );
         await gateway.update();
       },
       check: async () => gateway?.update(),

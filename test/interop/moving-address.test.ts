@@ -66,3 +66,17 @@ test("the moving address is announced, renewed silently, and removed without the
   assert.equal((await addresses()).length, 3);
   await until("the kernel to remove the address", async () => (await addresses()).length === 1);
 });
+
+test("the address of the management network moves too, from the moment that its interface exists", async (t) => {
+  const rack = await createRack({ clients: [{ name: "member", address: "10.77.0.2/24" }] });
+  t.after(() => rack.dispose());
+  const head = rack.client("member");
+  const sh = async (script: string): Promise<string> => (await rack.exec(head, ["sh", "-ec", script])).stdout;
+  const hold = startHolder(rack, head);
+  await hold(600_000);
+  await sh("ip link add bmcs type bridge; ip link set bmcs up");
+  await hold(600_000);
+  assert.match(await sh("ip -o -4 address show bmcs"), /10\.16\.0\.1\/24 .*valid_lft \d+sec/);
+  await hold(0);
+  assert.equal(await sh("ip -o -4 address show bmcs"), "");
+});

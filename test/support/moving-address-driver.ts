@@ -10,6 +10,7 @@ const config = {
   address: "10.77.0.1",
   subnet: { bits: 24 },
   ipv6: { address: "fd77::1" },
+  management: { interface: "bmcs", address: "10.16.0.1", subnet: { bits: 24 } },
 };
 const address = new MovingAddress(config as ConstructorParameters<typeof MovingAddress>[0]);
 let changes = 0;

@@ -42,7 +42,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   base: ["lib", "os", "net", "template"],
   state: ["model", "dhcp-options", "config", "host", "store", "inventory"],
   netboot: ["dhcp", "dhcp6", "tftp", "nfs", "boot", "tracker", "http", "caches"],
-  site: ["dns", "nat", "ntp", "logs"],
+  site: ["dns", "nat", "ntp", "logs", "management"],
   nodes: [
     "image",
     "accounts",

@@ -20,6 +20,7 @@ export type ApiListener = {
   stop: () => Promise<void>;
   /** Returns undefined if the listener is disabled or has not started. */
   status: () => ListenerStatus | undefined;
+  port: () => number | undefined;
 };
 
 /**
@@ -74,6 +75,7 @@ export function createApiListener(
       await closed;
     },
     status: () => status,
+    port: () => (server?.address() as AddressInfo | null | undefined)?.port,
   };
 }
 

@@ -2,6 +2,7 @@ import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
 import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
 import { identityChecks } from "../../nodes/tpm/doctor.ts";
+import { managementChecks } from "../../site/management/doctor.ts";
 import { standbyChecks, type StandbyFacts } from "../../standby/doctor.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Check } from "../../state/model/check.ts";
@@ -39,6 +40,7 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   accountChecks,
   identityChecks,
   cacheChecks,
+  managementChecks,
   recoveryChecks,
   ({ config }) => nfsLeaseWarnings(config),
   healthWarnings,

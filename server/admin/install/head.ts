@@ -17,7 +17,7 @@ import {
   packagedUnit,
 } from "./head-layout.ts";
 import { removeLeftoverExports } from "./leftover-exports.ts";
-import { removeLeftoverNat } from "./leftover-nat.ts";
+import { removeLeftoverNat, removeManagementFirewall } from "./leftover-nat.ts";
 import { discardPurgeList } from "./purge.ts";
 import { applySysctls, disableUnit, enablePackagedUnit, reloadUnits } from "./unit.ts";
 import type { Session } from "./session.ts";
@@ -83,6 +83,7 @@ export async function uninstallHead(session: Session, { purge }: { purge: boolea
   if (!hasOwnUnit) disableUnit(session);
   await removeLeftoverExports(session);
   await removeLeftoverNat(session);
+  await removeManagementFirewall(session);
   const others = installedFeatures(session).filter((feature) => feature !== headFeature);
   for (const feature of [...others.toReversed(), headFeature]) await undoFeature(session, feature, { purge });
   await reloadUnits(session);

@@ -1,7 +1,16 @@
+import { firewallOwner, managementTable, removeFirewall } from "../../site/management/firewall.ts";
 import { readTable, removeNat } from "../../site/nat/kernel.ts";
 import { natTable } from "../../site/nat/ruleset.ts";
 import { findServerProgram } from "../../state/host/server-programs.ts";
 import type { Session } from "./session.ts";
+
+/** Removes the table of the management network, which stays in the kernel when the head stops. */
+export async function removeManagementFirewall(session: Session): Promise<void> {
+  const nft = session.root.isThisMachine ? findServerProgram("nat", "") : undefined;
+  if (nft === undefined || (await firewallOwner(nft)) === undefined) return;
+  if (!session.dryRun) await removeFirewall(nft);
+  session.report({ action: "remove", type: "table", name: managementTable });
+}
 
 /** Removes the NAT table and the forwarding settings that a crashed head has left in the kernel. */
 export async function removeLeftoverNat(session: Session): Promise<void> {

@@ -7,6 +7,7 @@ import type { Pair } from "../../standby/pair.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
 import type { ListenerStatus, ComponentStatus } from "../../state/model/responses/head.ts";
 import type { JournalStore } from "../../site/logs/store.ts";
+import type { UnknownBmcs } from "../../site/management/unknown-bmcs.ts";
 import type { LoaderKind } from "../../state/model/arch.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { HeadFault } from "../../state/model/problem.ts";
@@ -54,6 +55,7 @@ type OtherDeps = {
   directory: Directory;
   inventory: Inventory;
   journals: JournalStore;
+  unknownBmcs: UnknownBmcs;
   catalog: ImageCatalog;
   bootScripts: BootScripts;
   urls: BootUrls;

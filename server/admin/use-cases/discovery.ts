@@ -1,4 +1,5 @@
-import type { DiscoveredMachineResponse } from "../../state/model/responses/leases.ts";
+import { systemClock } from "../../base/lib/clock.ts";
+import type { DiscoveredBmcResponse, DiscoveredMachineResponse } from "../../state/model/responses/leases.ts";
 import { relayPortText } from "../../state/model/machine-identity.ts";
 import type { DiscoveredMachine } from "../../state/model/node.ts";
 import type { UseCaseDeps } from "./deps.ts";
@@ -6,6 +7,14 @@ import type { UseCaseDeps } from "./deps.ts";
 /** Lists the machines that tried to boot and are not in the inventory. */
 export function listDiscovered({ tracker }: Pick<UseCaseDeps, "tracker">): DiscoveredMachineResponse[] {
   return tracker.discovered().map(machineResponse);
+}
+
+/** Lists the BMCs that requested an address and belong to no node. */
+export async function listDiscoveredBmcs(deps: UseCaseDeps): Promise<DiscoveredBmcResponse[]> {
+  const { config, directory, unknownBmcs, running, leaseLog } = deps;
+  const leases =
+    config.management === undefined ? [] : (running()?.leases() ?? (await leaseLog.loadLeases()));
+  return unknownBmcs.list(directory, config.management, leases, systemClock.nowMs());
 }
 
 function machineResponse({ relayPort, ...machine }: DiscoveredMachine): DiscoveredMachineResponse {

@@ -7,6 +7,7 @@ import { powerFindings } from "../../nodes/power/findings.ts";
 import { recoveryFindings } from "../../nodes/recovery/findings.ts";
 import { rebootFindings } from "../../nodes/rollouts/findings.ts";
 import { identityFindings } from "../../nodes/tpm/findings.ts";
+import { managementFindings } from "../../site/management/findings.ts";
 import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import { rootNotes, storageFindings } from "../../state/model/storage-word.ts";
@@ -42,6 +43,7 @@ export const featureFindings: readonly Findings[] = [
   jobFindings,
   cacheFindings,
   powerFindings,
+  managementFindings,
   {
     why: async (why, { node }, { liveUpdates, bootScripts }) =>
       withUpdateFindings(why, await liveUpdates.stateOf(node, bootScripts.planOf(node))),

@@ -6,7 +6,7 @@ import { ClusterUseCases } from "./cluster.ts";
 import { ConsoleUseCases } from "../../nodes/power/consoles.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { DiagnoseUseCases } from "./diagnose.ts";
-import { listDiscovered } from "./discovery.ts";
+import { listDiscovered, listDiscoveredBmcs } from "./discovery.ts";
 import { DiskWipeUseCases } from "../../nodes/disks/use-cases.ts";
 import { EventUseCases } from "./events.ts";
 import { FastRebootUseCases } from "../../nodes/rollouts/fast-reboots.ts";
@@ -83,7 +83,7 @@ export function createUseCases(deps: UseCaseDeps) {
     fastReboots,
     consoles: new ConsoleUseCases(deps, powerTargets),
     leases: { list: () => listLeases(deps) },
-    discovery: { list: () => listDiscovered(deps) },
+    discovery: { list: () => listDiscovered(deps), bmcs: () => listDiscoveredBmcs(deps) },
     events: new EventUseCases(deps),
     nodeLogs: new NodeLogUseCases(deps),
     nodeReports: new NodeReportUseCases({ ...deps, fastReboots }),

@@ -15,7 +15,15 @@ import { settingsOf } from "./option-settings.ts";
 import { type DhcpPacket, noAddress } from "./packet.ts";
 import { type Grant, informReply, leaseReply, nakReply, noAddressReply } from "./reply.ts";
 import type { DhcpView } from "./site.ts";
-import { bmcAddress, type Context, chooseAddress, knows, offeredAddress, ownership } from "./ownership.ts";
+import {
+  bmcAddress,
+  type Context,
+  chooseAddress,
+  knows,
+  mustSparePool,
+  offeredAddress,
+  ownership,
+} from "./ownership.ts";
 
 /** Why a request gets no answer; these are counter names too. */
 type IgnoreReason =
@@ -24,6 +32,7 @@ type IgnoreReason =
   | "conflict" // what it says of itself points to more than one node
   | "unknown-machine" // not in the inventory, and the configuration says to ignore those
   | "pool-exhausted"
+  | "pool-reserved" // half of the pool is in use, and the rest is for machines that boot
   | "other-server" // the client chose another server
   | "no-address-asked" // a REQUEST, RELEASE or DECLINE that names none
   | "no-record" // asks for its old address, of which we know nothing (RFC 2131 section 4.3.2)
@@ -114,6 +123,7 @@ export function decide(request: DhcpRequest, view: DhcpView, nowMs: number): Dec
 function discover(context: Context): Decision {
   const { request, view, nowMs, node, bmcIp } = context;
   const reserved = node?.ip ?? bmcIp;
+  if (reserved === undefined && mustSparePool(context)) return ignore("pool-reserved");
   const ip = reserved ?? chooseAddress(context);
   if (ip === undefined) return noneFree(context);
   const packet = leaseReply("OFFER", request, grantOf(ip, context), view.site);

@@ -270,6 +270,18 @@ export class LeaseTable {
     return undefined;
   }
 
+  /** Returns true if at least half of the pool addresses on a segment are leased or offered. */
+  isHalfFull(wire: string, nowMs: number): boolean {
+    const shared = this.#wires.get(wire);
+    const ranges = [...this.#pools.values()].flatMap((pool) => (pool.wire === shared ? pool.ranges : []));
+    let spare = ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0) / 2;
+    for (const { last, held } of shared?.machines.values() ?? []) {
+      const ip = held ?? last;
+      if (ip !== undefined && this.holder(ip, nowMs) !== undefined && (spare -= 1) <= 0) return true;
+    }
+    return false;
+  }
+
   #forgetOwn(lease: Lease | undefined): void {
     if (lease !== undefined && this.#ownLeases.get(lease.mac) === lease) this.#ownLeases.delete(lease.mac);
   }

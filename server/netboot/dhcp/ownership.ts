@@ -1,5 +1,6 @@
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
+import { isBmc } from "../../state/model/identify.ts";
 import { networkOf, poolOf } from "../../state/model/network.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { bmcReservation } from "../../state/model/settings/bmc.ts";
@@ -73,6 +74,16 @@ export function chooseAddress(context: Context): Ipv4 | undefined {
     if (free !== undefined) return free;
   }
   return undefined;
+}
+
+/**
+ * Returns true if the client must leave the rest of the pool to machines that boot. Many BMCs send no vendor class of their own,
+ * so a site with a management network has this limit for every client that does not boot.
+ */
+export function mustSparePool(context: Context): boolean {
+  const { request, view, nowMs, link } = context;
+  const isLimited = view.site.management === undefined ? isBmc(request) : request.client.kind === "system";
+  return isLimited && lastAddress(context) === undefined && view.leases.isHalfFull(link[0].wire, nowMs);
 }
 
 function lastAddress({ request, view, nowMs, link: [{ wire }] }: Context): Ipv4 | undefined {

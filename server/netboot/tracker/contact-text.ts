@@ -8,6 +8,7 @@ const reasons: ReadonlyMap<string, string> = new Map(
     conflict: "its identifiers match more than one node or machine",
     "unknown-machine": "the machine is not in the inventory, and the head does not serve such requests",
     "pool-exhausted": "no pool address is free",
+    "pool-reserved": "half of the pool is in use, and the rest is reserved for machines that boot",
     "other-server": "it was addressed to another DHCP server",
     "no-address-asked": "it names no address",
     "no-record": "it asks for an address that the head has not assigned",

@@ -13,12 +13,15 @@ const tableCheckMs = 5000;
 export class NatGateway {
   readonly #nft: string;
   readonly #plan: Omit<NatPlan, "enabled">;
+  /** The interface of the management network, which is no uplink. */
+  readonly #excluded: string | undefined;
   /** Undefined until the table has been loaded. */
   #enabled: readonly string[] | undefined;
   #checkedAtMs = -Infinity;
   #counters: Readonly<Record<string, number>> = {};
 
-  constructor(nft: string, plan: Omit<NatPlan, "enabled">) {
+  constructor(nft: string, plan: Omit<NatPlan, "enabled">, excluded?: string) {
+    this.#excluded = excluded;
     this.#nft = nft;
     this.#plan = plan;
   }
@@ -35,7 +38,9 @@ export class NatGateway {
         addresses.some(({ family, internal }) => family === "IPv4" && !internal),
       )
       .map(([label]) => label.replace(/:.*/, ""));
-    return [...new Set(names)].filter((name) => name !== this.#plan.device && isPlainInterfaceName(name));
+    return [...new Set(names)].filter(
+      (name) => name !== this.#plan.device && name !== this.#excluded && isPlainInterfaceName(name),
+    );
   }
 
   /** Brings the table and the forwarding settings up to date. Call it repeatedly, and never concurrently. */

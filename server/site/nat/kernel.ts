@@ -14,9 +14,9 @@ async function runNft(nft: string, args: readonly string[], input = ""): Promise
 }
 
 /** Returns undefined if the table does not exist. */
-export async function readTable(nft: string): Promise<TableState | undefined> {
+export async function readTable(nft: string, table = natTable): Promise<TableState | undefined> {
   try {
-    return parseTable(await runNft(nft, ["--json", "list", "table", ...natTable.split(" ")]));
+    return parseTable(await runNft(nft, ["--json", "list", "table", ...table.split(" ")]));
   } catch (error) {
     if (messageOf(error).includes("No such file or directory")) return undefined;
     throw error;

@@ -5,10 +5,16 @@ import { ntpPort, servesTime } from "./probe.ts";
 /**
  * Declares an instance of chronyd that serves the system clock to the subnets `clients`. It never adjusts the clock (-x) and
  * reads no configuration file, so it runs beside the program that synchronizes the head, including another chronyd.
+ * `suffix` distinguishes the files of a second instance.
  */
-export function chronyProgram(address: string, clients: readonly string[], searchPath: string): Program {
+export function chronyProgram(
+  address: string,
+  clients: readonly string[],
+  searchPath: string,
+  suffix = "",
+): Program {
   // Debian's AppArmor profile allows these files only here. chronyd creates the directory of its socket.
-  const files = `/run/chrony/provision-${process.pid}`;
+  const files = `/run/chrony/provision-${process.pid}${suffix}`;
   const directives = [
     `bindaddress ${address}`,
     ...clients.map((subnet) => `allow ${subnet}`),

@@ -28,6 +28,11 @@ export type Config = Omit<ConfigKeys, NetworkKey | "version" | "liveUpdates"> & 
   liveUpdates: boolean;
 };
 
+export type ManagementNetwork = NonNullable<Config["management"]>;
+
+/** An interface of the head with the addresses that it must have. */
+export type InterfaceConfig = Pick<Config, "file" | "interface" | "address" | "subnet" | "ipv6">;
+
 export type ApiConfig = Config["api"];
 
 /** Returns the configuration with which one of two heads serves. */

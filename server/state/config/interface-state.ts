@@ -1,4 +1,4 @@
-import type { Config } from "./config.ts";
+import type { InterfaceConfig } from "./config.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "./machine.ts";
 import type { Problem } from "../model/problem.ts";
 
@@ -18,7 +18,7 @@ export type InterfaceState = {
 };
 
 /** Compares the configured interface with the machine's. */
-export function interfaceState(config: Config, machine: MachineNetwork): InterfaceState {
+export function interfaceState(config: InterfaceConfig, machine: MachineNetwork): InterfaceState {
   const name = config.interface;
   const problem = problemOf(config, machine);
   const link = machine.links?.[name];
@@ -26,7 +26,7 @@ export function interfaceState(config: Config, machine: MachineNetwork): Interfa
   return { device: isUsable ? { ...link, mac: machine.macs[name] } : undefined, problem };
 }
 
-function problemOf(config: Config, machine: MachineNetwork): InterfaceProblem | undefined {
+function problemOf(config: InterfaceConfig, machine: MachineNetwork): InterfaceProblem | undefined {
   const name = config.interface;
   const faults = machineFaults(config, machine);
   const [fault] = faults;

@@ -2,7 +2,7 @@ import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import { formatSubnet } from "../../base/lib/ipv4.ts";
 import { type Mac, parseMac } from "../../base/lib/mac.ts";
 import { execaSync } from "../../base/os/execa.ts";
-import type { Config } from "./config.ts";
+import type { InterfaceConfig } from "./config.ts";
 
 /** The network interfaces of this machine, against which a configuration is checked. */
 export type MachineNetwork = {
@@ -60,7 +60,7 @@ export function readMachineNetwork(): MachineNetwork {
 }
 
 /** Returns the mismatches between a configuration and this machine's interfaces and addresses. */
-export function machineFaults(config: Config, machine: MachineNetwork): ValidationError[] {
+export function machineFaults(config: InterfaceConfig, machine: MachineNetwork): ValidationError[] {
   const named = config.interface;
   if (!machine.exists(named)) {
     const known = Object.keys(machine.interfaces).filter((name) => name !== "lo");
@@ -97,7 +97,10 @@ export function machineFaults(config: Config, machine: MachineNetwork): Validati
   return ipv6Faults(config, machine);
 }
 
-function ipv6Faults({ file, interface: named, ipv6 }: Config, machine: MachineNetwork): ValidationError[] {
+function ipv6Faults(
+  { file, interface: named, ipv6 }: InterfaceConfig,
+  machine: MachineNetwork,
+): ValidationError[] {
   if (ipv6 === undefined) return [];
   const own = machine.ipv6[named] ?? [];
   const match = own.find((entry) => entry.address === ipv6.address);
@@ -111,7 +114,7 @@ function ipv6Faults({ file, interface: named, ipv6 }: Config, machine: MachineNe
 }
 
 /** Returns the shell command that adds the missing address to the interface. */
-export function addressCommand(config: Config, faults: readonly ValidationError[]): string {
+export function addressCommand(config: InterfaceConfig, faults: readonly ValidationError[]): string {
   const address = faults.some(({ path }) => path[0] === "ipv6")
     ? `${config.ipv6?.address}/64`
     : `${config.address}/${config.subnet.bits}`;
@@ -119,7 +122,7 @@ export function addressCommand(config: Config, faults: readonly ValidationError[
 }
 
 /** @throws AppError("invalid") if the configuration does not match this machine's interfaces */
-export function checkMachine(config: Config, machine: MachineNetwork): void {
+export function checkMachine(config: InterfaceConfig, machine: MachineNetwork): void {
   const faults = machineFaults(config, machine);
   if (faults.length === 0) return;
   const hint = addressCommand(config, faults);

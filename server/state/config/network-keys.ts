@@ -114,13 +114,35 @@ const ipv6Network = z.strictObject({
   dns: described(z.array(ipv6).default([]), "The IPv6 addresses of the nodes' DNS servers."),
 });
 
+const interfaceName = z
+  .string()
+  .regex(/^[^\s/:]{1,15}$/, "expected a network interface such as eth0, of at most 15 characters");
+
+const managementNetwork = z.strictObject({
+  interface: described(
+    interfaceName.clone(),
+    "Its interface, which can be a VLAN that the system has configured.",
+    "eth2",
+  ),
+  address: described(
+    ipv4.clone(),
+    "The head's address on that interface. With two heads, it moves to the active one.",
+    "10.16.0.1",
+  ),
+  subnet: described(subnet.clone(), "The subnet in CIDR notation.", "10.16.0.0/24"),
+  pool: optional(
+    pool,
+    "The address ranges for unknown BMCs. Without a pool, only the BMCs of nodes get addresses.",
+    "10.16.0.200-10.16.0.250",
+  ),
+  router: optional(ipv4, "The default gateway in this subnet.", "10.16.0.254"),
+});
+
 /** The keys of the configuration that define the node network. */
 export const networkKeys = {
   interface: described(
-    z
-      .string()
-      .regex(/^[^\s/:]{1,15}$/, "expected a network interface such as eth0, of at most 15 characters"),
-    "The network interface that faces the nodes. The head serves DHCP, TFTP and HTTP on this interface only.",
+    interfaceName,
+    "The network interface that faces the nodes. Machines can boot only through this interface.",
   ),
   address: described(ipv4.clone(), "The head's IPv4 address on that interface."),
   subnet: described(subnet.clone(), "The IPv4 subnet of that interface, in CIDR notation."),
@@ -171,6 +193,10 @@ export const networkKeys = {
       "Subnets with the same `sharedNetwork` are on one L2 segment. The local segment is named after the interface (e.g. eth1). A subnet without `sharedNetwork` is on a segment of its own, behind a relay.\n" +
       "`wire` is accepted as an alias of `sharedNetwork`.",
     [{ subnet: "10.0.2.0/24", pool: "10.0.2.200-10.0.2.250", router: "10.0.2.1", sharedNetwork: "rack2" }],
+  ),
+  management: optional(
+    managementNetwork,
+    "A separate network for BMCs and switches. The head serves DHCP there, and DNS and time if `networkServices` has them. Nodes cannot reach it through the head. Needs the package nftables.",
   ),
   options: described(
     dhcpOptions.default([]),

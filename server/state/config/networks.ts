@@ -57,7 +57,7 @@ export function networksOf(fields: NetworkFields): readonly [Network, ...Network
 
 /** Yields the conflicts within and between networks. Fields that failed validation must be absent. */
 export function* networkClashes(fields: Partial<NetworkFields>): Generator<ValidationError> {
-  const { address, networks = [], ...own } = fields;
+  const { address, networks = [], management, ...own } = fields;
   yield* clashesWithin([], { ...own, ...(address === undefined ? {} : { address }) });
   for (const [index, network] of networks.entries()) {
     yield* clashesWithin(["networks", String(index)], network);
@@ -69,11 +69,25 @@ export function* networkClashes(fields: Partial<NetworkFields>): Generator<Valid
       };
     }
   }
+  if (management !== undefined) {
+    yield* clashesWithin(["management"], management);
+    if (management.interface === own.interface)
+      yield {
+        path: ["management", "interface"],
+        message: "must differ from the nodes' interface; use another NIC or a VLAN",
+      };
+    if (management.address === own.api?.address)
+      yield {
+        path: ["api", "address"],
+        message: "is on the management network, where the API is not served",
+      };
+  }
   const placed = [
     ...(own.subnet === undefined ? [] : [{ path: ["subnet"], subnet: own.subnet }]),
     ...networks.flatMap(({ subnet }, index) =>
       subnet === undefined ? [] : [{ path: ["networks", String(index), "subnet"], subnet }],
     ),
+    ...(management === undefined ? [] : [{ path: ["management", "subnet"], subnet: management.subnet }]),
   ];
   for (const [index, { path, subnet }] of placed.entries()) {
     const other = placed.slice(0, index).find((earlier) => overlap(earlier.subnet, subnet));

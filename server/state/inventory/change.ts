@@ -1,4 +1,4 @@
-import type { Ipv4 } from "../../base/lib/ipv4.ts";
+import type { Ipv4, Subnet } from "../../base/lib/ipv4.ts";
 import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import type { DnsRecords } from "../model/dns-records.ts";
@@ -15,6 +15,7 @@ export type Site = {
   address: Ipv4;
   /** The own addresses of two heads and their witness. */
   memberAddresses?: readonly Ipv4[];
+  management?: { address: Ipv4; subnet: Subnet; pool?: Network["pools"]; router?: Ipv4 };
   dhcp: { mode: "server" | "proxy" };
 };
 

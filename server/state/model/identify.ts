@@ -114,6 +114,11 @@ type Claim = { what: string; node: ClusterNode; isSwitchPort: boolean };
 /** Matches the DHCP vendor classes of BMCs. `udhcp` is left out although some BMCs send it, because operating systems send it too. */
 const bmcClass = /iDRAC|CPQRIB|iLO|BMC/;
 
+/** Returns true if the vendor class of a request is that of a BMC. */
+export function isBmc({ client, vendorClass = "" }: Said): boolean {
+  return client?.kind === "system" && bmcClass.test(vendorClass);
+}
+
 /**
  * Returns true if a request that arrives on the switch port of the node `owner` comes from a second device, such as a BMC (RFC 3046 section
  * 4). Returns false for every boot request, because the sender may be new hardware that replaces the node.

@@ -23,14 +23,23 @@ export function sandboxConfig(text: string, places: SandboxPaths): string {
   // The simulated machines boot over IPv4, and the sandbox interface has no IPv6 address.
   document.delete("ipv6");
   document.set("api", { enabled: false });
-  document.delete("networkServices");
+  for (const key of ["networkServices", "management", "switches"]) document.delete(key);
   document.set("nfs", { backend: "none" });
   document.setIn(["cluster", "agent"], false);
   return document.toString();
 }
 
 /** Settings that say something about the rack's network, which the machines that are made up are not in. */
-const networkSettings = ["router", "dns", "networks", "dhcp", "ipv6", "networkServices"];
+const networkSettings = [
+  "router",
+  "dns",
+  "networks",
+  "dhcp",
+  "ipv6",
+  "networkServices",
+  "management",
+  "switches",
+];
 
 /** A configuration for machines that are made up: the head's own, if there is one, in all that is not the network's. */
 export function inventedConfig(

@@ -41,6 +41,7 @@ const answers = {
   "GET /api/v1/origins": page(origins),
   "GET /api/v1/leases": page(lease),
   "GET /api/v1/discovered": page(...machines.machines),
+  "GET /api/v1/discovered-bmcs": page(),
   "GET /api/v1/images": page(image),
   "GET /api/v1/unreadable-images": page(),
   "GET /api/v1/events": { items: events.toReversed() },
@@ -214,6 +215,7 @@ describe("reading commands", { concurrency: 2 }, () => {
       "GET /api/v1/groups": page(),
       "GET /api/v1/leases": page(),
       "GET /api/v1/discovered": page(),
+      "GET /api/v1/discovered-bmcs": page(),
       "GET /api/v1/images": page(),
       "GET /api/v1/unreadable-images": page(),
     });

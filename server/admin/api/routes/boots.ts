@@ -3,7 +3,11 @@ import { beforeFilter, rangeFilterSchema } from "../request-schemas.ts";
 import { defaultPageItems, eventRoute, jsonRoute, pageLimit, pageRoute, type RouteTable } from "../route.ts";
 import { whySchema } from "../../../state/model/responses/boots.ts";
 import { eventSchema } from "../../../state/model/responses/events.ts";
-import { discoveredMachineSchema, leaseSchema } from "../../../state/model/responses/leases.ts";
+import {
+  discoveredBmcSchema,
+  discoveredMachineSchema,
+  leaseSchema,
+} from "../../../state/model/responses/leases.ts";
 import { withoutQuotations } from "../../use-cases/redaction.ts";
 import { cursorPage, cursorPageSchema } from "../cursor-page.ts";
 
@@ -19,6 +23,12 @@ export const bootRoutes = {
     role: "viewer",
     item: discoveredMachineSchema,
     items: (_, { discovery }) => discovery.list(),
+  }),
+  "GET /api/v1/discovered-bmcs": pageRoute({
+    summary: "List BMCs that requested an address and belong to no node",
+    role: "viewer",
+    item: discoveredBmcSchema,
+    items: (_, { discovery }) => discovery.bmcs(),
   }),
   "GET /api/v1/events": jsonRoute({
     summary: "List boot events, newest first",

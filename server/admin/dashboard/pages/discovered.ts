@@ -20,8 +20,16 @@ export async function discovered({ useCases, can }: PageRequest, snapshot: RackS
   const machines = all.filter((machine) => recent.has(machine));
   const proposals =
     can["adopt"] === true && all.length > 0 ? await proposalsFor(machines, useCases, snapshot) : [];
+  const bmcs = await useCases.discovery.bmcs();
   return {
     count: all.length,
+    bmcs: {
+      count: bmcs.length,
+      more: Math.max(0, bmcs.length - maxMachines),
+      shown: bmcs
+        .slice(0, maxMachines)
+        .map(({ mac, network, ip, vendorClass }) => ({ mac, network, ip, vendorClass })),
+    },
     more: all.length - machines.length,
     machines: machines.map(({ mac, firmware, relayPort, lastSeenMs }, index) => {
       const proposal = proposals[index];

@@ -1,5 +1,9 @@
 import type { Command } from "commander";
-import type { DiscoveredMachineResponse } from "../../../state/model/responses/leases.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type {
+  DiscoveredBmcResponse,
+  DiscoveredMachineResponse,
+} from "../../../state/model/responses/leases.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";
 import type { CliContext } from "../../run.ts";
@@ -7,7 +11,9 @@ import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
   summary: "list unknown machines that tried to boot",
-  description: `Lists machines that requested an IP address or a network boot but are not in the inventory, in the order of discovery. add-node --from-discovered uses the same order, so you can number a rack by powering on its machines one at a time.`,
+  description: `Lists machines that requested an IP address or a network boot but are not in the inventory, in the order of discovery. add-node --from-discovered uses the same order, so you can number a rack by powering on its machines one at a time.
+
+A second table lists the BMCs that requested an address and belong to no node. Assign one with the settings bmc.mac and bmc.address.`,
   examples: [
     ["provision list-discovered", "list all unknown machines"],
     ["provision add-node n015 --from-discovered", "add the first discovered machine as n015"],
@@ -21,11 +27,37 @@ const text: CommandText = {
 export function addListDiscovered(program: Command, context: CliContext): void {
   const command = define(program, "list-discovered", text);
   act(command, text, "reads", context, async (run) => {
-    const machines = await run.head((head) => head.list("GET /api/v1/discovered"));
-    if (run.options.json === true) run.json({ machines });
-    else if (machines.length === 0) run.terminal.err("no unknown machines discovered");
-    else run.terminal.out(renderTable(columnsFor(machines, Date.now()), machines, run.terminal));
+    const [machines, bmcs] = await run.head((head) =>
+      Promise.all([
+        head.list("GET /api/v1/discovered"),
+        head.list("GET /api/v1/discovered-bmcs").catch(noneOnOlderHead),
+      ]),
+    );
+    if (run.options.json === true) return run.json({ machines, ...(bmcs.length === 0 ? {} : { bmcs }) });
+    const tables = [
+      ...(machines.length === 0
+        ? []
+        : [renderTable(columnsFor(machines, Date.now()), machines, run.terminal)]),
+      ...(bmcs.length === 0 ? [] : [renderTable(bmcColumns(Date.now()), bmcs, run.terminal)]),
+    ];
+    if (tables.length === 0) run.terminal.err("no unknown machines discovered");
+    else run.terminal.out(tables.join("\n\n"));
   });
+}
+
+function noneOnOlderHead(error: unknown): DiscoveredBmcResponse[] {
+  if (error instanceof AppError && error.reason?.code === "older-head") return [];
+  throw error;
+}
+
+function bmcColumns(nowMs: number): readonly Column<DiscoveredBmcResponse>[] {
+  return [
+    { title: "BMC", value: (bmc) => bmc.mac },
+    { title: "NETWORK", value: (bmc) => bmc.network },
+    { title: "ADDRESS", value: (bmc) => bmc.ip ?? "-" },
+    { title: "VENDOR CLASS", value: (bmc) => bmc.vendorClass ?? "-", least: 12 },
+    { title: "LAST SEEN", value: (bmc) => formatAge(bmc.lastSeenMs, nowMs), align: "right" },
+  ];
 }
 
 /** Returns the columns. UUID and SWITCH PORT are wide and often empty, so they appear only if a machine has a value. */

@@ -1,5 +1,5 @@
 import type { FieldPath, ValidationError } from "../../../base/lib/errors.ts";
-import { formatIpv4Range, type Ipv4 } from "../../../base/lib/ipv4.ts";
+import { formatIpv4Range, type Ipv4, subnetContains } from "../../../base/lib/ipv4.ts";
 import type { Mac } from "../../../base/lib/mac.ts";
 import { filterInSteps, mapInSteps, type Steps } from "../../../base/lib/steps.ts";
 import { referenceLengthError } from "../../model/image-reference.ts";
@@ -90,8 +90,13 @@ export function addressError(ip: Ipv4, site: Site): string | undefined {
 /** A BMC may be on a network that the head does not serve. */
 function validateBmcAddress(node: Claimant, site: Site, report: Report): void {
   const ip = bmcReservation(node)?.ip;
-  const message =
-    ip === undefined || networkOf(ip, site.networks) === undefined ? undefined : addressError(ip, site);
+  if (ip === undefined) return;
+  const { management: other } = site;
+  const served: Site =
+    other !== undefined && subnetContains(other.subnet, ip)
+      ? { ...site, address: other.address, networks: [{ ...other, wire: "", pools: other.pool ?? [] }] }
+      : site;
+  const message = networkOf(ip, served.networks) === undefined ? undefined : addressError(ip, served);
   if (message !== undefined) report(["settings", "bmc", "address"], message);
 }
 

@@ -29,3 +29,20 @@ export const discoveredMachineSchema = named("DiscoveredMachine", "An unknown ma
   relayPort: optionalText.describe("The switch port that a DHCP relay reported, as `REMOTE/CIRCUIT`."),
 });
 export type DiscoveredMachineResponse = z.output<typeof discoveredMachineSchema>;
+
+export const discoveredBmcSchema = named(
+  "DiscoveredBmc",
+  "A BMC that requested an address and belongs to no node.",
+  {
+    mac: mac.describe("The NIC that sent the request."),
+    network: z
+      .enum(["management", "nodes"])
+      .describe(
+        "Every client of the management network is listed. On the nodes' network, the vendor class must be that of a BMC.",
+      ),
+    ip: ipv4.exactOptional().describe("The pool address that it was last offered."),
+    vendorClass: optionalText.describe("The vendor class that it sent in option 60."),
+    lastSeenMs: number.describe("The time of its latest known request."),
+  },
+);
+export type DiscoveredBmcResponse = z.output<typeof discoveredBmcSchema>;

@@ -1,0 +1,63 @@
+import { onClockStep } from "../../base/lib/clock.ts";
+import { type Ipv4, isIpv4, subnetContains } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
+import type { ManagementNetwork } from "../../state/config/config.ts";
+import type { Contact } from "../../state/model/contact.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { Lease } from "../../state/model/node.ts";
+import type { DiscoveredBmcResponse } from "../../state/model/responses/leases.ts";
+
+/** When the table is full, the least recently seen BMC is dropped. */
+const mostBmcs = 10_000;
+
+/** Remembers the BMCs that have requested an address since the head started, including those that got none. */
+export class UnknownBmcs {
+  readonly #byMac = new Map<Mac, DiscoveredBmcResponse>();
+
+  constructor() {
+    onClockStep(({ move }) => {
+      for (const bmc of this.#byMac.values()) bmc.lastSeenMs = move(bmc.lastSeenMs);
+    });
+  }
+
+  note(network: DiscoveredBmcResponse["network"], { mac, address = "", vendorClass, atMs }: Contact): void {
+    if (mac === undefined) return;
+    const ip: Ipv4 | undefined = isIpv4(address) ? address : undefined;
+    const before = this.#byMac.get(mac);
+    this.#byMac.delete(mac);
+    this.#byMac.set(mac, {
+      ...(before?.network === network ? before : {}),
+      mac,
+      network,
+      lastSeenMs: atMs,
+      ...(ip === undefined ? {} : { ip }),
+      ...(vendorClass === undefined ? {} : { vendorClass }),
+    });
+    const [oldest] = this.#byMac.keys();
+    if (oldest !== undefined && this.#byMac.size > mostBmcs) this.#byMac.delete(oldest);
+  }
+
+  /** Returns those that belong to no node. The leases add the ones that have not sent a request since the head started. */
+  list(
+    directory: Directory,
+    management: ManagementNetwork | undefined,
+    leases: readonly Lease[],
+    nowMs: number,
+  ): DiscoveredBmcResponse[] {
+    const leased = leases
+      .filter(({ ip }) => management !== undefined && subnetContains(management.subnet, ip))
+      .filter(
+        ({ mac, state, expiresAtMs }) => state === "bound" && expiresAtMs > nowMs && !this.#byMac.has(mac),
+      )
+      .map(({ mac, ip, startedAtMs }) => ({
+        mac,
+        ip,
+        network: "management" as const,
+        lastSeenMs: startedAtMs,
+      }));
+    const known = new Set(directory.nodes().map(({ settings }) => settings?.bmc?.mac));
+    return [...this.#byMac.values(), ...leased]
+      .filter(({ mac }) => !known.has(mac) && directory.byMac(mac) === undefined)
+      .toSorted((one, other) => one.mac.localeCompare(other.mac));
+  }
+}

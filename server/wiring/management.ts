@@ -1,0 +1,128 @@
+import type { ApiListener } from "../admin/api/listener.ts";
+import { systemClock as clock } from "../base/lib/clock.ts";
+import { messageOf } from "../base/lib/errors.ts";
+import { formatSubnet } from "../base/lib/ipv4.ts";
+import type { Log } from "../base/lib/log.ts";
+import type { LeaseStore } from "../netboot/dhcp/lease-writer.ts";
+import { createDhcpServer } from "../netboot/dhcp/server.ts";
+import { byMacOnly, managementDhcpConfig, splitLeaseStore } from "../site/management/dhcp.ts";
+import {
+  firewallOwner,
+  ManagementFirewall,
+  managementTable,
+  removeFirewall,
+  renderFirewall,
+} from "../site/management/firewall.ts";
+import { chronyProgram } from "../site/ntp/chrony.ts";
+import { ntpPort } from "../site/ntp/probe.ts";
+import type { Config, ManagementNetwork } from "../state/config/config.ts";
+import type { Component } from "../state/host/components.ts";
+import { boundToInterface } from "../state/host/interface-binding.ts";
+import { InterfaceMonitor } from "../state/host/interface-monitor.ts";
+import { optionalComponent } from "../state/host/optional-component.ts";
+import { findServerProgram, requireServerProgram } from "../state/host/server-programs.ts";
+import { supervisedComponent } from "../state/host/supervised-component.ts";
+import type { Lease } from "../state/model/node.ts";
+import { dhcpComponent } from "./boot-servers.ts";
+import type { Core } from "./core.ts";
+import { dnsComponent } from "./network-servers.ts";
+
+type Management = {
+  /** The part of the lease store for the nodes' DHCP server. */
+  nodeStore: LeaseStore;
+  /** This starts before NAT enables forwarding. */
+  firewall: Component[];
+  /** These start after the nodes' servers. None of them stops the head if it fails. */
+  servers: Component[];
+  leases: () => readonly Lease[];
+};
+
+/** Creates the components of the management network. They follow their own interface, independently of that of the nodes. */
+export function createManagement(
+  core: Core,
+  store: LeaseStore,
+  apiPort: ApiListener["port"],
+  log: Log,
+): Management {
+  const { config, directory, tracker, unknownBmcs, searchPath } = core;
+  const { management } = config;
+  if (management === undefined)
+    return {
+      nodeStore: store,
+      firewall: [],
+      servers: [leftoverFirewall(config, searchPath, log)],
+      leases: () => [],
+    };
+  const stores = splitLeaseStore(store, management.subnet);
+  const dhcpConfig = managementDhcpConfig(config, management);
+  const dhcp = createDhcpServer({
+    config: dhcpConfig,
+    store: stores.management,
+    isActive: core.fence?.holds,
+    urls: core.urls,
+    directory: byMacOnly(directory),
+    // A node's NIC on this network is a cabling error that `why` should report. Other clients cannot boot here, so they are not tracked.
+    record: (event) => event.nodeId !== undefined && tracker.record(event),
+    note: (contact) => unknownBmcs.note("management", contact),
+    log,
+    clock,
+  });
+  const { ipv6: _, ...withoutIpv6 } = config;
+  const { interface: device, address, networks } = dhcpConfig;
+  const own: Config = { ...withoutIpv6, interface: device, address, subnet: management.subnet, networks };
+  const link = new InterfaceMonitor(own, log);
+  const time = chronyProgram(address, [formatSubnet(management.subnet)], searchPath, "-management");
+  const servers = [
+    optionalComponent({ ...dhcpComponent(own, dhcp, log), name: "management-dhcp" }, log),
+    ...(config.networkServices.dns
+      ? [dnsComponent({ config: own, directory }, dhcp, log, "management-dns")]
+      : []),
+    ...(config.networkServices.ntp
+      ? [supervisedComponent("management-ntp", time, `chronyd at ${address}:${ntpPort}`, log)]
+      : []),
+  ];
+  return {
+    nodeStore: stores.nodes,
+    firewall: [firewallComponent(core, management, apiPort, log)],
+    servers: [
+      { name: "management-interface", start: async () => link.start(), stop: async () => link.stop() },
+      ...servers.map((component) => boundToInterface(component, link, log)),
+    ],
+    leases: dhcp.leases,
+  };
+}
+
+function firewallComponent(
+  { config, searchPath }: Core,
+  management: ManagementNetwork,
+  apiPort: ApiListener["port"],
+  log: Log,
+): Component {
+  let firewall: ManagementFirewall | undefined;
+  const update = async (): Promise<void> => {
+    firewall ??= new ManagementFirewall(requireServerProgram("nat", searchPath));
+    await firewall.update(renderFirewall(config, management, apiPort()));
+  };
+  const detail = `separates ${management.interface} from ${config.interface}; table ${managementTable}`;
+  const status = () => ({ detail, counters: firewall?.counters ?? {} });
+  return optionalComponent(
+    { name: "management-firewall", start: update, check: update, stop: async () => {}, status },
+    log,
+  );
+}
+
+/** Removes the table that an earlier configuration of this head has left. */
+function leftoverFirewall({ interface: device }: Config, searchPath: string, log: Log): Component {
+  const remove = async (): Promise<void> => {
+    const nft = findServerProgram("nat", searchPath);
+    if (nft !== undefined && (await firewallOwner(nft)) === device) await removeFirewall(nft);
+  };
+  return {
+    name: "management-firewall",
+    start: () =>
+      remove().catch((error: unknown) =>
+        log.error({ error: messageOf(error) }, `cannot remove the table ${managementTable}`),
+      ),
+    stop: async () => {},
+  };
+}
