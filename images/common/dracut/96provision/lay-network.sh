@@ -46,7 +46,8 @@ image_has_systemd_257() {
 # systemd-networkd leaves a link alone until udev has a record of it, so network-online.target would wait for the image's udev.
 # The sticky bit keeps a record when the initrd ends (db_persist in udev(7)).
 keep_udev_records() {
-    for _link in $_stack; do
+    for _link in $_stack "$_net"/20-provision-*.network; do
+        _link=${_link##*/20-provision-} _link=${_link%.network}
         read -r _index 2>/dev/null <"$SYS/class/net/$_link/ifindex" && [ -e "$RUN/udev/data/n$_index" ] && chmod +t "$RUN/udev/data/n$_index"
     done
 }

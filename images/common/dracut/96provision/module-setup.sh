@@ -38,6 +38,7 @@ install() {
     inst_simple "$moddir/wait-online.conf" /usr/lib/systemd/system/systemd-networkd-wait-online.service.d/99-provision.conf
     inst_simple "$moddir/journald.conf" /usr/lib/systemd/system/systemd-journald.service.d/99-provision.conf
     inst_simple "$moddir/coldplug.conf" /usr/lib/systemd/system/systemd-udev-trigger.service.d/99-provision.conf
+    inst_simple "$moddir/modprobe.conf" /etc/modprobe.d/provision-initrd.conf
 
     inst_hook cmdline 10 "$moddir/check-cpu.sh"
     inst_hook cmdline 91 "$moddir/root-config.sh" # after parse-nfsroot (90)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Copies programs from the initrd to the writable layer, so that the node does not read the same bytes again from the root file on NFS.
-# The list names those that are identical in both (server/nodes/image/boot-files.ts). The copies occupy about 25 MB that the kernel cannot
+# The list names those that are identical in both (server/nodes/image/boot-files.ts). The copies occupy about 30 MB that the kernel cannot
 # reclaim, so a machine with less than 1 GiB, or with its own limit for that layer, does without them.
 command -v getarg >/dev/null || . /lib/dracut-lib.sh
 

@@ -35,7 +35,6 @@ rm -f usr/lib/dracut/build-parameter.txt
 use_stub libgssapi_krb5.so.2 libtirpc.so
 rm -rf usr/lib/*-linux-gnu/{libnfsidmap,libnss_hesiod.so.2}
 remove_unused libkrb5.so.3 libk5crypto.so.3 libkrb5support.so.0 libkeyutils.so.1 libresolv.so.2 libnfsidmap.so.1
-printf 'blacklist %s\n' auth_rpcgss rpcsec_gss_krb5 >etc/modprobe.d/provision-no-kerberos.conf
 
 # With the real libbpf, systemd would read the kernel's type information and load test programs, for features that only the image's units use.
 use_stub libbpf.so.1 ip
@@ -53,6 +52,9 @@ rm -f usr/lib/udev/{cdrom_id,dmi_memory_id,fido_id,mtd_probe,v4l_id} \
     usr/lib/udev/rules.d/60-{autosuspend,cdrom_id,drm,evdev,fido-id,input-id,sensor,serial}.rules \
     usr/lib/udev/rules.d/60-persistent-{alsa,input,storage-tape,v4l}.rules \
     usr/lib/udev/rules.d/7?-{joystick,memory,mouse,touchpad,uaccess,seat,seat-late,probe_mtd,sound-card}.rules
+
+# The only loop device is that of the root file. Probing it for signatures would read about a megabyte over NFS.
+echo 'KERNEL=="loop*", ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1"' >usr/lib/udev/rules.d/59-provision-loop.rules
 
 # dracut's own hook before udev only handles ifname=. Without hooks or arguments of the site, the unit needs to run only for these arguments.
 site_files=($hooks/pre-udev/* etc/cmdline.d/*)

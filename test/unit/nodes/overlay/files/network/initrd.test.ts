@@ -525,7 +525,7 @@ test("the members of the root's bond are hidden from a networkd older than 257",
   assert.deepEqual(hiddenFrom("257"), []);
 });
 
-test("udev's records of the root's links outlast the initrd, but only for a systemd that is as new as the initrd's", (t) => {
+test("udev's records of the configured links outlast the initrd, but only for a systemd that is as new as the initrd's", (t) => {
   const keptFor = (version: string): string => {
     const { describe, shell, unpack, install } = machine(t, named);
     install("systemd-networkd", `libsystemd-shared-${version}.so`);
@@ -535,5 +535,5 @@ test("udev's records of the root's links outlast the initrd, but only for a syst
     const kept = 'find "$RUN/udev/data" -type f -perm -1000 -printf "%f\\n" | sort';
     return shell(hooks("52:54:00:00:00:02", records, "lay-network.sh", kept)).trim();
   };
-  assert.deepEqual([keptFor("257"), keptFor("255")], ["nlan1\nnlan2", ""]);
+  assert.deepEqual([keptFor("257"), keptFor("255")], ["nlan1\nnlan2\nnzn2", ""]);
 });
