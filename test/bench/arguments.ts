@@ -29,7 +29,8 @@ downloaded from the Debian archive into a cache and are not installed. Requires 
   --quick         run for only a few minutes; results vary more
   --json          {"machine":…,"rows":[{"suite","case","ours","rival","rivalName","unit","ratio","spread"}]}
 
-The root, tpm and storm suites need the image debian-13 in PROVISION_TEST_IMAGES (default: /var/lib/provision/images). The storm
+The root, tpm and storm suites need the image debian-13 in PROVISION_TEST_IMAGES (default: /var/lib/provision/images). The root
+suite also boots the last release, which it takes from the Git history; the first run may build that release's image. The storm
 replays the NFS requests of the root suite's last boots, and boots a lab node itself if the cache has none for that image.
 
 A ratio above 1 means that Provision is better, whether the unit is a rate or a cost. The spread is the smallest and largest

@@ -9,6 +9,7 @@ import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "..
 import { readFromHead } from "../support/head-socket.ts";
 import { readExchanges } from "./nfs-capture.ts";
 import { traceOf } from "./nfs-trace.ts";
+import type { Installation } from "./release.ts";
 import { cpuSecondsIn, type Workplace } from "./workplace.ts";
 
 /** The ways to provide a root, and the value of the setting `root` for each. */
@@ -62,18 +63,21 @@ export async function recordedBoots(workplace: Workplace): Promise<Recordings> {
   return recordings;
 }
 
-/** Runs `use` with a lab of one machine that is switched off, and removes the lab. */
+/** Runs `use` with a lab of one machine that is switched off, and removes the lab. With `earlier`, that release runs the lab. */
 export async function withLabNode(
   workplace: Workplace,
   use: (node: LabNode) => Promise<void>,
+  earlier?: Installation,
 ): Promise<void> {
   benchImage();
-  const cluster = bootLab(`bench-${process.pid}`);
+  const store = earlier?.store ?? imageStore;
+  const cluster = bootLab(`${earlier === undefined ? "bench" : "rival"}-${process.pid}`, earlier?.command);
   try {
-    const hardware = ["--nodes", "1", "--firmware", "bios", "--disks", "2GB"];
-    expectSuccess(await cluster.lab("up", ...hardware, "--image-store", imageStore, "--no-wait"), ["lab up"]);
+    // With less memory than any real node has, the initrd would not copy its programs to the root (reuse-programs.sh).
+    const hardware = ["--nodes", "1", "--firmware", "bios", "--disks", "2GB", "--memory", "1024"];
+    expectSuccess(await cluster.lab("up", ...hardware, "--image-store", store, "--no-wait"), ["lab up"]);
     expectSuccess(await cluster.provision("power", "off", node), ["power off"]);
-    await use(new LabNode(workplace, cluster));
+    await use(new LabNode(workplace, cluster, store));
   } finally {
     await cluster.lab("down");
   }
@@ -82,46 +86,50 @@ export async function withLabNode(
 export class LabNode {
   readonly #workplace: Workplace;
   readonly #cluster: BootLab;
+  readonly #store: string;
   /** The traces of this lab's boots. They are saved together, because they must share one key. */
   readonly #traces = new Map<RootName, Buffer>();
-  #hasCopy = false;
+  #root: RootName = "file";
 
-  constructor(workplace: Workplace, cluster: BootLab) {
+  constructor(workplace: Workplace, cluster: BootLab, store: string) {
     this.#workplace = workplace;
     this.#cluster = cluster;
+    this.#store = store;
   }
 
-  /** Boots the node with this root, and switches it off again. */
-  async boot(root: RootName): Promise<BootCost> {
-    await this.#run(
-      "set-node",
-      node,
-      "--setting",
-      `root=${rootSettings[root]}`,
-      ...(root === "disk" ? diskSettings : []),
-    );
-    if (root === "disk" && !this.#hasCopy) await this.#fillDisk();
-    const capture = join(this.#workplace.scratch("capture"), "nfs.pcap");
-    const cost = await this.#capturing(capture, () => this.#measure());
-    await this.#run("power", "off", node);
-    const trace = traceOf(readExchanges(readFileSync(capture), 2049), imageStore);
-    rmSync(capture);
-    if (root !== "disk") this.#save(root, trace.bytes);
-    return { ...cost, nfsRequests: trace.requests };
-  }
-
-  /** Boots the node once without a measurement, and waits until its disk has a copy of the root file. */
-  async #fillDisk(): Promise<void> {
+  /** Boots the node without a measurement, until the head knows its hardware and, for the root `disk`, the disk has a copy of the root file. */
+  async bootFirst(root: RootName): Promise<void> {
+    await this.#select(root);
     await this.#powerOn();
-    await eventually("the node has a copy of the root file", bootLimitSeconds, async () => {
-      const { storage } = await readFromHead<NodeResponse>(
+    await eventually("the node has reported its hardware and its disk", bootLimitSeconds, async () => {
+      const { hardware, storage } = await readFromHead<NodeResponse>(
         this.#cluster.paths.socket,
         `/api/v1/nodes/${node}`,
       );
-      return storage?.root?.next.state === "stored" || undefined;
+      return (Boolean(hardware) && (root !== "disk" || storage?.root?.next.state === "stored")) || undefined;
     });
     await this.#run("power", "off", node);
-    this.#hasCopy = true;
+  }
+
+  /** Boots the node with this root, and switches it off again. The root `disk` needs `bootFirst`. */
+  async boot(root: RootName): Promise<BootCost> {
+    await this.#select(root);
+    const capture = join(this.#workplace.scratch("capture"), "nfs.pcap");
+    const cost = await this.#capturing(capture, () => this.#measure());
+    await this.#run("power", "off", node);
+    const trace = traceOf(readExchanges(readFileSync(capture), 2049), this.#store);
+    rmSync(capture);
+    if (root !== "disk" && this.#store === imageStore) this.#save(root, trace.bytes);
+    return { ...cost, nfsRequests: trace.requests };
+  }
+
+  async #select(root: RootName): Promise<void> {
+    if (root === this.#root) return;
+    // Storage setup would slow the boots from NFS.
+    const withoutDisk = this.#root === "disk" ? ["--unset", "disks", "--unset", "filesystems"] : [];
+    const storage = root === "disk" ? diskSettings : withoutDisk;
+    await this.#run("set-node", node, "--setting", `root=${rootSettings[root]}`, ...storage);
+    this.#root = root;
   }
 
   async #measure(): Promise<Omit<BootCost, "nfsRequests">> {

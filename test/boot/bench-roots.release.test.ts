@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
+import { release } from "../bench/release.ts";
 import type { Row } from "../bench/report.ts";
 import { checkout } from "../support/boot-lab.ts";
 
@@ -17,7 +18,7 @@ test(
       [],
     );
     const [real, replayed] = rows
-      .filter(({ unit }) => unit === "requests")
+      .filter(({ unit, rivalName }) => unit === "requests" && rivalName !== release.name)
       .map(({ ours, rival }) => [ours, rival]);
     assert.ok(
       real?.every((requests) => (requests ?? 0) > 100),

@@ -39,11 +39,12 @@ export type BootLab = {
   waitForPhase: (node: string, seconds: number, ...phases: string[]) => Promise<void>;
 };
 
-export function bootLab(name = `test-${process.pid}`): BootLab {
+/** `program` is the command of another checkout, for a lab of an earlier release. */
+export function bootLab(name = `test-${process.pid}`, program = command): BootLab {
   const paths = labPaths(name);
   const shell = nodeShell(paths, (node) => nodeOf(node));
   const provision: BootLab["provision"] = async (...words) => {
-    const { stdout, stderr, exitCode } = await execa(command, words, {
+    const { stdout, stderr, exitCode } = await execa(program, words, {
       reject: false,
       stdin: "ignore",
       timeout: 600_000,
@@ -66,7 +67,7 @@ export function bootLab(name = `test-${process.pid}`): BootLab {
   // A lab outlives the process that started it, and an interrupted test does not run its hooks.
   for (const signal of ["SIGINT", "SIGTERM"]) {
     process.on(signal, () => {
-      execaSync("setsid", ["--wait", command, "lab", "down", "--name", name], { reject: false });
+      execaSync("setsid", ["--wait", program, "lab", "down", "--name", name], { reject: false });
       process.exit(130);
     });
   }
