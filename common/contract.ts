@@ -16,6 +16,7 @@
  * While a report would differ from the last one only in its load, the agent sends a datagram instead (heartbeat.ts).
  */
 import type { GpuReport } from "./gpus.ts";
+import type { HardwareIdentifiers } from "./hardware-identifiers.ts";
 import type { RootDiskReport } from "./root-disk.ts";
 import type { SecretsReport } from "./secrets.ts";
 import type { UpdatesReport } from "./updates.ts";
@@ -144,6 +145,8 @@ export type Hardware = {
   gpus?: readonly GpuReport[];
   /** The armed watchdogs with their timeouts, such as `iTCO_wdt, 60 s`. Absent if the node runs no watchdog daemon. */
   watchdogs?: readonly string[];
+  /** Absent if the agent is from a release without small initrds, or if the machine exceeds their limits. */
+  identifiers?: HardwareIdentifiers;
   kernel: string;
   /** SMBIOS UUID, lower case. */
   uuid?: string;

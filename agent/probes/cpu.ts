@@ -47,6 +47,16 @@ export function parseCpu(text: string, places: readonly ThreadPlace[] = []): Cpu
   };
 }
 
+/** Returns the kinds of x86 CPU in /proc/cpuinfo. check-cpu.sh in the initrd names them in the same way. */
+export function cpuSignatures(text: string): string[] {
+  const names = text
+    .split(/\n\s*\n/)
+    .map(parseBlock)
+    .filter((block) => block.has("vendor_id"))
+    .map((block) => ["vendor_id", "cpu family", "model", "stepping"].map((key) => block.get(key)).join("-"));
+  return [...new Set(names)];
+}
+
 function parseBlock(block: string): Map<string, string> {
   const pairs = block.split("\n").map((line): [string, string] => {
     const colon = line.indexOf(":");

@@ -5,7 +5,8 @@ import { orUndefined } from "../../common/errors.ts";
 import { listOrEmpty, readText } from "../lib/files.ts";
 import { FailoverCount, parseBond } from "./bonds.ts";
 import type { BondReport, DiskReport, Hardware, Load } from "../../common/contract.ts";
-import { parseCpu, type ThreadPlace } from "./cpu.ts";
+import { hardwareIdentifiers } from "./boot-hardware.ts";
+import { cpuSignatures, parseCpu, type ThreadPlace } from "./cpu.ts";
 import { type DiskFiles, diskReport, type NicFiles, nicReport, type PciIds } from "./devices.ts";
 import { GpuProbe } from "./gpus.ts";
 import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "./load.ts";
@@ -13,7 +14,10 @@ import { shortText } from "./short-text.ts";
 import { readWatchdogs } from "./watchdogs.ts";
 
 /** The parts of the hardware that cannot change while the kernel runs, and so are read once. */
-type FixedHardware = Omit<Hardware, "nics" | "infinibandLinks" | "disks" | "gpus" | "watchdogs">;
+type FixedHardware = Omit<
+  Hardware,
+  "nics" | "infinibandLinks" | "disks" | "gpus" | "watchdogs" | "identifiers"
+>;
 
 /** The state of an InfiniBand port is a request to the card's firmware, so only one in this many outlines reads it. */
 const outlinesPerInfinibandRead = 3;
@@ -25,6 +29,7 @@ export class System {
   readonly #gpus: GpuProbe;
   #before: CpuTimes = { busy: 0, total: 0 };
   #fixed: FixedHardware | undefined;
+  #cpus: readonly string[] = [];
   #outlines = 0;
   #infinibandOutline: readonly string[] = [];
 
@@ -51,6 +56,7 @@ export class System {
     const gpus = this.#gpus.read();
     const infinibandLinks = this.#infinibandLinks();
     const watchdogs = readWatchdogs(this.#root)?.armed;
+    const identifiers = hardwareIdentifiers(this.#root, this.#cpus);
     return {
       ...this.#fixed,
       nics,
@@ -58,6 +64,7 @@ export class System {
       disks: this.disks(),
       ...(gpus.length > 0 && { gpus }),
       ...(watchdogs && { watchdogs }),
+      ...(identifiers && { identifiers }),
     };
   }
 
@@ -106,7 +113,9 @@ export class System {
   }
 
   #readFixed(): FixedHardware {
-    const cpu = parseCpu(this.#text("proc/cpuinfo") ?? "", this.#threadPlaces());
+    const cpuinfo = this.#text("proc/cpuinfo") ?? "";
+    const cpu = parseCpu(cpuinfo, this.#threadPlaces());
+    this.#cpus = cpuSignatures(cpuinfo);
     const maxKhz = Number(this.#text("sys/devices/system/cpu/cpu0/cpufreq/cpuinfo_max_freq") ?? 0);
     const dmi = (name: string): string | undefined => shortText(this.#text(`sys/class/dmi/id/${name}`));
     const [uuid, vendor, product] = [

@@ -1,10 +1,14 @@
+import { join } from "node:path";
 import { HeadAccounts } from "../nodes/accounts/head-accounts.ts";
 import { Admission, defaultTurnLimits } from "../netboot/boot/admission.ts";
 import { bootOfToken } from "../netboot/boot/boot-number.ts";
 import { BootScripts } from "../netboot/boot/boot-scripts.ts";
 import { bootUrls } from "../netboot/boot/boot-urls.ts";
+import { NodeInitrds } from "../netboot/boot/node-initrds.ts";
+import { SmallInitrdStore } from "../nodes/image/initrd/small-initrd-store.ts";
 import { RackCaches } from "../netboot/caches/rack-caches.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
+import { messageOf } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
 import { identityOf } from "../state/model/boot-identity.ts";
 import { hostArchitecture } from "../state/model/image-architecture.ts";
@@ -17,6 +21,7 @@ import { rootDiskSource } from "../nodes/overlay/root-disk-source.ts";
 import { templateDirectory } from "../paths.ts";
 import { createTemplates, type Templates } from "../base/template/engine.ts";
 import type { UseCaseDeps } from "../admin/use-cases/deps.ts";
+import { NodeValuesStore } from "../state/store/node-values-store.ts";
 import type { Stores } from "../state/store/stores.ts";
 import type { BootAccessParts } from "../netboot/boot/create.ts";
 import type { RootForm } from "../netboot/boot/root-arguments.ts";
@@ -25,7 +30,7 @@ import { PortableRoots } from "../netboot/nfs/portable-roots.ts";
 import type { Config } from "../state/config/config.ts";
 
 type Shared = "config" | "catalog" | "directory" | "urls" | "tracker" | "slurm" | "registry";
-type Deps = Stores & BootAccessParts & Pick<UseCaseDeps, Shared> & { log: Log };
+type Deps = Stores & BootAccessParts & Pick<UseCaseDeps, Shared> & { log: Log; retryLog: Log };
 
 /** The objects that render what a node boots. `accounts` is undefined unless nodes get the head's accounts. */
 export type BootFiles = ReturnType<typeof createBootFiles>;
@@ -42,16 +47,29 @@ export function createBootFiles(deps: Deps) {
   if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
   nodeFiles.addSource(deps.slurm.fileSource);
   nodeFiles.addSource(netconsoleSource(config.recovery.netconsole));
+  const smallInitrds = new SmallInitrdStore(join(config.stateDirectory, "initrds"), log, () =>
+    performance.now(),
+  );
+  const initrds = new NodeInitrds({
+    config,
+    directory,
+    store: new NodeValuesStore(deps.database, "node_initrds"),
+    files: smallInitrds,
+    onUnsaved: (error) =>
+      deps.retryLog.error({ error: messageOf(error) }, "cannot save node hardware; retrying"),
+  });
   const caches: RackCaches = new RackCaches({
     networks: config.networks,
     headAddress: config.address,
     nodes: directory.nodes,
     planner: () => bootScripts.planner(),
+    smallInitrdOf: (node, image) => initrds.upcoming(node, image),
     log,
   });
   const bootScripts: BootScripts = new BootScripts({
     ...deps,
     caches,
+    initrds,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     firmwareOf: (node, mac) => tracker.firmwareOf(node, mac),
     bootFactsOf: (node) => tracker.bootFactsOf(node),
@@ -109,8 +127,18 @@ export function createBootFiles(deps: Deps) {
     return liveUpdates.forBoot(node, files, image);
   };
   const { crossPrograms } = nodeFiles;
-  const roots = { portableRoots, rootArgument };
-  return { ...roots, urls6, accounts, nodeFiles, crossPrograms, caches, bootScripts, liveUpdates, overlay };
+  const forBoots = { portableRoots, rootArgument, initrds, smallInitrds };
+  return {
+    ...forBoots,
+    urls6,
+    accounts,
+    nodeFiles,
+    crossPrograms,
+    caches,
+    bootScripts,
+    liveUpdates,
+    overlay,
+  };
 }
 
 function templatesOf(loader: string): Templates {

@@ -48,6 +48,7 @@ export function httpComponent(core: Core, log: Log): Component {
       catalog,
       bootScripts,
       caches: core.caches,
+      initrds: core.initrds,
       credentials,
       access,
       exchanges,
@@ -116,6 +117,7 @@ export function tftpComponent(core: Core, log: Log): Component {
     openSignedLoader: (name, imageRoot) => openSignedLoader(join(imageRoot, name)),
     openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), monotonicClock),
     fromBytes: fileInMemory,
+    initrds: core.initrds,
     overlays: overlaysOf(core),
   });
   const addresses = headAddresses(config);
@@ -241,6 +243,7 @@ function overlaysOf(core: Core): Overlays {
     access,
     addresses,
     exchanges,
+    initrds: core.initrds,
     scriptedImage: (node) => bootScripts.scriptedImage(node),
     identify: (node, { identity, ...caller }) => core.identities.admit(node, caller, identity),
     publicArchive: (node, bootId, image) =>

@@ -211,6 +211,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     credentials,
     addresses,
     exchanges,
+    bootFiles.initrds,
     stores.tokenStore,
     identities,
     tracker,
@@ -227,6 +228,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   ]);
   inventory.onCommit(() => void frontend.sync());
   inventory.onCommit(() => exchanges.prune());
+  inventory.onCommit(() => bootFiles.initrds.prune());
 
   let running: RunningHead | undefined;
   const core: Omit<Core, "useCases"> = {
@@ -256,6 +258,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
       await tracker.flush();
       await credentials.stop();
       await addresses.stop();
+      await bootFiles.smallInitrds.stop();
+      await bootFiles.initrds.stop();
       await nodeChecks.stop();
       await recoveryHistory.stop();
       await leaseLog.close();

@@ -11,6 +11,8 @@ import { BootScripts } from "../../server/netboot/boot/boot-scripts.ts";
 import { bootUrls } from "../../server/netboot/boot/boot-urls.ts";
 import { Credentials } from "../../server/netboot/boot/credentials.ts";
 import { Exchanges } from "../../server/netboot/boot/exchanges.ts";
+import { NodeInitrds } from "../../server/netboot/boot/node-initrds.ts";
+import { SmallInitrdStore } from "../../server/nodes/image/initrd/small-initrd-store.ts";
 import { Overlays } from "../../server/netboot/boot/overlays.ts";
 import { defaultCacheTiming, RackCaches } from "../../server/netboot/caches/rack-caches.ts";
 import type { RackCache } from "../../server/state/model/rack-cache.ts";
@@ -72,6 +74,7 @@ export async function openBootRack(
     cacheTiming?: Partial<typeof defaultCacheTiming>;
     /** True if the head accepts heartbeats on UDP. */
     heartbeats?: boolean;
+    smallInitrds?: boolean;
     /** The HTTP port, for a head that restarts. */
     port?: number;
     /** The BMCs. By default, nodes have none. */
@@ -175,7 +178,17 @@ export async function openBootRack(
     subnet: { base: "10.0.1.0" as Ipv4, bits: 24 },
     ...(options.cache && { cache: options.cache }),
   };
+  const smallInitrds = new SmallInitrdStore(join(state, "initrds"), silentLog, () => performance.now());
+  const initrds = new NodeInitrds({
+    config: { smallInitrds: options.smallInitrds ?? true, kernelArguments: [] },
+    directory,
+    store: new NodeValuesStore(database, "node_initrds"),
+    files: smallInitrds,
+    onUnsaved: () => undefined,
+  });
+  await initrds.load();
   const caches: RackCaches = new RackCaches({
+    smallInitrdOf: (node, booted) => initrds.upcoming(node, booted),
     networks: [network],
     headAddress: "127.0.0.1",
     nodes: directory.nodes,
@@ -185,6 +198,7 @@ export async function openBootRack(
   });
   const bootScripts: BootScripts = new BootScripts({
     caches,
+    initrds,
     directory,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     credentials,
@@ -249,6 +263,7 @@ export async function openBootRack(
   const nodeReports = new NodeReportUseCases(
     {
       fastReboots,
+      initrds,
       incidents,
       crashes,
       directory,
@@ -272,6 +287,7 @@ export async function openBootRack(
   if (options.heartbeats === true)
     await heartbeats.start([{ device: "lo", address: "127.0.0.1" as Ipv4, port }]);
   const overlays = new Overlays({
+    initrds,
     credentials,
     access,
     addresses,
@@ -292,6 +308,7 @@ export async function openBootRack(
       catalog,
       bootScripts,
       caches,
+      initrds,
       tracker,
       clock,
       record: tracker.record,
@@ -315,6 +332,8 @@ export async function openBootRack(
     await tracker.stop();
     await credentials.stop();
     await addresses.stop();
+    await smallInitrds.stop();
+    await initrds.stop();
     await database.close();
   };
   /** As kill -9: what was not on the disk yet is gone. The database is given up, or no other head could open it. */
@@ -331,6 +350,7 @@ export async function openBootRack(
     urls,
     bootScripts,
     caches,
+    initrds,
     directory,
     inventory,
     tracker,

@@ -1,3 +1,4 @@
+import { initrdChecks } from "../../netboot/boot/doctor.ts";
 import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
 import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
@@ -41,6 +42,7 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   identityChecks,
   cacheChecks,
   managementChecks,
+  initrdChecks,
   recoveryChecks,
   ({ config }) => nfsLeaseWarnings(config),
   healthWarnings,

@@ -1,5 +1,6 @@
 import type { BootScripts } from "../../netboot/boot/boot-scripts.ts";
 import type { BootUrls } from "../../netboot/boot/boot-urls.ts";
+import type { NodeInitrds } from "../../netboot/boot/node-initrds.ts";
 import type { RackCaches } from "../../netboot/caches/rack-caches.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Frontend } from "../../workload/balancer/frontend.ts";
@@ -60,6 +61,7 @@ type OtherDeps = {
   bootScripts: BootScripts;
   urls: BootUrls;
   caches: RackCaches;
+  initrds: NodeInitrds;
   leaseLog: LeaseLog;
   recoveryHistory: RecoveryHistory;
   slurm: SlurmCluster;

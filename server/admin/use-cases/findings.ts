@@ -42,6 +42,10 @@ export const featureFindings: readonly Findings[] = [
   rebootFindings,
   jobFindings,
   cacheFindings,
+  {
+    why: (why, { node }, { initrds, bootScripts }) =>
+      withFindings(why, initrds.findingsOf(node, bootScripts.planOf(node).image)),
+  },
   powerFindings,
   managementFindings,
   {

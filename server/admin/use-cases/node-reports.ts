@@ -20,6 +20,7 @@ type Deps = Pick<
 > & {
   fastReboots: FastRebootUseCases;
   directory: Pick<UseCaseDeps["directory"], "byId" | "byIp">;
+  initrds: Pick<UseCaseDeps["initrds"], "reported" | "reachedHead">;
   crashes: Pick<UseCaseDeps["crashes"], "received">;
   incidents: Pick<UseCaseDeps["incidents"], "reported">;
   nodeChecks: Pick<UseCaseDeps["nodeChecks"], "reported" | "heard">;
@@ -62,6 +63,7 @@ export class NodeReportUseCases {
       tracker.waiting(node, report.message ?? "an unknown cause");
       return jobRules.of(node.id).rebooting === undefined ? undefined : "now";
     }
+    if (report.phase === "starting") this.#deps.initrds.reachedHead(node);
     const subject = tracker.subjectOf(node);
     if (subject !== undefined) tracker.record(eventOf(report, subject, this.#clock.nowMs()));
     return undefined;
@@ -93,6 +95,7 @@ export class NodeReportUseCases {
       return { membersVersion, filesVersion: undefined, reboot: this.#rebootOf(node) ?? "drained" };
     }
     tracker.heartbeat(node, report);
+    if (report.hardware !== undefined) this.#deps.initrds.reported(node, report.hardware);
     if (report.storage !== undefined) storage.heard(node, report.storage);
     const { uptimeSeconds, updates } = report;
     const last: LastReport = { uptimeSeconds, ...(updates && { updates }), address, hadOrders: true };

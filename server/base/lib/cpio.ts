@@ -3,9 +3,11 @@ import { Rope } from "./rope.ts";
 
 /** One entry of an archive. Paths are absolute in the archive's tree (`/provision/boot.env`). All belong to root. */
 export type CpioEntry =
-  | { kind: "file"; path: string; mode: number; content: Uint8Array }
+  | CpioFile
   | { kind: "directory"; path: string; mode: number }
   | { kind: "symlink"; path: string; target: string };
+
+export type CpioFile = { kind: "file"; path: string; mode: number; content: Uint8Array };
 
 const fileTypes = { file: 0o100000, directory: 0o040000, symlink: 0o120000 } as const;
 
@@ -29,6 +31,33 @@ export function newcArchive(entries: readonly CpioEntry[]): Rope {
   chunks.push(header("TRAILER!!!", { inode: 0, mode: 0, links: 1, bytes: 0, timeSeconds: 0 }));
   const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   return new Rope([...chunks, new Uint8Array(-length & (blockBytes - 1))]);
+}
+
+/**
+ * Returns the regular files of the archive at the start of `bytes`, and the offset after its trailer. The contents are not copied.
+ * @throws AppError if the kernel could not unpack it
+ */
+export function readNewcArchive(bytes: Uint8Array): { files: CpioFile[]; end: number } {
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const padded = (offset: number): number => 4 * Math.ceil(offset / 4);
+  const files: CpioFile[] = [];
+  for (let at = 0; ;) {
+    if (at + headerBytes > text.length || text.toString("latin1", at, at + 6) !== "070701")
+      throw new AppError("invalid", `not a valid cpio archive: no entry header at byte ${at}`);
+    const field = (index: number): number =>
+      Number(`0x${text.toString("latin1", at + 6 + index * 8, at + 14 + index * 8)}`);
+    const [mode, size, nameBytes] = [field(1), field(6), field(11)];
+    const nameAt = at + headerBytes;
+    const contentAt = padded(nameAt + nameBytes);
+    if (!Number.isInteger(mode + size + nameBytes) || contentAt + size > text.length)
+      throw new AppError("invalid", `truncated in the entry at byte ${at}`);
+    const name = text.toString("utf8", nameAt, nameAt + nameBytes - 1);
+    at = padded(contentAt + size);
+    if (name === "TRAILER!!!") return { files, end: at };
+    const content = bytes.subarray(contentAt, contentAt + size);
+    if ((mode & 0o170000) === fileTypes.file)
+      files.push({ kind: "file", path: `/${name}`, mode: mode & 0o7777, content });
+  }
 }
 
 /** The entries in the order given, each behind the directories it lies in. */

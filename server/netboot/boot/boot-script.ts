@@ -34,6 +34,8 @@ export type ScriptResponse =
       arguments: readonly string[];
       /** The rack cache that the loader tries before the head. */
       cache?: RackCache | undefined;
+      /** The ID of the small initrd in that cache. Without it, the script names the whole initrd there. */
+      smallInitrd?: string | undefined;
     }
   | { kind: "busy"; machine: BootIdentity; node: ClusterNode; before: number; seconds: number }
   | { kind: "denied"; machine: BootIdentity; reason: string; seconds: number }
@@ -105,8 +107,8 @@ export function scriptView(
   };
   switch (answer.kind) {
     case "boot": {
-      const { machine, nonce, node, image, cache } = answer;
-      const boot = { nonce, image };
+      const { machine, nonce, node, image, cache, smallInitrd } = answer;
+      const boot = { nonce, image, smallInitrd };
       const url = (file: BootFile): string => fileUrl({ dialect, via }, urls, machine, boot, file);
       return {
         ...always,

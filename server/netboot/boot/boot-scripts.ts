@@ -11,6 +11,7 @@ import { cachedFind, hasTlsInitrd, type ImageCatalog, type ImageVersion } from "
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
 import type { RackCache } from "../../state/model/rack-cache.ts";
+import type { SmallInitrd } from "../../state/model/small-initrd.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
 import type { Templates } from "../../base/template/engine.ts";
 import { type BootAccess, denialText } from "./access.ts";
@@ -29,6 +30,7 @@ import {
 import { scriptArguments } from "./command-line.ts";
 import type { Credentials } from "./credentials.ts";
 import type { Exchanges } from "./exchanges.ts";
+import type { NodeInitrds } from "./node-initrds.ts";
 import { rootArguments, type RootForm } from "./root-arguments.ts";
 import { ScriptCache } from "./script-cache.ts";
 
@@ -68,7 +70,9 @@ export type BootScriptsDeps = {
     configured: (node: ClusterNode) => RackCache | undefined;
     working: (node: ClusterNode) => RackCache | undefined;
     verified: (node: ClusterNode, image: ImageVersion) => RackCache | undefined;
+    hasSmallInitrd: (node: ClusterNode, image: ImageVersion, small: SmallInitrd) => boolean;
   };
+  initrds: Pick<NodeInitrds, "choose" | "cached">;
   /** Returns a monotonic time in milliseconds, for the boot queue. */
   elapsedMs: () => number;
 };
@@ -198,7 +202,8 @@ export class BootScripts {
     boot: { nonce: string; image: ImageVersion },
   ): Record<BootFile, string> | undefined {
     const cache = this.#deps.caches.verified(node, boot.image);
-    return cache && cachedBootUrls(this.#deps.urls.ipv4, cache, machine, boot);
+    const smallInitrd = this.#deps.initrds.cached(node)?.id;
+    return cache && cachedBootUrls(this.#deps.urls.ipv4, cache, machine, { ...boot, smallInitrd });
   }
 
   /**
@@ -251,8 +256,9 @@ export class BootScripts {
       if (turn.joined) record({ kind: "waiting", ...subject, atMs: clock.nowMs(), before: turn.before });
       return this.#busy(machine, node, turn.before, asker);
     }
-    const nonce = this.#newBoot(node, image);
-    const { text, bytes } = this.#bootScript({ machine, node, image, root, nonce }, asker);
+    const nonce = this.#newBoot(node, machine.mac, image);
+    const smallInitrd = this.#deps.initrds.cached(node)?.id;
+    const { text, bytes } = this.#bootScript({ machine, node, image, root, nonce, smallInitrd }, asker);
     record({ kind: "script", ...subject, atMs: clock.nowMs(), bytes, known: true });
     return text;
   }
@@ -273,7 +279,7 @@ export class BootScripts {
       return { kind: "refused", reason: `image ${image.name}@${image.version} was built without TLS` };
     if (admission.ask(node.id, elapsedMs()).kind === "wait") return { kind: "queued" };
     const machine = identityOf(mac, node);
-    const nonce = this.#newBoot(node, image);
+    const nonce = this.#newBoot(node, machine.mac, image);
     const url = (file: BootFile): string => urls.ipv4.file(machine, { nonce, image }, file);
     const list = this.argumentsOf(machine, node, { image, root });
     const cached = this.cachedBoot(machine, node, { nonce, image });
@@ -287,8 +293,10 @@ export class BootScripts {
   }
 
   /** Returns the ID of a new boot of this image version. */
-  #newBoot(node: ClusterNode, image: ImageVersion): string {
-    const nonce = this.#deps.credentials.beginBoot(node, this.#deps.clock.nowMs());
+  #newBoot(node: ClusterNode, mac: Mac, image: ImageVersion): string {
+    const { credentials, clock, initrds, caches } = this.#deps;
+    const nonce = credentials.beginBoot(node, clock.nowMs());
+    initrds.choose(node, mac, image, (small) => caches.hasSmallInitrd(node, image, small));
     this.#scripted.set(node.id, image);
     this.#deps.onBoot?.(image);
     return nonce;
@@ -386,6 +394,7 @@ export class BootScripts {
       image,
       root,
       nonce,
+      smallInitrd,
     }: Omit<Extract<ScriptResponse, { kind: "boot" }>, "kind" | "arguments"> & RootedImage,
     asker: Asker,
   ): { text: string; bytes: number } {
@@ -393,6 +402,7 @@ export class BootScripts {
     const source = {
       loaderCache: usesCaches(asker) ? caches.verified(node, image) : undefined,
       rootCache: this.#rootCache(node, image),
+      smallInitrd,
       rootOnNfs: this.#deps.rootArgument(image, "file"),
       node,
       image,
@@ -409,6 +419,7 @@ export class BootScripts {
           image,
           nonce: placeholder,
           cache: source.loaderCache,
+          smallInitrd,
           arguments: this.argumentsOf(machine, node, { image, root }),
         },
         asker,

@@ -88,8 +88,13 @@ export function bootUrls(address: string, port: number): BootUrls {
 export const rootImageFile = "root.squashfs";
 
 /** Returns the URL of an image file in a rack cache. It names no machine and no boot, so that all nodes share one copy. */
-export function cacheUrl(cache: RackCache, image: ImageBuild, file: "kernel" | "initrd" | "root"): string {
-  return `http://${cacheName(cache)}${cacheDirectoryOf(image)}/${file === "root" ? rootImageFile : file}`;
+export function cacheUrl(
+  cache: RackCache,
+  image: ImageBuild,
+  file: "kernel" | "initrd" | "root",
+  smallInitrd?: string,
+): string {
+  return `http://${cacheName(cache)}${cacheDirectoryOf(image, smallInitrd)}/${file === "root" ? rootImageFile : file}`;
 }
 
 /** Returns the URLs of a boot through a rack cache. The overlay contains secrets, so it comes from the head, and must be fetched last. */
@@ -97,11 +102,11 @@ export function cachedBootUrls(
   urls: BootUrls,
   cache: RackCache,
   machine: BootIdentity,
-  boot: { nonce: string; image: ImageBuild },
+  boot: { nonce: string; image: ImageBuild; smallInitrd?: string | undefined },
 ): Record<BootFile, string> {
   return {
     kernel: cacheUrl(cache, boot.image, "kernel"),
-    initrd: cacheUrl(cache, boot.image, "initrd"),
+    initrd: cacheUrl(cache, boot.image, "initrd", boot.smallInitrd),
     overlay: urls.overlayAfterCache(machine, boot),
   };
 }

@@ -6,6 +6,7 @@ import type { BootAccess } from "./access.ts";
 import type { AddressBook } from "./address-book.ts";
 import type { Credentials } from "./credentials.ts";
 import type { Exchanges } from "./exchanges.ts";
+import type { NodeInitrds } from "./node-initrds.ts";
 
 /** A request of a node's initrd, which names its boot by the public boot ID. */
 export type InitrdCaller = { bootId: string; address: string };
@@ -15,6 +16,7 @@ export type OverlaysDeps = {
   access: BootAccess;
   addresses: AddressBook;
   exchanges: Exchanges;
+  initrds: Pick<NodeInitrds, "starts">;
   /** Returns the image version in the node's latest boot script. */
   scriptedImage: (node: ClusterNode) => ImageVersion | undefined;
   publicArchive: (node: ClusterNode, bootId: string, image: ImageVersion | undefined) => Rope;
@@ -49,6 +51,7 @@ export class Overlays {
     if (!isKexec) access.requireSilence(node, { address }, "overlay");
     this.#requireUnused(node, bootId);
     if (!isKexec) addresses.beginBoot(node);
+    this.#deps.initrds.starts(node);
     return isSplit
       ? this.#deps.publicArchive(node, bootId, image)
       : await this.#deps.secretArchive(node, credentials.tokenOf(node, bootId), image);

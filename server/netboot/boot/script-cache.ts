@@ -11,6 +11,8 @@ export type ScriptSource = {
   /** The rack caches that the script names: for the kernel and the initrd, and for the root file. */
   loaderCache: RackCache | undefined;
   rootCache: RackCache | undefined;
+  /** The ID of the small initrd in the rack cache. */
+  smallInitrd: string | undefined;
   /** The location of the root file on NFS, which changes if the head cannot mount the file. */
   rootOnNfs: string;
   /** The compiled template. */
@@ -59,6 +61,7 @@ function isSame(left: ScriptSource, right: ScriptSource): boolean {
     left.image === right.image &&
     left.loaderCache === right.loaderCache &&
     left.rootCache === right.rootCache &&
+    left.smallInitrd === right.smallInitrd &&
     left.rootOnNfs === right.rootOnNfs &&
     left.template === right.template &&
     left.lineage === right.lineage

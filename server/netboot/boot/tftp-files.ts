@@ -16,6 +16,7 @@ import {
   readOwnPath,
   readPxelinuxConfig,
 } from "./boot-urls.ts";
+import type { NodeInitrds } from "./node-initrds.ts";
 import type { Overlays } from "./overlays.ts";
 
 export type TftpFilesDeps<File> = BootOfDeps & {
@@ -33,6 +34,7 @@ export type TftpFilesDeps<File> = BootOfDeps & {
   openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
   fromBytes: (bytes: Uint8Array | Rope) => File;
   overlays: Pick<Overlays, "forLoader">;
+  initrds: Pick<NodeInitrds, "pathOf">;
 };
 
 export type TftpFiles<File> = {
@@ -143,9 +145,10 @@ class Files<File> {
   ): Promise<File | undefined> {
     const { subject, node } = this.#begun({ machine, address, file }, nonce);
     const image = this.#imageOf(reference, subject, file);
-    const { bootScripts, openImageFile } = this.#deps;
-    const opened = await openImageFile(image[file], () => bootScripts.progress(node));
-    if (opened === undefined) this.#refuse(subject, file, `${image[file]} is missing`);
+    const { bootScripts, openImageFile, initrds } = this.#deps;
+    const path = file === "initrd" ? await initrds.pathOf(node, image) : image.kernel;
+    const opened = await openImageFile(path, () => bootScripts.progress(node));
+    if (opened === undefined) this.#refuse(subject, file, `${path} is missing`);
     return opened;
   }
 

@@ -16,6 +16,7 @@ import {
   type RackCache,
 } from "../../state/model/rack-cache.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
+import type { SmallInitrd } from "../../state/model/small-initrd.ts";
 import { type CacheRequest, contentOf, contentOfFile, hasContent } from "./requests.ts";
 import type { Problem } from "../../state/model/problem.ts";
 
@@ -40,12 +41,17 @@ export type RackCachesDeps = {
   nodes: () => readonly ClusterNode[];
   /** Returns a function that gives the image version that a node would boot now. */
   planner: () => (node: ClusterNode) => { image?: ImageVersion };
+  /** Returns the small initrd of a node's next boot, if it has one that is ready. */
+  smallInitrdOf: (node: ClusterNode, image: ImageVersion) => SmallInitrd | undefined;
   log: Log;
   timing?: typeof defaultCacheTiming;
 };
 
-/** The comparison of one version's kernel and initrd with the head's. `result` is absent until the first one ends. */
-type Comparison = { running?: Promise<void>; result?: { atMs: number; problem?: Problem } };
+/** The files of one comparison: a version's kernel and initrd, or else one small initrd of that version. */
+type Files = { image: ImageVersion; small?: SmallInitrd };
+
+/** The comparison of files in a cache with the head's. `result` is absent until the first one ends. */
+type Comparison = { isSmall: boolean; running?: Promise<void>; result?: { atMs: number; problem?: Problem } };
 
 type Watched = {
   cache: RackCache;
@@ -109,8 +115,16 @@ export class RackCaches {
   verified(node: ClusterNode, image: ImageVersion): RackCache | undefined {
     const watched = this.#of(node);
     if (watched?.works !== true) return undefined;
-    const { result } = this.#compareIfDue(watched, image, this.#timing.whileBootingMs);
+    const { result } = this.#compareIfDue(watched, { image }, this.#timing.whileBootingMs);
     return result !== undefined && result.problem === undefined ? watched.cache : undefined;
+  }
+
+  /** Returns true if the node's cache has a small initrd that is equal to the head's. Until then, the node gets the whole one from there. */
+  hasSmallInitrd(node: ClusterNode, image: ImageVersion, small: SmallInitrd): boolean {
+    const watched = this.#of(node);
+    if (watched?.works !== true) return false;
+    const { result } = this.#compareIfDue(watched, { image, small }, this.#timing.whileBootingMs);
+    return result !== undefined && result.problem === undefined;
   }
 
   /** Returns the current problems of the node's cache. */
@@ -125,7 +139,7 @@ export class RackCaches {
     const summary = `${all.length - messages.length} of ${all.length} working`;
     const verified = [...this.#watched.values()]
       .flatMap(({ comparisons }) => [...comparisons.values()])
-      .filter(({ result }) => result !== undefined && result.problem === undefined);
+      .filter(({ isSmall, result }) => !isSmall && result !== undefined && result.problem === undefined);
     return {
       state: messages.length === 0 ? "running" : "degraded",
       detail: [summary, ...messages.slice(0, 5)].join("; "),
@@ -182,42 +196,46 @@ export class RackCaches {
   /** Compares the versions that the cache's nodes would boot, so that the cache is ready before they do. It forgets other versions. */
   async #survey(watched: Watched): Promise<void> {
     const planOf = this.#deps.planner();
-    const images = new Map<string, ImageVersion>();
+    const images = new Map<string, Files>();
     await inSlices(
       eachInSteps(this.#deps.nodes(), (node) => {
         const image = this.#of(node) === watched ? planOf(node).image : undefined;
-        if (image !== undefined) images.set(cacheDirectoryOf(image), image);
+        if (image === undefined) return;
+        images.set(cacheDirectoryOf(image), { image });
+        const small = this.#deps.smallInitrdOf(node, image);
+        if (small !== undefined) images.set(cacheDirectoryOf(image, small.id), { image, small });
       }),
     );
     for (const [key, { result }] of watched.comparisons) {
       const ageMs = result === undefined ? 0 : performance.now() - result.atMs;
       if (!images.has(key) && ageMs > this.#timing.whileBootingMs) watched.comparisons.delete(key);
     }
-    for (const image of images.values()) this.#compareIfDue(watched, image, this.#timing.idleMs);
+    for (const files of images.values()) this.#compareIfDue(watched, files, this.#timing.idleMs);
   }
 
-  #compareIfDue({ cache, comparisons }: Watched, image: ImageVersion, validMs: number): Comparison {
-    const key = cacheDirectoryOf(image);
-    const comparison = comparisons.get(key) ?? {};
+  #compareIfDue({ cache, comparisons }: Watched, files: Files, validMs: number): Comparison {
+    const key = cacheDirectoryOf(files.image, files.small?.id);
+    const comparison = comparisons.get(key) ?? { isSmall: files.small !== undefined };
     comparisons.set(key, comparison);
     const { result } = comparison;
     const dueMs = result?.problem === undefined ? validMs : this.#timing.surveyMs;
     if (result !== undefined && performance.now() - result.atMs < dueMs) return comparison;
     comparison.running ??= this.#limit(async () => {
-      const problem = await this.#compare(cache, image);
+      const problem = await this.#compare(cache, files);
       comparison.result = { atMs: performance.now(), ...(problem && { problem }) };
       delete comparison.running;
     });
     return comparison;
   }
 
-  async #compare(cache: RackCache, image: ImageVersion): Promise<Problem | undefined> {
+  async #compare(cache: RackCache, { image, small }: Files): Promise<Problem | undefined> {
     const name = cacheName(cache);
-    for (const file of ["kernel", "initrd"] as const) {
-      const subject = `the ${file} of ${image.name}@${image.version}`;
+    const directory = cacheDirectoryOf(image, small?.id);
+    for (const file of small ? (["initrd"] as const) : (["kernel", "initrd"] as const)) {
+      const subject = `${small ? "a small" : "the"} ${file} of ${image.name}@${image.version}`;
       try {
-        const expected = await contentOfFile(image[file]);
-        if (await hasContent(this.#request(cache, `${cacheDirectoryOf(image)}/${file}`), expected)) continue;
+        const expected = await contentOfFile(small?.path ?? image[file]);
+        if (await hasContent(this.#request(cache, `${directory}/${file}`), expected)) continue;
         return {
           message: `${subject} in the cache ${name} differs from the head's`,
           hint: emptyCacheFix(name),

@@ -85,6 +85,11 @@ export const nodeKeys = {
     false,
     "Whether all nodes must use TLS for their secrets, reports and logs. If true, image versions and running agents from releases without TLS are refused. `provision doctor` lists the nodes that have them. `provision init` writes true.",
   ),
+  smallInitrds: optional(
+    flag,
+    "Whether a node that has booted before gets an initrd with only its own drivers, firmware and microcode. After a change of hardware, the node then reboots once more by itself. If unset or false, every boot gets the whole initrd. `provision init` writes true.",
+    true,
+  ),
   health: section({
     drain: toggle(
       false,

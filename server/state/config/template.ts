@@ -14,7 +14,7 @@ const plainKeys = [
   ...(["networkServices", "unknownMachines", "image", "imageStore", "stateDirectory", "socket"] as const),
   ...(["sharedDirectory", "slurmDirectory", "exports", "loader", "loaderDirectory"] as const),
   ...(["raspberryPiDirectory", "authorizedKeys", "kernelArguments"] as const),
-  ...(["liveUpdates", "timezone", "requireTls", "management"] as const),
+  ...(["liveUpdates", "timezone", "requireTls", "management", "smallInitrds"] as const),
 ];
 
 /** The values that `provision init` writes to a new configuration file. All other keys keep their defaults. */
@@ -54,6 +54,7 @@ function activeKeys(values: ConfigValues): Record<string, unknown> {
   return {
     ...Object.fromEntries(plainKeys.map((key) => [key, values[key]])),
     version: configVersion,
+    smallInitrds: values.smallInitrds ?? true,
     dhcp: dhcpMode === undefined ? undefined : { mode: dhcpMode },
     tftp: tftpSinglePort === undefined ? undefined : { singlePort: tftpSinglePort },
     nfs: { backend: values.nfsBackend, clients: "nodes", leaseSeconds: maxNfsLeaseSeconds },

@@ -4,6 +4,7 @@ import { type IncidentBatch, incidentLimits } from "../../../common/incidents.ts
 import type { CertificateRequest } from "../../../common/membership.ts";
 import type { NextBootRequest } from "../../../common/next-boot.ts";
 import { z } from "zod";
+import { identifierLimits } from "../../../common/hardware-identifiers.ts";
 import {
   type CredentialRequest,
   type Hardware,
@@ -87,6 +88,10 @@ const gpu = z.strictObject({
     .describe("The file through which jobs use the GPU. Absent if they cannot use it."),
 });
 
+function identifiers(kind: keyof typeof identifierLimits) {
+  return z.array(z.string().regex(identifierLimits[kind].pattern)).max(identifierLimits[kind].count);
+}
+
 export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   cpu: z.strictObject({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
   memoryBytes: size,
@@ -95,6 +100,13 @@ export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   disks: z.array(disk).max(1024),
   gpus: z.array(gpu).max(256).exactOptional(),
   watchdogs: z.array(word).max(16).exactOptional().describe("The armed watchdogs with their timeouts."),
+  identifiers: z
+    .strictObject({
+      cpus: identifiers("cpus").describe("The vendor, family, model and stepping of each kind of x86 CPU."),
+      devices: identifiers("devices").describe("The module aliases of the devices."),
+    })
+    .exactOptional()
+    .describe("These select the microcode and the drivers of the node's small initrd."),
   kernel: word,
   uuid: word.exactOptional(),
   vendor: word.exactOptional(),

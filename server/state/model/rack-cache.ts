@@ -29,10 +29,11 @@ export type ImageBuild = Pick<ImageVersion, "name" | "version" | "builtAtMs">;
 
 /**
  * Returns the directory of a version's files, on a cache and on the head. It contains the time of the build, because a version that is
- * removed and built again on the same day has the same name but other bytes.
+ * removed and built again on the same day has the same name but other bytes. The ID of a small initrd is appended to that time, because
+ * the nginx configurations of existing caches accept no further segment.
  */
-export function cacheDirectoryOf({ name, version, builtAtMs }: ImageBuild): string {
-  return `/images/${name}/${version}/${builtAtMs}`;
+export function cacheDirectoryOf({ name, version, builtAtMs }: ImageBuild, smallInitrd = ""): string {
+  return `/images/${name}/${version}/${builtAtMs}${smallInitrd}`;
 }
 
 /** The path with which the head tests a cache. The cache passes it on and never stores the response. */

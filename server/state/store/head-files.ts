@@ -79,6 +79,7 @@ export const stateFiles: readonly StateFile[] = [
 
   { directory: "native", name: /^(?:mexec-.*[0-9a-f]{16}|head\.mjs|migration\.mjs)$/, role: "generated" },
   { directory: "native", name: /^.*$/, role: "generated", isCommonName: true },
+  { directory: "initrds", name: /^\d+\.img$/, role: "generated" },
   { directory: "loaders", name: /^grub-first\.cfg$/, role: "generated" },
   { directory: "loaders", name: /\.efi$/, role: "generated", isCommonName: true },
 ];

@@ -1,7 +1,7 @@
 import { AppError } from "../../base/lib/errors.ts";
 import { isRunning } from "../../base/os/processes.ts";
 import { checkBootPorts } from "./boot-loader.ts";
-import { findPort, type LabPort, portName } from "./hardware.ts";
+import { findPort, type LabPort, type OnboardModel, portName } from "./hardware.ts";
 import { setCable } from "./machine.ts";
 import { findMachine, turn } from "./machines.ts";
 import { labPaths } from "./paths.ts";
@@ -39,4 +39,24 @@ export async function labBootPort(
   const changed = { ...machine, bootPorts };
   checkBootPorts(machineName, changed);
   return turn(paths, () => Promise.resolve(changed));
+}
+
+/** Replaces an on-board NIC with another model that has the same MAC address. Takes effect at the next power-on. */
+export async function labReplaceNic(
+  name: string,
+  machineName: string,
+  word: string,
+  model: OnboardModel,
+): Promise<LabPort> {
+  const paths = labPaths(name);
+  const machine = findMachine(paths, machineName);
+  const at = findPort(machine.ports, word);
+  const port = { ...(machine.ports[at] as LabPort), model };
+  if (port.card !== "onboard")
+    throw new AppError(
+      "invalid",
+      `${portName(port)} is on a ZNYX card; only an on-board NIC can be replaced`,
+    );
+  await turn(paths, () => Promise.resolve({ ...machine, ports: machine.ports.with(at, port) }));
+  return port;
 }

@@ -52,6 +52,8 @@ export const hardwareFields = {
   firmware: z.enum(firmwares),
   memoryMiB: z.int().min(1),
   cpus: z.int().min(1),
+  /** This replaces the stepping of the CPUs. */
+  stepping: z.int().min(0).max(15).exactOptional(),
   ports: z.array(port).min(1),
   /** Names of ports, in the order in which the firmware tries them. */
   bootPorts: z.array(z.string()).min(1),

@@ -119,10 +119,15 @@ export async function labPower(name: string, machineName: string, action: PowerA
 export function labResize(
   name: string,
   machineName: string,
-  size: Partial<Pick<LabMachine, "memoryMiB" | "cpus">>,
+  size: Partial<Pick<LabMachine, "memoryMiB" | "cpus" | "stepping">>,
 ): Promise<LabMachine> {
   const paths = labPaths(name);
   const machine = findMachine(paths, machineName);
+  if (size.stepping !== undefined && machine.architecture !== "amd64")
+    throw new AppError(
+      "invalid",
+      `${machine.name} is an ${machine.architecture} machine, whose CPUs have no stepping`,
+    );
   return turn(paths, () => Promise.resolve({ ...machine, ...size }));
 }
 

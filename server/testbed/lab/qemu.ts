@@ -64,7 +64,7 @@ export function qemuArguments(machine: QemuMachine): string[] {
   return [
     ["-name", machine.title, "-no-user-config", "-nodefaults"],
     ["-display", "none", "-vga", "none"],
-    acceleration(machine.accelerator, hardware.architecture),
+    acceleration(machine.accelerator, hardware),
     ["-m", String(hardware.memoryMiB), "-smp", String(hardware.cpus)],
     board(hardware, files),
     portArguments(hardware, machine.tapOf),
@@ -80,13 +80,19 @@ export function qemuArguments(machine: QemuMachine): string[] {
   ].flat();
 }
 
-function acceleration(accelerator: Accelerator, architecture: ImageArchitecture): string[] {
+function acceleration(accelerator: Accelerator, { architecture, stepping }: LabHardware): string[] {
+  const changes = stepping === undefined ? "" : `,stepping=${stepping}`;
   switch (accelerator) {
     case "kvm": {
-      return ["-accel", "kvm", "-cpu", "host"];
+      return ["-accel", "kvm", "-cpu", `host${changes}`];
     }
     case "tcg": {
-      return ["-accel", `tcg,thread=multi,tb-size=${codeBufferMiB}`, "-cpu", emulatedCpus[architecture]];
+      return [
+        "-accel",
+        `tcg,thread=multi,tb-size=${codeBufferMiB}`,
+        "-cpu",
+        emulatedCpus[architecture] + changes,
+      ];
     }
     default: {
       return assertNever(accelerator);

@@ -35,6 +35,7 @@ exports:
 nfs: { portableRoots: true }
 cluster: { gossipSlowdown: 2 }
 accounts: { checkAccess: false }
+smallInitrds: true
 `;
 
 export const operations: Step[] = [

@@ -164,6 +164,7 @@ describe("lab commands where there is no such lab", { concurrency: 2 }, () => {
     ["lab", "cut", ...name, "n001", "onboard/1"],
     ["lab", "reconnect", ...name, "n001", "onboard/1"],
     ["lab", "mend", ...name, "n001", "onboard/1"],
+    ["lab", "replace-nic", ...name, "n001", "onboard/1", "e1000"],
     ["lab", "boot-port", ...name, "n001", "onboard/1", "onboard/2"],
     ["lab", "pull-disk", ...name, "n001", "disk1"],
     ["lab", "insert-disk", ...name, "n001", "disk1", "--blank"],

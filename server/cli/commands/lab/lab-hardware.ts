@@ -1,17 +1,18 @@
 import type { Command } from "commander";
 import type { CableAction } from "../../../testbed/lab/cables.ts";
-import { portName } from "../../../testbed/lab/hardware.ts";
-import { type CommandText, define } from "../../define.ts";
+import { onboardModels, portName } from "../../../testbed/lab/hardware.ts";
+import { type CommandText, define, wholeNumber } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import { cpuCount, memorySize } from "./hardware-flags.ts";
 import { actOnLab, defineForMachine, labContext } from "./lab-context.ts";
 import type { CliContext } from "../../run.ts";
 
-/** Adds the commands that change the cables, boot order, disks, size and GPUs of a lab machine. */
+/** Adds the commands that change the cables, boot order, NICs, disks, size and GPUs of a lab machine. */
 export function addLabHardwareCommands(lab: Command, cli: CliContext): void {
   addCable(lab, "cut", cli);
   addCable(lab, "reconnect", cli).alias("mend");
   addBootPort(lab, cli);
+  addReplaceNic(lab, cli);
   addPullDisk(lab, cli);
   addInsertDisk(lab, cli);
   addResize(lab, cli);
@@ -32,7 +33,7 @@ ${portWords}`,
     ],
   },
   reconnect: {
-    summary: "reconnect the network cable of a machine's NIC (alias: lab mend)",
+    summary: "reconnect the cable of a machine's NIC (alias: lab mend)",
     description: `Reconnects a cable that was disconnected with \`provision lab cut\`. \`provision lab mend\` is an alias of this command.
 
 ${portWords}`,
@@ -73,6 +74,28 @@ function addBootPort(lab: Command, cli: CliContext): void {
     const { labBootPort } = await import("../../../testbed/lab/cables.ts");
     const { bootPorts } = await labBootPort(run.options.name, machine, words);
     run.terminal.out(`${machine} will boot from ${bootPorts.join(", then ")} at the next power-on`);
+  });
+}
+
+const replaceNicText: CommandText = {
+  summary: "replace an on-board NIC with another model",
+  description: `Replaces an on-board NIC with a model that needs another driver. The MAC address stays the same. The change takes effect at the next power-on (lab power NAME off, then on).
+
+${portWords}`,
+  examples: [["sudo provision lab replace-nic n001 onboard/1 e1000", "give n001 an Intel NIC"]],
+};
+
+function addReplaceNic(lab: Command, cli: CliContext): void {
+  const expected = onboardModels.join(" or ");
+  const command = defineForMachine(lab, "replace-nic", replaceNicText)
+    .argument("<port>", "NIC, such as onboard/1")
+    .argument("<model>", expected);
+  actOnLab(command, replaceNicText, "other", cli, async (run, machine = "", word = "", text = "") => {
+    const model = onboardModels.find((each) => each === text);
+    if (model === undefined) throw usageError("model", `${text}: expected ${expected}`);
+    const { labReplaceNic } = await import("../../../testbed/lab/cables.ts");
+    const port = await labReplaceNic(run.options.name, machine, word, model);
+    run.terminal.out(`${machine}: the model of ${portName(port)} will be ${model} at the next power-on`);
   });
 }
 
@@ -131,19 +154,26 @@ const resizeText: CommandText = {
 function addResize(lab: Command, cli: CliContext): void {
   const command = defineForMachine(lab, "resize", resizeText)
     .option("--memory <MiB>", "memory of the machine", memorySize)
-    .option("--cpus <count>", "CPUs of the machine", cpuCount);
-  actOnLab<{ memory?: number; cpus?: number }>(
+    .option("--cpus <count>", "CPUs of the machine", cpuCount)
+    .option(
+      "--stepping <number>",
+      "stepping of its x86 CPUs, to simulate their replacement",
+      wholeNumber(0, 15),
+    );
+  actOnLab<{ memory?: number; cpus?: number; stepping?: number }>(
     command,
     resizeText,
     "other",
     cli,
     async (run, machine = "") => {
-      const { name, memory, cpus } = run.options;
-      if ((memory ?? cpus) === undefined) throw usageError("--memory", "specify --memory, --cpus or both");
+      const { name, memory, cpus, stepping } = run.options;
+      if ((memory ?? cpus ?? stepping) === undefined)
+        throw usageError("--memory", "specify --memory, --cpus or --stepping");
       const { labResize } = await import("../../../testbed/lab/machines.ts");
       const size = await labResize(name, machine, {
         ...(memory && { memoryMiB: memory }),
         ...(cpus && { cpus }),
+        ...(stepping !== undefined && { stepping }),
       });
       run.terminal.out(
         `${machine} will have ${size.memoryMiB} MiB and ${size.cpus} CPU${size.cpus === 1 ? "" : "s"} at the next power-on`,

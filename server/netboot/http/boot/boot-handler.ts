@@ -4,6 +4,7 @@ import type { BootScripts } from "../../boot/boot-scripts.ts";
 import { bootOf, type BootOfDeps, imageOf, nodeOf } from "../../boot/boot-of.ts";
 import type { Asker } from "../../boot/boot-script.ts";
 import { type Dialect, readIdentity } from "../../boot/boot-urls.ts";
+import type { NodeInitrds } from "../../boot/node-initrds.ts";
 import type { Overlays } from "../../boot/overlays.ts";
 import type { Clock } from "../../../base/lib/clock.ts";
 import { AppError, errnoOf, httpStatusOf, messageOf } from "../../../base/lib/errors.ts";
@@ -40,6 +41,7 @@ export type BootHandlerDeps = BootOfDeps & {
   /** The response to such a request. It names the limit. */
   excessText: string;
   overlays: Pick<Overlays, "forLoader">;
+  initrds: Pick<NodeInitrds, "pathOf" | "pathById" | "cached">;
 };
 
 /** Handles a boot request. Returns false if the path belongs to another handler. */
@@ -209,7 +211,8 @@ async function sendImageFile(
     target.nonce === undefined ? nodeOf(deps, asked) : bootOf(deps, asked, target.nonce);
   const step = target.file;
   const image = storedImage(deps, subject, target);
-  const file = step === "image" ? (image.squashfs ?? image.root) : image[step];
+  const stored = step === "image" ? (image.squashfs ?? image.root) : image[step];
+  const file = step === "initrd" ? await deps.initrds.pathOf(node, image) : stored;
   const { bootScripts } = deps;
   const isPrefetch = step === "image" && bootScripts.hasStarted(node);
   if (isPrefetch && !deps.transfers.admitPrefetch(response)) {
@@ -287,7 +290,8 @@ function recordCached(deps: BootHandlerDeps, subject: Subject, node: ClusterNode
   const cache = deps.caches.configured(node);
   if (cache === undefined) throw new AppError("not-found", "the network of this node has no cache");
   for (const kind of ["kernel", "initrd"] as const) {
-    const bytes = statSync(image[kind]).size;
+    const small = kind === "initrd" ? deps.initrds.cached(node) : undefined;
+    const bytes = small?.bytes ?? statSync(image[kind]).size;
     const transfer = { file: reference, bytes, durationMs: 0, via: "http", cache: cacheName(cache) } as const;
     deps.record({ kind, ...subject, atMs: deps.clock.nowMs(), ...transfer });
   }

@@ -12,6 +12,7 @@ import type { Transfers } from "./transfers.ts";
 export type CacheOriginDeps = {
   caches: { token: string; isCache: (address: string) => boolean };
   catalog: Pick<ImageCatalog, "find">;
+  initrds: { pathById: (id: string) => string | undefined };
   files: FileCache;
   transfers: Transfers;
   clock: Clock;
@@ -21,7 +22,7 @@ const imagePath = /^(?<directory>\/images\/(?<name>[^/]+)\/(?<version>[^/]+)\/[^
 
 /** Serves a rack cache's request below `/images/`. It belongs to no boot, so it records no event and takes no download slot. */
 export async function sendToCache(
-  { caches, catalog, files, transfers, clock }: CacheOriginDeps,
+  { caches, catalog, initrds, files, transfers, clock }: CacheOriginDeps,
   request: IncomingMessage,
   response: ServerResponse,
   path: string,
@@ -34,12 +35,13 @@ export async function sendToCache(
   }
   const { directory, name, version, file = "" } = imagePath.exec(path)?.groups ?? {};
   const image = directory === undefined ? undefined : catalog.find(`${name}@${version}`);
+  const small = image && file === "initrd" ? directory?.slice(cacheDirectoryOf(image).length) : undefined;
   const stored = new Map([
     ["kernel", image?.kernel],
-    ["initrd", image?.initrd],
+    ["initrd", small ? initrds.pathById(small) : image?.initrd],
     [rootImageFile, image?.squashfs],
   ]).get(file);
-  if (image === undefined || stored === undefined || cacheDirectoryOf(image) !== directory)
+  if (image === undefined || stored === undefined || cacheDirectoryOf(image, small) !== directory)
     throw new AppError("not-found", `${path} not found`);
   const opened = await files.open(stored);
   // nginx refuses to join slices with different ETags. The usual ETag contains the inode, which changes when the store is copied.

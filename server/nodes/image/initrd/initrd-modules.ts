@@ -14,7 +14,7 @@ export const rootModules = ["nfs", "nfsv4", "overlay", "squashfs", "loop"] as co
 export const verityModule = "dm_verity";
 
 /** Programs and other modules load these by name, so no dependency leads to them. */
-const supportModules = [
+export const supportModules: readonly string[] = [
   ...rootModules,
   verityModule,
   ..."sha256_generic sha256_ssse3 sha2_ce".split(" "),

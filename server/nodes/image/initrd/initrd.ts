@@ -35,6 +35,9 @@ export const driverListPlace = "/usr/lib/provision/initrd-drivers";
 /** This file in the initrd maps the name of each module to its firmware files, so that the head can leave out both together. */
 export const firmwareListPlace = "/usr/lib/provision/module-firmware.json";
 
+/** This file in the initrd has the image's settings for modprobe. */
+export const modprobeSettingsPlace = "/etc/modprobe.d/provision-image.conf";
+
 export type InitrdOptions = {
   architecture: ImageArchitecture;
   /** If true, a listed NIC driver that lacks firmware is an error instead of a warning. */
@@ -45,19 +48,25 @@ export type InitrdOptions = {
 
 /**
  * Writes /boot/initrd.img from three archives, which the kernel unpacks in order: the image's CPU microcode, the common initrd, and
- * the image's modules and firmware.
+ * the image's modules and firmware. small-initrd.ts takes the result apart again.
  */
 export async function assembleInitrd(tree: Tree, kernel: Kernel, options: InitrdOptions): Promise<void> {
   const microcode = options.architecture === "amd64" ? microcodeEntries(tree) : [];
   const common = tree.read(commonInitrdPlace) ?? Buffer.alloc(0);
   const drivers = newcArchive(await kernelEntries(tree, kernel, options)).subarray();
-  const compressed = readsZstd(tree, kernel, "RD_ZSTD")
+  const hasZstd = readsZstd(tree, kernel, "RD_ZSTD");
+  // The head can take only zstd archives apart, so nodes with an older kernel get the whole initrd.
+  if (!hasZstd) tree.edit(initrdFeaturesPlace, (text) => text.replace(/^small\n/m, ""));
+  const compressed = hasZstd
     ? [common, zstdCompressSync(drivers, { params: { [constants.ZSTD_c_compressionLevel]: 9 } })]
     : [gzipSync(decompressed(common, commonInitrdPlace)), gzipSync(drivers)];
   const parts = [...(microcode.length === 0 ? [] : [newcArchive(microcode).subarray()]), ...compressed];
-  // The overlay follows in memory, and the kernel finds an uncompressed archive only at a multiple of four bytes.
-  const padded = parts.flatMap((part) => [part, new Uint8Array(-part.length & 3)]);
-  tree.write("/boot/initrd.img", Buffer.concat(padded));
+  tree.write("/boot/initrd.img", alignedArchives(parts));
+}
+
+/** Joins archives. The overlay follows them in memory, and the kernel finds an uncompressed archive only at a multiple of four bytes. */
+export function alignedArchives(parts: readonly Uint8Array[]): Buffer {
+  return Buffer.concat(parts.flatMap((part) => [part, new Uint8Array(-part.length & 3)]));
 }
 
 /** Copies the modules to a directory of their own, where the head's kmod can read and index them without following the tree's links. */
@@ -113,7 +122,7 @@ async function kernelEntries(tree: Tree, kernel: Kernel, options: InitrdOptions)
     copy(`${kernel.modules}/${name}`, `${directory}/${name}`);
   stage.makeDirectory(directory);
   await kmod("depmod", ["--basedir", stage.root, "--config", "/dev/null", kernel.version], options.signal);
-  stage.write("/etc/modprobe.d/provision-image.conf", modprobeSettings(tree));
+  stage.write(modprobeSettingsPlace, modprobeSettings(tree));
   return ["/etc", "/usr"]
     .flatMap((top) => stage.filesBelow(top))
     .map((file) => ({ kind: "file", path: file, mode: 0o644, content: stage.read(file) ?? Buffer.alloc(0) }));

@@ -1,4 +1,4 @@
-import type { CpioEntry } from "../../../base/lib/cpio.ts";
+import type { CpioEntry, CpioFile } from "../../../base/lib/cpio.ts";
 import { decompressed } from "./compression.ts";
 import type { Tree } from "../foreign-tree.ts";
 import { firmwareDirectory } from "./initrd-modules.ts";
@@ -44,6 +44,64 @@ export function microcodeEntries(tree: Tree): CpioEntry[] {
       mode: 0o644,
       content: Buffer.concat(parts),
     }));
+}
+
+/**
+ * Reduces the result of `microcodeEntries` to the updates for these CPUs, such as `GenuineIntel-6-85-7`. Intel's updates are selected by
+ * stepping, for all platforms. AMD's are selected by family, because kernels differ in how they match a model.
+ */
+export function microcodeFor(files: readonly CpioFile[], cpus: readonly string[]): CpioFile[] {
+  return files.flatMap((file) => {
+    const vendor = /(\w+)\.bin$/.exec(file.path)?.[1];
+    const bytes = Buffer.from(file.content.buffer, file.content.byteOffset, file.content.length);
+    const isPresent = (...numbers: number[]): boolean =>
+      cpus.some((cpu) => `${cpu}-`.startsWith(`${[vendor, ...numbers].join("-")}-`));
+    if (!isPresent()) return [];
+    const parts =
+      vendor === "GenuineIntel"
+        ? intelUpdates(bytes).filter((update) =>
+            intelSignatures(update).some((signature) => isPresent(...decodeSignature(signature))),
+          )
+        : (amdContainers(bytes)?.flatMap(({ container, signatures }) =>
+            signatures.some((signature) => isPresent(decodeSignature(signature)[0])) ? [container] : [],
+          ) ?? [bytes]);
+    return parts.length === 0 ? [] : [{ ...file, content: Buffer.concat(parts) }];
+  });
+}
+
+/** Returns the family, model and stepping in the result of CPUID 1, as Linux computes them (arch/x86/lib/cpu.c). */
+function decodeSignature(signature: number): [family: number, model: number, stepping: number] {
+  const base = (signature >> 8) & 0xf;
+  const family = base === 0xf ? base + ((signature >> 20) & 0xff) : base;
+  const model = ((signature >> 4) & 0xf) + (family >= 6 ? (signature >> 12) & 0xf0 : 0);
+  return [family, model, signature & 0xf];
+}
+
+/** Returns the CPUs of an update: the one in its header, and those in the table that may follow its data. */
+function intelSignatures(update: Buffer): number[] {
+  const signatures = [update.readUInt32LE(12)];
+  const table = 48 + (update.readUInt32LE(28) || 2000);
+  for (let at = table + 20; at + 12 <= update.length; at += 12) signatures.push(update.readUInt32LE(at));
+  return signatures;
+}
+
+/**
+ * Splits AMD's file into its containers, or returns undefined if it has another format. A container has a magic number, a table of CPUs,
+ * and patches; the table and each patch begin with a type and a length (arch/x86/kernel/cpu/microcode/amd.c of Linux).
+ */
+function amdContainers(file: Buffer): { container: Buffer; signatures: number[] }[] | undefined {
+  const containers = [];
+  for (let at = 0; at < file.length;) {
+    const start = at;
+    if (at + 12 > file.length || file.readUInt32LE(at) !== 0x414d44) return undefined;
+    at += 12 + file.readUInt32LE(at + 8);
+    if (at > file.length) return undefined;
+    const signatures = [];
+    for (let entry = start + 12; entry + 16 <= at; entry += 16) signatures.push(file.readUInt32LE(entry));
+    while (at + 8 <= file.length && file.readUInt32LE(at) === 1) at += 8 + file.readUInt32LE(at + 4);
+    containers.push({ container: file.subarray(start, at), signatures });
+  }
+  return containers;
 }
 
 /** Splits a file into its updates. Each has a 48-byte header with its length (Intel SDM, volume 3, "Microcode Update Facilities"). */

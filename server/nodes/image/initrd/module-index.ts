@@ -6,7 +6,10 @@ import { type Kernel, moduleFiles, moduleName } from "./kernel.ts";
 export type Module = { name: string; file: string; needs: readonly string[] };
 
 /** Reads the output of depmod (modules.dep(5)). Where a vendor's module replaces the kernel's, the index has the one that modprobe loads. */
-export function readModuleIndex(tree: Tree, { modules }: Kernel): Map<string, Module> {
+export function readModuleIndex(
+  tree: Pick<Tree, "text">,
+  { modules }: Pick<Kernel, "modules">,
+): Map<string, Module> {
   const lines = (file: string): string[][] =>
     tree
       .text(`${modules}/${file}`)

@@ -29,10 +29,11 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
     openSignedLoader: async (name, imageRoot) => `${name} for ${imageRoot}`,
     openImageFile: async (path, onProgress) => {
       progresses.push(onProgress);
-      return rack.files === path.slice(0, rack.files.length) ? `file ${path}` : undefined;
+      return path.startsWith(rack.state) ? `file ${path}` : undefined;
     },
     fromBytes: (bytes) => Buffer.from(bytes.subarray()).toString(),
     overlays: rack.overlays,
+    initrds: rack.initrds,
   });
   const open = (path: string, family: IpFamily = "ipv4"): Promise<string | undefined> =>
     files.open(path, clientAddresses[family]);
