@@ -7,6 +7,7 @@ import { versionFiles } from "../../server/nodes/image/manifest.ts";
 import { imageStore } from "../support/boot-lab.ts";
 import { firstNodeMac, type Head, prepareHead } from "./head.ts";
 import { writeImage } from "./image.ts";
+import { makeNodesKnown } from "./known-nodes.ts";
 import { benchImage, handleKeyFile, recordedBoots, type Recordings } from "./lab-boots.ts";
 import { loadDhcp, loadHttp, loadNfs, loadTftp } from "./loads.ts";
 import { type Bench, Measurements } from "./measuring.ts";
@@ -82,12 +83,13 @@ async function prepareSmall({ workplace }: Bench, nodes: number): Promise<Materi
   });
 }
 
-/** Prepares a head with the real image, whose NFS server accepts the file handles of the recorded boots. */
+/** Prepares a head with the real image and known nodes, whose NFS server accepts the file handles of the recorded boots. */
 async function prepareWithRoots({ workplace }: Bench, nodes: number): Promise<Material> {
   const recordings = await recordedBoots(workplace);
-  const head = await prepareHead(workplace, nodes, { ...unqueued, imageStore }, async (state) =>
-    cpSync(recordings.handleKey, join(state, handleKeyFile)),
-  );
+  const head = await prepareHead(workplace, nodes, { ...unqueued, imageStore }, async (state) => {
+    cpSync(recordings.handleKey, join(state, handleKeyFile));
+    makeNodesKnown(state);
+  });
   return { ...(await prepare(workplace, head, nodes, benchImage())), recordings };
 }
 
@@ -200,6 +202,12 @@ async function walk(bench: Bench, material: Material, site: Site, measurements: 
     if (site.name === ours) await learnPaths(workplace, material);
     const files = await fetchAll(site.name === ours ? "files" : "copies", 3 * nodes);
     took("kernel, initrd, overlay", files.seconds);
+    measurements.add(
+      `${name}, kernel, initrd, overlay, a machine`,
+      site.name,
+      "MB",
+      files.bytes / nodes / 1e6,
+    );
     const steps: { seconds: number; cpuSeconds: number }[] = [addresses, loaders, scripts, files];
     const trace = material.recordings?.[site.root];
     if (trace !== undefined) {
