@@ -1,9 +1,11 @@
 import { readFileSync, statSync } from "node:fs";
 import path from "node:path";
+import { readNewcArchive } from "../../base/lib/cpio.ts";
 import { commonImageFiles } from "../../paths.ts";
 import type { Tree } from "./foreign-tree.ts";
 import { decompressed } from "./initrd/compression.ts";
 import { commonInitrdPlace } from "./initrd/initrd.ts";
+import { elfArchitecture } from "./node-binary.ts";
 import { entriesBelow } from "./walk.ts";
 
 /** Lists the programs that the initrd may copy onto the root, one relative path per line (reuse-programs.sh). */
@@ -32,29 +34,12 @@ export function listReusablePrograms(tree: Tree): void {
   const common = tree.read(commonInitrdPlace);
   // A tree with an initrd of its own may have inherited a list.
   if (common === undefined) return tree.remove(reusableListPlace);
-  const inInitrd = filesOfArchive(decompressed(common, commonInitrdPlace));
+  const { files } = readNewcArchive(decompressed(common, commonInitrdPlace));
+  const inInitrd = new Map(files.map((file) => [file.path, file]));
   const identical = bootFiles(tree).filter((name) => {
-    const [copy, file] = [inInitrd.get(name), tree.file(`/${name}`)];
-    if (file === undefined || copy?.content.toString("latin1", 0, 4) !== "\u007fELF") return false;
-    const { mode, size } = statSync(file);
-    return mode === copy.mode && size === copy.content.length && readFileSync(file).equals(copy.content);
+    const [copy, file] = [inInitrd.get(`/${name}`), tree.file(`/${name}`)];
+    if (file === undefined || copy === undefined || elfArchitecture(copy.content) === undefined) return false;
+    return (statSync(file).mode & 0o7777) === copy.mode && readFileSync(file).equals(copy.content);
   });
   tree.write(reusableListPlace, identical.map((name) => `${name}\n`).join(""));
-}
-
-/** Returns the entries of a "newc" cpio archive by their relative paths, up to the first that is not valid. */
-function filesOfArchive(archive: Buffer): Map<string, { mode: number; content: Buffer }> {
-  const headerBytes = 110;
-  const aligned = (offset: number): number => Math.ceil(offset / 4) * 4;
-  const files = new Map<string, { mode: number; content: Buffer }>();
-  let at = 0;
-  const field = (index: number): number =>
-    Number.parseInt(archive.toString("latin1", at + 6 + 8 * index, at + 14 + 8 * index), 16);
-  while (/^070701[\da-f]{104}$/i.test(archive.toString("latin1", at, at + headerBytes))) {
-    const [mode, bytes, nameEnd] = [field(1), field(6), at + headerBytes + field(11)];
-    const name = archive.toString("utf8", at + headerBytes, nameEnd - 1).replace(/^\.\//, "");
-    files.set(name, { mode, content: archive.subarray(aligned(nameEnd), aligned(nameEnd) + bytes) });
-    at = aligned(aligned(nameEnd) + bytes);
-  }
-  return files;
 }

@@ -18,7 +18,8 @@ import { commonImageFiles } from "../../../../server/paths.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 
 const emptyTree = (t: TestContext): Tree => new Tree(temporaryDirectory(t));
-const program = (text: string): Buffer => Buffer.from(`\u007fELF${text}`);
+/** Returns the start of an ELF header for x86-64, followed by `text`. */
+const program = (text: string): Buffer => Buffer.from(`${"\u007fELF".padEnd(18, "\0")}>\0${text}`);
 
 test("the root file starts with the files that a boot reads, in the order of the list", async (t) => {
   const tree = emptyTree(t);
