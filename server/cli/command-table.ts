@@ -38,6 +38,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
   },
   "Nodes:": {
     "add-node": async () => (await import("./commands/nodes/add-node.ts")).addAddNode,
+    discover: declared(async () => (await import("../nodes/discovery/operations.ts")).discoveryOperations),
     "set-node": async () => (await import("./commands/nodes/set-node.ts")).addSetNode,
     "remove-node": async () => (await import("./commands/nodes/remove-node.ts")).addRemoveNode,
     "list-nodes": async () => (await import("./commands/nodes/list-nodes.ts")).addListNodes,

@@ -29,7 +29,15 @@ import { exportsOf, rootFileMount, rootMount } from "../netboot/nfs/exports.ts";
 import { PortableRoots } from "../netboot/nfs/portable-roots.ts";
 import type { Config } from "../state/config/config.ts";
 
-type Shared = "config" | "catalog" | "directory" | "urls" | "tracker" | "slurm" | "registry";
+type Shared =
+  | "config"
+  | "catalog"
+  | "directory"
+  | "urls"
+  | "tracker"
+  | "slurm"
+  | "registry"
+  | "serialReports";
 type Deps = Stores & BootAccessParts & Pick<UseCaseDeps, Shared> & { log: Log; retryLog: Log };
 
 /** The objects that render what a node boots. `accounts` is undefined unless nodes get the head's accounts. */

@@ -43,6 +43,7 @@ import type { RunningHead, UseCaseDeps } from "../admin/use-cases/deps.ts";
 import { createUseCases, type UseCases } from "../admin/use-cases/use-cases.ts";
 import { createStores } from "../state/store/stores.ts";
 import { createTracking, type Tracking } from "../netboot/tracker/create.ts";
+import { createDiscovery } from "../nodes/discovery/create.ts";
 import { createHealth } from "../nodes/health/create.ts";
 import { type BootFiles, createBootFiles } from "./boot-files.ts";
 import { type BootAccessParts, createBootAccess } from "../netboot/boot/create.ts";
@@ -171,7 +172,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const memberNumberOf: Registry["numberOf"] = (nodeId) => registry.numberOf(nodeId);
   const frontend = new Frontend({ config, directory, jobRules, addressOf, memberNumberOf, searchPath, log });
 
-  const parts = { ...base, ...tracking, ...bootAccess, slurm, registry };
+  const discovery = createDiscovery({ ...base, tracker });
+  const parts = { ...base, ...tracking, ...bootAccess, ...discovery, slurm, registry };
   const bootFiles = createBootFiles(parts);
   const { nodeFiles, rootArgument } = bootFiles;
 

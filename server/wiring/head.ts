@@ -20,6 +20,7 @@ import type { Restart } from "../state/model/member.ts";
 import { createNfsServer } from "../netboot/nfs/server.ts";
 import { backupComponent, databaseComponent } from "../admin/schedules/database.ts";
 import { buildByCommand, createImageSchedules } from "../admin/schedules/image-builds.ts";
+import { discoveryComponent } from "../nodes/discovery/component.ts";
 import { rebootComponent } from "../nodes/rollouts/component.ts";
 import { rotationComponent } from "../nodes/rotations/component.ts";
 import { type Lifecycle, type Component, Components, overlapping } from "../state/host/components.ts";
@@ -149,6 +150,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       ...(config.networks.some(({ cache }) => cache) ? [componentOf("caches", core.caches)] : []),
       ...(config.cluster.agent ? [reachedByInterface(agentComponent(core, searchPath, log), link)] : []),
       rotationComponent(useCases, log),
+      discoveryComponent(core, useCases.matches, log),
       ...awaitNfs,
       { name: "silence", start: async () => tracker.start(active && reconnectMs), stop: async () => {} },
       ...management.servers,

@@ -13,6 +13,7 @@ export type FirmwareMachine = {
   mac: string;
   /** SMBIOS UUID; without one it has none. */
   uuid?: string;
+  serial?: string;
   /**
    * UEFI by its own PXE client, by that of IPv6 alone, with Secure Boot and Microsoft's keys, by HTTP with its PXE switched off, or BIOS with a
    * card whose ROM is a plain PXE client.
@@ -66,7 +67,12 @@ export async function startFirmwareMachine(
           `-drive if=none,id=disk,format=raw,readonly=on,file=${machine.disk} -device virtio-blk-pci,drive=disk,bootindex=2`,
         ]),
   ];
-  const child = rack.spawn(host, ["qemu-system-x86_64", ...words.flatMap((word) => word.split(" "))]);
+  const serial = machine.serial === undefined ? [] : ["-smbios", `type=1,serial=${machine.serial}`];
+  const child = rack.spawn(host, [
+    "qemu-system-x86_64",
+    ...words.flatMap((word) => word.split(" ")),
+    ...serial,
+  ]);
   const switchOff = async (): Promise<void> => {
     child.kill("SIGKILL");
     await child;

@@ -7,6 +7,7 @@ export function machineOf(firmware: WalkFirmware, changes: Partial<Machine> = {}
     mac: mac("52:54:00:00:04:01"),
     firmware,
     uuid: new Uint8Array(17),
+    serial: "SIM1",
     xids: [0x11111111, 0x22222222, 0x33333333],
     credential: "c".repeat(64),
     patienceMs: 60_000,

@@ -55,6 +55,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
     "rollouts",
     "rotations",
     "disks",
+    "discovery",
   ],
   workload: ["slurm", "balancer", "jobs", "local-agent"],
   standby: [],

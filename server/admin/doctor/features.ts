@@ -1,5 +1,6 @@
 import { initrdChecks } from "../../netboot/boot/doctor.ts";
 import { cacheChecks } from "../../netboot/caches/doctor.ts";
+import { switchChecks } from "../../nodes/discovery/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
 import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
 import { identityChecks } from "../../nodes/tpm/doctor.ts";
@@ -42,6 +43,7 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   identityChecks,
   cacheChecks,
   managementChecks,
+  switchChecks,
   initrdChecks,
   recoveryChecks,
   ({ config }) => nfsLeaseWarnings(config),

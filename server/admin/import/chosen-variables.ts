@@ -45,6 +45,6 @@ export function readChosenVariables(
     bmc: { address, mac, user },
   } satisfies Partial<Machine>);
   if (own.settings !== undefined) machine.settings = { ...machine.settings, ...own.settings };
-  for (const key of ["image", "loader", "uuid", "relayPort", "machineId", "sshHostKey"] as const)
+  for (const key of ["image", "loader", "serial", "uuid", "relayPort", "machineId", "sshHostKey"] as const)
     if (own[key] !== undefined) Object.assign(machine, { [key]: own[key] });
 }

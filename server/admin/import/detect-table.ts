@@ -3,7 +3,7 @@ import { readHostName } from "../../state/model/host-name.ts";
 import { parseCsv } from "./csv.ts";
 import { splitWords } from "./draft.ts";
 import { cellValue, filledCells, holdsAddress, holdsMac, type Row } from "./table-cells.ts";
-import { countKeyColumns } from "./table-headers.ts";
+import { classifyHeader, countKeyColumns } from "./table-headers.ts";
 
 // Almost any text can be split into cells, and some cell will look like a host name. So a file counts as a table only if it
 // has a header above rows of the same shape, or if its rows are little more than addresses and a name.
@@ -41,6 +41,11 @@ function isHeader(lines: readonly Line[], index: number): boolean {
   const keys = countKeyColumns(header?.cells ?? []);
   if (header === undefined || keys === 0 || header.isStatement || hasAddress(header)) return false;
   const below = lines.slice(index + 1).filter(({ isComment }) => !isComment);
+  // A delivery list may have neither names nor addresses.
+  const serials = header.cells.findIndex((cell) => classifyHeader(cell)?.field === "serial");
+  const hasSerial = (row: Line): boolean =>
+    !row.isStatement && /^(?=.*\d|[A-Z]+$)[\w./+-]{4,64}$/.test(cellValue(row.cells[serials]));
+  if (most(below, hasSerial)) return true;
   // Without addresses, only separators or a single column show that the lines are rows.
   const hasColumns = header.cells.length === 1 ? index === 0 : !header.isSpaced && index < 5;
   const fits = (row: Line): boolean =>

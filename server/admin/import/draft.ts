@@ -13,6 +13,7 @@ import {
   type Uuid,
 } from "../../state/model/machine-identity.ts";
 import { type DhcpOption, isNodeName, nameError, type SshHostKey } from "../../state/model/node.ts";
+import type { Serial } from "../../state/model/serial-number.ts";
 import type { Settings } from "../../state/model/settings/settings.ts";
 import type { ColumnChoice } from "./formats.ts";
 import { HostTable } from "./host-table.ts";
@@ -50,6 +51,9 @@ export type Machine = SharedValues & {
   prefersOwnName?: boolean | undefined;
   /** The name of a variable that was not read, but seems to hold the address. */
   addressVariable?: string | undefined;
+  serial?: Serial | undefined;
+  /** Set for a row of a delivery list. It is a machine even if its serial number is unusable, so that later rows keep their names. */
+  isDelivered?: boolean | undefined;
   uuid?: Uuid | undefined;
   clientIds: ClientId[];
   relayPort?: RelayPort | undefined;

@@ -6,7 +6,7 @@ import { readSettings } from "../../state/model/settings/settings.ts";
 import { takeBmcHosts } from "./bmc-hosts.ts";
 import { type Draft, itemOf, type Machine, newMachine, type SharedValues } from "./draft.ts";
 import { mergeMachines } from "./merge-machines.ts";
-import { assignNames, splitName } from "./node-names.ts";
+import { assignNames, nameInOrder, splitName } from "./node-names.ts";
 import { changed, irrelevant, lost, reasons } from "./report.ts";
 
 const unresolved = lost(
@@ -25,11 +25,12 @@ const fromLease = changed("a dynamic lease became a node with a fixed address");
 const unusedLease = irrelevant("dynamic leases are not imported when the files also define hosts");
 
 /** Turns the entries of all files into nodes and groups: resolves names, merges entries and resolves conflicts. */
-export function finish(draft: Draft): Description {
+export function finish(draft: Draft, names?: string): Description {
   const entries = entriesOf(draft).filter((entry) => {
     const { name, macs, clientIds, ip, addressName, uuid, relayPort } = entry;
     const isKnown =
       name !== "" ||
+      entry.isDelivered === true ||
       macs.length + clientIds.length > 0 ||
       (ip ?? addressName ?? uuid ?? relayPort) !== undefined;
     if (!isKnown) draft.note(entry.place, "this entry", anonymous);
@@ -42,6 +43,7 @@ export function finish(draft: Draft): Description {
   const merged = draft.hosts.records.length === 0 ? machines : mergeMachines(machines, draft.report);
   const { nodes, records } = takeBmcHosts(merged, draft);
   reportHostRecords(nodes, new Set([...merged, ...records].map(({ ip }) => ip)), draft);
+  if (names !== undefined) nameInOrder(nodes, names, draft.report);
   assignNames(nodes, draft.report);
   for (const node of nodes) {
     reportGaps(node, draft);
@@ -152,13 +154,14 @@ function groupOf(group: SharedValues & { name: string }): Group {
 }
 
 function nodeOf(machine: Machine): DescribedNode {
-  const { name, macs, ip, unreadAddress, uuid, clientIds, relayPort, groups, machineId, sshHostKey } =
+  const { name, macs, ip, unreadAddress, serial, uuid, clientIds, relayPort, groups, machineId, sshHostKey } =
     machine;
   return {
     name,
     macs,
     ...(ip === undefined ? {} : { ip }),
     ...(unreadAddress === undefined ? {} : { unreadAddress }),
+    ...(serial === undefined ? {} : { serial }),
     ...(uuid === undefined ? {} : { uuid }),
     ...(clientIds.length === 0 ? {} : { clientIds }),
     ...(relayPort === undefined ? {} : { relayPort }),

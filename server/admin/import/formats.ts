@@ -25,6 +25,7 @@ export const columnFields = [
   "groups",
   "image",
   "loader",
+  "serial",
   "uuid",
   "client-id",
   "relay-port",

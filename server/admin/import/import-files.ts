@@ -30,6 +30,8 @@ export type ImportOptions = {
   /** Default: detected for each file. */
   format?: Format | undefined;
   columns?: readonly ColumnChoice[] | undefined;
+  /** A range with one name for each machine that has none. */
+  names?: string | undefined;
   /** The subdirectories of the directories that the user has named. Their files are read only if another file includes them. */
   subdirectories?: readonly Omit<Source, "text">[] | undefined;
   files: FileSystem;
@@ -108,7 +110,7 @@ export function importFiles(inputs: readonly (Source | Workbook)[], options: Imp
         lost("subdirectories are not read; name it as a further argument"),
       );
   return {
-    description: finish(draft),
+    description: finish(draft, options.names),
     notes: draft.report.notes(),
     inputs: classified.flatMap(({ input, format }) =>
       format === undefined ? [] : { file: input.name, format },

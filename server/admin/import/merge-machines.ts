@@ -9,6 +9,7 @@ import { changed, type ImportReport, lost, reasons } from "./report.ts";
 const nicSuffix = /[-_.](?:(?:eth|em|nic|lan|wlan|port|net|bond|pxe)\d*|en[ops]\d\w*|wifi|wired|wireless)$/;
 
 const merged = changed("several entries describe this machine, and became one node");
+const repeatedSerial = lost("two machines have this serial number, so it identifies neither");
 const duplicate = lost("already belongs to another node");
 
 /** Combines the entries that describe one machine. No two of the resulting machines share an identifier or an address. */
@@ -24,6 +25,7 @@ class Merger {
   readonly #report: ImportReport;
   /** By the text of an address or identifier. */
   readonly #owners = new Map<string, Machine>();
+  readonly #bySerial = new Map<string, Machine>();
   readonly #byName = new Map<string, Machine>();
   readonly #byLabel = new Map<string, Machine>();
 
@@ -65,9 +67,17 @@ class Merger {
 
   /** Entries with a common identifier or address are one machine, unless their names contradict that. */
   #sameHardware(entry: Machine): Machine | undefined {
-    const { macs, clientIds, uuid, ip } = entry;
+    const { macs, clientIds, serial, uuid, ip } = entry;
     const keys = [...macs, ...clientIds.map(clientIdKey), uuid, ip];
     const owners = keys.flatMap((key) => this.#owners.get(key ?? "") ?? []);
+    const listed = serial === undefined ? undefined : this.#bySerial.get(serial);
+    // Another file, or a row for another NIC, adds to a machine. Any other repetition of a serial number may be a copying error.
+    if (
+      entry.name === "" &&
+      listed !== undefined &&
+      (listed.place.file !== entry.place.file || macs.length > 0)
+    )
+      return listed;
     if (entry.name === "") return owners.find((owner) => !areDistinct(owner, entry));
     const { label } = splitName(entry.name);
     const stem = label.replace(nicSuffix, "");
@@ -95,7 +105,20 @@ class Merger {
       if (own !== undefined && own !== value) this.#report.add(entry.place, itemOf(machine, text), reason);
       return own === undefined;
     };
-    const { ip, uuid, relayPort } = entry;
+    const { ip, serial, uuid, relayPort } = entry;
+    machine.isDelivered ??= entry.isDelivered;
+    if (serial !== undefined && fits(machine.serial, serial, serial)) {
+      const owner = this.#bySerial.get(serial) ?? machine;
+      this.#bySerial.set(serial, owner);
+      // Either entry may be the wrong one, so neither keeps the serial number.
+      owner.serial = owner === machine ? serial : undefined;
+      if (owner !== machine)
+        this.#report.add(
+          entry.place,
+          itemOf(entry, `${serial} (${owner.name || `line ${owner.place.line}`})`),
+          repeatedSerial,
+        );
+    }
     for (const mac of entry.macs) if (claim(mac)) machine.macs.push(mac);
     for (const id of entry.clientIds) if (claim(clientIdKey(id))) machine.clientIds.push(id);
     if (uuid !== undefined && fits(machine.uuid, uuid, uuid) && claim(uuid)) machine.uuid = uuid;

@@ -1,5 +1,7 @@
+import { AppError } from "../../base/lib/errors.ts";
 import { plainValue } from "../../base/lib/read-address.ts";
 import { readHostName, toLabel } from "../../state/model/host-name.ts";
+import { expandNewNames } from "../../state/model/node-range.ts";
 import { nameError } from "../../state/model/node.ts";
 import type { Machine } from "./draft.ts";
 import { changed, type ImportReport } from "./report.ts";
@@ -44,9 +46,33 @@ export function splitName(name: string): { label: string; domain: string } {
 const renamed = changed("node names are lower-case host names without a domain");
 const disambiguated = changed("the name is reserved, or another machine has it");
 const generated = changed("has no usable name, and is named after its address");
+const unnamedDelivery = changed(
+  "has no name; see provision help import for how to name machines in the order of the list",
+);
 const looksLikeBmc = changed(
   "looks like a BMC but is imported as a node; remove it if it does not boot from the head",
 );
+
+/** Gives the names of a range to the machines that have none, in the order of their files. @throws AppError if the numbers differ */
+export function nameInOrder(machines: readonly Machine[], range: string, report: ImportReport): void {
+  const names = expandNewNames(range);
+  const nameless = machines.filter(({ name }) => name === "");
+  if (names.length !== nameless.length) {
+    // A row that was not read would give each later machine the name of its neighbour.
+    const faults = report
+      .notes()
+      .filter(({ kind, what }) => kind === "lost" && /^row \d+$/.test(what))
+      .slice(0, 10);
+    throw new AppError(
+      "invalid",
+      `${range} has ${names.length} names, but the number of machines without a name is ${nameless.length}`,
+      {
+        faults: faults.map(({ file, line, why }) => ({ source: `${file}:${line}`, path: [], message: why })),
+      },
+    );
+  }
+  for (const [index, machine] of nameless.entries()) machine.name = names[index] ?? "";
+}
 
 /** Replaces the name of each machine with a valid and unique node name. */
 export function assignNames(machines: readonly Machine[], report: ImportReport): void {
@@ -76,7 +102,8 @@ export function assignNames(machines: readonly Machine[], report: ImportReport):
       name = `${wanted.slice(0, 55)}-${suffixes.get(wanted)}`;
     }
     taken.add(name);
-    if (isGenerated) report.add(machine.place, name, generated);
+    if (isGenerated)
+      report.add(machine.place, name, machine.isDelivered === true ? unnamedDelivery : generated);
     else if (name !== machine.name)
       report.add(machine.place, `${machine.name} -> ${name}`, name === label ? renamed : disambiguated);
     if (isBmcName(name)) report.add(machine.place, name, looksLikeBmc);
@@ -84,7 +111,11 @@ export function assignNames(machines: readonly Machine[], report: ImportReport):
   }
 }
 
-function generatedName({ ip, macs, clientIds, place }: Machine): string {
-  const suffix = ip?.replaceAll(".", "-") ?? macs[0]?.replaceAll(":", "") ?? clientIds[0]?.slice(-12);
+function generatedName({ ip, macs, clientIds, serial, place }: Machine): string {
+  const suffix =
+    ip?.replaceAll(".", "-") ??
+    macs[0]?.replaceAll(":", "") ??
+    clientIds[0]?.slice(-12) ??
+    (serial && toLabel(serial.slice(-50)));
   return `node-${suffix ?? `line-${place.line}`}`;
 }

@@ -51,6 +51,13 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
     const choice = choices.find((each) => matchesChoice(column, each));
     if (choice !== undefined) return { ...column, field: choice.field, basis: "choice" };
     const meaning = classifyHeader(text);
+    // In some countries, "S/N" and "Serial No." are the numbers of the rows.
+    if (
+      meaning?.field === "serial" &&
+      Number(cells[0]) === 1 &&
+      cells.every((cell) => /^\d{1,5}\.?$/.test(cell))
+    )
+      return column;
     return chosenFields.has(meaning?.field) ? column : { ...column, ...meaning };
   });
   for (const field of ["mac", "ip"] as const) if (!chosenFields.has(field)) findByContent(columns, field);
@@ -76,6 +83,7 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
       if (column.basis === "header" && /^user(?:name)?$/.test(headerKey(column.title)))
         column.field = "bmc-user";
   keepBest(columns, "name", undefined);
+  keepBest(columns, "serial", undefined);
   keepBest(columns, "ip", "other-address");
   // The MAC of a "management" port is the BMC's if the node has other MACs.
   if (columns.some(({ field, rank }) => field === "mac" && rank > 0))
@@ -121,7 +129,11 @@ function findNames(columns: readonly Column[]): void {
   if (column !== undefined) Object.assign(column, { field: "name", basis: "content" });
 }
 
-function keepBest(columns: readonly Column[], field: "name" | "ip", others: Column["field"]): void {
+function keepBest(
+  columns: readonly Column[],
+  field: "name" | "ip" | "serial",
+  others: Column["field"],
+): void {
   const score = (column: Column): number => {
     if (column.values.length === 0) return -2;
     return field === "name" && mostly(column, (value) => /^\d+$/.test(value)) ? -1 : column.rank;

@@ -3,6 +3,7 @@ import { readOptionText } from "../../state/dhcp-options/option-text.ts";
 import { plainValue, readIpv4, readMac } from "../../base/lib/read-address.ts";
 import { loaderKinds, parseLoaderKind } from "../../state/model/arch.ts";
 import { parseRelayPort, parseUuid } from "../../state/model/machine-identity.ts";
+import { readSerial } from "../../state/model/serial-number.ts";
 import { readSettings } from "../../state/model/settings/settings.ts";
 import { sshHostKeySchema } from "../../state/inventory/file/cluster-schema.ts";
 import { type Draft, itemOf, type Machine, type SharedValues, splitWords } from "./draft.ts";
@@ -84,6 +85,12 @@ export function readIdentity(machine: Machine, values: RowValues, draft: Draft):
   }
   for (const { text } of values("client-id"))
     for (const id of text.split(/[,;\n]/)) draft.addClientId(machine, id.trim(), place);
+  const serial = first("serial");
+  if (serial !== undefined) {
+    const { value, error } = readSerial(plainValue(serial));
+    Object.assign(machine, { serial: value, isDelivered: true });
+    if (error !== undefined) reject(serial, error);
+  }
   const [uuid, machineId, hostKey] = [first("uuid"), first("machine-id"), first("ssh-host-key")];
   if (uuid !== undefined) {
     machine.uuid = parseUuid(uuid);

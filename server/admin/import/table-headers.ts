@@ -24,6 +24,10 @@ const exactHeaders: readonly (readonly [RegExp, ColumnField])[] = [
   [/^secrethardwaremanagementuser$/, "bmc-user"],
 ];
 
+/** The serial number of a component, such as "DIMM Serial", does not match. */
+const serialHeader =
+  /^(?<part>system|server|node|machine|unit|device|product|dell|hpe?|oem|mfg|manufacturer|vendor|chassis)?(?:(?:serial|ser)(?:numbers?|nos?|nr|num)|serials?|sn|(?:service|svc)tags?|serien(?:nummer|nr)|serienummer|n(?:umero|o)?deserie)(?:servicetag|sn)?$/;
+
 /** In falling order of rank. A number makes these the name of a node, not a header. */
 const nameHeaders: readonly RegExp[] = [
   /^(?:node|server|short|new|os)?hostname$/,
@@ -63,6 +67,9 @@ export function classifyHeader(header: string): HeaderMeaning | undefined {
   const joined = wordsOf(header.replace(/\(.*\)/, "")).replaceAll(" ", "");
   const exact = exactHeaders.find(([pattern]) => pattern.test(joined.replace(/\d+$/, "")));
   if (exact !== undefined && !isBmcName(words)) return { field: exact[1], rank: 0 };
+  const serial = serialHeader.exec(joined);
+  // The nodes of a multi-node chassis share its serial number.
+  if (serial !== null) return { field: "serial", rank: serial.groups?.["part"] === "chassis" ? 0 : 1 };
   if (isSecretName(words)) return undefined;
   const isMac =
     /\b(?:[a-z]*mac(?:s|id|add?r[a-z]*)?|hw ?addr[a-z]*|(?:hardware|physical|ethernet) ?addr[a-z]*)\d*\b|^ether(?:net)?\d*$/.test(
@@ -102,8 +109,8 @@ function addressMeaning(words: string, field: "mac" | "ip"): HeaderMeaning | und
   return { field, rank: /public|external|storage|data/.test(qualifier) ? 1 : 2 };
 }
 
-/** Counts how many of name, MAC and IP address these headers provide. */
+/** Counts how many of name, MAC address, IP address and serial number these headers provide. */
 export function countKeyColumns(headers: readonly string[]): number {
   const fields = new Set(headers.map((header) => classifyHeader(header)?.field));
-  return (["name", "mac", "ip"] as const).filter((field) => fields.has(field)).length;
+  return (["name", "mac", "ip", "serial"] as const).filter((field) => fields.has(field)).length;
 }

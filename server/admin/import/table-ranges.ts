@@ -25,7 +25,7 @@ export function expandRow(
   reject: (text: string, why: string) => void,
 ): { name: string; values: RowValues }[] {
   const names = expandNewNames(range);
-  const fields = ["mac", "ip", "uuid", "client-id", "relay-port"] as const;
+  const fields = ["mac", "ip", "serial", "uuid", "client-id", "relay-port"] as const;
   const spread = new Map<Field, { title: string; texts: readonly string[] }[]>();
   for (const field of fields) {
     const cells = values(field).flatMap(({ text, title }) => {

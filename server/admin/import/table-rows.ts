@@ -1,6 +1,7 @@
 import { AppError } from "../../base/lib/errors.ts";
 import { plainValue } from "../../base/lib/read-address.ts";
 import { readHostName } from "../../state/model/host-name.ts";
+import { readSerial } from "../../state/model/serial-number.ts";
 import { type Draft, itemOf, type Machine, newMachine } from "./draft.ts";
 import { linkKind } from "./links.ts";
 import { isBmcName } from "./node-names.ts";
@@ -106,7 +107,11 @@ export class RowReader {
     const nic = values("interface")[0]?.text ?? "";
     const [mac, address] = [values("mac")[0]?.text, values("ip")[0]?.text];
     const previous = this.#previous;
-    const isFurtherNic = nic !== "" || address === undefined || address === previous?.ip;
+    const serial = values("serial")[0]?.text;
+    const isSameSerial =
+      serial === undefined ||
+      (previous?.serial !== undefined && readSerial(serial).value === previous.serial);
+    const isFurtherNic = isSameSerial && (nic !== "" || address === undefined || address === previous?.ip);
     if (machine.name === "" && previous !== undefined && previous.name !== "" && isFurtherNic) {
       machine.name = previous.name;
       draft.note(machine.place, itemOf(machine, mac ?? address ?? nic), continued);
@@ -148,13 +153,22 @@ function isTotal({ cells }: Row): boolean {
   return cells.some((cell) => /^\s*(?:(?:sub|grand )?totals?|sum(?:me)?|count|gesamt)\b(?![-.])/i.test(cell));
 }
 
+/** Returns true for a heading or a sentence in the column of serial numbers. */
+function isRemark(text: string): boolean {
+  if (/^(?:rack|row|pallet|box|page) ?\d+\b/i.test(text)) return true;
+  return /\s/.test(text) && /[a-z]{2}/.test(text) && readSerial(text).error?.includes("placeholder") !== true;
+}
+
 function describesMachine(row: Row, name: string, values: RowValues): boolean {
   const identifiers = (["mac", "ip", "uuid", "client-id"] as const).flatMap(values).map(({ text }) => text);
   const hasIdentity = identifiers.some(
     (text) => holdsMac(text) || holdsAddress(text) || /^(?:[\da-f:-]{12,}|text:.*)$/i.test(text),
   );
   if (hasIdentity) return true;
-  if (isTotal(row) || name === "") return false;
+  if (isTotal(row)) return false;
+  const serial = values("serial")[0]?.text;
+  if (serial !== undefined && !isRemark(serial)) return true;
+  if (name === "") return false;
   return (
     name.includes("[") ||
     readHostName(name.replaceAll("_", "-")).value !== undefined ||

@@ -79,7 +79,10 @@ function findHeader(rows: readonly Row[], choices: readonly ColumnChoice[]): num
     // A title block may contain an address. Below one, only a clear header counts.
     if (keys < (dataIndex !== -1 && index > dataIndex ? 2 : 1)) return 0;
     return (
-      Math.min(keys, 2) * 100 + Math.min(2, cells.filter((cell) => classifyHeader(cell) !== undefined).length)
+      // Without addresses, only its width distinguishes a header from a title such as "Serial numbers".
+      (dataIndex === -1 && cells.length > 1 ? 0.5 : 0) +
+      Math.min(keys, 2) * 100 +
+      Math.min(2, cells.filter((cell) => classifyHeader(cell) !== undefined).length)
     );
   });
   const best = Math.max(0, ...scores);

@@ -19,7 +19,7 @@ function analyze(tables: readonly Table[], choices: readonly ColumnChoice[]) {
     const { preamble, sections } = splitSections(rows, choices);
     const parts = sections.map((section) => ({ ...section, columns: assignColumns(section, choices) }));
     const columns = parts.flatMap((part) => part.columns);
-    const isUsable = columns.some(({ field }) => field === "name" || field === "mac" || field === "ip");
+    const isUsable = columns.some(({ field }) => ["name", "mac", "ip", "serial"].includes(field ?? ""));
     return [
       { name, preamble, parts, columns, isUsable, top: rows.find((row) => filledCells(row).length > 0) },
     ];
@@ -46,7 +46,7 @@ export function importTables(tables: readonly Table[], draft: Draft, areAlone: b
       .map((cell) => JSON.stringify(cell.slice(0, 30)));
     throw syntaxError(
       { file: first.name, line: first.top.line },
-      `found no column of names, MAC addresses or IP addresses; the first row has ${seen.join(", ")}; see provision help import for how to assign columns`,
+      `found no column of names, MAC addresses or IP addresses, and none of serial numbers; the first row has ${seen.join(", ")}; see provision help import for how to assign columns`,
     );
   }
   for (const { name: file, preamble, parts, isUsable } of analyzed) {
@@ -108,7 +108,8 @@ function reportColumns(
       draft.note(place, `${title} -> ${field}`, changed("the column was recognized by its content"));
     if (field !== undefined && (field !== "switch" || hasPort)) continue;
     const isRowNumber =
-      /^(?:#|n[or]\.?|index|column 1)$/i.test(title) && values.every((value) => /^#?\d+$/.test(value));
+      /^(?:#|n[or]\.?|index|s\/?n|serial n[or]\.?|column 1)$/i.test(title) &&
+      values.every((value) => /^#?\d+$/.test(value));
     if (isRowNumber) draft.note(place, title, irrelevant("numbers the rows"));
     else draft.note(place, title, isSecretName(title) ? secretColumn : unknownColumn);
   }

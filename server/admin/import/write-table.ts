@@ -20,6 +20,7 @@ const basicColumns: readonly Column[] = [
 const optionalColumns: readonly Column[] = [
   ["image", ({ image }) => image],
   ["loader", ({ loader }) => loader],
+  ["serial", ({ serial }) => serial],
   ["uuid", ({ uuid }) => uuid],
   ["client id", ({ clientIds }) => clientIds?.map((id) => `hex:${clientIdText(id)}`).join(",")],
   // A final plus would mean counting up, so it is doubled.
@@ -71,7 +72,7 @@ function asciiJson(value: object | undefined): string | undefined {
 
 /** An apostrophe keeps a cell text where a spreadsheet would see a formula or a number, or the importer a placeholder. */
 function cell(value: string): string {
-  const needsGuard = /^[=+\-@'#\t\r]|^\d+(?:[.,]\d+)?(?:e\d+)?$/.test(value) || isPlaceholder(value);
+  const needsGuard = /^[=+\-@'#\t\r]|^\d+(?:[.,]\d+)?(?:[eE]\d+)?$/.test(value) || isPlaceholder(value);
   const text = needsGuard ? `'${value}` : value;
   return /[",;\t\n|]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

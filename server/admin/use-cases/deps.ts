@@ -28,6 +28,7 @@ import type { LiveUpdates } from "../../nodes/overlay/live-updates.ts";
 import type { Registry } from "../../nodes/trust/registry.ts";
 import type { Stores } from "../../state/store/stores.ts";
 import type { Tracking } from "../../netboot/tracker/create.ts";
+import type { Discovery } from "../../nodes/discovery/create.ts";
 import type { Health } from "../../nodes/health/create.ts";
 import type { BootAccessParts } from "../../netboot/boot/create.ts";
 
@@ -47,7 +48,7 @@ export type RunningHead = {
 };
 
 /** The use cases are built on these objects. Each picks those that it needs. */
-export type UseCaseDeps = Stores & Tracking & BootAccessParts & Health & OtherDeps;
+export type UseCaseDeps = Stores & Tracking & BootAccessParts & Health & Discovery & OtherDeps;
 
 type OtherDeps = {
   config: Config;

@@ -2,6 +2,7 @@ import { architectureFault } from "../../netboot/boot/architecture-fault.ts";
 import { diskFaults, rebuildCommand } from "../../netboot/boot/head-faults.ts";
 import { loaderDirectories } from "../../netboot/boot/loader-directories.ts";
 import { secureBootFault } from "../../netboot/boot/secure-boot.ts";
+import { withMatchFindings } from "../../nodes/discovery/findings.ts";
 import { RootFileChecks } from "../../nodes/image/root-check.ts";
 import { findUnreadable } from "../../nodes/image/versions.ts";
 import { monotonicClock, systemClock } from "../../base/lib/clock.ts";
@@ -79,7 +80,7 @@ export class DiagnoseUseCases {
       nowMs: systemClock.nowMs(),
     });
     let why = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
-    if (node === undefined) return why;
+    if (node === undefined) return withMatchFindings(why, mac, deps);
     const lastBoot = {
       node,
       bootId: boot?.id,

@@ -5,8 +5,19 @@ import type { DiscoveredMachine } from "../../state/model/node.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 /** Lists the machines that tried to boot and are not in the inventory. */
-export function listDiscovered({ tracker }: Pick<UseCaseDeps, "tracker">): DiscoveredMachineResponse[] {
-  return tracker.discovered().map(machineResponse);
+export function listDiscovered({
+  tracker,
+  serialReports,
+  switches,
+}: UseCaseDeps): DiscoveredMachineResponse[] {
+  return tracker.discovered().map((machine) => {
+    const [serial = "", switchPort] = [serialReports.of(machine.mac)?.text, switches.lastSeen(machine.mac)];
+    return {
+      ...machineResponse(machine),
+      ...(serial === "" ? {} : { serial }),
+      ...(switchPort === undefined ? {} : { switchPort }),
+    };
+  });
 }
 
 /** Lists the BMCs that requested an address and belong to no node. */

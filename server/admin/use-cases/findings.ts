@@ -2,6 +2,7 @@ import { cacheFindings } from "../../netboot/caches/findings.ts";
 import { withIncidentFindings } from "../../netboot/tracker/incident-findings.ts";
 import { withNodeFindings } from "../../netboot/tracker/node-findings.ts";
 import { withUpdateFindings } from "../../netboot/tracker/update-findings.ts";
+import { discoveryFindings } from "../../nodes/discovery/findings.ts";
 import { healthFindings } from "../../nodes/health/findings.ts";
 import { powerFindings } from "../../nodes/power/findings.ts";
 import { recoveryFindings } from "../../nodes/recovery/findings.ts";
@@ -38,6 +39,7 @@ const jobFindings: Findings = {
 /** The features that `why`, `status` and the dashboard consult, in the order of their findings. */
 export const featureFindings: readonly Findings[] = [
   identityFindings,
+  discoveryFindings,
   diskFindings,
   rebootFindings,
   jobFindings,

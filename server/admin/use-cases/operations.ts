@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import { discoveryOperations } from "../../nodes/discovery/operations.ts";
 import { diskOperations } from "../../nodes/disks/operations.ts";
 import { healthOperations } from "../../nodes/health/operations.ts";
 import { imageOperations } from "../../nodes/image/operations.ts";
@@ -14,6 +15,7 @@ import { slurmOperations } from "../../workload/slurm/operations.ts";
 
 /** The operations of all features, by route. */
 export const operations = {
+  ...discoveryOperations,
   ...diskOperations,
   ...healthOperations,
   ...imageOperations,

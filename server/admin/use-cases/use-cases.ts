@@ -20,6 +20,7 @@ import { InventoryQueryUseCases } from "./inventory-queries.ts";
 import { JobRuleUseCases } from "../../workload/jobs/use-cases.ts";
 import { listLeases } from "./leases.ts";
 import { LoginUseCases } from "./logins.ts";
+import { MatchUseCases } from "../../nodes/discovery/use-cases.ts";
 import { MetricsUseCases } from "./metrics/metrics.ts";
 import { NodeLogUseCases } from "./node-logs.ts";
 import { NodeReportUseCases } from "./node-reports.ts";
@@ -59,6 +60,7 @@ export function createUseCases(deps: UseCaseDeps) {
     identities: new IdentityUseCases(deps),
     images: new ImageUseCases(deps),
     jobRules,
+    matches: new MatchUseCases(deps),
     power,
     rollouts: new RolloutUseCases(deps, { jobRules, diagnose }, systemClock),
     rotations: new RotationUseCases(deps, systemClock),

@@ -19,7 +19,12 @@ import { scriptArguments } from "./command-line.ts";
  * Describes the loader that requests a boot script: its script language, protocol (HTTP for iPXE) and IP version. All URLs in the script
  * use the same protocol and IP version, because the firmware may have only an IPv4 or only an IPv6 address.
  */
-export type Asker = { dialect: Dialect; via: Via; family: IpFamily };
+export type Asker = {
+  dialect: Dialect;
+  via: Via;
+  family: IpFamily /** What the loader has reported as its serial number. */;
+  serial?: string | undefined;
+};
 
 export const ipxeAsker: Asker = { dialect: "ipxe", via: "http", family: "ipv4" };
 
@@ -42,7 +47,8 @@ export type ScriptResponse =
   | { kind: "no-image"; machine: BootIdentity; node: ClusterNode; reference: string }
   | { kind: "wrong-architecture"; machine: BootIdentity; node: ClusterNode; reason: string }
   | { kind: "local"; machine: BootIdentity; node: ClusterNode }
-  | { kind: "wait"; machine: BootIdentity };
+  /** `isListed`: the machine has the serial number of a node, and is about to become that node. */
+  | { kind: "wait"; machine: BootIdentity; isListed?: boolean };
 
 /** Delay between two script requests of a waiting machine. */
 const waitSeconds = 5;
@@ -94,7 +100,7 @@ function cacheView(cache: RackCache, files: Record<BootFile, string>, dialect: D
 /** Returns the variables for the template of a boot script. The template's name is `KIND.DIALECT`, such as `boot.ipxe`. */
 export function scriptView(
   answer: ScriptResponse,
-  { dialect, via }: Pick<Asker, "dialect" | "via">,
+  { dialect, via, serial }: Pick<Asker, "dialect" | "via" | "serial">,
   urls: BootUrls,
 ): object {
   const always = {
@@ -144,7 +150,15 @@ export function scriptView(
       return { ...always, node: answer.node.name };
     }
     case "wait": {
-      return always;
+      const { machine, isListed = false } = answer;
+      const grubScript = urls.grubScript(via, machine);
+      return {
+        ...always,
+        grubScript,
+        asksSerial: serial === undefined,
+        isListed,
+        seconds: isListed ? 2 : waitSeconds,
+      };
     }
     default: {
       return assertNever(answer);

@@ -46,6 +46,11 @@ export type BootScriptsDeps = {
     image: string | undefined;
     phase: Phase;
   };
+  /** Receives the serial numbers of unknown machines. */
+  serialReports?: {
+    note: (mac: Mac, address: string, text: string) => void;
+    isListed: (mac: Mac) => boolean;
+  };
   /** Called when a boot of this image version starts. */
   onBoot?: (image: ImageVersion) => void;
   catalog: ImageCatalog;
@@ -213,7 +218,7 @@ export class BootScripts {
   beginBoot(asked: BootIdentity, address: string, asker: Asker = ipxeAsker): string {
     const { access, record, clock, admission, elapsedMs } = this.#deps;
     const node = this.#nodeOf(asked);
-    if (node === undefined) return this.#tell({ kind: "wait", machine: asked }, asker);
+    if (node === undefined) return this.#wait(asked, address, asker);
     const machine = identityOf(asked.mac, node);
     const subject = subjectOf(machine.mac, node);
     const caller = { address, mac: asked.mac };
@@ -261,6 +266,20 @@ export class BootScripts {
     const { text, bytes } = this.#bootScript({ machine, node, image, root, nonce, smallInitrd }, asker);
     record({ kind: "script", ...subject, atMs: clock.nowMs(), bytes, known: true });
     return text;
+  }
+
+  #wait(machine: BootIdentity, address: string, asker: Asker): string {
+    const { serialReports } = this.#deps;
+    if (asker.serial !== undefined) serialReports?.note(machine.mac, address, asker.serial);
+    const answer = {
+      kind: "wait",
+      machine,
+      isListed: serialReports?.isListed(machine.mac) === true,
+    } as const;
+    // GRUB reports its serial number from within a script that has already been recorded.
+    return asker.dialect === "grub" && asker.serial !== undefined
+      ? this.#render(answer, asker)
+      : this.#tell(answer, asker);
   }
 
   /** Starts a boot for which the node's agent is the loader. It gets the files and arguments that iPXE would get on the NIC `mac`. */

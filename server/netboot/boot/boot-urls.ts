@@ -1,3 +1,4 @@
+import { orUndefined } from "../../base/lib/errors.ts";
 import { hyphenated, parseMac } from "../../base/lib/mac.ts";
 import type { BootIdentity } from "../../state/model/boot-identity.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
@@ -130,6 +131,14 @@ export function readIdentity(segment: string): BootIdentity | undefined {
   if (mac === undefined || rest.length > 0) return undefined;
   if (name === undefined) return { mac };
   return isNodeName(name) ? { mac, name } : undefined;
+}
+
+/** Separates the serial number that a waiting loader appends to the path of its script. iPXE escapes it, and GRUB does not. */
+export function splitSerial(target: string): { path: string; serial?: string } {
+  const at = target.indexOf("?serial=");
+  if (at === -1) return { path: target };
+  const serial = target.slice(at + "?serial=".length);
+  return { path: target.slice(0, at), serial: orUndefined(() => decodeURIComponent(serial)) ?? serial };
 }
 
 /** Returns the machine of any path below `boot/IDENTITY/`, even if no such file exists. */

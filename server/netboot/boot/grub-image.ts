@@ -15,7 +15,7 @@ const images = [
 /** The modules needed to fetch by HTTP or TFTP, run our scripts, and boot Linux or a local disk. GRUB adds their dependencies. */
 const modules = (
   "all_video boot configfile echo efinet halt http linux minicmd net normal reboot serial sleep terminal test " +
-  "tftp true chain fat part_gpt part_msdos search"
+  "tftp true chain fat part_gpt part_msdos search smbios"
 ).split(" ");
 
 /**

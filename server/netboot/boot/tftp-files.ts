@@ -15,6 +15,7 @@ import {
   readGrubConfig,
   readOwnPath,
   readPxelinuxConfig,
+  splitSerial,
 } from "./boot-urls.ts";
 import type { NodeInitrds } from "./node-initrds.ts";
 import type { Overlays } from "./overlays.ts";
@@ -65,7 +66,8 @@ class Files<File> {
     this.#deps = deps;
   }
 
-  async open(path: string, address: string): Promise<File | undefined> {
+  async open(requested: string, address: string): Promise<File | undefined> {
+    const { path, serial } = splitSerial(requested);
     const family = familyOf(address);
     const grub = readGrubConfig(path);
     if (grub !== undefined)
@@ -78,7 +80,7 @@ class Files<File> {
       return this.#fromText(this.#deps.bootScripts.beginBoot(pxelinux.machine, address, asker));
     }
     const own = readOwnPath(path);
-    return own === undefined ? await this.#deps.openLoader(path) : await this.#openOwn(own, address);
+    return own === undefined ? await this.#deps.openLoader(path) : await this.#openOwn(own, address, serial);
   }
 
   fetched(path: string, address: string, bytes: number, durationMs: number): void {
@@ -98,10 +100,14 @@ class Files<File> {
     return this.#deps.firmwareOf(machine)?.startsWith("uboot") === true;
   }
 
-  async #openOwn({ machine, file }: OwnPath, address: string): Promise<File | undefined> {
+  async #openOwn(
+    { machine, file }: OwnPath,
+    address: string,
+    serial: string | undefined,
+  ): Promise<File | undefined> {
     switch (file.kind) {
       case "script": {
-        const asker: Asker = { dialect: file.dialect, via: "tftp", family: familyOf(address) };
+        const asker: Asker = { dialect: file.dialect, via: "tftp", family: familyOf(address), serial };
         return this.#fromText(this.#deps.bootScripts.beginBoot(machine, address, asker));
       }
       case "loader": {

@@ -2,7 +2,7 @@ import { assertNever } from "../../base/lib/assert.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
-import { conflictEvents, identify, knownBy } from "../../state/model/identify.ts";
+import { conflictEvents, identify, leaseKey } from "../../state/model/identify.ts";
 import { networkOf } from "../../state/model/network.ts";
 import type { Lease } from "../../state/model/node.ts";
 import { bootpReply } from "./bootp.ts";
@@ -212,7 +212,7 @@ function acknowledge(context: Context, ip: Ipv4): Decision {
     startedAtMs: goesOn ? earlier.startedAtMs : nowMs,
     expiresAtMs: nowMs + grant.network.leaseSeconds * 1000,
   };
-  if (node !== undefined) lease.knownBy = knownBy(node);
+  if (node !== undefined) lease.knownBy = leaseKey(node, request.mac, view.site.switches);
   return {
     kind: "reply",
     type: "ACK",

@@ -16,7 +16,9 @@ export type BootSite = Pick<Config, "address" | "unknownMachines" | "raspberryPi
 };
 
 /** What of the head's configuration DHCP answers with. */
-export type DhcpSite = BootSite & Pick<Config, "networks" | "authoritative" | "options" | "management">;
+export type DhcpSite = BootSite &
+  Pick<Config, "networks" | "authoritative" | "options" | "management"> &
+  Partial<Pick<Config, "switches">>;
 
 /** Where the head's HTTP server has things; the composition root knows. */
 export type BootUrls = {

@@ -14,6 +14,7 @@ import { exportsSchema, nfsSourceSchema } from "./exports.ts";
 import { absolutePath, port, section } from "./field-types.ts";
 import { networkKeys } from "./network-keys.ts";
 import { nodeKeys } from "./node-keys.ts";
+import { switchKeys } from "./switch-keys.ts";
 
 const imageReference = z.string().refine((text) => parseReference(text) !== undefined, {
   error: ({ input }) => referenceLengthError(String(input)) ?? "expected an image such as debian-13",
@@ -59,6 +60,7 @@ export const configSchema = z.strictObject({
     "The version of this file's format.",
   ),
   ...networkKeys,
+  ...switchKeys,
   image: described(
     imageReference.default("debian-13"),
     "The default image, for nodes that do not set one or inherit one from a group: NAME, NAME:TAG or NAME@VERSION.",

@@ -14,7 +14,7 @@ const plainKeys = [
   ...(["networkServices", "unknownMachines", "image", "imageStore", "stateDirectory", "socket"] as const),
   ...(["sharedDirectory", "slurmDirectory", "exports", "loader", "loaderDirectory"] as const),
   ...(["raspberryPiDirectory", "authorizedKeys", "kernelArguments"] as const),
-  ...(["liveUpdates", "timezone", "requireTls", "management", "smallInitrds"] as const),
+  ...(["liveUpdates", "timezone", "requireTls", "management", "switches", "smallInitrds"] as const),
 ];
 
 /** The values that `provision init` writes to a new configuration file. All other keys keep their defaults. */

@@ -16,6 +16,8 @@ export type Site = {
   /** The own addresses of two heads and their witness. */
   memberAddresses?: readonly Ipv4[];
   management?: { address: Ipv4; subnet: Subnet; pool?: Network["pools"]; router?: Ipv4 };
+  /** The switches that the head reads by SNMP, by name. */
+  switches?: object;
   dhcp: { mode: "server" | "proxy" };
 };
 

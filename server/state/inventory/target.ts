@@ -2,6 +2,7 @@ import type { ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { eachInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
+import { switchPortOf } from "../model/machine-identity.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 import { secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
@@ -53,7 +54,15 @@ export function* planTarget(
   const nodes = yield* mapInSteps(matches, ({ desired, before }, at) =>
     before === undefined
       ? newNode(desired, ips[at], view)
-      : changedNode(withSettings(desired, before, leftOut), before, ips[at]),
+      : changedNode(
+          withSettings(
+            described.isFormer === true ? desired : withLearnedMacs(desired, before, view),
+            before,
+            leftOut,
+          ),
+          before,
+          ips[at],
+        ),
   );
   const target = yield* targetOf({ groups, nodes, matches, secret, view });
   const found = yield* validateChange(target, view, target.directory, described.isFormer);
@@ -89,6 +98,20 @@ function withStored({ groups, matches }: Entries, { directory }: InventoryView, 
   };
 }
 
+/** An entry without MAC addresses keeps those that the head has learned, as long as it names the same machine. */
+function withLearnedMacs(
+  desired: DescribedNode,
+  before: ClusterNode,
+  { site }: InventoryView,
+): DescribedNode {
+  const { macs, serial, relayPort } = desired;
+  const isSame =
+    serial === undefined
+      ? relayPort === before.relayPort && switchPortOf(relayPort, site.switches) !== undefined
+      : serial === before.serial;
+  return macs.length === 0 && isSame ? { ...desired, macs: before.macs } : desired;
+}
+
 function withSettings<T extends Group | DescribedNode>(
   desired: T,
   before: Group | ClusterNode | undefined,
@@ -99,7 +122,7 @@ function withSettings<T extends Group | DescribedNode>(
 }
 
 /**
- * Matches desired nodes to stored ones: by machine ID if given, otherwise by name, then by MAC address, which detects
+ * Matches desired nodes to stored ones: by machine ID if given, otherwise by name, then by serial number or MAC address, which detects
  * renames. A node with the same name but a different machine ID is a different node.
  */
 function* matchedNodes(desired: readonly DescribedNode[], nodes: readonly ClusterNode[]): Steps<Match[]> {
@@ -119,9 +142,13 @@ function* matchedNodes(desired: readonly DescribedNode[], nodes: readonly Cluste
   yield* match(({ machineId }) => (machineId === undefined ? undefined : byId.get(machineId)));
   yield* match(({ name, machineId }) => (machineId === undefined ? byName.get(name) : undefined));
   const byMac = new Map<string, ClusterNode>();
+  const bySerial = new Map<string | undefined, ClusterNode>();
   yield* eachInSteps(left, (node) => {
+    if (node.serial !== undefined) bySerial.set(node.serial, node);
     for (const mac of node.macs) byMac.set(mac, node);
   });
+  if (bySerial.size > 0)
+    yield* match(({ serial, machineId }) => (machineId === undefined ? bySerial.get(serial) : undefined));
   yield* match(({ macs, machineId }) => {
     if (machineId !== undefined) return undefined;
     const owners = new Set(macs.flatMap((mac) => byMac.get(mac) ?? []));

@@ -11,6 +11,7 @@ import {
   isSameUuid,
   type RelayPort,
   relayPortText,
+  switchPortOf,
   type Uuid,
   uuidTheOtherWayRound,
 } from "./machine-identity.ts";
@@ -48,6 +49,7 @@ type Known = {
     hasPoolLease: (mac: Mac) => boolean;
   };
   sightings?: UuidSightings;
+  site?: object & { switches?: object };
 };
 
 /**
@@ -178,10 +180,16 @@ function nodeOfClientId(id: ClientId, directory: Directory): ClusterNode | undef
  * Finds a node through the DHCP lease of the request's MAC address. This is needed because firmware sends the UUID, but the operating
  * system does not. Returns undefined if the request's UUID or switch port differs from the node's.
  */
-function remembered({ mac, uuid, relayPort }: Said, { directory, leases }: Known): ClusterNode | undefined {
+function remembered(
+  { mac, uuid, relayPort }: Said,
+  { directory, leases, site }: Known,
+): ClusterNode | undefined {
   const lease = mac === undefined ? undefined : leases?.ownLeaseOf(mac);
   const node = lease === undefined ? undefined : nodeOfLease(lease, directory);
   if (node === undefined) return undefined;
+  // The machine has lost its MAC address in the inventory. A port that is read by SNMP must not bring it back without an administrator.
+  if (lease?.knownBy === "port" && switchPortOf(node.relayPort, site?.switches) !== undefined)
+    return undefined;
   if (node.uuid !== undefined && uuid !== undefined && !isSameUuid(node.uuid, uuid)) return undefined;
   if (node.relayPort !== undefined && relayPort !== undefined && node.relayPort !== relayPort)
     return undefined;
@@ -194,6 +202,16 @@ function remembered({ mac, uuid, relayPort }: Said, { directory, leases }: Known
  */
 export function knownBy({ uuid, clientIds, relayPort }: ClusterNode): Identifier | "port" {
   return uuid ?? clientIds?.[0] ?? relayPort ?? "port";
+}
+
+/** Like `knownBy`. A port that is read by SNMP has not identified the request of a MAC address that is in the inventory. */
+export function leaseKey(node: ClusterNode, mac: Mac, switches: object | undefined): Identifier | "port" {
+  const key = knownBy(node);
+  return key === node.relayPort &&
+    node.macs.includes(mac) &&
+    switchPortOf(node.relayPort, switches) !== undefined
+    ? "port"
+    : key;
 }
 
 function nodeOfLease(

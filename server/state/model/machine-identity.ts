@@ -84,6 +84,19 @@ export function relayPortText(port: RelayPort): string {
   return `${remoteText}/${idText(circuit, /^[!-~](?:[ -~]*[!-~])?$/)}`;
 }
 
+/** Splits a port of one of the `switches` that the head reads by SNMP. Returns undefined for a port that only a DHCP relay can report. */
+export function switchPortOf(
+  port: RelayPort | undefined,
+  switches: object = {},
+): { switchName: string; port: string } | undefined {
+  if (port === undefined) return undefined;
+  const [remote = "", circuit = ""] = port
+    .split("/")
+    .map((hex) => Buffer.from(hex, "hex").toString("latin1"));
+  const switchName = Object.keys(switches).find((name) => name.toLowerCase() === remote.toLowerCase());
+  return switchName === undefined ? undefined : { switchName, port: circuit.replaceAll(/[^ -~]/g, "?") };
+}
+
 /** Counts a switch port up by `step`, for example from `sw1/Gi0/09` to `sw1/Gi0/10`. Returns undefined if the port name has no number. */
 export function nextRelayPort(port: RelayPort, step: number): RelayPort | undefined {
   const counted = relayPortText(port).replace(/\d+(?=\D*$)/, (digits) =>

@@ -109,6 +109,7 @@ export type HeadPaths = {
   exports: readonly { path: string }[];
   api: { tls?: { certificate: string; key: string } };
   accounts: { enabled: boolean };
+  switches?: Readonly<Record<string, { credentials: string }>>;
 };
 
 /** Something that the head needs and a backup does not contain. */
@@ -118,11 +119,13 @@ export type Omission = { path: string; reason: string };
 export type SitePlaces = { configDirectory: string; templates: string | undefined; tlsFiles: string[] };
 
 export function sitePlaces(
-  { file, templates, api }: HeadPaths,
+  { file, templates, api, switches = {} }: HeadPaths,
   services: readonly { certificate?: string; key?: string }[],
 ): SitePlaces {
   const pairs = [api.tls ?? {}, ...services];
   const tlsFiles = pairs.flatMap(({ certificate, key }: (typeof services)[number]) => [certificate, key]);
+  // The secrets of switches are stored like TLS keys: as single files, under their own paths.
+  tlsFiles.push(...Object.values(switches).map(({ credentials }) => credentials));
   return {
     configDirectory: dirname(file),
     templates,

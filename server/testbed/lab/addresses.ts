@@ -48,3 +48,8 @@ export function machineIp(index: number): Ipv4 {
 export function tapName(index: number, port: number): string {
   return `tap${index}p${port + 1}`;
 }
+
+/** Returns the serial number of a machine: LAB0001 for the first. */
+export function machineSerial(index: number): string {
+  return `LAB${String(index).padStart(4, "0")}`;
+}

@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../../base/lib/errors.ts";
-import { tapName } from "./addresses.ts";
+import { machineSerial, tapName } from "./addresses.ts";
 import { bootScript, hidingRom, portsToBoot, portsToHide } from "./boot-loader.ts";
 import { controlMachine } from "./control.ts";
 import { writeFlash } from "./flash.ts";
@@ -24,6 +24,7 @@ export async function switchOn(paths: LabPaths, state: LabState, machine: LabMac
     qemuProgram(machine.architecture),
     ...qemuArguments({
       title: `${paths.namespace}-${machine.name}`,
+      serial: machineSerial(machine.index),
       accelerator: acceleratorOf(state.accelerator, machine.architecture),
       hardware: machine,
       tapOf: (port) => tapName(machine.index, port),

@@ -15,6 +15,7 @@ export type Accelerator = "kvm" | "tcg";
 export type QemuMachine = {
   /** Shown by `ps`. */
   title: string;
+  serial?: string;
   accelerator: Accelerator;
   hardware: LabHardware;
   /** The device that a port's cable ends in; ports count from 0. */
@@ -67,6 +68,7 @@ export function qemuArguments(machine: QemuMachine): string[] {
     acceleration(machine.accelerator, hardware),
     ["-m", String(hardware.memoryMiB), "-smp", String(hardware.cpus)],
     board(hardware, files),
+    machine.serial === undefined ? [] : ["-smbios", `type=1,serial=${machine.serial}`],
     portArguments(hardware, machine.tapOf),
     machineIpxe(hardware, files),
     diskArguments(hardware.disks, machine.diskFileOf),

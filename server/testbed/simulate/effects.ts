@@ -100,6 +100,8 @@ export type Machine = {
   firmware: WalkFirmware;
   /** SMBIOS UUID as on the wire: option 97. */
   uuid: Uint8Array;
+  /** SMBIOS serial number. */
+  serial: string;
   /** Transaction numbers of the firmware, the loader and the system. */
   xids: readonly [number, number, number];
   /** What it proves itself with once it is up; 64 hexadecimal digits. */

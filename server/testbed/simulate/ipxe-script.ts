@@ -19,6 +19,9 @@ const arities: Readonly<Record<string, readonly [number, number]>> = {
   boot: [0, 0],
 };
 
+/** The only variable that our templates use. */
+export const serialVariable = "${smbios/serial:uristring}";
+
 /** Larger is no script of ours. */
 const maxLines = 10_000;
 
@@ -47,7 +50,7 @@ export function parseScript(text: string): Script {
 
 function parseLine(text: string, line: number): ScriptLine {
   if (text.startsWith(":")) return { line, text, label: text.slice(1).trim(), commands: [] };
-  if (text.includes("${")) {
+  if (text.replaceAll(serialVariable, "").includes("${")) {
     throw new BootFailure(
       `line ${line} of the boot script uses an iPXE variable, which is not simulated: ${text}`,
     );

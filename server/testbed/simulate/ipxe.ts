@@ -9,7 +9,7 @@ import {
   type Walk,
   type WalkPhase,
 } from "./effects.ts";
-import { type Command, parseScript, readFetch, type Script } from "./ipxe-script.ts";
+import { type Command, parseScript, readFetch, type Script, serialVariable } from "./ipxe-script.ts";
 
 /** What the loader hands to the kernel. */
 export type Loaded = {
@@ -144,7 +144,8 @@ class ScriptRun {
     const { name = "", url, rest } = readFetch(words);
     if (command === "chain") {
       yield* phase("script");
-      return { kind: "replaced", url, text: yield* fetchScript(url) };
+      const target = url.replaceAll(serialVariable, encodeURIComponent(this.#machine.serial));
+      return { kind: "replaced", url: target, text: yield* fetchScript(target) };
     }
     const fileName = name === "" ? url.slice(url.lastIndexOf("/") + 1) : name;
     if (command === "kernel") {

@@ -1,9 +1,11 @@
+import { hash } from "node:crypto";
 import { foldNames } from "../../../common/fold-names.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { parseIpv4 } from "../../base/lib/ipv4.ts";
 import type { NodeResponse } from "../../state/model/responses/nodes.ts";
 import { networkOf, type Network, onWireOf } from "../../state/model/network.ts";
 import type { WalkFirmware } from "./effects.ts";
+import { randomFrom } from "./random.ts";
 import type { WalkMachine } from "./spec.ts";
 
 /** The machines that are walked, and which of the wanted are not. */
@@ -14,11 +16,13 @@ export type Selection = { machines: readonly WalkMachine[]; notes: readonly stri
  * left out. @throws AppError("invalid") when a node has no port to boot by, or none is left
  */
 export function selectNodes(
-  nodes: readonly Pick<NodeResponse, "name" | "macs" | "ip">[],
+  nodes: readonly Pick<NodeResponse, "name" | "macs" | "ip" | "serial">[],
   firmware: readonly WalkFirmware[],
   networks: readonly [Network, ...Network[]],
 ): Selection {
-  const without = nodes.filter(({ macs }) => macs.length === 0).map(({ name }) => name);
+  const without = nodes
+    .filter(({ macs, serial }) => macs.length === 0 && serial === undefined)
+    .map(({ name }) => name);
   if (without.length > 0) {
     throw new AppError("invalid", `cannot simulate ${foldNames(without)}: no MAC address in the inventory`, {
       hint: `provision set-node ${without[0]} --mac …`,
@@ -36,7 +40,10 @@ export function selectNodes(
     });
   }
   return {
-    machines: near.map(({ name, macs }, index) => machineOf(name, macs[0] ?? "", firmware, index)),
+    machines: near.map(({ name, macs, serial }, index) => ({
+      ...machineOf(name, macs[0] ?? macOfSerial(serial ?? ""), firmware, index),
+      ...(serial === undefined ? {} : { serial }),
+    })),
     notes: far === "" ? [] : [`skipped ${far}: nodes behind a DHCP relay are not simulated`],
   };
 }
@@ -44,6 +51,30 @@ export function selectNodes(
 /** Machines by the MACs of their ports. */
 export function selectPorts(macs: readonly string[], firmware: readonly WalkFirmware[]): Selection {
   return { machines: macs.map((mac, index) => machineOf(mac, mac, firmware, index)), notes: [] };
+}
+
+/** Returns machines with these serial numbers, in a random order. */
+export function selectSerials(
+  serials: readonly string[],
+  firmware: readonly WalkFirmware[],
+  seed: number,
+): Selection {
+  const random = randomFrom(seed);
+  const shuffled = serials
+    .map((serial) => ({ serial, rank: random() }))
+    .sort((one, other) => one.rank - other.rank);
+  return {
+    machines: shuffled.map(({ serial }, index) => ({
+      ...machineOf(serial, macOfSerial(serial), firmware, index),
+      serial,
+    })),
+    notes: [],
+  };
+}
+
+/** Returns a locally administered MAC address that is the same in every run. */
+export function macOfSerial(serial: string): string {
+  return `02${hash("sha256", serial).slice(0, 10).replaceAll(/../g, ":$&")}`;
 }
 
 /** The kinds of firmware in turn. */

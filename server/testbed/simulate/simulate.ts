@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { foldNames } from "../../../common/fold-names.ts";
 import type { Config } from "../../state/config/config.ts";
 import { AppError } from "../../base/lib/errors.ts";
-import { parseMac } from "../../base/lib/mac.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
 import type { EventResponse } from "../../state/model/responses/events.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
@@ -15,18 +14,19 @@ import { inNamespace } from "../../state/host/namespace.ts";
 import { readProcessUse, resetPeak } from "./process-cost.ts";
 import type { WalkFirmware } from "./effects.ts";
 import { type ReportInput, reportOf, type SimulationReport } from "./report.ts";
-import { type Selection, selectNodes, selectPorts } from "./selection.ts";
+import { type Selection, selectNodes, selectPorts, selectSerials } from "./selection.ts";
 import type { WalkLine, WalkOutcome, WalkSpec } from "./spec.ts";
 import { checkAlive, createSandbox, removeSandbox } from "./sandbox.ts";
 import { inventedFirst, inventedLimit } from "./sandbox-config.ts";
 import { machinesDevice } from "./sandbox-network.ts";
 
 export type SimulateOptions = {
-  /** Which machines: so many that are made up, nodes of the inventory by a range, or ports by their MACs. */
+  /** Which machines: so many that are made up, nodes of the inventory by a range, or machines by their MAC addresses or serial numbers. */
   machines:
     | { kind: "invented"; count: number; fileBytes?: number }
     | { kind: "range"; range: string }
-    | { kind: "ports"; macs: readonly string[] };
+    | { kind: "ports"; macs: readonly string[] }
+    | { kind: "serials"; serials: readonly string[] };
   /** One for each machine in turn, over and over. */
   firmware: readonly WalkFirmware[];
   /** Boot from the real head on this interface's network instead of a sandbox head. */
@@ -85,10 +85,9 @@ async function simulateLive(
   options: SimulateOptions,
   context: SimulateContext,
 ): Promise<Simulation> {
-  const { machines } = options;
-  if (machines.kind !== "ports")
-    throw new AppError("internal", "simulating against a real head requires MAC addresses");
-  const { machines: walked } = selectPorts(machines.macs, options.firmware);
+  const walked = selectGiven(options)?.machines;
+  if (walked === undefined)
+    throw new AppError("internal", "simulating against a real head requires MAC addresses or serial numbers");
   const spec = { ...options.walk, device, machines: walked, ports: { dhcp: 67, tftp: 69 } };
   const { outcomes, durationMs, cpuMs } = await runWalker([], spec, context);
   const notes = ["a real head was used: these boots appear in its events, leases and discovered machines"];
@@ -114,7 +113,8 @@ async function simulateInSandbox(options: SimulateOptions, context: SimulateCont
   });
   const head = connectHead(sandbox.socket);
   const { machines: walked, notes: selected } = await select(options, head, sandbox.config.networks);
-  const names = walked.filter(({ name }) => parseMac(name) === undefined).map(({ name }) => name);
+  const names =
+    machines.kind === "range" || machines.kind === "invented" ? walked.map(({ name }) => name) : [];
   await makePrograms(head, names);
   if (machines.kind !== "invented")
     await waitUntilSilent(head, machines.kind === "range" ? machines.range : undefined, context);
@@ -139,7 +139,7 @@ async function simulateInSandbox(options: SimulateOptions, context: SimulateCont
   const report = reportOf({ outcomes, seed: spec.seed, durationMs, walkerCpuMs: cpuMs, head: cost, notes });
   const [only] = walked;
   if (report.failed !== 1 || only === undefined || walked.length !== 1) return { report };
-  return { report, why: await head.why(only.name) };
+  return { report, why: await head.why(names[0] ?? only.mac) };
 }
 
 /**
@@ -174,12 +174,20 @@ function notesOf(spec: WalkSpec): string[] {
   ];
 }
 
+/** Returns the machines if they are given without reference to the inventory. */
+function selectGiven({ machines, firmware, walk }: SimulateOptions): Selection | undefined {
+  if (machines.kind === "serials") return selectSerials(machines.serials, firmware, walk.seed);
+  return machines.kind === "ports" ? selectPorts(machines.macs, firmware) : undefined;
+}
+
 async function select(
-  { machines, firmware }: SimulateOptions,
+  options: SimulateOptions,
   head: SimulatedHead,
   networks: Config["networks"],
 ): Promise<Selection> {
-  if (machines.kind === "ports") return selectPorts(machines.macs, firmware);
+  const { machines, firmware } = options;
+  const given = selectGiven(options);
+  if (given !== undefined) return given;
   if (machines.kind === "invented") await inventNodes(head, machines.count);
   const { nodes } = await head.nodes(machines.kind === "range" ? machines.range : undefined);
   const local = nodes.filter(({ bootsLocally }) => bootsLocally === true);

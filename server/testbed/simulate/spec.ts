@@ -21,7 +21,7 @@ export type WalkSpec = {
   ports: { dhcp: number; tftp: number };
 };
 
-export type WalkMachine = { name: string; mac: string; firmware: WalkFirmware };
+export type WalkMachine = { name: string; mac: string; firmware: WalkFirmware; serial?: string };
 
 /** How one machine fared. */
 export type WalkOutcome = {

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { createInterface } from "node:readline";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { parseMac } from "../../base/lib/mac.ts";
@@ -21,14 +22,20 @@ function say(line: WalkLine): void {
 }
 
 /** The machine of a spec: all that is random about it comes from `random`. */
-function machineOf(spec: WalkSpec, { mac: text, firmware }: WalkMachine, random: () => number): Machine {
+function machineOf(
+  spec: WalkSpec,
+  { mac: text, firmware, serial }: WalkMachine,
+  random: () => number,
+): Machine {
   const mac = parseMac(text);
   if (mac === undefined) throw new AppError("invalid", `${JSON.stringify(text)} is not a MAC address`);
-  const uuid = Uint8Array.from({ length: 17 }, (_, at) => (at === 0 ? 0 : Math.floor(random() * 256)));
+  // The UUID follows from the MAC address, so that a real head sees the same machine in every run, and no two with one UUID.
+  const uuid = Uint8Array.of(0, ...hash("sha256", mac, "buffer").subarray(0, 16));
   return {
     mac,
     firmware,
     uuid,
+    serial: serial ?? `SIM${mac.replaceAll(":", "").toUpperCase()}`,
     xids: [random32(random), random32(random), random32(random)],
     credential: Array.from({ length: 8 }, () => random32(random).toString(16).padStart(8, "0")).join(""),
     patienceMs: spec.patienceMs,

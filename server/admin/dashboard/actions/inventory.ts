@@ -135,13 +135,26 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
         help: "For a range, end the first address with + to count up.",
         example: "52:54:00:00:00:01+",
       },
+      {
+        name: "serial",
+        label: "Serial number",
+        help: "It can replace the MAC address. For a range, separate the numbers with commas.",
+      },
       ip,
       groups,
       image,
     ],
     run: (values, { useCases, author, dryRun }) => {
       const macs = values("macs") === "" ? {} : { macs: [values("macs")] };
-      const flags = { range: values("names"), ...macs, ...address(values), ...edits(values), dryRun };
+      const serial = values("serial") === "" ? {} : { serial: values("serial") };
+      const flags = {
+        range: values("names"),
+        ...macs,
+        ...serial,
+        ...address(values),
+        ...edits(values),
+        dryRun,
+      };
       return useCases.nodes.add(
         parsed((report) => parseAddNodes(flags, report)),
         author,

@@ -31,11 +31,13 @@ export async function discovered({ useCases, can }: PageRequest, snapshot: RackS
         .map(({ mac, network, ip, vendorClass }) => ({ mac, network, ip, vendorClass })),
     },
     more: all.length - machines.length,
-    machines: machines.map(({ mac, firmware, relayPort, lastSeenMs }, index) => {
-      const proposal = proposals[index];
-      const query = pathWith("", { mac, ...proposal });
-      return { mac, firmware, relayPort, lastSeenMs, proposal, query };
-    }),
+    machines: machines.map(
+      ({ mac, firmware, serial, switchPort, relayPort = switchPort, lastSeenMs }, index) => {
+        const proposal = proposals[index];
+        const query = pathWith("", { mac, ...proposal });
+        return { mac, firmware, serial, relayPort, lastSeenMs, proposal, query };
+      },
+    ),
   };
 }
 

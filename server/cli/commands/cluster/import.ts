@@ -31,12 +31,16 @@ Columns are recognized by their header or content. Assign others with --column F
 The report on standard error lists what was lost, changed or irrelevant, and ends with counts. A node whose address could not be read gets "ip: unknown", which plan and apply refuse.`,
   examples: [
     [
+      "provision import delivery.csv --names 'n[001-200]'",
+      "name the machines of a vendor's list of serial numbers",
+    ],
+    [
       "provision import rack1.xlsx --output cluster.yaml",
       "convert a workbook; then run provision plan cluster.yaml",
     ],
     ["provision import dhcpd.conf hosts", "convert ISC dhcpd's hosts, with names resolved from a hosts file"],
     [
-      "provision import rack1.csv --column name=Label --column ignore=Serial --strict",
+      "provision import rack1.csv --column name=Label --column ignore=Owner --strict",
       "assign columns, and fail if anything is lost",
     ],
     [
@@ -56,6 +60,7 @@ type Options = {
   from?: Format;
   column?: readonly ColumnChoice[];
   sheet?: string;
+  names?: string;
   output?: string;
   strict?: boolean;
   verbose?: boolean;
@@ -72,6 +77,7 @@ export function addImport(program: Command, context: CliContext): void {
       "read a field from the column with this header or number, or from the variable with this name; repeatable",
       collectColumn,
     )
+    .option("--names <range>", "names for the machines that have none, in the order of the list")
     .option("--sheet <name>", "read only this sheet of a workbook (default: all sheets)")
     .option("--output <file>", "write the cluster file to this path instead of standard output")
     .option("--strict", "fail without writing output if anything is lost")
@@ -80,7 +86,7 @@ export function addImport(program: Command, context: CliContext): void {
 }
 
 async function runImport(run: Run<Options>, files: readonly string[]): Promise<number> {
-  const { from, column, sheet, output, strict = false, verbose = false, json = false } = run.options;
+  const { from, column, names, sheet, output, strict = false, verbose = false, json = false } = run.options;
   // Loaded here, so that other commands start without the importers.
   const { localFiles, readInputs, subdirectoriesOf } = await import("./import-inputs.ts");
   const { importFiles } = await import("../../../admin/import/import-files.ts");
@@ -89,6 +95,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const imported = importFiles(await readInputs(files, sheet), {
     format: from,
     columns: column,
+    names,
     subdirectories: subdirectoriesOf(files),
     files: localFiles,
   });

@@ -60,7 +60,7 @@ function bmcColumns(nowMs: number): readonly Column<DiscoveredBmcResponse>[] {
   ];
 }
 
-/** Returns the columns. UUID and SWITCH PORT are wide and often empty, so they appear only if a machine has a value. */
+/** Returns the columns. SERIAL, UUID and SWITCH PORT are wide and often empty, so they appear only if a machine has a value. */
 function columnsFor(
   machines: readonly DiscoveredMachineResponse[],
   nowMs: number,
@@ -69,11 +69,19 @@ function columnsFor(
     { title: "MAC", value: (machine) => machine.mac },
     { title: "FIRMWARE", value: (machine) => machine.firmware ?? "-" },
     { title: "ADDRESS", value: (machine) => machine.ip ?? "-" },
+    ...(machines.some(({ serial }) => serial !== undefined)
+      ? [{ title: "SERIAL", value: (machine: DiscoveredMachineResponse) => machine.serial ?? "-" }]
+      : []),
     ...(machines.some(({ uuid }) => uuid !== undefined)
       ? [{ title: "UUID", value: (machine: DiscoveredMachineResponse) => machine.uuid ?? "-" }]
       : []),
-    ...(machines.some(({ relayPort }) => relayPort !== undefined)
-      ? [{ title: "SWITCH PORT", value: (machine: DiscoveredMachineResponse) => machine.relayPort ?? "-" }]
+    ...(machines.some(({ relayPort, switchPort }) => (relayPort ?? switchPort) !== undefined)
+      ? [
+          {
+            title: "SWITCH PORT",
+            value: (machine: DiscoveredMachineResponse) => machine.relayPort ?? machine.switchPort ?? "-",
+          },
+        ]
       : []),
     { title: "VENDOR CLASS", value: (machine) => machine.vendorClass ?? "-", least: 12 },
     { title: "FIRST SEEN", value: (machine) => formatAge(machine.firstSeenMs, nowMs), align: "right" },

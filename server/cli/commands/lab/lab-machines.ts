@@ -87,7 +87,7 @@ function addPower(lab: Command, cli: CliContext): void {
 
 const addText: CommandText = {
   summary: "add a machine to the lab and power it on",
-  description: `Adds a virtual machine to a running lab and registers it as a node with the same name. With --unknown, the machine is not registered: the head discovers it when it boots, as it would a new physical machine.`,
+  description: `Adds a virtual machine to a running lab and registers it as a node with the same name. With --unknown, the machine is not registered: the head discovers it when it boots, as it would a new physical machine. The machines have the serial numbers LAB0001, LAB0002 and so on.`,
   examples: [
     ["sudo provision lab add", "add one node"],
     ["sudo provision lab add --architecture arm64", "add an arm64 node"],

@@ -7,7 +7,7 @@ import { type WalkFirmware, walkFirmwares } from "../../../testbed/simulate/effe
 import type { SimulateContext, SimulateOptions } from "../../../testbed/simulate/simulate.ts";
 import type { WalkSpec } from "../../../testbed/simulate/spec.ts";
 import { sandboxHead } from "../../sandbox-head.ts";
-import { act, type CommandText, define, wholeNumber } from "../../define.ts";
+import { act, collectList, type CommandText, define, wholeNumber } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run, CliContext } from "../../run.ts";
 import { createSimulationDisplay, describeSimulation } from "./simulate-report.ts";
@@ -46,6 +46,7 @@ By default the running head is not affected. The machines boot from a sandbox he
 type Flags = {
   nodes?: number;
   inventory?: boolean;
+  serial?: readonly string[];
   firmware: readonly WalkFirmware[];
   interface?: string;
   arrival: WalkSpec["arrival"];
@@ -66,6 +67,11 @@ export function addSimulate(program: Command, context: CliContext): void {
       wholeNumber(1, 60_000),
     )
     .option("--inventory", "simulate every node in the inventory; same as the range all")
+    .option(
+      "--serial <serials>",
+      "simulate new machines with these comma-separated serial numbers, in random order",
+      collectList,
+    )
     .option(
       "--firmware <kinds>",
       "bios, uefi, http, or a list that is assigned to the machines round-robin (default: bios)",
@@ -120,11 +126,16 @@ export function addSimulate(program: Command, context: CliContext): void {
 
 function optionsOf(flags: Flags, range: string | undefined): SimulateOptions {
   const { nodes, fileSize, firmware, patience } = flags;
-  const ways = [nodes !== undefined, flags.inventory === true, range !== undefined].filter(Boolean);
+  const ways = [
+    nodes !== undefined,
+    flags.inventory === true,
+    range !== undefined,
+    flags.serial !== undefined,
+  ].filter(Boolean);
   if (ways.length !== 1) {
     throw usageError(
       "",
-      "specify exactly one of: a node or range, --inventory, --nodes",
+      "specify exactly one of: a node or range, --inventory, --nodes, --serial",
       "provision help simulate",
     );
   }
@@ -136,10 +147,10 @@ function optionsOf(flags: Flags, range: string | undefined): SimulateOptions {
     );
   }
   const machines = machinesOf(flags, range);
-  if (flags.interface !== undefined && machines.kind !== "ports") {
+  if (flags.interface !== undefined && machines.kind !== "ports" && machines.kind !== "serials") {
     throw usageError(
       "--interface",
-      "requires MAC addresses, because the inventory of the remote head is not available",
+      "requires MAC addresses or --serial, because the inventory of the remote head is not available",
       "provision simulate --interface eth1 52:54:00:12:34:01",
     );
   }
@@ -161,7 +172,11 @@ function optionsOf(flags: Flags, range: string | undefined): SimulateOptions {
   };
 }
 
-function machinesOf({ nodes, fileSize }: Flags, range: string | undefined): SimulateOptions["machines"] {
+function machinesOf(
+  { nodes, fileSize, serial }: Flags,
+  range: string | undefined,
+): SimulateOptions["machines"] {
+  if (serial !== undefined) return { kind: "serials", serials: [...new Set(serial)] };
   if (nodes !== undefined) {
     return { kind: "invented", count: nodes, ...(fileSize === undefined ? {} : { fileBytes: fileSize }) };
   }
@@ -177,6 +192,8 @@ function isSingle(machines: SimulateOptions["machines"]): boolean {
       return machines.count === 1;
     case "ports":
       return machines.macs.length === 1;
+    case "serials":
+      return machines.serials.length === 1;
     case "range":
       return /^[a-z0-9-]+$/.test(machines.range) && machines.range !== "all";
   }

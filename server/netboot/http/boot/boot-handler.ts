@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { BootScripts } from "../../boot/boot-scripts.ts";
 import { bootOf, type BootOfDeps, imageOf, nodeOf } from "../../boot/boot-of.ts";
 import type { Asker } from "../../boot/boot-script.ts";
-import { type Dialect, readIdentity } from "../../boot/boot-urls.ts";
+import { type Dialect, readIdentity, splitSerial } from "../../boot/boot-urls.ts";
 import type { NodeInitrds } from "../../boot/node-initrds.ts";
 import type { Overlays } from "../../boot/overlays.ts";
 import type { Clock } from "../../../base/lib/clock.ts";
@@ -340,8 +340,13 @@ function fail(deps: BootHandlerDeps, { request, response }: Exchange, error: unk
 }
 
 /** Of IPv6 the head has a listener of its own: its connections' addresses are no IPv4 addresses in disguise. */
-function askerOf({ socket }: IncomingMessage, dialect: Dialect): Asker {
-  return { dialect, via: "http", family: socket.localFamily === "IPv6" ? "ipv6" : "ipv4" };
+function askerOf({ socket, url = "" }: IncomingMessage, dialect: Dialect): Asker {
+  return {
+    dialect,
+    via: "http",
+    family: socket.localFamily === "IPv6" ? "ipv6" : "ipv4",
+    serial: splitSerial(url).serial,
+  };
 }
 
 /** `request.headers` is made only when asked for, and a script needs nothing else of it. */

@@ -25,6 +25,8 @@ export const discoveredMachineSchema = named("DiscoveredMachine", "An unknown ma
   firmware: optionalText.describe("The firmware type, such as `bios` or `uefi-x64`."),
   vendorClass: optionalText.describe("The vendor class that the machine sent in option 60."),
   ip: ipv4.exactOptional().describe("The pool address that the machine was last offered."),
+  serial: optionalText.describe("The serial number that its loader reported, which may be a placeholder."),
+  switchPort: optionalText.describe("The port of one of the `switches` on which it was last seen."),
   uuid: uuid.exactOptional().describe("The UUID that its firmware sent."),
   relayPort: optionalText.describe("The switch port that a DHCP relay reported, as `REMOTE/CIRCUIT`."),
 });

@@ -113,8 +113,12 @@ test("GRUB never reaches a prompt, because every script only prints, loads, boot
   ];
   rack.images.clear();
   told.push(await rack.open(`boot/${mac}/script.grub`));
+  const reportsSerial =
+    /^set serial=\nif smbios .*; then\n {2}for word in .*; done\nfi\nsource "\S+\?serial=\$serial"$/m;
+  assert.match(told[1] ?? "", reportsSerial);
+  told.push(await rack.open("boot/52-54-00-00-99-99/script.grub?serial=$(reboot)"));
   for (const script of told) {
-    for (const line of (script ?? "").split("\n")) {
+    for (const line of (script ?? "").replace(reportsSerial, "").split("\n")) {
       assert.match(line, /^\s*(?:#.*|echo ".*"|sleep \d+|if (?:linux|initrd) .*; then|boot|fi|)$/, line);
     }
   }

@@ -90,11 +90,18 @@ test("a script that makes the machine wait and ask again is obeyed, until the he
 });
 
 test("patience ends with what the machine was told last", () => {
-  const wait = templates.render("wait.ipxe", { head: base, scriptUrl, mac: "52:54:00:00:04:01", seconds: 5 });
+  const wait = templates.render("wait.ipxe", {
+    head: base,
+    scriptUrl,
+    mac: "52:54:00:00:04:01",
+    seconds: 5,
+    asksSerial: false,
+    isListed: false,
+  });
   const failure = failureOf(() =>
     drive(
       runScripts(machineOf("bios", { patienceMs: 12_000 }), scriptUrl),
-      web({ "/boot/script.ipxe": textReply(wait) }),
+      web({ "/boot/script.ipxe": textReply(wait), "/boot/script.ipxe?serial=SIM1": textReply(wait) }),
     ),
   );
   assert.ok(failure instanceof BootFailure);

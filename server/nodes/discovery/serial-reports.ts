@@ -1,0 +1,72 @@
+import type { Clock } from "../../base/lib/clock.ts";
+import { isIpv4 } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { DiscoveredMachine } from "../../state/model/node.ts";
+import { readSerial, type Serial } from "../../state/model/serial-number.ts";
+
+/** What a machine's loader has reported. `text` is printable ASCII, and `serial` is undefined if `error` says why it identifies nothing. */
+export type SerialReport = {
+  text: string;
+  serial: Serial | undefined;
+  error: string | undefined;
+  isWaiting: boolean;
+};
+
+type Deps = {
+  directory: Directory;
+  machineAt: (mac: Mac) => DiscoveredMachine | undefined;
+  /** A monotonic clock. */
+  clock: Clock;
+};
+
+/** A waiting loader reports every 5 s. After this time without a report, its machine counts as switched off. */
+const waitingMs = 60_000;
+
+/** This equals the number of unknown machines that the tracker remembers. */
+const mostReports = 10_000;
+
+/** The serial numbers of unknown machines. They are not stored, because a waiting loader repeats its report. */
+export class SerialReports {
+  readonly #deps: Deps;
+  readonly #byMac = new Map<Mac, Omit<SerialReport, "isWaiting"> & { atMs: number }>();
+  #hasListed = false;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Records a report. Any user of a node can send an HTTP request, so it counts only from a machine that has started a network boot. */
+  note(mac: Mac, address: string, reported: string): void {
+    const machine = this.#deps.machineAt(mac);
+    if (machine?.firmware === undefined || (isIpv4(address) && (machine.ip ?? address) !== address)) return;
+    const { value: serial, error } = readSerial(reported);
+    const text = reported
+      .trim()
+      .slice(0, 80)
+      .replaceAll(/[^ -~]/g, "?");
+    this.#byMac.delete(mac);
+    this.#byMac.set(mac, { text, serial, error, atMs: this.#deps.clock.nowMs() });
+    const [oldest] = this.#byMac.keys();
+    if (oldest !== undefined && this.#byMac.size > mostReports) this.#byMac.delete(oldest);
+    this.#hasListed ||= this.isListed(mac);
+  }
+
+  of(mac: Mac): SerialReport | undefined {
+    const report = this.#byMac.get(mac);
+    return report && { ...report, isWaiting: this.#deps.clock.nowMs() - report.atMs < waitingMs };
+  }
+
+  /** Returns true if the machine has reported the serial number of a node that has no MAC address yet. */
+  isListed(mac: Mac): boolean {
+    const serial = this.#byMac.get(mac)?.serial;
+    return serial !== undefined && this.#deps.directory.bySerial(serial)?.macs.length === 0;
+  }
+
+  /** Returns true if a listed machine has reported since the last call. */
+  takeListed(): boolean {
+    const hasListed = this.#hasListed;
+    this.#hasListed = false;
+    return hasListed;
+  }
+}

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { writeSyntheticImage } from "../../../server/testbed/simulate/synthetic-image.ts";
+import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
+import { createHeadProcess } from "../../support/head-process.ts";
+import { createRack } from "../../support/netns.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
+
+/** BIOS gets iPXE, and UEFI gets GRUB by TFTP or by HTTP. */
+const machines = [
+  { boots: "bios", mac: "52:54:00:77:00:41", serial: "ab 12/c%41&d#e" },
+  { boots: "pxe", mac: "52:54:00:77:00:42", serial: "VMware-56 4d 1a" },
+  { boots: "http", mac: "52:54:00:77:00:43", serial: "/7XK4Q93/CN 70/" },
+] as const;
+
+test(
+  "iPXE and GRUB report serial numbers with spaces and slashes, and then load their nodes' kernels",
+  { timeout: 900_000 },
+  async (t) => {
+    const directory = temporaryDirectory(t);
+    const rack = await createRack({ clients: [] });
+    t.after(rack.dispose);
+    const head = createHeadProcess(rack, directory, {
+      loader: "grub",
+      loaderDirectory: "/usr/lib/ipxe",
+      nfsBackend: "none",
+    });
+    writeSyntheticImage(join(directory, "images"), "debian-13", 4096);
+    await head.start();
+    const added = await head.provision(
+      "add-node",
+      "n[1-3]",
+      "--serial",
+      machines.map(({ serial }) => serial).join(),
+    );
+    assert.equal(added.exitCode, 0, added.stderr);
+    for (const [index, machine] of machines.entries()) {
+      const place = { host: rack.head, bridge: rack.head.device, directory, memoryMebibytes: 256 };
+      const { switchOff } = await startFirmwareMachine(rack, { ...machine, ...place });
+      await eventsUntil(
+        head,
+        `n${index + 1} ${machine.mac} kernel`,
+        ({ node, mac, kind }) => `${node} ${mac} ${kind}`,
+      );
+      await switchOff();
+    }
+  },
+);
