@@ -8,7 +8,7 @@ import { readSwitch } from "../../server/nodes/discovery/snmp.ts";
 import { collectHeadFiles } from "../../server/state/store/backups/collect.ts";
 import { sitePlaces } from "../../server/state/store/head-files.ts";
 import { discoveryScene, macOf } from "../support/discovery-scene.ts";
-import { snmpSecrets, startSwitch } from "../support/snmp-switch.ts";
+import { freeUdpPort, snmpSecrets, startSwitch } from "../support/snmp-switch.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 const never = new AbortController().signal;
@@ -20,22 +20,9 @@ function secretsFile(t: TestContext, text: string): string {
   return file;
 }
 
-/** Returns a UDP socket on a free port of the loopback interface, which stays the test's until it is closed. */
-async function udpSocket(t: TestContext) {
-  const socket = createSocket("udp4").bind(0, "127.0.0.1");
-  await once(socket, "listening");
-  t.after(() => socket[Symbol.asyncDispose]());
-  return socket;
-}
-
-async function freePort(t: TestContext): Promise<number> {
-  await using socket = await udpSocket(t);
-  return socket.address().port;
-}
-
 /** Returns a head with the switch sw1, and a function that gives the switch a new table. */
 async function sceneWithSwitch(t: TestContext) {
-  const [udpPort, credentials] = [await freePort(t), secretsFile(t, snmpSecrets.v2c)];
+  const [udpPort, credentials] = [await freeUdpPort(), secretsFile(t, snmpSecrets.v2c)];
   const scene = await discoveryScene(
     t,
     `switches: { sw1: { address: 127.0.0.1, port: ${udpPort}, credentials: ${credentials} } }\n`,
@@ -50,7 +37,7 @@ async function sceneWithSwitch(t: TestContext) {
 }
 
 test("a wrong secret, a missing table and a damaged file each get a reason that quotes no secret", async (t) => {
-  const port = await freePort(t);
+  const port = await freeUdpPort();
   await startSwitch(t, undefined, {
     udpPort: port,
     table: "cisco",
@@ -77,7 +64,8 @@ test("a wrong secret, a missing table and a damaged file each get a reason that 
 });
 
 test("a slow switch and one that sends garbage end with an error", async (t) => {
-  const socket = await udpSocket(t);
+  await using socket = createSocket("udp4").bind(0, "127.0.0.1");
+  await once(socket, "listening");
   socket.on("message", (bytes, { port }) => socket.send(bytes.subarray(0, 12), port, "127.0.0.1"));
   const target = {
     address: "127.0.0.1",

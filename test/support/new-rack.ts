@@ -97,6 +97,18 @@ export async function bootBySerial(t: TestContext, count: number, perSecond: num
   assert.equal((await read("history"))[0].command, "first boot");
 }
 
+export async function rehearse(t: TestContext): Promise<void> {
+  const { importList, provision, read } = await startHead(t, () => ({}));
+  await importList(["Serial Number", ...serialsOf(3)], "--names", "n[001-003]");
+  const { failed, head } = JSON.parse(await provision("simulate", "all", "--pace", "0", "--json"));
+  assert.deepEqual([failed, head.onRecord], [0, 3]);
+  assert.deepEqual(
+    (await read("nodes")).flatMap(({ macs }) => macs),
+    [],
+    "the real head has learned nothing",
+  );
+}
+
 /** The switches use SNMP v2c and v3 in turn, and each sees the machines of the others on its uplink. */
 export async function bootBySwitchPort(
   t: TestContext,
@@ -141,10 +153,11 @@ export async function bootBySwitchPort(
     ),
   ]);
   const accept = async (): Promise<void> => {
-    await until(
-      "all machines to wait",
-      async () => (await read("discovered")).filter(({ serial }) => serial).length === serials.length,
-    );
+    for (let count = perSwitch; count <= serials.length; count += perSwitch)
+      await until(
+        `${count} machines to wait`,
+        async () => (await read("discovered")).filter(({ serial }) => serial).length >= count,
+      );
     const plan = JSON.parse(await provision("discover", "--json"));
     assert.equal(plan.lines[0], `n001: mac ${macs[0]}, found by switch port sw1/Gi1/0/1`);
     assert.equal((await read("history")).length, 1, "a plan changes nothing");

@@ -1,3 +1,5 @@
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
@@ -9,6 +11,12 @@ export const snmpSecrets = {
   v2c: "community: 00c0mmunity\n",
   v3: "user: head\nauth: SHA256\nauthPassword: auth-s3cret\nprivacyPassword: privacy-s3cret\n",
 };
+
+export async function freeUdpPort(): Promise<number> {
+  await using socket = createSocket("udp4").bind(0, "127.0.0.1");
+  await once(socket, "listening");
+  return socket.address().port;
+}
 
 type SwitchOptions = {
   /** The MAC addresses by port name. */

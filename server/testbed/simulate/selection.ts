@@ -42,7 +42,7 @@ export function selectNodes(
   return {
     machines: near.map(({ name, macs, serial }, index) => ({
       ...machineOf(name, macs[0] ?? macOfSerial(serial ?? ""), firmware, index),
-      ...(serial === undefined ? {} : { serial }),
+      ...(serial === undefined ? {} : { serial, isNew: macs.length === 0 }),
     })),
     notes: far === "" ? [] : [`skipped ${far}: nodes behind a DHCP relay are not simulated`],
   };

@@ -133,7 +133,7 @@ async function simulateInSandbox(options: SimulateOptions, context: SimulateCont
     cpuMs: after.cpuMs - before.cpuMs,
     residentBeforeBytes: before.residentBytes,
     residentPeakBytes: after.residentPeakBytes,
-    onRecord: await onRecord(head, names, spec.files),
+    onRecord: await onRecord(head, names, spec),
   };
   const notes = [...sandbox.notes, ...selected, ...notesOf(spec)];
   const report = reportOf({ outcomes, seed: spec.seed, durationMs, walkerCpuMs: cpuMs, head: cost, notes });
@@ -220,8 +220,9 @@ const nodesPerQuestion = 2000;
 async function onRecord(
   head: SimulatedHead,
   names: readonly string[],
-  files: boolean,
+  { files, machines }: WalkSpec,
 ): Promise<ReadonlySet<string>> {
+  const newNodes = new Set(machines.flatMap(({ name, isNew }) => (isNew === true ? name : [])));
   const wanted = files ? [...everyStep, ...fetchedSteps] : everyStep;
   const complete = new Set<string>();
   for (let from = 0; from < names.length; from += nodesPerQuestion) {
@@ -230,6 +231,8 @@ async function onRecord(
     for (const [name, own] of Map.groupBy(events, (event) => event.node ?? "")) {
       const last = Math.max(...own.map(({ boot }) => boot));
       const kinds = new Set<string>(own.filter(({ boot }) => boot === last).map(({ kind }) => kind));
+      // The head has recorded the first steps of a new node for an unknown machine.
+      if (newNodes.has(name)) kinds.add("offered").add("loader");
       if (wanted.every((kind) => kinds.has(kind))) complete.add(name);
     }
   }

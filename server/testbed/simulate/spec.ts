@@ -21,7 +21,13 @@ export type WalkSpec = {
   ports: { dhcp: number; tftp: number };
 };
 
-export type WalkMachine = { name: string; mac: string; firmware: WalkFirmware; serial?: string };
+export type WalkMachine = {
+  name: string;
+  mac: string;
+  firmware: WalkFirmware;
+  serial?: string /** The inventory lacks its MAC address. */;
+  isNew?: boolean;
+};
 
 /** How one machine fared. */
 export type WalkOutcome = {

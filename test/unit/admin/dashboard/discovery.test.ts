@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { serveDashboard } from "./dashboard-fixture.ts";
+
+test("the dashboard shows serial numbers and unknown BMCs as text, and plans the matches for an administrator", async (t) => {
+  const { core, run, logIn } = await serveDashboard(t);
+  const [mac, ip] = ["52:54:00:00:77:01", "10.9.255.201"];
+  await run("add-node", "new1", "--serial", "<b>1");
+  core.tracker.record({ kind: "offered", mac, atMs: Date.now(), client: "firmware", firmware: "bios", ip });
+  core.serialReports.note(mac, ip, "<b>1");
+  core.unknownBmcs.note("nodes", { mac: "52:54:00:00:77:02", vendorClass: "<i>iDRAC", atMs: Date.now() });
+
+  const [admin, viewer] = [await logIn("admin"), await logIn("viewer")];
+  const overview = (await admin.get("/")).text;
+  assert.match(
+    overview,
+    /\/actions\/discover\/open[^]*serial number &lt;b&gt;1[^]*no address · network: nodes · &lt;i&gt;iDRAC/,
+  );
+  assert.match((await viewer.get("/nodes/new1")).text, /Serial number <span class="mono">&lt;B&gt;1</);
+  assert.equal((await viewer.post("/actions/discover/open")).status, 403);
+  assert.match(
+    (await admin.post("/actions/discover/open")).text,
+    /new1: mac 52:54:00:00:77:01, found by serial number &lt;B&gt;1/,
+  );
+  assert.deepEqual(core.directory.byName("new1").macs, []);
+});
