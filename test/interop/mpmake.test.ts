@@ -193,6 +193,29 @@ describe("mpmake", { timeout: 120_000 }, () => {
     assert.equal(ours.stderr, theirs.stderr);
   });
 
+  it("starts no shell for a line that only sets traps, and runs all lines that resemble one", async () => {
+    const trap = "trap 'rm -f a; trap - INT; kill -s INT $$$$' INT;";
+    const idle = [":", `set -e;   ${trap} ${trap}  `, `set -e; exec >/dev/null; ${trap}`];
+    // The dynamic linker reports the missing library for each shell. mpmake's own is static.
+    const recipe = [...idle, "true; true"].map((line) => `\t@${line}\n`).join("");
+    const skipped = await make(`all: export LD_PRELOAD = missing.so\nall:\n${recipe}`);
+    assert.equal(skipped.exitCode, 0, skipped.stderr);
+    assert.equal(skipped.stderr.match(/missing\.so/g)?.length, 1);
+
+    const lines = [
+      `set -e; ${trap} echo after`,
+      "trap 'echo at exit' EXIT",
+      "trap 'echo two signals' INT EXIT",
+      ": $$(echo substituted >&2)",
+      "set -ex; : traced",
+      "-set -e;;",
+      "-trap 'open",
+    ];
+    const ours = await make(`all:\n${lines.map((line) => `\t${line}\n`).join("")}`);
+    const theirs = await execa("make", [], { cwd: work });
+    assert.deepEqual([ours.stdout, ours.stderr], [theirs.stdout, theirs.stderr]);
+  });
+
   it("removes -j and the jobserver from the MAKEFLAGS of remote lines", async () => {
     const flags = `awk -v target=$@ 'BEGIN { system("sleep 0.2"); print ENVIRON["MAKEFLAGS"] > target }'`;
     const result = await make(`all: a b c\na b c:\n\t@${flags}\n`, ["-k", "WORDS=x -j y"]);

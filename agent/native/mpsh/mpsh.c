@@ -62,10 +62,13 @@ static bool take_apart(int argc, char **argv, struct line *line) {
   return true;
 }
 
+static bool has_usual_shell(const struct line *line) {
+  return line->shell_count == 1 && strcmp(line->shell[0], "/bin/sh") == 0 && line->flag_count == 1 && (strcmp(line->flags[0], "-c") == 0 || strcmp(line->flags[0], "-ec") == 0);
+}
+
 /* Returns the argv that make would execute: the shell, or the program itself if the line needs no shell. */
 static char **words_of(const struct line *line) {
-  const bool usual = line->shell_count == 1 && strcmp(line->shell[0], "/bin/sh") == 0 && line->flag_count == 1 && (strcmp(line->flags[0], "-c") == 0 || strcmp(line->flags[0], "-ec") == 0);
-  char **words = usual ? plain_words(line->script) : NULL;
+  char **words = has_usual_shell(line) ? plain_words(line->script) : NULL;
   if (words != NULL) return words;
   words = calloc((size_t)(line->shell_count + line->flag_count + 2), sizeof *words);
   if (words == NULL) abort();
@@ -325,6 +328,7 @@ int mpsh_main(int argc, char **argv) {
     argv[0] = "/bin/sh";
     become(argv);
   }
+  if (has_usual_shell(&line) && does_nothing(line.script)) return 0;
   const char *name = getenv(RECIPE_SOCKET), *target = getenv(RECIPE_TARGET);
   if (target != NULL && strcmp(target, RECIPE_FIRST_TARGET) == 0) return 0;
   if (name == NULL || target == NULL) run_here(&line);
