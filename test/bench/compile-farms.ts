@@ -1,4 +1,4 @@
-import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
 import type { Bench } from "./measuring.ts";
@@ -11,9 +11,8 @@ export type FarmMachine = {
   enter: readonly string[];
 };
 
-/** A compiler that has others do its work: what goes before `gcc`, with which environment, and its end. */
+/** A running distcc or icecream. `environment` puts it in place of the compiler. */
 export type Farm = {
-  command: string;
   environment: Readonly<Record<string, string>>;
   stop: () => Promise<void>;
 };
@@ -37,7 +36,26 @@ async function end(servers: readonly Running[]): Promise<void> {
   await Promise.all(servers);
 }
 
-/** Its servers on all machines but the home, which does what they leave, and preprocesses. */
+/** In a larger farm the home node is busy with preprocessing, and compiling there would only starve the others. */
+const compilesAtHome = (machines: readonly FarmMachine[]): boolean => machines.length <= 5;
+
+/**
+ * Returns a PATH whose compiler passes C files to the rival. Other calls go straight to gcc: Linux's makefiles test some 40 options at each start,
+ * and a short build would otherwise measure mostly how slowly the rival runs those tests.
+ */
+function masquerade(command: readonly string[], directory: string): string {
+  const programs = join(directory, "bin");
+  mkdirSync(programs, { recursive: true });
+  const script = `#!/bin/sh
+PATH=\${PATH#*:}
+case "$* " in *".c "*) exec ${command.join(" ")} gcc "$@" ;; esac
+exec gcc "$@"
+`;
+  for (const name of ["cc", "gcc"]) writeFileSync(join(programs, name), script, { mode: 0o755 });
+  return `${programs}:${process.env["PATH"] ?? ""}`;
+}
+
+/** Starts a server on all machines but the home node. Pump mode is not used, because Debian 12's include server crashes with its Python. */
 async function startDistcc(bench: Bench, machines: readonly FarmMachine[], place: string): Promise<Farm> {
   const { command, root } = await bench.rivals.get("distcc");
   const others = machines.slice(1);
@@ -47,11 +65,14 @@ async function startDistcc(bench: Bench, machines: readonly FarmMachine[], place
     const words = ["--daemon", "--no-detach", "--jobs", "2", "--user", "nobody", "--log-stderr"];
     return run(machine, [...program, ...words, ...network]);
   });
-  mkdirSync(join(place, "distcc"), { recursive: true });
-  const hosts = ["localhost/1", ...others.map(({ address }) => `${address}/2`)].join(" ");
+  const directory = join(place, "distcc");
+  const hosts = others.map(({ address }) => `${address}/2`);
   return {
-    command: command.join(" "),
-    environment: { DISTCC_HOSTS: hosts, DISTCC_DIR: join(place, "distcc"), DISTCC_FALLBACK: "1" },
+    environment: {
+      PATH: masquerade(command, directory),
+      DISTCC_HOSTS: [...(compilesAtHome(machines) ? ["localhost/1"] : []), ...hosts].join(" "),
+      DISTCC_DIR: directory,
+    },
     stop: async () => await end(servers),
   };
 }
@@ -69,14 +90,19 @@ async function startIcecream(bench: Bench, machines: readonly FarmMachine[], pla
   const prefix = command.slice(0, -1);
   const servers = [run(home, [...prefix, join(root, "usr/sbin/icecc-scheduler"), "-n", "bench"])];
   await pause(500);
+  // The daemons would take this machine's load for their own, and refuse jobs. Counters that stand still mean an idle machine.
+  const counters = join(directory, "stat");
+  writeFileSync(counters, readFileSync("/proc/stat"));
+  const idle = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/stat && exec "$@"', counters];
+  const jobsAtHome = compilesAtHome(machines) ? "1" : "0";
   const logs = machines.map((machine, index) => {
     const base = join(directory, `${index}`);
     mkdirSync(base);
     chownSync(base, nobody, nobody);
     const where = ["-n", "bench", "-s", home.address, "-N", `m${index}`, "-u", "nobody", "-b", base];
-    const words = [...where, "-m", index === 0 ? "1" : "2", "-l", `${base}.log`, "-vvv"];
+    const words = [...where, "-m", index === 0 ? jobsAtHome : "2", "-l", `${base}.log`, "-vvv"];
     const own = { ICECC_TEST_SOCKET: `${base}.sock` };
-    servers.push(run(machine, [...prefix, join(root, "usr/sbin/iceccd"), ...words], own));
+    servers.push(run(machine, [...idle, ...prefix, join(root, "usr/sbin/iceccd"), ...words], own));
     return `${base}.log`;
   });
   const deadline = performance.now() + 60_000;
@@ -88,10 +114,13 @@ async function startIcecream(bench: Bench, machines: readonly FarmMachine[], pla
   // The scheduler sends nothing to a machine before it has tried to reach it.
   await pause(5000);
   const environment = {
+    PATH: masquerade(command, directory),
+    // Otherwise a file with warnings is compiled again on the home node.
+    ICECC_CARET_WORKAROUND: "0",
     ICECC_TEST_SOCKET: join(directory, "0.sock"),
     ICECC_VERSION: join(directory, archive),
   };
-  return { command: command.join(" "), environment, stop: async () => await end(servers) };
+  return { environment, stop: async () => await end(servers) };
 }
 
 function isConnected(log: string): boolean {

@@ -9,11 +9,8 @@ import { ProcessorShares } from "./processor-share.ts";
 import { median, ours, type Row } from "./report.ts";
 import { layTree, type Tree, treeNames, trees } from "./source-trees.ts";
 
-/** The home and four others, each as fast as a share of a processor that goes with the tree. */
+/** The number of machines on which the cost of a recipe line is measured. */
 const machines = 5;
-
-/** In builds: one line that runs, and one that is there when it ends, on each of the others. As many have the rivals. */
-const placesAway = 2 * (machines - 1);
 
 /** Lines that want no processor, so many that their times together tell what one costs more than in make. */
 const idleLines = 240;
@@ -21,27 +18,33 @@ const idleMakefile = `all: ${Array.from({ length: idleLines }, (_, index) => `t$
 
 export async function mpmakeSuite(bench: Bench): Promise<Row[]> {
   const measurements = new Measurements();
-  const shares = new ProcessorShares();
-  const nodes = await createClusterRack(machines);
-  try {
-    const groups = nodes.membership.members.map(({ name }) => shares.make(name));
-    for (const { id } of nodes.membership.members) nodes.start(id, groups[id - 1]);
-    for (const { id } of nodes.membership.members)
-      await nodes.knows(id, nodes.membership.members.map((member) => `${member.id}:alive`).join(" "));
-    for (const [at, group] of groups.entries()) ProcessorShares.fill(group, await networkIdOf(nodes, at + 1));
-    const cluster = { nodes, groups };
-    if (bench.trees === undefined) {
+  if (bench.trees === undefined) {
+    await withCluster(machines, async (cluster) => {
       const overhead = await measureOverhead(bench, cluster, measurements);
       measurements.addWithGoal("14 nodes, by the model", "times as fast", modelledSpeedUp(overhead), 10.5);
       await measureTiny(bench, cluster, measurements);
-    }
-    for (const name of bench.trees ?? (bench.quick ? treeNames.slice(0, 1) : treeNames)) {
-      shares.set(trees[name].share);
-      await measureTree(bench, cluster, trees[name], measurements).catch((error: unknown) =>
-        measurements.fail(ours, error, trees[name].name),
-      );
-    }
-    return measurements.rows("mpmake");
+    });
+  }
+  for (const name of bench.trees ?? (bench.quick ? treeNames.slice(0, 1) : treeNames)) {
+    const tree = trees[name];
+    await withCluster(tree.machines, (cluster) => measureTree(bench, cluster, tree, measurements)).catch(
+      (error: unknown) => measurements.fail(ours, error, tree.name),
+    );
+  }
+  return measurements.rows("mpmake");
+}
+
+async function withCluster(count: number, use: (cluster: Cluster) => Promise<void>): Promise<void> {
+  const shares = new ProcessorShares();
+  const nodes = await createClusterRack(count);
+  try {
+    const { members } = nodes.membership;
+    const groups = members.map(({ name }) => shares.make(name));
+    for (const { id } of members) nodes.start(id, groups[id - 1]);
+    for (const { id } of members)
+      await nodes.knows(id, members.map((member) => `${member.id}:alive`).join(" "));
+    for (const [at, group] of groups.entries()) ProcessorShares.fill(group, await networkIdOf(nodes, at + 1));
+    await use({ nodes, groups, shares });
   } finally {
     await nodes.dispose();
     shares.dispose();
@@ -49,7 +52,7 @@ export async function mpmakeSuite(bench: Bench): Promise<Row[]> {
 }
 
 /** Whole agents, and the group of processes of each. */
-type Cluster = { nodes: ClusterRack; groups: readonly string[] };
+type Cluster = { nodes: ClusterRack; groups: readonly string[]; shares: ProcessorShares };
 
 const nameOf = (id: number): string => `n${String(id).padStart(3, "0")}`;
 const networkOf = (nodes: ClusterRack, id: number): string =>
@@ -72,12 +75,12 @@ async function build(
   { cwd, file, words, env = {} }: Build,
 ): Promise<Spent> {
   const script = `echo $$ > ${home}; TIMEFORMAT='%R %U %S'; time taskset -c 0 nsenter ${networkOf(nodes, 1)} "$@" >/dev/null`;
-  const { stderr } = await execa("bash", ["-c", script, "build", file, ...words], {
+  // Bash reads .bashrc if its input is a socket, and that may change PATH.
+  const { stderr } = await execa("bash", ["--norc", "-c", script, "build", file, ...words], {
     cwd,
     env: {
       ...nodes.command(1, "mpmake").env,
       MPMAKE_NODE_SHELL: join(nodes.place, "native/mpmake/sh"),
-      MPMAKE_SLOTS: `${machines - 1}`,
       ...env,
     },
     extendEnv: false,
@@ -103,7 +106,12 @@ async function measureOverhead(
     bench.workplace.say(`mpmake, recipe lines that only sleep, round ${round + 1}`);
     const theirs = await build(cluster, { cwd, file: "make", words: [`-j${machines}`] });
     const before = agentSeconds(await networkIdOf(nodes, 1));
-    const own = await build(cluster, { cwd, file: mpmake, words: [] });
+    const own = await build(cluster, {
+      cwd,
+      file: mpmake,
+      words: [],
+      env: { MPMAKE_SLOTS: `${machines - 1}` },
+    });
     const agent = agentSeconds(await networkIdOf(nodes, 1)) - before;
     const overhead = {
       lineMs: ((own.seconds - theirs.seconds) * machines * 1000) / idleLines,
@@ -166,7 +174,10 @@ async function measureTiny(bench: Bench, cluster: Cluster, measurements: Measure
   }
 }
 
-/** Whole builds by mpmake, distcc and icecream on the same machines, with the same number of jobs. */
+/**
+ * Builds a tree with mpmake, distcc and icecream. mpmake chooses its number of jobs, as it does for users; the rivals get its maximum. The rivals
+ * keep only a few machines busy, so they run at the same time, each with CPU quotas of its own.
+ */
 async function measureTree(
   bench: Bench,
   cluster: Cluster,
@@ -175,37 +186,54 @@ async function measureTree(
 ): Promise<void> {
   const { nodes } = cluster;
   const { say } = bench.workplace;
-  const ready = await layTree(tree, nodes.shared, say);
-  const name = `${tree.name}, ${machines} machines of ${tree.share} processors`;
-  const once = async (server: string, file: string, words: readonly string[], env = {}): Promise<void> => {
-    say(`mpmake, ${name}: ${server}`);
-    await ready.renew();
-    const all = { ...tree.environment, ...env };
-    const { seconds } = await build(cluster, {
-      cwd: ready.source,
-      file,
-      words: [...words, ...tree.arguments],
-      env: all,
-    });
-    say(`mpmake, ${name}: ${server}: ${seconds.toFixed(1)} s`);
-    measurements.add(name, server, "s", seconds);
+  const copyFor = await layTree(tree, nodes.shared, say);
+  const name = `${tree.name}, ${tree.machines} machines of ${tree.share} processors`;
+  const prepare = async (server: string, on: Cluster, file: string, words: string[], more = {}) => {
+    const copy = await copyFor(server);
+    const run = (targets: readonly string[] = []): Promise<Spent> =>
+      build(on, {
+        cwd: copy.cwd,
+        file,
+        words: [...words, ...copy.arguments, ...targets],
+        env: { ...tree.environment, ...more },
+      });
+    if (tree.prepared !== undefined) await run(tree.prepared);
+    await copy.save();
+    const measure = async (): Promise<void> => {
+      await copy.restore();
+      const { seconds, cpuSeconds } = await run(tree.targets);
+      say(`mpmake, ${name}: ${server}: ${seconds.toFixed(1)} s`);
+      measurements.add(name, server, "s", seconds);
+      measurements.add(`${name}, make's processes on the home node`, server, "ms CPU", cpuSeconds * 1000);
+    };
+    return { server, copy, measure };
   };
-  say(`mpmake, ${name}: make, for the expected files`);
-  await execa("make", ["-j2", ...tree.arguments], {
-    cwd: ready.source,
-    env: { ...nodes.command(1, "mpmake").env, ...tree.environment },
-    extendEnv: false,
-  });
-  const expected = digestsBelow(ready.output);
   const farms = await startFarms(bench, cluster, tree, (farm, error) => measurements.fail(farm, error, name));
   try {
-    for (let round = 0; round < (bench.quick ? 1 : tree.rounds); round += 1) {
-      await once(ours, nodes.command(1, "mpmake").file, [], { MPMAKE_SLOTS: `${placesAway}` });
-      const differing = differences(digestsBelow(ready.output), expected);
+    const [own, ...rivals] = await Promise.all([
+      prepare(ours, cluster, nodes.command(1, "mpmake").file, []),
+      ...[...farms].map(([rival, { groups, environment }]) =>
+        prepare(rival, { ...cluster, groups }, "make", [`-j${2 * tree.machines - 1}`], environment),
+      ),
+    ]);
+    say(`mpmake, ${name}: make, for the expected files`);
+    await execa("make", ["-j2", ...own.copy.arguments, ...(tree.targets ?? [])], {
+      cwd: own.copy.cwd,
+      env: { ...nodes.command(1, "mpmake").env, ...tree.environment },
+      extendEnv: false,
+    });
+    const expected = digestsBelow(own.copy.output);
+    cluster.shares.set(tree.share);
+    for (let round = 0; round < (bench.rounds ?? (bench.quick ? 1 : 3)); round += 1) {
+      await own.measure();
+      const differing = differences(digestsBelow(own.copy.output), expected);
       if (differing.length > 0)
         measurements.fail(ours, `files differ from those of make: ${differing.slice(0, 20).join(" ")}`, name);
-      for (const [rival, { command, environment }] of farms)
-        await once(rival, "make", [`-j${placesAway + 1}`, `CC=${command} gcc`], environment);
+      await Promise.all(
+        rivals.map(({ server, measure }) =>
+          measure().catch((error: unknown) => measurements.fail(server, error, name)),
+        ),
+      );
     }
   } finally {
     for (const farm of farms.values()) await farm.stop();
@@ -214,18 +242,28 @@ async function measureTree(
 
 async function startFarms(
   bench: Bench,
-  { nodes, groups }: Cluster,
+  { nodes, shares }: Cluster,
   tree: Tree,
   failed: (farm: FarmName, error: unknown) => void,
-): Promise<Map<FarmName, Farm>> {
-  const farmMachines = nodes.membership.members.map(({ id, address }) => ({
-    address,
-    enter: ["bash", "-c", `echo $$ > ${groups[id - 1]}; exec nsenter ${networkOf(nodes, id)} "$@"`, "enter"],
-  }));
-  const farms = new Map<FarmName, Farm>();
+): Promise<Map<FarmName, Farm & Pick<Cluster, "groups">>> {
+  const { members } = nodes.membership;
+  const farms = new Map<FarmName, Farm & Pick<Cluster, "groups">>();
   for (const each of ["distcc", "icecream"] as const) {
+    const groups = members.map(({ name }) => shares.make(`${each}-${name}`));
+    const farmMachines = members.map(({ id, address }) => ({
+      address,
+      enter: [
+        "bash",
+        "-c",
+        `echo $$ > ${groups[id - 1]}; exec nsenter ${networkOf(nodes, id)} "$@"`,
+        "enter",
+      ],
+    }));
     try {
-      farms.set(each, await startFarm[each](bench, farmMachines, join(nodes.place, tree.package)));
+      farms.set(each, {
+        ...(await startFarm[each](bench, farmMachines, join(nodes.place, tree.package))),
+        groups,
+      });
     } catch (error) {
       failed(each, error);
     }

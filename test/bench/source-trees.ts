@@ -1,5 +1,5 @@
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
+import { statSync } from "node:fs";
+import { basename, join } from "node:path";
 import { execa } from "execa";
 import { sourceOf } from "./sources.ts";
 import { cacheDirectory } from "./workplace.ts";
@@ -11,78 +11,104 @@ export type TreeName = (typeof treeNames)[number];
 export type Tree = {
   name: string;
   package: string;
-  /** Each machine is as fast as this share of a processor. */
+  /** The number of machines, including the home node. */
+  machines: number;
+  /** Each machine is as fast as this share of a processor. Together they must fit on two cores. */
   share: number;
-  rounds: number;
   arguments: readonly string[];
   /** So that a build tells of no time and no machine. */
   environment?: Readonly<Record<string, string>>;
   /** Done once, before anything is timed. */
   configure?: string;
-  /** Where below the source everything is made; without it the source itself. */
-  output?: string;
+  /** Each tool makes these targets before anything is timed. */
+  prepared?: readonly string[];
+  targets?: readonly string[];
+  /** The tree builds in the subdirectory that `O=` names, and leaves its sources unchanged. `configure` must use `build`. */
+  hasOutputDirectory?: true;
 };
 
 export const trees: Readonly<Record<TreeName, Tree>> = {
   lua: {
     name: "Lua 5.4",
     package: "lua5.4",
+    machines: 5,
     share: 0.18,
-    rounds: 3,
     arguments: ["-C", "src", "all", "MYCFLAGS=-DLUA_USE_POSIX", "MYLIBS=-Wl,-E"],
   },
   sed: {
     name: "sed (autotools)",
     package: "sed",
+    machines: 5,
     share: 0.18,
-    rounds: 3,
     arguments: [],
     configure: "FORCE_UNSAFE_CONFIGURE=1 ./configure --quiet --disable-nls",
   },
   redis: {
     name: "Redis",
     package: "redis",
+    machines: 5,
     share: 0.36,
-    rounds: 3,
     arguments: ["MALLOC=libc"],
     environment: { SOURCE_DATE_EPOCH: "1767225600" },
   },
   linux: {
-    name: "Linux 6.1 tinyconfig",
+    name: "Linux 6.1 tinyconfig, kernel/",
     package: "linux",
-    share: 0.36,
-    rounds: 1,
-    arguments: ["O=build"],
+    machines: 14,
+    share: 0.14,
+    // Without a target, nm loads every linker plugin of this machine for each object file.
+    arguments: ["NM=nm --target=elf32-i386"],
+    prepared: ["prepare"],
+    targets: ["kernel/"],
     environment: {
       KBUILD_BUILD_TIMESTAMP: "2026-01-01",
       KBUILD_BUILD_USER: "bench",
       KBUILD_BUILD_HOST: "bench",
     },
     configure: "make -s O=build tinyconfig",
-    output: "build",
+    hasOutputDirectory: true,
   },
 };
 
-/** A tree that can be built again and again. */
-export type ReadyTree = { source: string; output: string; renew: () => Promise<void> };
+/** One tool's copy of a configured tree: where to run make, with which arguments, and where its files appear. */
+export type TreeCopy = {
+  cwd: string;
+  arguments: readonly string[];
+  output: string;
+  /** Records the state to which `restore` returns. */
+  save: () => Promise<void>;
+  restore: () => Promise<void>;
+};
 
-/** Puts a tree into a directory, configured, as nothing has been built of it. */
-export async function layTree(tree: Tree, shared: string, say: (text: string) => void): Promise<ReadyTree> {
+async function replace(directory: string, by: string): Promise<void> {
+  await execa("rm", ["-rf", directory]);
+  await execa("cp", ["-a", "--reflink=auto", by, directory]);
+}
+
+/** Puts a tree into a directory and configures it. Returns a function that makes named copies, which can be built at the same time. */
+export async function layTree(
+  tree: Tree,
+  shared: string,
+  say: (text: string) => void,
+): Promise<(name: string) => Promise<TreeCopy>> {
   const kept = await sourceOf(cacheDirectory(process.env), tree.package, say);
   const source = join(shared, tree.package);
-  const output = join(source, tree.output ?? "");
-  const before = `${source}.before`;
-  say(`mpmake, ${tree.name}: copied and configured`);
-  mkdirSync(source);
-  await execa("cp", ["-a", "--reflink=auto", `${kept}/.`, source]);
-  if (tree.configure !== undefined) await execa("sh", ["-c", tree.configure], { cwd: source });
-  await execa("cp", ["-a", "--reflink=auto", output, before]);
-  return {
-    source,
-    output,
-    renew: async () => {
-      await execa("rm", ["-rf", output]);
-      await execa("cp", ["-a", "--reflink=auto", before, output]);
-    },
+  say(`mpmake, ${tree.name}: copying and configuring`);
+  const canLink = tree.hasOutputDirectory === true && statSync(kept).dev === statSync(shared).dev;
+  await execa("cp", ["-a", canLink ? "--link" : "--reflink=auto", kept, source]);
+  if (tree.configure !== undefined)
+    await execa("sh", ["-c", tree.configure], { cwd: source, env: { ...tree.environment } });
+  const configured = tree.hasOutputDirectory ? join(source, "build") : source;
+  return async (name) => {
+    const output = `${configured}-${name}`;
+    await replace(output, configured);
+    return {
+      ...(tree.hasOutputDirectory
+        ? { cwd: source, arguments: [`O=${basename(output)}`, ...tree.arguments] }
+        : { cwd: output, arguments: tree.arguments }),
+      output,
+      save: () => replace(`${output}.saved`, output),
+      restore: () => replace(output, `${output}.saved`),
+    };
   };
 }
