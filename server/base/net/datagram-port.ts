@@ -1,4 +1,5 @@
 import { type AddressNumbers, numbersFor } from "./address-numbers.ts";
+import { BusyPoll } from "./busy-poll.ts";
 import { DatagramReceiver } from "./datagram-receiver.ts";
 import { DatagramSender, type SendFault } from "./datagram-sender.ts";
 import { type DescriptorWatch, watchDescriptor } from "./descriptor-watch.ts";
@@ -69,6 +70,8 @@ export type DatagramPortOptions = {
   restMs?: number;
   /** The most batches of 64 datagrams that are read before other sockets have their turn. Default 4. */
   batchesPerTurn?: number;
+  /** Returns true while a single client waits for each reply. The port then polls briefly for its next datagram. Default: never. */
+  isBusyPolled?: () => boolean;
   /** How addresses are numbered; ports that are to number them alike share it. Default: its own. */
   numbers?: AddressNumbers;
 };
@@ -94,6 +97,7 @@ export const openDatagramPort: OpenDatagramPort = async (place, handlers, option
       datagramBytes: 2048,
       restMs: 0,
       batchesPerTurn: 4,
+      isBusyPolled: () => false,
       numbers: options.numbers ?? numbersFor(place.address),
       ...options,
     }),
@@ -110,8 +114,11 @@ class Port implements DatagramPort {
   readonly #handlers: DatagramHandlers;
   readonly #receiver: DatagramReceiver;
   readonly #sender: DatagramSender;
+  readonly #busyPoll: BusyPoll;
+  #taken = 0;
   /** Made once, for every batch. */
   readonly #take = (bytes: Buffer, address: number, port: number): void => {
+    this.#taken += 1;
     if (!this.#closed) this.#handlers.onDatagram(bytes, address, port);
   };
   readonly #flushLater = (): void => {
@@ -125,7 +132,7 @@ class Port implements DatagramPort {
   constructor(
     fd: number,
     handlers: DatagramHandlers,
-    { datagramBytes, restMs, batchesPerTurn, numbers }: Required<DatagramPortOptions>,
+    { datagramBytes, restMs, batchesPerTurn, isBusyPolled, numbers }: Required<DatagramPortOptions>,
   ) {
     this.#fd = fd;
     this.#restMs = restMs;
@@ -135,6 +142,16 @@ class Port implements DatagramPort {
     const onFault = (name: string): void => handlers.onError?.(new Error(`cannot receive: ${name}`));
     this.#receiver = new DatagramReceiver(this.#libc, fd, numbers, datagramBytes, onFault);
     this.#sender = new DatagramSender(this.#libc, fd, numbers, (fault) => handlers.onSendFault?.(fault));
+    this.#busyPoll = new BusyPoll({
+      isWanted: () => !this.#closed && isBusyPolled(),
+      read: () => {
+        this.#taken = 0;
+        this.#receiver.receive(this.#take);
+        this.flush();
+        return this.#taken > 0;
+      },
+      nowMs: () => performance.now(),
+    });
     this.#watch = watchDescriptor(fd, () => this.#onReadable());
   }
 
@@ -194,6 +211,8 @@ class Port implements DatagramPort {
       for (let batches = 0; batches < this.#batchesPerTurn && !this.#closed; batches += 1) {
         if (!this.#receiver.receive(this.#take)) {
           if (this.#restMs > 0) this.#watch.rest(this.#restMs);
+          this.flush();
+          this.#busyPoll.run();
           return;
         }
         this.flush();

@@ -26,12 +26,12 @@ export class DataPorts {
   /** Opens ports of their own for the transfers; `handlersOf` makes each one's. */
   async open(
     open: OpenDatagramPort,
-    place: { device: string; address: Ip; numbers: AddressNumbers },
+    place: { device: string; address: Ip; numbers: AddressNumbers; isBusyPolled: () => boolean },
     handlersOf: (index: number) => DatagramHandlers,
   ): Promise<void> {
     for (let index = 0; index < sharedPorts; index += 1) {
-      const { device, address, numbers } = place;
-      this.#ports.push(await open({ device, address, port: 0 }, handlersOf(index), { numbers }));
+      const { device, address, ...options } = place;
+      this.#ports.push(await open({ device, address, port: 0 }, handlersOf(index), options));
     }
   }
 

@@ -146,16 +146,18 @@ class Server {
 
   async start(): Promise<void> {
     const { device, address, port, singlePort = false, openPort = openDatagramPort } = this.#options;
+    // With more transfers, one client's wait is the time for the others.
+    const isBusyPolled = (): boolean => this.#transfers.active === 1;
     const listener = await openPort(
       { device, address, port },
       this.#handlers((bytes, from, fromPort) => this.#onListener(bytes, from, fromPort)),
       // A request that is too long must be received to be refused.
-      { numbers: this.#numbers, datagramBytes: 0xffff },
+      { numbers: this.#numbers, datagramBytes: 0xffff, ...(singlePort ? { isBusyPolled } : {}) },
     );
     this.#listener = listener;
     if (singlePort) this.#ports.useOnly(listener);
     else {
-      await this.#ports.open(openPort, { device, address, numbers: this.#numbers }, (index) =>
+      await this.#ports.open(openPort, { device, address, numbers: this.#numbers, isBusyPolled }, (index) =>
         this.#handlers((bytes, from, fromPort) => {
           if (!this.#transfers.datagram(index, bytes, from, fromPort)) this.#counters.dropped.stray += 1;
         }),
