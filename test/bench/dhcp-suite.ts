@@ -6,6 +6,7 @@ import {
   poolLeases,
   provisionServer,
 } from "./dhcp-servers.ts";
+import { measureSyncTimes } from "./dhcp-sync-times.ts";
 import { firstNodeMac, firstPoolMac } from "./head.ts";
 import { type DhcpResult, loadDhcp } from "./loads.ts";
 import { type Bench, Measurements } from "./measuring.ts";
@@ -85,6 +86,9 @@ export async function dhcpSuite(bench: Bench): Promise<Row[]> {
       }
     }
   }
+  await measureSyncTimes(bench, measurements).catch((error: unknown) =>
+    measurements.fail(ours, error, "sync times"),
+  );
   return measurements.rows("dhcp");
 }
 

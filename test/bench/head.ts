@@ -22,8 +22,8 @@ export type Head = {
   provision: (...words: string[]) => Promise<string>;
   /** The same where other exit statuses than 0 are good, too. */
   provisionWith: (statuses: readonly number[], ...words: string[]) => Promise<string>;
-  /** A head with a copy of what was prepared, so that every start begins with the same leases. */
-  start: () => Promise<StartedHead>;
+  /** A head with a copy of what was prepared, so that every start begins with the same leases. `variables` are NAME=VALUE. */
+  start: (variables?: readonly string[]) => Promise<StartedHead>;
   /** Starts the head with the state that it had when it stopped. */
   resume: () => Promise<StartedHead>;
   /** Writes a tiny version of `debian-13`, in the format of the head's own source. It has TLS unless the source is too old. */
@@ -93,8 +93,8 @@ export async function prepareHead(
   mkdirSync(place("state"), { recursive: true });
   await fill(place("state"));
   cpSync(place("state"), pristine, { recursive: true });
-  const resume = (): Promise<StartedHead> =>
-    startHead(workplace, [command, "--config", config, "serve"], place("log"));
+  const resume = (variables: readonly string[] = []): Promise<StartedHead> =>
+    startHead(workplace, ["env", ...variables, command, "--config", config, "serve"], place("log"));
   return {
     directory,
     config,
@@ -102,10 +102,10 @@ export async function prepareHead(
     imageStore: place("images"),
     provision,
     provisionWith,
-    start: async () => {
+    start: async (variables) => {
       await execa("rm", ["-rf", place("state")]);
       cpSync(pristine, place("state"), { recursive: true });
-      return await resume();
+      return await resume(variables);
     },
     resume,
     writeSyntheticImage: async ({ bytes, tls } = { bytes: 4096, tls: true }) => {
