@@ -13,8 +13,17 @@ export type ModuleSet = {
 /** `missingDrivers` are the omitted modules that the kernel or udev would request for a device. */
 export type Selection = { kept: ReadonlySet<string>; missingDrivers: ReadonlySet<string> };
 
-/** Another driver creates the devices on these buses, possibly only when a link comes up, so a report cannot list them reliably. */
-const childBuses = ["mdio", "auxiliary", "scsi", "ssb"];
+/**
+ * Another driver creates the devices on these buses, possibly only when a link comes up, so a report cannot list them reliably. All drivers
+ * of such a bus are kept unless the module that provides it is left out.
+ */
+const busProviders = new Map([
+  ["mdio", "libphy"],
+  ["scsi", "scsi_mod"],
+  ["ssb", "ssb"],
+  ["auxiliary", "auxiliary"],
+]);
+const childBuses = [...busProviders.keys()];
 
 /** A BMC connects its keyboard and its USB NIC at any time, which must not count as a change of hardware. */
 const hotplugDrivers = ["usbhid", "cdc_ether", "cdc_ncm", "cdc_eem", "rndis_host"];
@@ -57,13 +66,12 @@ export function selectModules({ index, aliases }: ModuleSet, hardware: BootHardw
   const libraries = closure([...drivers, ...children, ...unusedModules]);
   const isWanted = (name: string): boolean => {
     if (drivers.has(name) || unusedModules.has(name)) return false;
-    const needs = [...closure([name])].filter((each) => each !== name);
-    if (needs.some((each) => drivers.has(each) && !present.has(each))) return false;
-    if (!children.has(name))
-      return !libraries.has(name) || !isBelowDrivers(name) || supportModules.includes(name);
-    // A PHY driver is kept if the PHY library is, or if that library is built into the kernel. The same applies to SCSI disks.
-    const buses = needs.filter(isBelowDrivers);
-    return buses.length === 0 || buses.some((each) => present.has(each));
+    if (supportModules.includes(name)) return true;
+    if (!closure([name]).intersection(drivers).isSubsetOf(present)) return false;
+    if (!children.has(name)) return !libraries.has(name) || !isBelowDrivers(name);
+    // A provider that is not in the index is built into the kernel.
+    const providers = busesOf(name).flatMap((bus) => busProviders.get(bus) ?? []);
+    return providers.some((provider) => !index.has(provider) || present.has(provider));
   };
   const kept = closure([...present, ...all.filter(isWanted)]);
   return { kept, missingDrivers: drivers.union(children).difference(kept) };

@@ -36,6 +36,18 @@ test("a machine gets its drivers with all that they load, and nothing for other 
   assert.deepEqual(extra({ ...machine(), cpus: [] }), ["board"]);
 });
 
+test("a kernel with a built-in PHY library keeps its PHY drivers, also those with a library of their own", () => {
+  const module = (name: string, ...needs: string[]) =>
+    [name, { name, file: `kernel/drivers/net/${name}.ko`, needs }] as const;
+  const index = new Map([module("tg3"), module("broadcom", "bcm_phy_lib"), module("bcm_phy_lib")]);
+  const aliases = new Map([
+    ["tg3", ["pci:v000014E4*"]],
+    ["broadcom", ["mdio:0000*"]],
+  ]);
+  const { kept } = selectModules({ index, aliases }, machine(deviceAliases.tg3));
+  assert.deepEqual([...kept], ["bcm_phy_lib", "broadcom", "tg3"]);
+});
+
 test("microcode is selected by the signatures in its headers", () => {
   const selected = (vendor: string, parts: Buffer[], ...cpus: string[]): number[] => {
     const file = {
