@@ -16,8 +16,10 @@ import { slurmChecks } from "../../workload/slurm/doctor.ts";
 import { accountChecks } from "./account-checks.ts";
 import { apiChecks } from "./api-checks.ts";
 import { architectureChecks } from "./architecture-checks.ts";
+import { firewallChecks } from "./firewall-checks.ts";
 import { heartbeatChecks } from "./heartbeat-check.ts";
 import { nfsLeaseWarnings } from "./nfs-checks.ts";
+import { selinuxChecks } from "./selinux-checks.ts";
 import { timeZoneChecks } from "./time-zone-check.ts";
 import { tlsChecks } from "./tls-checks.ts";
 
@@ -35,6 +37,8 @@ type Facts = Reported &
 
 /** The checks of each feature, in the order of the output. */
 export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promise<readonly Check[]>)[] = [
+  ({ config, searchPath }) => firewallChecks(config, searchPath),
+  () => selinuxChecks(),
   slurmChecks,
   standbyChecks,
   ({ images = [], searchPath }) => architectureChecks(images, searchPath),

@@ -60,6 +60,6 @@ export async function reasonToStayOff(
   return obstacle === undefined ? undefined : `${obstacle.message} (try: ${obstacle.hint})`;
 }
 
-async function hasDefaultRoute(device: string): Promise<boolean> {
+export async function hasDefaultRoute(device: string): Promise<boolean> {
   return (await run(["ip", "-4", "route", "show", "default", "dev", device])) !== "";
 }
