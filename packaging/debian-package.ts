@@ -2,57 +2,61 @@ import {
   chmodSync,
   lstatSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
-import {
-  hostArchitecture as architecture,
-  imageArchitectures,
-} from "../server/state/model/image-architecture.ts";
+import { hostArchitecture as architecture } from "../server/state/model/image-architecture.ts";
 import { nodeImagePackage } from "../server/state/model/arch.ts";
 import { installationRoot } from "../server/paths.ts";
-import { readRequirements, type Requirement } from "../server/state/host/requirements.ts";
-import { serverPrograms } from "../server/state/host/server-programs.ts";
-import { type Release, writeDebianTree } from "./debian-tree.ts";
-import {
-  nodeImageDescription,
-  nodeImageInstallScript,
-  nodeImageSummary,
-  writeNodeImageTree,
-} from "./node-image-tree.ts";
+import { neededCLibrary } from "./c-library.ts";
+import type { Release } from "./debian-tree.ts";
+import { nodeImageDescription, nodeImageInstallScript, nodeImageSummary } from "./node-image-tree.ts";
+import { relationsFor } from "./relations.ts";
 
 const controlDirectory = join(installationRoot, "packaging/debian");
 
-/** `write` fills the tree. `control` is the control file with ${FIELD} for generated values, and `scripts` has the maintainer scripts. */
+/** `control` is the control file with ${FIELD} for generated values and those of `fields`, and `scripts` has the maintainer scripts. */
 type DebianPackage = {
   name: string;
-  write: (tree: string) => Promise<unknown>;
+  tree: string;
   control: string;
+  fields?: Readonly<Record<string, string>>;
   scripts: Readonly<Record<string, string>>;
   compression: readonly string[];
 };
 
-/** Builds the package for this machine's architecture in `directory`, and returns its path. `fast` trades size for time. */
-export function buildDebianPackage(release: Release, directory: string, fast: boolean): Promise<string> {
+/** Wraps the files in `tree` as a package for this machine's architecture in `directory`, and returns its path. `fast` trades size for time. */
+export async function buildDebianPackage(
+  tree: string,
+  release: Release,
+  directory: string,
+  fast: boolean,
+): Promise<string> {
   const read = (name: string): string => readFileSync(join(controlDirectory, name), "utf8");
-  return build(release, directory, {
+  const { required, recommended, suggested } = relationsFor("debian");
+  return await build(release, directory, {
     name: "provision",
-    write: (tree) => writeDebianTree(tree, release),
+    tree,
     control: read("control"),
+    fields: {
+      // dpkg checks only this field before it unpacks a package.
+      "Pre-Depends": `libc6 (>= ${await neededCLibrary(tree)})`,
+      Depends: required.map((names) => names.join(" | ")).join(", "),
+      Recommends: recommended.join(", "),
+      Suggests: suggested.join(", "),
+    },
     scripts: Object.fromEntries(["postinst", "prerm", "postrm"].map((name) => [name, read(name)])),
     compression: fast ? ["-Zgzip", "-z1"] : ["-Zxz"],
   });
 }
 
-/** Builds the node image package from the current version of debian-13 in `store`, and returns its path. */
-export function buildNodeImageDeb(release: Release, directory: string, store: string): Promise<string> {
+/** Wraps the files of the node image package, and returns its path. */
+export function buildNodeImageDeb(tree: string, release: Release, directory: string): Promise<string> {
   const control = [
     `Package: ${nodeImagePackage.name}`,
     ...["Version", "Architecture", "Maintainer", "Installed-Size"].map((field) => `${field}: \${${field}}`),
@@ -66,7 +70,7 @@ export function buildNodeImageDeb(release: Release, directory: string, store: st
   const postinst = `#!/bin/sh\nset -e\n[ "$1" = configure ] && [ -z "$DPKG_ROOT" ] || exit 0\n${nodeImageInstallScript}`;
   return build(release, directory, {
     name: nodeImagePackage.name,
-    write: (tree) => writeNodeImageTree(tree, { store }),
+    tree,
     control: `${control.join("\n")}\n`,
     scripts: { postinst },
     // The image is compressed already.
@@ -75,11 +79,9 @@ export function buildNodeImageDeb(release: Release, directory: string, store: st
 }
 
 async function build(release: Release, directory: string, wanted: DebianPackage): Promise<string> {
-  const { name, write, compression } = wanted;
+  const { name, tree, compression } = wanted;
   const file = join(directory, `${name}_${release.version}_${architecture}.deb`);
-  const tree = mkdtempSync(join(tmpdir(), "provision-package-"));
   try {
-    await write(tree);
     await writeControlFiles(tree, release, wanted);
     mkdirSync(directory, { recursive: true });
     await execa("dpkg-deb", ["--root-owner-group", ...compression, "--build", tree, `${file}.new`], {
@@ -88,17 +90,15 @@ async function build(release: Release, directory: string, wanted: DebianPackage)
     renameSync(`${file}.new`, file);
     return file;
   } finally {
-    for (const path of [tree, `${file}.new`]) rmSync(path, { recursive: true, force: true });
+    for (const path of [join(tree, "DEBIAN"), `${file}.new`]) rmSync(path, { recursive: true, force: true });
   }
 }
 
 async function writeControlFiles(
   tree: string,
   { version, maintainer }: Release,
-  { control, scripts }: DebianPackage,
+  { control, scripts, fields: given }: DebianPackage,
 ): Promise<void> {
-  // The modes must not depend on the umask of the checkout.
-  await execa("chmod", ["-R", "u=rwX,go=rX,a-s", tree]);
   const files = readdirSync(tree, { recursive: true, encoding: "utf8" })
     .filter((path) => lstatSync(join(tree, path)).isFile())
     .toSorted();
@@ -109,7 +109,7 @@ async function writeControlFiles(
     Architecture: architecture,
     Maintainer: maintainer,
     "Installed-Size": String(kibibytes),
-    ...relations(readRequirements(imageArchitectures)),
+    ...given,
   };
   mkdirSync(join(tree, "DEBIAN"));
   writeFileSync(
@@ -121,27 +121,4 @@ async function writeControlFiles(
     writeFileSync(join(tree, "DEBIAN", name), script);
     chmodSync(join(tree, "DEBIAN", name), 0o755);
   }
-}
-
-function relations(
-  requirements: readonly Requirement[],
-): Record<"Depends" | "Recommends" | "Suggests", string> {
-  const of = (wanted: Requirement["kind"]): string[] =>
-    requirements.filter(({ kind }) => kind === wanted).map(({ debianPackage }) => debianPackage);
-  return {
-    Depends: [
-      ...of("head").map((name) => (name === "ipxe" ? `ipxe | ${nodeImagePackage.name}` : name)),
-      of("nfs").join(" | "),
-    ].join(", "),
-    Recommends: [...of("nat"), ...of("images")].join(", "),
-    // chrony replaces the machine's time daemon, so nothing installs it automatically.
-    Suggests: [
-      ...of("frontend"),
-      ...of("lab"),
-      ...imageArchitectures.flatMap(of),
-      serverPrograms.ntp.debianPackage,
-      // provision head installs it without starting its service.
-      "etcd-server",
-    ].join(", "),
-  };
 }

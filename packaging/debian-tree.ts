@@ -32,7 +32,7 @@ const runtimeFiles = [
   ),
 ];
 
-/** Writes the files that the Debian package installs below the directory `tree`. */
+/** Writes the files that the Debian package installs below the directory `tree`. The rpm and the OCI image have them too. */
 export async function writeDebianTree(tree: string, release: Release): Promise<void> {
   const write = (path: string, content: string | Uint8Array): void => {
     mkdirSync(dirname(join(tree, path)), { recursive: true });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
@@ -7,6 +7,7 @@ import { programArchitecture } from "../../server/nodes/image/node-binary.ts";
 import { imageArchitectures } from "../../server/state/model/image-architecture.ts";
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { provisionVersion } from "../../server/paths.ts";
+import { writeFiles } from "../support/apt-repository.ts";
 import { eventually } from "../support/boot-lab.ts";
 import { createHeadProcess } from "../support/head-process.ts";
 import {
@@ -73,9 +74,23 @@ async function useWholeHead(installed: Installed, place: string): Promise<void> 
 }
 
 describe("the Debian package", () => {
+  let deb: string;
   let installed: Installed;
   before(async () => {
-    installed = await unpackDeb(await buildDeb(directory), directory);
+    deb = await buildDeb(directory);
+    installed = await unpackDeb(deb, directory);
+  });
+
+  it("is refused before it is unpacked, on a C library that its programs cannot use", async () => {
+    const root = join(directory, "old-system");
+    const { stdout: architecture } = await execa("dpkg", ["--print-architecture"]);
+    const libc = `Package: libc6\nStatus: install ok installed\nArchitecture: ${architecture}\nVersion: 2.33-1\nMaintainer: -\nDescription: -\n`;
+    writeFiles(root, { "var/lib/dpkg/status": libc, "var/lib/dpkg/info/libc6.list": "" });
+    const words = [`--root=${root}`, "--log=/dev/null", "--install", deb];
+    const { stderr } = await execa("dpkg", words, { reject: false, env: { LC_ALL: "C" } });
+    // Enterprise Linux 9 has 2.34, so the same files must not need more.
+    assert.match(stderr, /pre-depends on libc6 \(>= 2\.34\)/);
+    assert.deepEqual(readdirSync(root), ["var"]);
   });
 
   it("runs a head and all commands without a compiler, npm or another Node", () =>

@@ -27,6 +27,12 @@ export async function buildDeb(directory: string): Promise<string> {
   return (await execa(join(checkout, "scripts/package"), ["--fast", "--out", directory])).stdout;
 }
 
+/** Runs scripts/package with fast compression, and returns the paths of the packages. */
+export async function buildPackages(directory: string, ...flags: string[]): Promise<string[]> {
+  const words = ["--fast", "--out", directory, ...flags];
+  return (await execa(join(checkout, "scripts/package"), words, { lines: true })).stdout;
+}
+
 /** Unpacks the Debian package below `directory`. In its environment, a compiler, npm and another Node fail when they are run. */
 export async function unpackDeb(deb: string, directory: string): Promise<Installed> {
   const [tree, broken] = [join(directory, "tree"), join(directory, "broken")];

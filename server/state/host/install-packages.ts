@@ -5,6 +5,7 @@ import { execa } from "../../base/os/execa.ts";
 import { findProgram } from "../../base/os/processes.ts";
 import { packageName, systemPath } from "../../base/os/system-packages.ts";
 import { packageInstallScript } from "../../paths.ts";
+import { nodeImagePackage } from "../model/arch.ts";
 import type { Requirement } from "./requirements.ts";
 
 /** Returns the name under which Provision can install a Debian package on a distribution, or undefined if it cannot. */
@@ -25,7 +26,11 @@ export async function missingRequirements(
     names.length === 0
       ? []
       : (await execa(packageInstallScript, [...managerFlag(), "--list", ...names], { lines: true })).stdout;
+  const hasLab = requirements.some(({ kind }) => kind === "lab");
   return requirements.filter(({ debianPackage, check }) => {
+    // The lab still needs Debian's iPXE, for machines with several NICs.
+    const isReplaced = debianPackage === "ipxe" && existsSync(nodeImagePackage.loaders);
+    if (isReplaced && (distribution.family === "el" || !hasLab)) return false;
     const name = installableName(debianPackage, distribution);
     if (name !== undefined) return absent.includes(name);
     if (check === undefined) return false;

@@ -17,6 +17,7 @@ import { execa, type ResultPromise } from "execa";
 import { writeSyntheticImage } from "../../../server/testbed/simulate/synthetic-image.ts";
 import { imageStore } from "../../support/boot-lab.ts";
 import { type CondaPackage, unpackCondaPackage } from "../../support/conda-forge.ts";
+import { el9Sysroot, gccLibraries } from "../../support/el-tree.ts";
 import { createHeadProcess, type HeadProcess } from "../../support/head-process.ts";
 import { createRack, type Rack } from "../../support/netns.ts";
 import { until } from "../../support/until.ts";
@@ -42,10 +43,7 @@ const el8: Userland = {
 const el9: Userland = {
   name: "el9",
   glibc: "2.34",
-  sysroot: {
-    path: "noarch/sysroot_linux-64-2.34-h087de78_3.conda",
-    sha256: "08c50c314b331730eeb8f87c39a45e5426a5463e078392ab283e2552d753443e",
-  },
+  sysroot: el9Sysroot,
   make: {
     path: "linux-64/make-4.3-hd18ef5c_1.tar.bz2",
     sha256: "4a5fe7c80bb0de0015328e2d3fc8db1736f528cb1fd53cd0d5527e24269a4f7c",
@@ -66,18 +64,6 @@ const el10: Userland = {
 /** It has no libstdc++, so Node runs with Debian's loader and libraries. */
 const bare: Userland = { ...el8, name: "bare" };
 const userlands = [el8, el9, el10, bare];
-
-/** GCC 8.5 is the compiler of EL 8. */
-const gccLibraries: readonly CondaPackage[] = [
-  {
-    path: "linux-64/libstdcxx-ng-8.5.0-hb70a093_19.tar.bz2",
-    sha256: "14d6612d172c899bc808378ed06fadf2d0b159283348ca267cbca26e4b7f329c",
-  },
-  {
-    path: "linux-64/libgcc-ng-8.5.0-h9698f3f_19.tar.bz2",
-    sha256: "6f45713d91001c321676ee3c5ce6f9ef6fdd1220a2c3b9fc57a6edd8abe9e86b",
-  },
-];
 
 const debianLibraries = join(imageStore, "debian-13/current/rootfs/usr/lib/x86_64-linux-gnu");
 const loader = "ld-linux-x86-64.so.2";
