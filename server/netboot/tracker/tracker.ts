@@ -369,7 +369,8 @@ export class Tracker {
     if (subject !== undefined && bootState.phase === "lost")
       this.record({ kind: "returned", ...subject, atMs });
     else if (subject !== undefined) this.record({ kind: "up", ...subject, atMs, uptimeSeconds });
-    if (Math.abs(atMs - bootState.savedHeartbeatMs) >= heartbeatWriteMs) {
+    // All nodes are stored at the same time, because each write costs every member of a pair several disk blocks.
+    if (Math.floor(atMs / heartbeatWriteMs) !== Math.floor(bootState.savedHeartbeatMs / heartbeatWriteMs)) {
       bootState.savedHeartbeatMs = atMs;
       this.#journal.state(node.id);
     }

@@ -161,7 +161,7 @@ test("a report from the previous boot shows no problems in the next one", async 
   assert.deepEqual(r.tracker.statusOf(r.node()).problems, []);
 });
 
-test("the time of regular heartbeats is stored every five minutes", async (t) => {
+test("the time of regular heartbeats is stored every five minutes, at the same time for all nodes", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   const firstMs = r.clock.now;
@@ -172,7 +172,8 @@ test("the time of regular heartbeats is stored every five minutes", async (t) =>
     await r.tracker.flush();
     stored.add((await r.store.load()).states[0]?.state.lastHeartbeatMs);
   }
-  assert.deepEqual([...stored], [firstMs, firstMs + 300_000, firstMs + 600_000]);
+  // The clock starts 200 s before a multiple of five minutes.
+  assert.deepEqual([...stored], [firstMs, firstMs + 240_000, firstMs + 540_000]);
 });
 
 test("a node is lost exactly at the silence limit, and is up again after a heartbeat", async (t) => {
