@@ -10,7 +10,7 @@ import { addAddress, type InterfaceAddress, removeAddress } from "../base/net/in
 const kernelDelayMs = 550;
 
 /** Announcements are repeated, because a neighbour that has missed them uses the old MAC address for up to a minute. */
-const announceEveryMs = 1000;
+const announcements = { earlyMs: 1000, earlyForMs: 60_000, laterMs: 10_000 };
 
 const probeMs = 30;
 const maxProbeMs = 2000;
@@ -28,6 +28,7 @@ export class MovingAddress {
   readonly #management: MovingAddress | undefined;
   #expiresAtMs = -Infinity;
   #announcedAtMs = -Infinity;
+  #heldSinceMs: number | undefined;
 
   constructor(config: AddressConfig) {
     const { address, subnet, ipv6 } = config;
@@ -55,7 +56,8 @@ export class MovingAddress {
         ? this.holdUntil(deadlineMs)
         : this.release();
     }
-    if (nowMs - this.#announcedAtMs < announceEveryMs) return;
+    const isEarly = nowMs - (this.#heldSinceMs ??= nowMs) < announcements.earlyForMs;
+    if (nowMs - this.#announcedAtMs < announcements[isEarly ? "earlyMs" : "laterMs"]) return;
     this.#announcedAtMs = nowMs;
     for (const { bytes } of this.#addresses) announceAddress(device, bytes);
   }
@@ -66,6 +68,7 @@ export class MovingAddress {
     const device = this.#config.interface;
     this.#expiresAtMs = -Infinity;
     this.#announcedAtMs = -Infinity;
+    this.#heldSinceMs = undefined;
     // Without this setting, removing the first address of a subnet also removes the machine's own address.
     orUndefined(() => writeFileSync(`/proc/sys/net/ipv4/conf/${device}/promote_secondaries`, "1"));
     for (const address of this.#addresses) removeAddress(device, address);

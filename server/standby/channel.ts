@@ -46,6 +46,7 @@ export class Channel {
       membership().roster.members.some((member) => member.id === id && member.role === "head");
     const app = express()
       .disable("x-powered-by")
+      .disable("etag")
       .use(this.anyone)
       .use(
         admit(() => true, "a member's certificate"),

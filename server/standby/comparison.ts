@@ -11,8 +11,11 @@ export type ComparisonOptions = {
   pausesMs?: typeof defaultPausesMs;
 };
 
-/** The first comparison leaves a head that has just taken over alone. A large database is compared less often than `next`. */
-const defaultPausesMs = { first: 5000, next: 60_000, perMsOfWork: 100 };
+/**
+ * The first comparison leaves a head that has just taken over alone. A large database is compared less often than `next`.
+ * Both heads write a copy of their database for it, so databases that were equal and have not changed wait for `unchanged`.
+ */
+const defaultPausesMs = { first: 5000, next: 60_000, unchanged: 6 * 3_600_000, perMsOfWork: 100 };
 
 /**
  * Compares the standby's database with the active head's. The standby loads a differing copy from etcd again, once. If that differs
@@ -41,16 +44,19 @@ export class Comparison {
     const { ask, log, pausesMs = defaultPausesMs } = this.#options;
     const { closed } = follower;
     let hasLogged = false;
+    let equal: { position: number; atMs: number } | undefined;
     for (let pauseMs = pausesMs.first; ;) {
       await pause(pauseMs, closed);
       if (closed.aborted) return;
-      const startedMs = performance.now();
+      const [startedMs, position] = [performance.now(), follower.state.next];
+      if (equal?.position === position && startedMs - equal.atMs < pausesMs.unchanged) continue;
       const tables = await follower.compare(ask).catch((error: unknown) => {
         if (!closed.aborted)
           log.warn({ error: messageOf(error) }, "cannot compare the databases of the heads");
       });
       if (closed.aborted) return;
       pauseMs = Math.max(pausesMs.next, pausesMs.perMsOfWork * (performance.now() - startedMs));
+      equal = tables?.length === 0 ? { position, atMs: startedMs } : undefined;
       if (tables === undefined) pauseMs = pausesMs.next;
       else if (tables.length === 0) {
         if (!hasLogged) log.info({}, "the database equals the active head's");

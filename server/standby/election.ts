@@ -7,7 +7,9 @@ type Observation = {
   leader: Leader | undefined;
   leaderRevision: number;
   heartbeatRevision: number;
-  /** When these revisions were first seen, on the clock of `performance.now`. */
+  /** The ID of the member whose promises the leader accepts in place of heartbeats. It is empty if there is none. */
+  partner: string;
+  /** When these revisions were first seen, or the last promise was given, on the clock of `performance.now`. */
   sinceMs: number;
 };
 
@@ -18,16 +20,30 @@ const reads = [{ get: { key: keys.leader } }, { get: { key: keys.heartbeat } }];
 
 /**
  * Decides which head is active. A head takes the term by compare-and-swap when the heartbeat has not changed for the
- * takeover time on its own clock. An etcd lease would take twice as long, because a new etcd leader extends all leases.
+ * takeover time on its own clock, and its last promise is as old. An etcd lease would take twice as long, because a new etcd
+ * leader extends all leases.
  */
 export class Election {
   readonly #etcd: EtcdClient;
   readonly #self: Pick<Leader, "name" | "takeoverMs">;
+  readonly #memberId: string | undefined;
   #seen: Observation | undefined;
+  #isClaiming = false;
 
-  constructor(etcd: EtcdClient, self: Pick<Leader, "name" | "takeoverMs">) {
+  constructor(etcd: EtcdClient, self: Pick<Leader, "name" | "takeoverMs">, memberId?: string) {
     this.#etcd = etcd;
     this.#self = self;
+    this.#memberId = memberId;
+  }
+
+  /**
+   * Promises not to take over from a term for its takeover time, unless this head is already trying that. The promise need
+   * not be stored, because a new process waits for that time anyway.
+   */
+  promise(termId: string): boolean {
+    if (this.#isClaiming || this.#seen?.leader?.id !== termId) return false;
+    this.#seen.sinceMs = performance.now();
+    return true;
   }
 
   /**
@@ -54,6 +70,15 @@ export class Election {
 
   /** Takes the term, unless it has changed or been renewed since it was last observed. @throws EtcdError */
   async claim(signal: AbortSignal): Promise<Victory | undefined> {
+    this.#isClaiming = true;
+    try {
+      return await this.#claim(signal);
+    } finally {
+      this.#isClaiming = false;
+    }
+  }
+
+  async #claim(signal: AbortSignal): Promise<Victory | undefined> {
     const seen = this.#seen;
     if (seen === undefined) return undefined;
     const leader: Leader = { id: randomUUID(), ...this.#self };
@@ -83,8 +108,11 @@ export class Election {
     };
   }
 
-  #remainingMs({ leader, sinceMs }: Observation): number {
+  #remainingMs({ leader, partner, sinceMs }: Observation): number {
     if (leader === undefined || leader.isReleased === true) return 0;
+    // A head that has been replaced without its knowledge cannot see the promises of its successor.
+    if (partner !== "" && partner !== this.#memberId && leader.name !== this.#self.name)
+      return leader.takeoverMs;
     return Math.max(0, sinceMs + leader.takeoverMs - performance.now());
   }
 
@@ -94,7 +122,8 @@ export class Election {
     const heartbeatRevision = heartbeat?.revision ?? 0;
     if (this.#seen?.leaderRevision !== leaderRevision || this.#seen.heartbeatRevision !== heartbeatRevision) {
       const parsed = leader && (JSON.parse(leader.value.toString()) as Leader);
-      this.#seen = { leader: parsed, leaderRevision, heartbeatRevision, sinceMs: performance.now() };
+      const partner = heartbeat?.value.toString() ?? "";
+      this.#seen = { leader: parsed, leaderRevision, heartbeatRevision, partner, sinceMs: performance.now() };
     }
     return this.#seen;
   }

@@ -69,6 +69,10 @@ export function below(prefix: string): Required<KeyRange> {
 
 /** A client of the JSON gateway of etcd 3.4 and 3.5. The gateway sends bytes as base64 and 64-bit integers as strings. */
 export class EtcdClient {
+  /** The newest revision in the response to a transaction. */
+  revision = 0;
+  /** When the last transaction was sent that a majority has confirmed, on the clock of `performance.now`. */
+  majorityAtMs = -Infinity;
   readonly #options: EtcdOptions;
   readonly #agent: Agent;
   /** The endpoint that has responded in place of the one that was asked first. */
@@ -109,7 +113,10 @@ export class EtcdClient {
       success: run.map((operation) => encodeOperation(operation, mayBeStale)),
       failure: otherwise.map((operation) => encodeOperation(operation, mayBeStale)),
     });
+    const sentAtMs = performance.now();
     const response = (await this.#firstResponse("/v3/kv/txn", body, signal)) as GatewayOutcome;
+    this.revision = Math.max(this.revision, Number(response.header.revision));
+    if (!mayBeStale) this.majorityAtMs = Math.max(this.majorityAtMs, sentAtMs);
     return {
       succeeded: response.succeeded === true,
       revision: Number(response.header.revision),

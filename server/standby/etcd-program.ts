@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
-import { get } from "node:https";
+import { Agent, get } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { listOrEmpty } from "../base/os/files.ts";
@@ -31,6 +31,7 @@ export async function etcdVersion(searchPath: string): Promise<string> {
 /** Declares a member's etcd. The member must have a seat. A change of the other members needs no restart. */
 export function etcdProgram(stateDirectory: string, searchPath: string): Program<Membership> {
   let self: Membership["self"];
+  let agent: Agent | undefined;
   return {
     name: "etcd",
     command: (membership) => {
@@ -48,7 +49,8 @@ export function etcdProgram(stateDirectory: string, searchPath: string): Program
       };
     },
     // The client port responds only after etcd has found a majority, and a restart does not help with that.
-    checkHealth: () => checkPeerPort(self, stateDirectory, 5000),
+    checkHealth: () =>
+      checkPeerPort(self, (agent ??= new Agent({ ...readMemberTls(stateDirectory), keepAlive: true })), 5000),
     explainExit,
     limits: { startMs: 120_000, hangMs: 30_000, stopMs: 3000 },
   };
@@ -57,10 +59,10 @@ export function etcdProgram(stateDirectory: string, searchPath: string): Program
 /** Rejects unless a member's etcd responds on the port that the other members use. */
 export async function checkPeerPort(
   member: Membership["self"],
-  stateDirectory: string,
+  agent: Agent,
   timeoutMs: number,
 ): Promise<void> {
-  const options = { ...readMemberTls(stateDirectory), agent: false, signal: AbortSignal.timeout(timeoutMs) };
+  const options = { agent, signal: AbortSignal.timeout(timeoutMs) };
   const [response] = await once(get(`${peerUrl(member)}/version`, options), "response");
   await text(response as IncomingMessage);
 }
@@ -105,7 +107,8 @@ function etcdFlags(
     // A member that returns from a partition must not force an election.
     "pre-vote": true,
     "election-timeout": electionMs,
-    "heartbeat-interval": Math.round(electionMs / 10),
+    // This is the longest interval that etcd allows. Its heartbeats are most of what an idle member does.
+    "heartbeat-interval": Math.floor(electionMs / 5),
     // This check would keep the cluster at two votes for 5 s longer. seats.ts orders the changes safely.
     "strict-reconfig-check": false,
     "quota-backend-bytes": etcdQuotaBytes,

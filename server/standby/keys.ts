@@ -2,7 +2,7 @@
 export const keys = {
   /** The `Leader` of the current term. */
   leader: "provision/leader",
-  /** The active head rewrites this key to show that it is alive. */
+  /** The active head rewrites this key to show that it is alive. The value is the ID of the standby whose promises may replace that. */
   heartbeat: "provision/heartbeat",
   /** The number of transactions that the current term has committed. */
   commits: "provision/commits",

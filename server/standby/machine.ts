@@ -1,4 +1,5 @@
 import { rmSync } from "node:fs";
+import { Agent } from "node:https";
 import { join } from "node:path";
 import type { Config } from "../state/config/config.ts";
 import { messageOf } from "../base/lib/errors.ts";
@@ -52,10 +53,13 @@ export type MachineOptions = {
   onRemoved: () => void;
 };
 
-const pollMs = 1000;
 const pollTimeoutMs = 2000;
-const maintenanceMs = 2000;
-const peerCheckMs = 5000;
+
+/** The pauses of the periodic tasks are longer while three members vote and work. A request for the status does not wait for them. */
+const pausesMs = {
+  steady: { poll: 4000, maintenance: 5000, peers: 30_000 },
+  otherwise: { poll: 1000, maintenance: 2000, peers: 5000 },
+} as const;
 
 /** Runs the parts that every member has: the channel, etcd and its maintenance, and the exchange of rosters and reports. */
 export class MemberMachine {
@@ -66,6 +70,8 @@ export class MemberMachine {
   readonly #observations = new Map<string, Observation>();
   readonly #stopping = new AbortController();
   readonly #address: OwnAddress | undefined;
+  /** It keeps no connection, because a firewall may block only new ones. */
+  readonly #peerAgent: Agent;
   #membership: Membership;
   #silentPeers: string[] = [];
   #isListening = false;
@@ -77,6 +83,7 @@ export class MemberMachine {
     const tls = readMemberTls(stateDirectory);
     this.#options = options;
     this.#membership = membership;
+    this.#peerAgent = new Agent(tls);
     this.#address = options.network && new OwnAddress(membership.self, options.network, log);
     this.#supervisor = new Supervisor(etcdProgram(stateDirectory, searchPath), log);
     const endpoints = (): string[] => etcdEndpoints(this.#membership);
@@ -103,14 +110,20 @@ export class MemberMachine {
     const failure = "a periodic task of this member has failed";
     // `stop` does not wait for these tasks, because a silent member would delay it.
     const task = { now: true, signal, log: this.#options.log, failure } as const;
-    every({ ...task, pauseMs: pollMs }, async () => {
+    const pauseOf = (name: keyof typeof pausesMs.steady) => (): number =>
+      pausesMs[this.#isSteady() ? "steady" : "otherwise"][name];
+    every({ ...task, pauseMs: pauseOf("poll") }, async () => {
       // Two members that were left behind by `force` would form a majority, so they ask before they start etcd.
       if (this.#isListening) await this.#followSeat();
       await this.#connect();
     });
-    every({ ...task, pauseMs: maintenanceMs }, () => this.#maintain());
+    every({ ...task, pauseMs: pauseOf("maintenance") }, () => this.#maintain());
     if (this.#membership.self.role === "head")
-      every({ ...task, pauseMs: peerCheckMs }, () => this.checkPeers());
+      every({ ...task, pauseMs: pauseOf("peers") }, () => this.checkPeers());
+  }
+
+  hasEtcdProblem(): boolean {
+    return this.#seatId !== undefined && this.#health?.problem !== undefined;
   }
 
   /** Returns why this machine lacks its own address. */
@@ -163,9 +176,18 @@ export class MemberMachine {
     const { self, roster } = this.#membership;
     const peers = roster.members.filter(({ id, seat }) => id !== self.id && seat?.votes === true);
     const results = await Promise.allSettled(
-      peers.map((peer) => checkPeerPort(peer, this.#options.stateDirectory, pollTimeoutMs)),
+      peers.map((peer) => checkPeerPort(peer, this.#peerAgent, pollTimeoutMs)),
     );
     this.#silentPeers = peers.filter((_, at) => results[at]?.status === "rejected").map(({ name }) => name);
+  }
+
+  #isSteady(): boolean {
+    const working = this.#membership.roster.members.filter(({ id, seat }) => {
+      const { etcd, unreachable = [], silentPeers = [] } = this.observe(id) ?? {};
+      const isConnected = unreachable.length + silentPeers.length === 0;
+      return seat?.votes === true && etcd !== undefined && etcd.problem === undefined && isConnected;
+    });
+    return working.length === 3;
   }
 
   /** Opens the channel as soon as the machine has its address, and polls the other members. */

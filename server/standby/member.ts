@@ -10,10 +10,14 @@ import { provisionVersion } from "../paths.ts";
 import type { Checksums } from "../state/store/checksums.ts";
 import type { Lifecycle } from "../state/host/components.ts";
 import { MovingAddress } from "./address.ts";
+import type { Channel } from "./channel.ts";
 import type { Comparison } from "./comparison.ts";
 import { Election } from "./election.ts";
 import { EtcdError, type Operation } from "./etcd-client.ts";
+import type { Membership } from "./membership.ts";
 import { Publisher } from "./publisher.ts";
+import { QuietMode, type ReadGate } from "./quiet-mode.ts";
+import { Reconnection } from "./reconnection.ts";
 import { type OwnReport, Reports } from "./reports.ts";
 import type { Storage } from "./snapshot.ts";
 import { removeSourceMarker } from "./source-marker.ts";
@@ -23,18 +27,27 @@ import { cannotWriteError, notActiveError } from "./term.ts";
 /** A head that steps down keeps the term for at most this many takeover times. */
 const maxStopTakeovers = 5;
 
+/** In quiet mode, a head reads its keys in etcd at least this often, even if the revision has not changed. */
+const maxUnreadMs = 10_000;
+
 /** The dependencies that the active head of a pair has in addition to those of a single head. */
 export type ActiveHead = {
   member: Member;
   fence: Fence;
   publisher: Pick<Publisher, "opened" | "check" | "append" | "diskFailed" | "loadLeases" | "saveLeases">;
+  /** Must be called as soon as the NFS and HTTP servers listen. */
+  onListening: () => void;
 };
 
 export type MemberOptions = Storage & {
   name: string;
   takeoverMs: number;
   config: Config;
+  channel: Channel;
+  membership: () => Membership;
   log: Log;
+  /** Returns true if this machine's etcd has failed or reports an alarm. */
+  hasEtcdProblem: () => boolean;
   /** Returns why this head must not become active. An active head hands over if that lasts for the takeover time. */
   obstacle: () => string | undefined;
   /** Returns why a takeover would be incomplete. */
@@ -51,7 +64,12 @@ export type MemberOptions = Storage & {
   beforeRelease: () => Promise<void>;
 };
 
-type Leading = Takeover & { role: MemberRole; stepDown: AbortController; publisher?: Publisher };
+type Leading = Takeover & {
+  role: MemberRole;
+  stepDown: AbortController;
+  publisher?: Publisher;
+  config?: Config;
+};
 
 /** The life cycle of a head in a pair: it is the standby until it wins an election, and again after its term. */
 export class HeadMember implements Member, Lifecycle {
@@ -60,6 +78,8 @@ export class HeadMember implements Member, Lifecycle {
   readonly #pollMs: number;
   readonly #election: Election;
   readonly #reports: Reports;
+  readonly #quiet: QuietMode;
+  readonly #reconnection: Reconnection;
   readonly #standby: Standby;
   readonly #stopping = new AbortController();
   #address: MovingAddress;
@@ -75,19 +95,33 @@ export class HeadMember implements Member, Lifecycle {
   #loops: Loop[] = [];
 
   constructor(options: MemberOptions) {
-    const { etcd, cipher, name, takeoverMs, config } = options;
+    const { etcd, cipher, name, takeoverMs, config, channel, membership } = options;
     this.#options = options;
     this.#log = withoutRepeatedErrors(options.log, monotonicClock);
     this.#pollMs = Math.min(takeoverMs / 20, 300);
     this.#address = new MovingAddress(config);
-    this.#election = new Election(etcd, { name, takeoverMs });
+    this.#election = new Election(etcd, { name, takeoverMs }, membership().self.id);
     this.#reports = new Reports(etcd, takeoverMs);
+    this.#quiet = new QuietMode({
+      ...options,
+      election: this.#election,
+      reports: this.#reports,
+      ownReport: () => this.#ownReport(),
+      isSettled: () =>
+        ["active", "standby"].includes(this.role()) &&
+        this.#etcdError === undefined &&
+        !options.hasEtcdProblem(),
+    });
+    const served = (): Config | undefined => (this.role() === "active" ? this.#leading?.config : undefined);
+    this.#reconnection = new Reconnection({ channel, membership, served, log: this.#log });
     this.#standby = new Standby({
       etcd,
       cipher,
       stateDirectory: config.stateDirectory,
       election: this.#election,
       pollMs: this.#pollMs,
+      // This read also shows that the standby has a majority.
+      gate: this.#quiet.gate(takeoverMs / 3),
       retryMs: takeoverMs,
       mayLead: () => options.obstacle() === undefined && performance.now() > this.#restraint.untilMs,
       onLoaded: (follower) => void options.comparison.follow(follower),
@@ -98,11 +132,17 @@ export class HeadMember implements Member, Lifecycle {
   /** Returns without waiting for a majority. @throws AppError if this process may not change addresses */
   async start(): Promise<void> {
     this.#address.release();
+    this.#reconnection.unmute(this.#options.config);
     this.#running = this.#alternate();
     const task = { now: true, log: this.#log } as const;
+    const gate = this.gate();
+    // `stop` does not wait for this loop, because a silent head would delay it.
+    const pauseMs = (dueInMs = this.#options.takeoverMs): number => dueInMs;
+    const failure = "cannot fetch the active head's connections";
+    every({ ...task, pauseMs, signal: this.#stopping.signal, failure }, () => this.#reconnection.fetch());
     this.#loops = [
       every({ ...task, pauseMs: this.#pollMs, failure: "cannot observe the election" }, (signal) =>
-        this.#observe(signal).catch(ignoreEtcdError),
+        this.#observe(gate, signal).catch(ignoreEtcdError),
       ),
       every({ ...task, pauseMs: 3 * this.#pollMs, failure: "cannot exchange the heads' reports" }, (signal) =>
         this.#report(signal),
@@ -148,6 +188,11 @@ export class HeadMember implements Member, Lifecycle {
     leading.role = "stepping-down";
     // The request that has asked for this gets its response first.
     setTimeout(() => leading.stepDown.abort(), 20);
+  }
+
+  /** Creates the gate for a periodic read that only looks for changes in etcd. */
+  gate(): ReadGate {
+    return this.#quiet.gate(maxUnreadMs);
   }
 
   forget(name: string): Promise<void> {
@@ -205,6 +250,7 @@ export class HeadMember implements Member, Lifecycle {
     this.#options.comparison.forget();
     term.onError = (error) =>
       this.#log.error({ error: messageOf(error) }, "a write to etcd has failed; retrying");
+    term.partner = this.#quiet;
     log.info({ term: term.number }, "taking over");
     let head: Lifecycle | undefined;
     let failure: AppError | undefined;
@@ -220,6 +266,9 @@ export class HeadMember implements Member, Lifecycle {
     leading.role = "stepping-down";
     const isDeposed = term.ended.aborted;
     if (isDeposed) log.warn({ hint: asAppError(term.ended.reason).hint }, messageOf(term.ended.reason));
+    // This heartbeat ends the quiet mode at once, so that the standby is polling when the term is released.
+    else void term.confirm().catch(() => undefined);
+    if (leading.config !== undefined) this.#reconnection.mute(leading.config);
     // Nodes get no service while the servers stop, so a stop that hangs must not keep the term.
     const deadline = setTimeout(() => void term.release(), maxStopTakeovers * takeoverMs);
     await this.#logFailure("the head did not shut down cleanly", async () => head?.stop());
@@ -227,6 +276,7 @@ export class HeadMember implements Member, Lifecycle {
       await this.#logFailure("cannot prepare the handover", this.#options.beforeRelease);
     clearTimeout(deadline);
     await term.release();
+    this.#reconnection.unmute();
     log.info({ term: term.number }, "the head has stepped down");
     if (!isDeposed)
       this.#restraint = { untilMs: performance.now() + takeoverMs, ...(failure && { failure }) };
@@ -234,7 +284,8 @@ export class HeadMember implements Member, Lifecycle {
     await this.#logFailure("cannot close the lease file", () => state.leases.close());
   }
 
-  async #startHead({ term, waitMs }: Takeover, publisher: Publisher, over: AbortSignal): Promise<Lifecycle> {
+  async #startHead(leading: Leading, publisher: Publisher, over: AbortSignal): Promise<Lifecycle> {
+    const { term, waitMs } = leading;
     const { beforeTakeover, createHead, afterStart } = this.#options;
     if (waitMs > 0) await pause(waitMs, over);
     over.throwIfAborted();
@@ -242,13 +293,16 @@ export class HeadMember implements Member, Lifecycle {
     const address = (this.#address = new MovingAddress(config));
     await address.waitUntilFree(over);
     over.throwIfAborted();
+    leading.config = config;
+    this.#reconnection.mute(config);
+    const onListening = (): void => void this.#reconnection.wakeClients(config, over);
     term.onChange = () =>
       void this.#logFailure("cannot update the head's address", async () =>
         term.holds() ? address.holdUntil(term.exclusiveUntilMs) : address.release(),
       );
     await term.confirm();
     try {
-      const head = await createHead(config, { member: this, fence: term, publisher }, over);
+      const head = await createHead(config, { member: this, fence: term, publisher, onListening }, over);
       await head.start();
       afterStart();
       return head;
@@ -258,17 +312,22 @@ export class HeadMember implements Member, Lifecycle {
     }
   }
 
-  async #observe(signal: AbortSignal): Promise<void> {
+  async #observe(gate: ReadGate, signal: AbortSignal): Promise<void> {
+    if (!this.#quiet.isQuiet() || performance.now() - this.#unhinderedAtMs > 3 * this.#pollMs)
+      this.#checkInterface();
+    if (this.#leading === undefined) await gate(() => this.#election.observe(signal));
+  }
+
+  #checkInterface(): void {
     const obstacle = this.#options.obstacle();
     if (obstacle === undefined) this.#unhinderedAtMs = performance.now();
     else if (performance.now() - this.#unhinderedAtMs > this.#options.takeoverMs) this.handover(obstacle);
-    if (this.#leading !== undefined) return;
     // The system's network configuration can add the address at any time.
-    this.#address.release();
-    await this.#election.observe(signal);
+    if (this.#leading === undefined) this.#address.release();
   }
 
   async #report(signal: AbortSignal): Promise<void> {
+    if (this.#quiet.isQuiet() && !this.#reports.isDueInQuietMode()) return;
     try {
       await this.#reports.exchange(this.#ownReport(), signal);
       if (this.#loggedEtcdProblem !== undefined) this.#log.info({}, "the head has a majority again");

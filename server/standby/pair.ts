@@ -198,15 +198,23 @@ export class Pair {
     const pauseMs = (hasTried?: boolean): number =>
       leadershipIntervalsMs[hasTried ? "afterAttempt" : "check"];
     const failure = "cannot become the leader of etcd";
+    const gate = this.#deps.member.gate();
     // The member's status already reports an etcd that does not respond.
-    every({ pauseMs, signal, log: silentLog, failure }, () => this.#seats.takeLeadership());
+    every<boolean | undefined>({ pauseMs, signal, log: silentLog, failure }, () =>
+      gate(() => this.#seats.takeLeadership()),
+    );
   }
 
   #keepSeats(signal: AbortSignal): void {
     const pauseMs = (isSettled = true): number => seatIntervalsMs[isSettled ? "settled" : "changing"];
     const failure = "cannot check the members of etcd";
-    every({ pauseMs, now: true, signal, log: this.#deps.log, failure, level: "warn" }, () =>
-      this.#seats.step(),
+    const gate = this.#deps.member.gate();
+    const step = (): Promise<boolean> => this.#seats.step();
+    const haveAllVotes = (): boolean =>
+      this.membership().roster.members.filter(({ seat }) => seat?.votes).length === 3;
+    every<boolean | undefined>(
+      { pauseMs, now: true, signal, log: this.#deps.log, failure, level: "warn" },
+      () => (haveAllVotes() ? gate(step) : step()),
     );
   }
 }

@@ -8,6 +8,7 @@ import { EtcdError } from "./etcd-client.ts";
 import { Follower, type LogState } from "./follower.ts";
 import { keys } from "./keys.ts";
 import { LeaseCopy } from "./lease-copy.ts";
+import type { ReadGate } from "./quiet-mode.ts";
 import { OutdatedError, parseSnapshot, type Snapshot, type Storage } from "./snapshot.ts";
 import { markerFile, removeSourceMarker, sourceMarker } from "./source-marker.ts";
 
@@ -15,6 +16,8 @@ export type StandbyOptions = Storage & {
   stateDirectory: string;
   election: Election;
   pollMs: number;
+  /** Skips the polls of an unchanged log. */
+  gate?: ReadGate;
   /** The pause after a failure of this machine, such as a full disk. */
   retryMs: number;
   /** Returns false while this head must not take over. */
@@ -90,7 +93,7 @@ export class Standby {
   }
 
   async #step(signal: AbortSignal): Promise<Takeover | undefined> {
-    const { election, mayLead, stateDirectory, log } = this.#options;
+    const { election, mayLead, stateDirectory, log, gate = (read) => read() } = this.#options;
     if (this.#follower === undefined) {
       const snapshot = await this.#currentSnapshot(signal);
       const marker = sourceMarker(stateDirectory);
@@ -112,7 +115,7 @@ export class Standby {
       this.#options.onLoaded?.(this.#follower);
     }
     const follower = this.#follower;
-    await follower.catchUp(signal);
+    await gate(() => follower.catchUp(signal));
     if (!election.isVacant() || !mayLead() || this.problem() !== undefined) return undefined;
     return await this.#claim(signal, async () => {
       // The previous head can commit nothing after the claim, so this reads the end of the log.

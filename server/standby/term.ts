@@ -8,6 +8,15 @@ import { keys } from "./keys.ts";
 /** The holder of a term. It states its own `takeoverMs`, so that a standby with a lower setting does not take over too early. */
 export type Leader = { id: string; name: string; takeoverMs: number; isReleased?: true };
 
+/** The standby, whose promise not to take over can replace a heartbeat in etcd. */
+export type Partner = {
+  memberId: () => string | undefined;
+  /** Returns true if the standby has just promised, and will probably do so again. */
+  isQuiet: () => boolean;
+  /** Resolves with true if the member has promised. Never rejects. */
+  ask: (termId: string, memberId: string) => Promise<boolean>;
+};
+
 /** The timers of a term, as multiples of `takeoverMs`. */
 const timers = {
   renew: 1 / 8,
@@ -42,8 +51,8 @@ export function notActiveError(): AppError {
 }
 
 /**
- * The period in which this head is the active one. The standby waits for `takeoverMs` after it has seen a heartbeat, so
- * no other head is active until that long after the heartbeat was sent. All times are monotonic.
+ * The period in which this head is the active one. The standby waits for `takeoverMs` after it has seen a heartbeat, in
+ * etcd or in a request of its own, so no other head is active until that long after the heartbeat was sent. All times are monotonic.
  */
 export class Term implements Fence {
   /** The revision of etcd in which the term began. */
@@ -52,6 +61,8 @@ export class Term implements Fence {
   onChange: () => void = () => undefined;
   /** Runs when a request to etcd has failed. The request is repeated while the term lasts. */
   onError: (error: unknown) => void = () => undefined;
+  /** Without it, every heartbeat is a write. */
+  partner: Partner | undefined;
   readonly #etcd: EtcdClient;
   readonly #leader: Leader;
   readonly #end = new AbortController();
@@ -59,6 +70,8 @@ export class Term implements Fence {
   #confirmedAtMs = -Infinity;
   #lapse: NodeJS.Timeout | undefined;
   #commits = 0;
+  /** The member that the last heartbeat in etcd has named. No other one may take over from this term. */
+  #partnerId: string | undefined;
   #lastErrors: { heartbeat?: unknown; commit?: unknown } = {};
 
   /** `claimedAtMs` is the time at which the claim was sent. */
@@ -128,14 +141,42 @@ export class Term implements Fence {
     }
   }
 
-  /** A heartbeat is a real write, because a leader of etcd that is cut off still confirms its leases for a while. */
   async #renew(): Promise<boolean> {
+    // After a failed commit, only a write shows whether etcd still accepts any.
+    if (this.partner?.isQuiet() === true && this.#lastErrors.commit === undefined) {
+      const { promise, resolve } = Promise.withResolvers<boolean>();
+      using _timer = setTimeout(resolve, timers.renew * this.#leader.takeoverMs, false);
+      if (await Promise.race([this.#renewByPromise(), promise])) return true;
+    }
+    return !this.ended.aborted && (await this.#renewByWrite());
+  }
+
+  /** The read needs a majority, so that a head which is cut off from etcd does not keep the standby waiting. */
+  async #renewByPromise(): Promise<boolean> {
     const sentAtMs = performance.now();
-    const isRenewed = await this.#send([{ put: keys.heartbeat, value: "" }]);
+    const isRenewed =
+      (await this.#send([{ get: { key: keys.leader }, keysOnly: true }])) && (await this.#ask());
     if (isRenewed) this.#confirmed(sentAtMs);
-    else if (performance.now() > this.#confirmedAtMs + timers.giveUp * this.#leader.takeoverMs)
+    return isRenewed;
+  }
+
+  /** This is a real write, because a leader of etcd that is cut off still confirms its leases for a while. */
+  async #renewByWrite(): Promise<boolean> {
+    const sentAtMs = performance.now();
+    const partnerId = this.partner?.memberId();
+    const isRenewed = await this.#send([{ put: keys.heartbeat, value: partnerId ?? "" }]);
+    if (isRenewed) {
+      this.#partnerId = partnerId;
+      this.#confirmed(sentAtMs);
+      void this.#ask();
+    } else if (performance.now() > this.#confirmedAtMs + timers.giveUp * this.#leader.takeoverMs)
       this.#finish(cannotWriteError(this.heartbeatError));
     return isRenewed;
+  }
+
+  async #ask(): Promise<boolean> {
+    if (this.partner === undefined || this.#partnerId === undefined || this.ended.aborted) return false;
+    return await this.partner.ask(this.#leader.id, this.#partnerId);
   }
 
   /** Returns true if etcd has run the operations within this term. The `number` of a commit keeps it from running twice. */

@@ -152,6 +152,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       rotationComponent(useCases, log),
       discoveryComponent(core, useCases.matches, log),
       ...awaitNfs,
+      { name: "clients", start: async () => active?.onListening(), stop: async () => {} },
       { name: "silence", start: async () => tracker.start(active && reconnectMs), stop: async () => {} },
       ...management.servers,
       recovery.component,

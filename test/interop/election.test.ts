@@ -84,3 +84,60 @@ test("a full etcd ends the term with etcd's reason, and does not suggest force",
   assert.doesNotMatch(hint, /force/);
   assert.equal(cannotWriteError(term.heartbeatError).message, message);
 });
+
+/** Lets a term ask an election for promises, as the heads do through their channel. `answers` has the results. */
+function connect(term: Term, standby: Election, memberId: string): { answers: boolean[]; isCut: boolean } {
+  const link = { answers: [] as boolean[], isCut: false };
+  term.partner = {
+    memberId: () => memberId,
+    isQuiet: () => link.answers.at(-1) === true,
+    ask: async (termId) => {
+      const isPromised = !link.isCut && standby.promise(termId);
+      link.answers.push(isPromised);
+      return isPromised;
+    },
+  };
+  return link;
+}
+
+test("the standby's promises replace the writes, and bind it until the active head has stopped", async (t) => {
+  const createLink = await startLoopbackEtcd(t);
+  const [first, { etcd }] = [await createLink(2000), await createLink(2000)];
+  const term = await winTerm(first.etcd, 2000);
+  t.after(() => term.release());
+  const standby = new Election(etcd, { name: "head2", takeoverMs: 2000 }, "id2");
+  await standby.observe(signal);
+  assert.equal(standby.promise("another term"), false);
+  const link = connect(term, standby, "id2");
+  const heartbeat = async (): Promise<number | undefined> =>
+    (await etcd.get({ key: keys.heartbeat }))[0]?.revision;
+  const hasNoWrites = async (): Promise<boolean> => {
+    const [revision, { length }] = [await heartbeat(), link.answers];
+    await until("more promises than fit into the takeover time", () => link.answers.length > length + 9);
+    return (await heartbeat()) === revision;
+  };
+  await until("a promise", () => link.answers.at(-1) === true);
+  await standby.observe(signal);
+  // A head that was replaced while it was cut off gets no heartbeats, and must not take that for a failure.
+  const replaced = new Election(etcd, { name: "head3", takeoverMs: 2000 }, "id3");
+  await replaced.observe(signal);
+  await until("heartbeats without writes", hasNoWrites);
+  assert.deepEqual([term.holds(), standby.isVacant(), replaced.isVacant()], [true, false, false]);
+
+  link.isCut = true;
+  const revision = await heartbeat();
+  await until("a write in place of the promise", async () => (await heartbeat()) !== revision);
+
+  // The standby still responds, but a head without a majority must not ask it.
+  link.isCut = false;
+  await until("a promise", () => link.answers.at(-1) === true);
+  first.drop = "requests";
+  await until("the vacant term", () => standby.observe(signal).then(() => standby.isVacant()));
+  assert.equal(term.holds(), false);
+  const [leader] = await etcd.get({ key: keys.leader });
+  const claim = standby.claim(signal);
+  assert.equal(standby.promise(JSON.parse(String(leader?.value)).id), false);
+  const victory = await claim;
+  await victory?.term.release();
+  assert.equal(victory?.waitMs, 0);
+});

@@ -13,6 +13,7 @@ import type { Place } from "../../state/store/backups/contents.ts";
 import { createMissing, setAside } from "../../state/store/backups/restore-files.ts";
 import { siteFileNames, sitePlaces } from "../../state/store/head-files.ts";
 import { memberFiles } from "../membership.ts";
+import { DirectoryWatch } from "./directory-watch.ts";
 import type { Item } from "./shared-items.ts";
 import type { LocalItems } from "./synchronizer.ts";
 
@@ -31,6 +32,7 @@ export type Services = () => Parameters<typeof sitePlaces>[1] | undefined;
 export class LocalFiles implements LocalItems {
   /** The last valid content of the configuration file, which can be newer than what the head runs with. */
   config: Config;
+  readonly watch = new DirectoryWatch();
   readonly #services: Services;
   readonly #log: Log;
 
@@ -49,6 +51,11 @@ export class LocalFiles implements LocalItems {
       .map((name) => ({ key: this.describe(name) }));
     const places = sitePlaces(this.config, this.#services() ?? sharedTls);
     const { files } = await collectHeadFiles(this.config, places);
+    const directories = files.flatMap(({ place, name, content }) => {
+      const path = this.#pathOf(join(place, "/", name));
+      return path === undefined ? [] : [dirname(path), ...(content === undefined ? [path] : [])];
+    });
+    this.watch.follow([this.config.stateDirectory, ...directories]);
     const items = new Map<string, Item>();
     const modes = new Map<string, number>();
     for (const file of files) {

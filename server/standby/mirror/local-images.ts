@@ -10,6 +10,7 @@ import { messageOf, orUndefined } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { isImageName, isTagName, isVersionName } from "../../state/model/image-reference.ts";
 import { listOrEmpty, replaceFile, replaceWith } from "../../base/os/files.ts";
+import { DirectoryWatch } from "./directory-watch.ts";
 import { receiveVersion, type VersionName } from "./image-copy.ts";
 import type { Item } from "./shared-items.ts";
 import type { LocalItems } from "./synchronizer.ts";
@@ -34,6 +35,7 @@ export class LocalImages implements LocalItems {
   versions: Readonly<Record<string, string>> = {};
   /** The copy in progress. There is one at a time, in the background. */
   copying: { version: string; percent: number; done: Promise<void> } | undefined;
+  readonly watch = new DirectoryWatch();
   readonly #deps: LocalImagesDeps;
   readonly #failures = new Map<string, { reason: string; atMs: number }>();
 
@@ -51,7 +53,9 @@ export class LocalImages implements LocalItems {
   scan: LocalItems["scan"] = async (sharedNames) => {
     const store = this.#deps.store();
     const items = new Map<string, Item>();
-    for (const image of listOrEmpty(store).filter(isImageName)) {
+    const images = listOrEmpty(store).filter(isImageName);
+    this.watch.follow([store, ...images.map((image) => join(store, image))]);
+    for (const image of images) {
       for (const name of listOrEmpty(join(store, image)).map((entry) => `${image}/${entry}`)) {
         const content = orUndefined(() => this.#read(name));
         if (content !== undefined) items.set(name, { name, digest: hash("sha256", content), content });

@@ -11,6 +11,7 @@ import { unlessAborted } from "../../base/os/timers.ts";
 import { type Channel, readResult } from "../channel.ts";
 import { below } from "../etcd-client.ts";
 import { memberFiles, type Membership, otherHead } from "../membership.ts";
+import type { ReadGate } from "../quiet-mode.ts";
 import { sendVersion, type VersionName } from "./image-copy.ts";
 import { LocalFiles, type Services } from "./local-files.ts";
 import { LocalImages } from "./local-images.ts";
@@ -29,6 +30,8 @@ export type MirrorDeps = EtcdAccess & {
   member: Pick<Member, "role" | "status">;
   channel: Pick<Channel, "heads" | "request">;
   services: Services;
+  /** Creates the gate that lets a periodic task rest while nothing changes in etcd. */
+  createGate: () => ReadGate;
   /** False if both heads use the same image store, as those of a lab do. */
   copiesImages: boolean;
   /** Checks the machine of the active head, or rehearses the start on the standby. `needs` are those of the other head. */
@@ -38,7 +41,8 @@ export type MirrorDeps = EtcdAccess & {
 
 const intervalMs = 500;
 const failure = "cannot copy files between the heads";
-const machineCheckMs = 10_000;
+/** A request for the status checks the machine too. */
+const machineCheckMs = { healthy: 30_000, withProblems: 10_000 };
 /** The longest waits for the files, which only a hung disk needs. A standby has normally applied them before a takeover. */
 const patienceMs = { takeover: 5000, release: 10_000 };
 /** A download ends after this long without data. */
@@ -89,21 +93,39 @@ export class Mirror {
   }
 
   start(): void {
-    const { member, log } = this.#deps;
+    const { member, createGate, log } = this.#deps;
+    let hasCompared = false;
     const compare = async (set: Synchronizer): Promise<void> => {
       // The head's own start and stop change files, and so do the two methods below.
       if (member.role() === "taking-over" || member.role() === "stepping-down") return;
       await set.compare(member.role() === "active", "due", this.#stopping.signal);
+      hasCompared = true;
+    };
+    const report = (): Promise<void> => {
+      hasCompared = false;
+      return this.#serially(() => this.#report("due"));
     };
     // `stop` does not wait for these loops, because a silent etcd would delay it.
     const task = { pauseMs: intervalMs, now: true, signal: this.#stopping.signal, log, failure } as const;
-    for (const set of this.#sets) every(task, () => this.#attempt(set, () => compare(set)));
-    every(task, () => this.#attempt("report", () => this.#serially(() => this.#report("due"))));
+    const repeat = (subject: unknown, mayRest: () => boolean, step: () => Promise<void>): void => {
+      const gate = createGate();
+      every(task, () =>
+        this.#attempt(subject, () => (mayRest() && this.#failures.size === 0 ? gate(step) : step())),
+      );
+    };
+    for (const set of this.#sets)
+      repeat(
+        set,
+        () => set.isSettled(),
+        () => compare(set),
+      );
+    repeat("report", () => !hasCompared && this.#sets.every((set) => set.isSettled()), report);
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#images.copying?.done;
+    for (const { watch } of [this.#files, this.#images]) watch.follow([]);
     orUndefined(() => this.#informBuilds("Provision is not running on this head"));
   }
 
@@ -252,7 +274,8 @@ export class Mirror {
     const needs = this.#otherReport()?.needs;
     const inputs = JSON.stringify([side, config, needs]);
     const last = this.#machine;
-    if (when === "due" && last?.inputs === inputs && performance.now() - last.atMs < machineCheckMs) return;
+    const pauseMs = machineCheckMs[last?.problems.length === 0 ? "healthy" : "withProblems"];
+    if (when === "due" && last?.inputs === inputs && performance.now() - last.atMs < pauseMs) return;
     const { problems, ...rest } = await this.#deps.inspect(side, needs, this.#stopping.signal);
     const result = { ...rest, problems: [...directoryProblems(config), ...problems] };
     // A rehearsal that overlaps with a takeover finds the head's own servers.

@@ -5,10 +5,13 @@ import { sum } from "../../../common/sum.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import { readJson, readOrEmpty, replaceFile } from "../../base/os/files.ts";
 import { decide, type Digests, unapplied } from "./decide.ts";
+import type { DirectoryWatch } from "./directory-watch.ts";
 import type { Item, SharedItems } from "./shared-items.ts";
 
 /** The items of one kind on this machine. */
 export type LocalItems = {
+  /** Each scan updates it. */
+  watch: DirectoryWatch;
   /** Returns the file that holds the base. It is on the disk of the items, so an unmounted disk does not look like a deletion. */
   baseFile: () => string;
   /** `unreadable` has the reason for each item that exists but cannot be used. */
@@ -51,6 +54,12 @@ export class Synchronizer {
   /** Makes the next comparison on the active head replace what etcd has. */
   becomeSource(): void {
     this.#isSource = true;
+  }
+
+  /** Returns true if the last comparison has left nothing to try again, and this machine has noticed no change since. */
+  isSettled(): boolean {
+    const isDone = this.differences?.every(({ isEdit, isOwn }) => isEdit ?? isOwn) === true;
+    return isDone && !this.#isSource && !this.#local.watch.hasChanged;
   }
 
   /** Compares both sides once. It looks for local changes `always`, `never`, or when that is `due`. */
@@ -130,6 +139,7 @@ export class Synchronizer {
   }
 
   async #scan(sharedNames: readonly string[]): ReturnType<LocalItems["scan"]> {
+    this.#local.watch.reset();
     const result = await this.#local.scan(sharedNames);
     const { perItem, perByte } = scanPauseMs;
     const pauses = [...result.items.values()].map(({ content }) => perItem + content.length * perByte);
