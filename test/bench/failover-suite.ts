@@ -58,7 +58,7 @@ async function measurePair(
   };
   await first.call("POST", "/api/v1/nodes", range);
   const client = new Client(rack, "10.77.0.1", { file, patienceMs: 30_000 });
-  const rounds = bench.quick ? 1 : 5;
+  const rounds = bench.rounds ?? (bench.quick ? 1 : 5);
   for (let round = 1; round <= rounds; round++) {
     bench.workplace.say(`failover, round ${round} of ${rounds}`);
     const { active: crashed } = await pair.ready();

@@ -9,6 +9,7 @@ import { failoverSuite } from "./failover-suite.ts";
 import { frontendSuite } from "./frontend-suite.ts";
 import { gossipSuite } from "./gossip-suite.ts";
 import { httpSuite } from "./http-suite.ts";
+import { idlePairSuite } from "./idle-pair-suite.ts";
 import { importSuite } from "./import-suite.ts";
 import { compileLoads } from "./loads.ts";
 import type { Bench } from "./measuring.ts";
@@ -25,6 +26,7 @@ import { scaleSuite } from "./scale-suite.ts";
 import { startupSuite } from "./startup-suite.ts";
 import { stormSuite } from "./storm-suite.ts";
 import { type Machine, renderReport } from "./table.ts";
+import { takeoverSuite } from "./takeover-suite.ts";
 import { tftpSuite } from "./tftp-suite.ts";
 import { tlsSuite } from "./tls-suite.ts";
 import { tpmSuite } from "./tpm-suite.ts";
@@ -54,6 +56,8 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   startup: startupSuite,
   dashboard: dashboardSuite,
   failover: failoverSuite,
+  takeover: takeoverSuite,
+  "idle-pair": idlePairSuite,
 };
 
 const say = (text: string): void => {

@@ -8,7 +8,7 @@ import { imageStore } from "../support/boot-lab.ts";
 import { checkOut } from "../support/release-checkout.ts";
 import type { Workplace } from "./workplace.ts";
 
-/** The release whose boots the root suite compares with. */
+/** The release that the suites for boots and for two heads compare with. */
 export const release = { commit: "ff603eab", name: "release 0.3.0" };
 
 /** The command of a version of Provision, and a store with the debian-13 that this version has built. */

@@ -23,6 +23,8 @@ export const suites = [
   "startup",
   "dashboard",
   "failover",
+  "takeover",
+  "idle-pair",
 ] as const;
 export type Suite = (typeof suites)[number];
 
@@ -43,6 +45,7 @@ const largerIsBetter = {
   "s CPU/GB": false,
   MB: false,
   "kB/s": false,
+  "GB/day": false,
   "% of a core": false,
   "% more": false,
   "% older": false,
