@@ -11,6 +11,7 @@
 # packages.sh beside this script is the file of images/packages/ for the image's package manager. It defines these functions:
 #
 #   packages_prepare                 runs before anything else
+#   packages_use_mirrors             points the distribution's repositories at the mirrors beside this script; can run repeatedly
 #   packages_prepare_shell           makes the package manager usable in a shell
 #   packages_copy_settings           copies the definition's settings for the package manager, and its certificates
 #   packages_enable_component NAME   enables a part of the distribution's own repositories
@@ -18,7 +19,7 @@
 #   packages_install PACKAGE...      installs packages without those that they only recommend
 #   packages_install_headers KERNEL  installs what DKMS needs to build for exactly this kernel
 #   packages_replace_kernel OLD NEW  removes the packages of the kernel OLD
-#   packages_clean                   removes caches, and the repositories that exist only during the build
+#   packages_clean                   removes caches and the repositories that exist only during the build, and restores the others
 set -eu
 umask 022
 here=$(dirname "$0")
@@ -203,6 +204,7 @@ install_packages() {
 
 customize() {
     copy_files /
+    packages_use_mirrors
     if [ -e "$here/script" ]; then
         step "running the script"
         (cd "$PROVISION_DEFINITION" && DEBIAN_FRONTEND=noninteractive "./$(cat "$here/script")" /) ||
@@ -235,6 +237,7 @@ customize)
     customize
     ;;
 shell)
+    packages_use_mirrors
     packages_prepare_shell
     "$@"
     disable_new_cluster_units

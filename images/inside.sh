@@ -5,6 +5,8 @@
 #
 # For a service, INSIDE_HOSTNAME is its host name and INSIDE_MOUNTS has pairs of lines: a directory of this machine, and its mount point
 # in the tree. The tree itself is then read-only.
+#
+# INSIDE_MIRRORS has pairs of lines too: a name below /run/provision-mirrors, and the directory that appears there read-only.
 set -eu
 root=$1 shared=$2
 shift 2
@@ -48,6 +50,12 @@ if [ -n "${INSIDE_MOUNTS:-}" ]; then
         mount --bind "$source" ".$target"
     done
 fi
+printf '%s\n' "${INSIDE_MIRRORS:-}" | while IFS= read -r name && IFS= read -r source; do
+    mkdir -p "run/provision-mirrors/$name"
+    mount --bind "$source" "run/provision-mirrors/$name"
+    mount -o remount,bind,ro "run/provision-mirrors/$name"
+done
+unset INSIDE_MIRRORS
 if [ -n "${RESOLV_CONF:-}" ]; then
     cat /etc/resolv.conf >run/resolv.conf
     [ ! -e /etc/hosts ] || cat /etc/hosts >run/hosts

@@ -62,6 +62,9 @@ export function packageManagerScript(manager: string): string {
   return join(imageDefinitions, "packages", `${manager}.sh`);
 }
 
+/** Script that points the APT sources of a tree at mirrors, and back. */
+export const aptMirrorsScript: string = join(imageDefinitions, "packages/apt-mirrors.pl");
+
 /** C sources of mexec, mps, mkill, mpmake and mexecd. */
 export const nativeSources: string = join(root, "agent/native");
 

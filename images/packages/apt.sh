@@ -10,6 +10,7 @@ APT::Cmd::Pattern-Only "true";
 Dpkg::Use-Pty "false";
 Dpkg::Options:: "--force-confold";
 CONFIG
+    [ ! -d "$here/mirrors" ] || cat "$here/mirrors/apt.conf" >>"$APT_CONFIG"
     mkdir -p /var/lib/apt/lists/partial /var/cache/apt/archives/partial /var/log/apt
     # This policy keeps packages from starting their services.
     if [ ! -e /usr/sbin/policy-rc.d ]; then
@@ -18,6 +19,8 @@ CONFIG
         ln -s /run/policy-rc.d /usr/sbin/policy-rc.d
     fi
 }
+
+packages_use_mirrors() { [ ! -d "$here/mirrors" ] || perl "$here/apt-mirrors.pl" "" "$here/mirrors"; }
 
 packages_prepare_shell() {
     echo "provision: reading package lists" >&2
@@ -45,11 +48,13 @@ packages_add_repositories() {
         if has update-ca-certificates; then
             update-ca-certificates
         else
+            packages_use_mirrors
             apt_get update
             packages_install ca-certificates
         fi
     fi
     [ ! -d "$here/etc" ] || cp -R "$here/etc" /
+    packages_use_mirrors
     apt_get update --error-on=any
 }
 
@@ -77,6 +82,7 @@ packages_replace_kernel() {
 }
 
 packages_clean() {
+    [ ! -d "$here/mirrors" ] || perl "$here/apt-mirrors.pl" ""
     [ "$(readlink /usr/sbin/policy-rc.d)" != /run/policy-rc.d ] || rm /usr/sbin/policy-rc.d
     rm -rf /var/cache/apt /var/lib/apt/lists /var/cache/debconf/*-old /var/lib/dpkg/*-old /etc/apt/sources.list.d/provision-build-*.sources
 }

@@ -2,7 +2,38 @@
 # The package interface of edit.sh for Enterprise Linux and Fedora. It uses only what dnf 4 and dnf5 have in common.
 
 dnf_program=$(command -v dnf || command -v dnf5)
-run_dnf() { "$dnf_program" --assumeyes "$@" </dev/null; }
+
+# A package such as epel-release can have added a repository since the last run.
+run_dnf() {
+    packages_use_mirrors
+    "$dnf_program" --assumeyes "$@" </dev/null
+}
+
+# use_mirror NAME LIST BASE: comments out the mirror lists whose URL starts with LIST. The repository files have a commented baseurl that
+# starts with BASE, which gives the path below the mirror. The added lines stand between two markers, for restore_repositories.
+use_mirror() {
+    [ -e "$here/mirrors/$1" ] || return 0
+    url=$(sed 's/[\\%&]/\\&/g' "$here/mirrors/$1")
+    list="^(mirrorlist|metalink) *= *https?://$2" base="^#? *baseurl *= *https?://$3"
+    grep -Els -e "$list" -e "$base" /etc/yum.repos.d/*.repo | while read -r file; do
+        sed -Ei -e "\\%$list%s/^/#provision-mirror# /" -e "\\%$base%{h; s/^/#provision-mirror# /p; g" \
+            -e "s%$base%#provision-mirror-start#\\nbaseurl=$url%" -e "r $here/mirrors/$1.repo" -e 'a #provision-mirror-end#' -e '}' "$file"
+    done
+}
+
+restore_repositories() {
+    grep -ls '^#provision-mirror' /etc/yum.repos.d/* | while read -r file; do
+        sed -i -e '/^#provision-mirror-start#/,/^#provision-mirror-end#/d' -e 's/^#provision-mirror# //' "$file"
+    done
+}
+
+# shellcheck disable=SC2016
+packages_use_mirrors() {
+    restore_repositories
+    use_mirror rocky 'mirrors\.rockylinux\.org/' 'dl\.rockylinux\.org/(\$contentdir|pub/rocky)'
+    use_mirror alma 'mirrors\.almalinux\.org/' 'repo\.almalinux\.org/almalinux'
+    use_mirror epel 'mirrors\.fedoraproject\.org/.*repo=(testing-)?epel' '(download\.example|(dl|download)\.fedoraproject\.org)/pub/epel'
+}
 
 packages_prepare() {
     # AlmaLinux's container images have no /boot, and the kernel's scriptlets write there.
@@ -78,5 +109,6 @@ packages_replace_kernel() {
 }
 
 packages_clean() {
+    restore_repositories
     rm -rf /var/cache/dnf/* /var/cache/libdnf5/* /var/tmp/dnf-* /etc/yum.repos.d/provision-build-*.repo /etc/rpm/macros.provision-build
 }

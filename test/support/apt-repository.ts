@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { execa } from "execa";
+import { hostArchitecture } from "../../server/state/model/image-architecture.ts";
 
 export type TestPackage = {
   name: string;
@@ -42,19 +43,23 @@ export async function buildPackage(
   }
 }
 
-/** Creates a flat APT repository with one package, signed by a new key. Returns the public key. */
+/** Creates an APT repository with one package, signed by a new key. It is flat unless `suite` is given. Returns the public key. */
 export async function signedRepository(
   directory: string,
   content: TestPackage,
   format: "armored" | "binary",
+  suite?: string,
 ): Promise<Uint8Array> {
   const control = await buildPackage(directory, content);
   const sha256 = (bytes: Uint8Array | string): string => createHash("sha256").update(bytes).digest("hex");
   const file = readFileSync(join(directory, `${content.name}.deb`));
   const index = `${control}Filename: ./${content.name}.deb\nSize: ${file.length}\nSHA256: ${sha256(file)}\n`;
-  writeFiles(directory, {
-    Packages: index,
-    Release: `Date: ${new Date().toUTCString()}\nSHA256:\n ${sha256(index)} ${index.length} Packages\n`,
+  const top = suite === undefined ? directory : join(directory, "dists", suite);
+  const list = suite === undefined ? "Packages" : `main/binary-${hostArchitecture}/Packages`;
+  const names = suite === undefined ? "" : `Codename: ${suite}\nComponents: main\n`;
+  writeFiles(top, {
+    [list]: index,
+    Release: `${names}Date: ${new Date().toUTCString()}\nSHA256:\n ${sha256(index)} ${index.length} ${list}\n`,
   });
   const home = mkdtempSync(join(tmpdir(), "provision-gpg-"));
   const gpg = (...words: string[]) =>
@@ -69,7 +74,7 @@ export async function signedRepository(
       "sign",
       "never",
     );
-    await gpg("--output", join(directory, "InRelease"), "--clearsign", join(directory, "Release"));
+    await gpg("--output", join(top, "InRelease"), "--clearsign", join(top, "Release"));
     return (await gpg(...(format === "armored" ? ["--armor"] : []), "--export")).stdout;
   } finally {
     await execa("gpgconf", ["--homedir", home, "--kill", "gpg-agent"]);

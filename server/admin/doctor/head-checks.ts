@@ -257,7 +257,7 @@ function spaceCheck(name: string, directory: string, needed: number, { freeBytes
   return warn(name, detail, "free up disk space, or configure another directory");
 }
 
-function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
+function storeChecks(config: Config, { store, fileExists }: HeadFacts): readonly Check[] {
   if ("problem" in store) {
     const hint = (store.problem as Partial<AppError>).hint ?? "provision init";
     return [fail("database", messageOf(store.problem), hint)];
@@ -284,7 +284,7 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
     ...idle.map(({ name, state, detail }) =>
       fail(`head: ${name}`, `${state}: ${detail}`, "provision status"),
     ),
-    imageCheck(config.image, images),
+    imageCheck(config.image, images, fileExists),
     settingsCheck(config, faults),
   ];
 }
@@ -305,7 +305,11 @@ function settingsCheck(config: Config, faults: readonly ErrorDetail[]): Check {
   return fail(name, detail, `correct these values with set-node or set-group, or edit ${config.file}`);
 }
 
-function imageCheck(wanted: string, images: readonly ImageVersion[]): Check {
+function imageCheck(
+  wanted: string,
+  images: readonly ImageVersion[],
+  fileExists: HeadFacts["fileExists"],
+): Check {
   const found = images.find(
     ({ name, version, tags, current }) =>
       wanted === `${name}@${version}` ||
@@ -316,7 +320,9 @@ function imageCheck(wanted: string, images: readonly ImageVersion[]): Check {
     ? fail(
         "image",
         `the default image ${wanted} has not been built, so nodes cannot boot it`,
-        `provision build-image ${wanted.split(/[@:]/)[0]}`,
+        wanted === loaderImage.name && fileExists(nodeImagePackage.file)
+          ? `provision import-image ${wanted} ${nodeImagePackage.file}`
+          : `provision build-image ${wanted.split(/[@:]/)[0]}`,
       )
     : ok("image", `${found.name}@${found.version}`);
 }

@@ -3,6 +3,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
+import type { Mirrors } from "../../state/model/mirrors.ts";
 import { type ImageDefinition, readDefinition } from "./definition.ts";
 import { changesOnly, finishVersion, publishVersion, tagVersion } from "./finish.ts";
 import { Tree } from "./foreign-tree.ts";
@@ -36,6 +37,7 @@ export type BuildOptions = {
   log: Log;
   /** PATH and proxies. */
   environment: Readonly<Record<string, string | undefined>>;
+  mirrors?: Mirrors;
   /** Build in namespaces of its own; needs root, as mmdebstrap does. For tests without it. */
   isolated?: boolean;
   /** The workspace of a build that waits for this one. */
@@ -136,6 +138,7 @@ async function buildIn(
     logFile: path.join(options.store, definition.name, "build.log"),
     isolated: options.isolated ?? true,
     onLine: (line) => {
+      if (line.startsWith("W: the mirror ")) options.onNote?.(line.slice("W: ".length));
       const progress = read(line);
       if (progress !== undefined) onProgress(progress);
     },

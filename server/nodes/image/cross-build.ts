@@ -2,6 +2,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { installHint } from "../../base/os/system-packages.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
+import type { Mirrors } from "../../state/model/mirrors.ts";
 import { pinnedNode } from "../../paths.ts";
 import { missingCrossPackages } from "../../state/host/cross-compiler.ts";
 import { checkEmulation, missingEmulationPackages } from "./emulation.ts";
@@ -17,6 +18,7 @@ type Preparation = Target & {
   environment: Readonly<Record<string, string | undefined>>;
   signal: AbortSignal;
   log: Log;
+  mirrors?: Mirrors;
   onProgress?: (progress: BuildProgress) => void;
 };
 
@@ -33,7 +35,7 @@ export function withNodeFor<Options extends Target>(options: Options): Options {
  */
 export async function prepareArchitecture<Options extends Preparation>(given: Options): Promise<Options> {
   const options = withNodeFor(given);
-  const { architecture, nodeBinary, environment, signal, log, onProgress } = options;
+  const { architecture, nodeBinary, environment, log, onProgress } = options;
   if (architecture === hostArchitecture) return options;
   if (nodeBinary !== downloadedNode(architecture)) await inspectNodeBinary(nodeBinary, architecture);
   const searchPath = environment["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin";
@@ -54,7 +56,7 @@ export async function prepareArchitecture<Options extends Preparation>(given: Op
   if (nodeBinary === downloadedNode(architecture)) {
     const onStart = (): void =>
       onProgress?.({ phase: `downloading Node.js for ${architecture}`, percent: 0 });
-    await downloadNode(nodeBinary, pinnedNodePackage(architecture), { environment, signal, onStart });
+    await downloadNode(nodeBinary, pinnedNodePackage(architecture), { ...options, onStart });
   }
   return options;
 }

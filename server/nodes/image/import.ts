@@ -5,6 +5,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { ImageArchitecture } from "../../state/model/image-architecture.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
+import type { Mirrors } from "../../state/model/mirrors.ts";
 import { systemNotes } from "../../state/model/image-system.ts";
 import { adaptTree } from "./adapt/adapt.ts";
 import { removeMachineFiles } from "./adapt/machine-files.ts";
@@ -12,6 +13,7 @@ import { kernelVersionOf } from "./build.ts";
 import { prepareArchitecture } from "./cross-build.ts";
 import { customizeScript, type ImageDefinition, readDefinition } from "./definition.ts";
 import { distributionOf } from "./distribution.ts";
+import { mirroredSource } from "./edit/container-source.ts";
 import { lastWords } from "./failure.ts";
 import { changesOnly, finishVersion, publishVersion, tagVersion } from "./finish.ts";
 import { Tree } from "./foreign-tree.ts";
@@ -41,6 +43,7 @@ export type ImportOptions = {
   signal: AbortSignal;
   log: Log;
   environment: Readonly<Record<string, string | undefined>>;
+  mirrors?: Mirrors;
 };
 
 /** How a tree comes into a workspace, and what of it is known then. */
@@ -59,7 +62,7 @@ export type TreeSource = {
 export async function importImage(given: ImportOptions): Promise<ImageVersion> {
   const options = await prepareArchitecture(given);
   const { signal, onProgress, architecture } = options;
-  const source = parseSource(options.source);
+  const source = (await mirroredSource(options.source, options)) ?? parseSource(options.source);
   return await adoptTree(options, {
     description: options.source,
     bring: async (workspace, root) => {

@@ -10,6 +10,9 @@ import { architectureOfTree, emulationPrefix } from "./emulation.ts";
 /** Where a command inside finds what it was given. */
 export const sharedPlace = "/run/provision-shared";
 
+/** Where it finds the mirrors that are directories of this machine, by name. */
+export const mirrorsPlace = "/run/provision-mirrors";
+
 /** Names in what is shared with a tree's customize.sh. */
 export const sharedFiles = { definition: "definition", node: "node", kernelTree: "kernel-tree" } as const;
 
@@ -58,6 +61,8 @@ export type InsideRun = {
   environment: Readonly<Record<string, string>>;
   /** Makes the tree read-only. `mounts` has a writable directory of this machine for each mount point in the tree. */
   service?: { hostname: string; mounts: Readonly<Record<string, string>> };
+  /** Directories of this machine by name. They are seen read-only below `mirrorsPlace`. */
+  mirrors?: Readonly<Record<string, string>>;
   /** This machine's PATH. */
   path: string | undefined;
 };
@@ -99,6 +104,7 @@ export function insideCommand(run: InsideRun): Command & { env: Record<string, s
       PATH: run.path ?? "/usr/sbin:/usr/bin:/sbin:/bin",
       LC_ALL: "C.UTF-8",
       ...(network ? { RESOLV_CONF: "1" } : {}),
+      ...(run.mirrors === undefined ? {} : { INSIDE_MIRRORS: Object.entries(run.mirrors).flat().join("\n") }),
       ...(terminal ? { INSIDE_TERMINAL: "1" } : {}),
       ...(service === undefined
         ? {}

@@ -1,16 +1,19 @@
-import { type WriteStream, createWriteStream } from "node:fs";
+import { type WriteStream, createWriteStream, rmSync } from "node:fs";
 import path from "node:path";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { shellQuoted } from "../../base/lib/shell-quote.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
+import type { Mirrors } from "../../state/model/mirrors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { signalGroup } from "../../base/os/processes.ts";
 import { notInstalled } from "../../base/os/system-packages.ts";
-import { commonImageFiles } from "../../paths.ts";
+import { aptMirrorsScript, commonImageFiles } from "../../paths.ts";
 import { type ImageDefinition, customizeScript } from "./definition.ts";
 import { emulationPrefix } from "./emulation.ts";
 import { failureHint, lastWords } from "./failure.ts";
 import { proxyVariables } from "./inside.ts";
+import { mirrorFailure } from "./mirrors/mirror-failure.ts";
+import { type PlacedMirror, writeHostMirrors } from "./mirrors/mirror-files.ts";
 
 export type MmdebstrapRun = {
   definition: ImageDefinition;
@@ -25,6 +28,7 @@ export type MmdebstrapRun = {
   logFile: string;
   /** PATH, and proxies if there are any. */
   environment: Readonly<Record<string, string | undefined>>;
+  mirrors?: Mirrors;
   /** False where the right to make namespaces is missing, and nothing is mounted either. */
   isolated: boolean;
   onLine: (line: string) => void;
@@ -39,10 +43,25 @@ const endTimeoutMs = 15_000;
 
 /** Runs mmdebstrap to its end. When the signal is aborted it is ended, and this rejects after it is gone. */
 export async function runMmdebstrap(run: MmdebstrapRun): Promise<void> {
+  // Beside the tree, the credentials are removed with the workspace even if this process is killed.
+  const directory = path.resolve(`${run.root}.mirrors`);
+  try {
+    const mirrors = writeHostMirrors(directory, run.mirrors);
+    await runWith(run, mirrors, mirrors.length === 0 ? undefined : directory);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+async function runWith(
+  run: MmdebstrapRun,
+  mirrors: readonly PlacedMirror[],
+  mirrorFiles: string | undefined,
+): Promise<void> {
   const [file = "", ...args] = [
     ...(run.isolated ? [...emulationPrefix(run.architecture), ...isolation] : []),
     "mmdebstrap",
-    ...mmdebstrapArguments(run),
+    ...mmdebstrapArguments(run, mirrorFiles),
   ];
   const log = createWriteStream(run.logFile);
   // On a full disk the log is lost, and mmdebstrap says itself what it lacks.
@@ -76,7 +95,7 @@ export async function runMmdebstrap(run: MmdebstrapRun): Promise<void> {
   clearTimeout(killTimer);
   await closed(log);
   run.signal.throwIfAborted();
-  if (result.failed) throw failure(run, lines, result.exitCode, errnoOf(result.cause));
+  if (result.failed) throw failure(run, mirrors, lines, result.exitCode, errnoOf(result.cause));
 }
 
 /**
@@ -86,15 +105,23 @@ export async function runMmdebstrap(run: MmdebstrapRun): Promise<void> {
 const isolation =
   "setpriv --pdeathsig KILL unshare --mount --pid --fork --kill-child=KILL --mount-proc".split(" ");
 
-/** The command line, mmdebstrap(1). */
+/** The command line, mmdebstrap(1). `mirrorFiles` is the directory of `writeHostMirrors`. */
 export function mmdebstrapArguments(
   run: Pick<MmdebstrapRun, "definition" | "definitionDirectory" | "architecture" | "root">,
+  mirrorFiles?: string,
 ): string[] {
   const { definition, architecture } = run;
   const packages = [...definition.packages, ...(definition.packagesByArchitecture[architecture] ?? [])];
   const script = path.join(run.definitionDirectory, customizeScript);
   // mmdebstrap goes no further where packages are only to be unpacked.
   const hook = definition.variant === "extract" ? "--extract-hook" : "--customize-hook";
+  // mmdebstrap would leave a mirror from its command line in the image. With these hooks, the image is the same as without a mirror.
+  const redirect = `perl ${shellQuoted(aptMirrorsScript)} "$1"`;
+  const files = shellQuoted(mirrorFiles ?? "");
+  const mirrorHooks = [
+    `--setup-hook=cat ${files}/apt.conf >>"$MMDEBSTRAP_APT_CONFIG" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG ${redirect} ${files}`,
+    `${hook}=${redirect}`,
+  ];
   return [
     "--verbose",
     "--mode=root",
@@ -111,6 +138,7 @@ export function mmdebstrapArguments(
     '--aptopt=APT::Install-Recommends "false"',
     ...(packages.length === 0 ? [] : [`--include=${packages.join(",")}`]),
     `${hook}=${shellQuoted(script)} "$1"`,
+    ...(mirrorFiles === undefined ? [] : mirrorHooks),
     // mmdebstrap cleans up with this machine's apt-get and a configuration file in the tree's /tmp. If customize.sh has
     // emptied /tmp, that would delete this machine's package lists, or fail while apt is running here.
     "--skip=cleanup/apt",
@@ -152,6 +180,7 @@ function childEnvironment(run: MmdebstrapRun): Record<string, string> {
 
 function failure(
   run: MmdebstrapRun,
+  mirrors: readonly PlacedMirror[],
   lines: readonly string[],
   exitCode: number | undefined,
   errno: string | undefined,
@@ -159,14 +188,12 @@ function failure(
   const absent = lines.some((line) => /failed to execute mmdebstrap/.test(line)); // as unshare says it
   if (errno === "ENOENT" || absent) return notInstalled("mmdebstrap");
   const words = lastWords(lines);
-  const hint = failureHint(words) ?? failureHint(lines);
-  return new AppError(
-    "environment",
-    [`mmdebstrap failed (exit status ${exitCode ?? "unknown"}):`, ...words.map((line) => `  ${line}`)].join(
-      "\n",
-    ),
-    { hint: [...(hint === undefined ? [] : [hint]), `see the full output in ${run.logFile}`].join("; ") },
-  );
+  const mirror = mirrorFailure(lines, mirrors);
+  const hint = mirror?.hint ?? failureHint(words) ?? failureHint(lines);
+  const summary = mirror?.cause ?? `mmdebstrap failed (exit status ${exitCode ?? "unknown"})`;
+  return new AppError("environment", [`${summary}:`, ...words.map((line) => `  ${line}`)].join("\n"), {
+    hint: [...(hint === undefined ? [] : [hint]), `see the full output in ${run.logFile}`].join("; "),
+  });
 }
 
 function closed(log: WriteStream): Promise<void> {

@@ -5,7 +5,9 @@ import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { pinnedNode } from "../../paths.ts";
 import { findProgram } from "../../base/os/processes.ts";
+import { isLocalMirror, type Mirrors } from "../../state/model/mirrors.ts";
 import { fileDigest } from "./inputs.ts";
+import { resolveMirror } from "./mirrors/locations.ts";
 
 /** An npm package that contains Node, and the SHA-256 of its file `bin/node`. */
 export type NodePackage = { name: string; version: string; sha256: string };
@@ -13,6 +15,7 @@ export type NodePackage = { name: string; version: string; sha256: string };
 type Context = {
   environment: Readonly<Record<string, string | undefined>>;
   signal: AbortSignal;
+  mirrors?: Mirrors;
   onStart?: () => void;
 };
 
@@ -21,7 +24,8 @@ const timeoutMs = 600_000;
 /** It runs in a child process, because Node reads the options for proxies and certificates only when it starts. */
 const fetchScript = `
 const [url, file] = process.argv.slice(1);
-fetch(url)
+const authorization = require("node:fs").readFileSync(0, "utf8");
+fetch(url, { headers: authorization ? { authorization } : {} })
   .then((response) => {
     if (!response.ok) throw new Error("HTTP status " + response.status);
     return require("node:fs/promises").writeFile(file, response.body);
@@ -61,31 +65,36 @@ export async function downloadNode(file: string, wanted: NodePackage, context: C
       "environment",
       `cannot download Node.js (npm package ${wanted.name}@${wanted.version}): ${reason}`,
       {
-        hint: "check the network, https_proxy and npm_config_registry, or give that package's bin/node with --node-binary",
+        hint: "check the network, https_proxy and npm_config_registry or mirrors.npm, or give that package's bin/node with --node-binary",
         cause: error,
       },
     );
   }
 }
 
-/** Uses npm where it is installed, because only npm knows the registry, credentials and proxy in its configuration files. */
+/** Without a mirror, this uses npm if it is installed, because only npm knows the registry, credentials and proxy in its configuration files. */
 async function fetchArchive(
   directory: string,
   { name, version }: NodePackage,
-  { environment, signal }: Context,
+  { environment, signal, mirrors = {} }: Context,
 ): Promise<string> {
   const archive = path.join(directory, `${name}-${version}.tgz`);
+  const mirror = mirrors.npm === undefined ? undefined : resolveMirror("npm", mirrors.npm, mirrors);
+  if (mirror !== undefined && isLocalMirror(mirror.location))
+    return path.join(mirror.location, path.basename(archive));
+  const login =
+    mirror?.login && Buffer.from(`${mirror.login.user}:${mirror.login.password}`).toString("base64");
   const options = {
     cwd: directory,
     env: environment,
     extendEnv: false,
-    stdin: "ignore",
     cancelSignal: signal,
     timeout: timeoutMs,
   } as const;
   const npm = findProgram("npm", environment["PATH"] ?? "");
-  if (npm === undefined) {
+  if (npm === undefined || mirror !== undefined) {
     const registry =
+      mirror?.location ??
       environment["npm_config_registry"] ??
       environment["NPM_CONFIG_REGISTRY"] ??
       "https://registry.npmjs.org";
@@ -93,7 +102,8 @@ async function fetchArchive(
     await execa(
       pinnedNode,
       ["--no-warnings", "--use-env-proxy", "--use-system-ca", "-e", fetchScript, url, archive],
-      options,
+      // Other users can read the command line, so the credentials go through standard input.
+      { ...options, input: login === undefined ? "" : `Basic ${login}` },
     );
   } else {
     const flags = [
@@ -102,7 +112,7 @@ async function fetchArchive(
       "--fetch-retries=1",
       "--fetch-retry-mintimeout=1000",
     ];
-    await execa(npm, ["pack", `${name}@${version}`, ...flags], options);
+    await execa(npm, ["pack", `${name}@${version}`, ...flags], { ...options, stdin: "ignore" });
   }
   return archive;
 }

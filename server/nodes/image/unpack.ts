@@ -30,7 +30,7 @@ import { entriesBelow } from "./walk.ts";
 export type ImportSource =
   | { kind: "directory" | "tar"; path: string }
   | { kind: "oci"; path: string; tag?: string | undefined }
-  | { kind: "registry"; reference: string };
+  | { kind: "registry"; reference: string; withoutTls?: boolean };
 
 /**
  * Parses an import source: `oci:DIR[:NAME]`, another transport of skopeo, a directory or a tar archive.
@@ -176,7 +176,9 @@ async function unpackSaved(saved: SavedImages, wanted: WantedImage, job: Unpacki
 }
 
 async function unpackReference(reference: string, job: Unpacking): Promise<void> {
-  await copyImage([reference, "oci:layout:import"], job);
+  const flags =
+    job.source.kind === "registry" && job.source.withoutTls === true ? ["--src-tls-verify=false"] : [];
+  await copyImage([...flags, reference, "oci:layout:import"], job);
   const directory = path.join(job.workspace, "layout");
   await unpackOci(directory, selectImage({ format: "oci", directory }, { origin: reference }), job);
 }

@@ -12,6 +12,7 @@ import { bootKeys } from "./boot-keys.ts";
 import { cronPatterns } from "./cron.ts";
 import { exportsSchema, nfsSourceSchema } from "./exports.ts";
 import { absolutePath, port, section } from "./field-types.ts";
+import { mirrorsSchema } from "./mirror-keys.ts";
 import { networkKeys } from "./network-keys.ts";
 import { nodeKeys } from "./node-keys.ts";
 import { switchKeys } from "./switch-keys.ts";
@@ -69,6 +70,10 @@ export const configSchema = z.strictObject({
     z.record(imageName, imageBuild).default({}),
     "Images to rebuild on a schedule, by name. By default, none are rebuilt.",
     { "debian-13": { schedule: "0 3 * * 0", tag: currentTag, keep: 3 } },
+  ),
+  mirrors: described(
+    mirrorsSchema,
+    "Mirrors for image builds. Each is an http:// or https:// URL or a local directory. Changes apply to the next build, without a restart.",
   ),
   imageStore: described(
     absolutePath.default("/var/lib/provision/images"),

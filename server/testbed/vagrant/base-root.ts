@@ -5,6 +5,7 @@ import { customizeScript, type ImageDefinition, systemdInit } from "../../nodes/
 import { runMmdebstrap } from "../../nodes/image/mmdebstrap.ts";
 import { type BuildProgress, createProgressReader } from "../../nodes/image/progress.ts";
 import { openWorkspace, removeWorkspace } from "../../nodes/image/workspace.ts";
+import type { Mirrors } from "../../state/model/mirrors.ts";
 import { pinnedNode, vagrantDirectory } from "../../paths.ts";
 
 export type BaseRootOptions = {
@@ -16,6 +17,7 @@ export type BaseRootOptions = {
   refresh?: boolean;
   /** PATH and proxies. */
   environment: Readonly<Record<string, string | undefined>>;
+  mirrors?: Mirrors;
   onProgress: (progress: BuildProgress) => void;
   signal: AbortSignal;
 };
@@ -61,6 +63,7 @@ export async function withBaseRoot(
         root: built,
         logFile: path.join(store, "build.log"),
         environment: options.environment,
+        mirrors: options.mirrors ?? {},
         isolated: true,
         signal: options.signal,
         onLine: (line) => {

@@ -24,7 +24,7 @@ const text: CommandText = {
 
 Provision defines the images debian-13, busybox, rocky-9, alma-10 and ubuntu-24.04. The last three start from the distribution's container image, and have never been built in a test. To add software, use --package, with a new name or with debian-13. Later builds of that image keep the packages. For repositories, files and a script, create /etc/provision/images.d/NAME/image.yaml with the line "from: debian-13"; see docs/images.md. Such an image is built on top of the current version of its base, which is built first if it has none.
 
-A build takes a few minutes and needs root, the distribution's repositories and about 1.8 GB of free space in the image store. Ctrl-C cancels it and removes the partial build. Running nodes keep the version they booted. No configuration file is required; without one, the image store is /var/lib/provision/images.`,
+A build takes a few minutes and needs root, the distribution's repositories or a mirror of them, and about 1.8 GB of free space in the image store. Ctrl-C cancels it and removes the partial build. Running nodes keep the version they booted. No configuration file is required; without one, the image store is /var/lib/provision/images.`,
   examples: [
     ["sudo provision build-image debian-13", "build the image unless it is up to date"],
     [
@@ -40,6 +40,10 @@ A build takes a few minutes and needs root, the distribution's repositories and 
     [
       "sudo provision build-image debian-13 --tag canary",
       "build for the nodes that boot debian-13:canary; use promote-image to roll it out to the rest",
+    ],
+    [
+      "sudo provision build-image debian-13 --mirror /media/usb/debian",
+      "build from a copy of the Debian archive, without a network",
     ],
     ["provision build-image debian-13 --dry-run", "show whether a build is needed"],
   ],

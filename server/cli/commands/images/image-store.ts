@@ -36,7 +36,12 @@ export async function findStored(
 }
 
 /** Returns the directory of the site's image definitions. A running lab does not change it. */
-export function siteDefinitionsOf({ options, context }: Run): string {
+export function siteDefinitionsOf(run: Run): string {
+  return siteDefinitions(siteConfigFile(run));
+}
+
+/** Returns the site's configuration file, even while a lab is running. It need not exist. */
+export function siteConfigFile({ options, context }: Run): string {
   const { file, lab } = chooseConfigFile(options.config, context.env["PROVISION_CONFIG"]);
-  return siteDefinitions(lab ? defaultConfigFile : resolve(file));
+  return lab ? defaultConfigFile : resolve(file);
 }

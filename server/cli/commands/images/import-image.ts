@@ -88,11 +88,14 @@ export function addImportImage(program: Command, context: CliContext): void {
       return;
     }
     const { importImage } = await import("../../../nodes/image/import.ts");
+    // An import installs no packages, so a mirror without a name can only be meant for debian-13, which supplies the initrd.
+    const { distribution, ...named } = settings.mirrors;
+    const mirrors = { ...named, ...(distribution !== undefined && { debian: distribution }) };
     const notes: string[] = [];
     const onNote = (note: string) => notes.push(note);
     const printNotes = (): void => notes.forEach((note) => run.terminal.err(`provision: note: ${note}`));
     const { version } = await createVersion(run, { ...settings, verb: "import", name }, async (controls) => ({
-      version: await importImage({ ...settings, ...controls, name, source, onNote }),
+      version: await importImage({ ...settings, ...controls, mirrors, name, source, onNote }),
     })).catch((error: unknown) => {
       printNotes();
       throw error;

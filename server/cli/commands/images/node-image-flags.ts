@@ -2,13 +2,15 @@ import { type Command, InvalidArgumentError } from "commander";
 import { findDefinition, noSuchDefinition } from "../../../nodes/image/find-definition.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../../state/model/image-architecture.ts";
 import { currentTag, isTagName } from "../../../state/model/image-reference.ts";
+import type { Mirrors } from "../../../state/model/mirrors.ts";
 import { imageDefinitions, pinnedNode } from "../../../paths.ts";
 import { architectureFlag } from "./architecture-flag.ts";
 import { imageStoreOf } from "./image-store.ts";
+import { addMirrorFlag, type MirrorFlag, mirrorSettings } from "./mirror-flag.ts";
 import type { Run } from "../../run.ts";
 
 /** Flags shared by the commands that create an image version. */
-export type NodeImageFlags = {
+export type NodeImageFlags = MirrorFlag & {
   tag?: string;
   architecture?: ImageArchitecture;
   nodeBinary?: string;
@@ -16,7 +18,7 @@ export type NodeImageFlags = {
 };
 
 export function addNodeImageFlags(command: Command): Command {
-  return command
+  return addMirrorFlag(command)
     .option("--tag <name>", "tag for the new version (default: current)", tagOf)
     .option(
       "--architecture <name>",
@@ -43,6 +45,7 @@ export type NodeImageSettings = {
   architecture: ImageArchitecture;
   tag: string;
   environment: Readonly<Record<string, string | undefined>>;
+  mirrors: Mirrors;
 };
 
 /** Resolves the flags. */
@@ -54,6 +57,7 @@ export function flagSettings(run: Run<NodeImageFlags>): NodeImageSettings {
     architecture: options.architecture ?? hostArchitecture,
     tag: options.tag ?? currentTag,
     environment: context.env,
+    mirrors: mirrorSettings(run),
   };
 }
 

@@ -1,13 +1,8 @@
 import type { Command } from "commander";
 import { imageNameOf } from "../../../state/model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { findStored } from "./image-store.ts";
-import {
-  addNodeImageFlags,
-  flagSettings,
-  type NodeImageFlags,
-  nodeImageSettings,
-} from "./node-image-flags.ts";
+import { findStored, imageStoreOf } from "./image-store.ts";
+import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
 import { createVersion } from "./new-version.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
@@ -51,7 +46,7 @@ export function addShellImage(program: Command, context: CliContext): void {
   act<Options>(command, text, "changes", context, async (run, reference = "") => {
     const { yes = false, dryRun = false, json = false } = run.options;
     const { terminal } = run;
-    const { store } = flagSettings(run);
+    const store = run.options.imageStore ?? imageStoreOf(run);
     const image = await findStored(store, reference, run.options.architecture);
     const { Tree } = await import("../../../nodes/image/foreign-tree.ts");
     const { systemdOf } = await import("../../../nodes/image/adapt/tree-check.ts");

@@ -15,10 +15,11 @@ import { usageError } from "../../output/problem.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import type { Run } from "../../run.ts";
 import { imageStoreOf } from "../images/image-store.ts";
+import { type MirrorFlag, mirrorSettings } from "../images/mirror-flag.ts";
 import { withImageUmask } from "../images/new-version.ts";
 import { nodeImageSettings } from "../images/node-image-flags.ts";
 
-export type BoxFlags = {
+export type BoxFlags = MirrorFlag & {
   package?: string;
   image?: readonly string[];
   imageStore?: string;
@@ -40,6 +41,7 @@ export type BoxResult = {
 export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
   const { options } = run;
   const context = { environment: run.context.env, signal: run.context.interrupt() };
+  const mirrors = mirrorSettings(run);
   const references = [...new Set(options.image ?? [defaultImage])];
   const imageSources = references.map((reference) => imageSource(run, reference));
   const given = options.package === undefined ? undefined : await readPackage(options.package, context);
@@ -71,6 +73,7 @@ export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
       directory,
       provision,
       images,
+      mirrors,
       cacheDirectory: diskCache,
       refresh: options.refresh === true,
       onProgress: report.update,

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
+import { addMirrorFlag } from "../images/mirror-flag.ts";
 import type { BoxFlags, BoxResult } from "./box-build.ts";
 
 const text: CommandText = {
@@ -37,6 +38,7 @@ export function addVagrantBox(vagrant: Command, context: CliContext): void {
     .option("--image-store <directory>", "image store (default: imageStore in the configuration)")
     .option("--output <file>", "write the box to a file instead of adding it to Vagrant")
     .option("--refresh", "download the latest Debian packages instead of using the cache");
+  addMirrorFlag(command);
   act<BoxFlags>(command, text, "changes", context, async (run) => {
     const { makeBox } = await import("./box-build.ts");
     const result = await makeBox(run);

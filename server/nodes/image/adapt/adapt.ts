@@ -7,6 +7,8 @@ import { imageDefinitions } from "../../../paths.ts";
 import { buildImage, type BuildOptions } from "../build.ts";
 import { removeContainerUser } from "./clean-tree.ts";
 import { readDefinition } from "../definition.ts";
+import { distributionOf } from "../distribution.ts";
+import { mirrorsForDebian } from "../mirrors/locations.ts";
 import { lastWords } from "../failure.ts";
 import { Tree } from "../foreign-tree.ts";
 import { commonInitrdPlace, initrdFeaturesPlace, initrdScriptPlace } from "../initrd/initrd.ts";
@@ -22,7 +24,7 @@ import { createImageCatalog, manifestOf } from "../versions.ts";
 
 export type AdaptOptions = Pick<
   BuildOptions,
-  "store" | "nodeBinary" | "architecture" | "onProgress" | "signal" | "log" | "environment"
+  "store" | "nodeBinary" | "architecture" | "onProgress" | "signal" | "log" | "environment" | "mirrors"
 > & {
   /** Drivers for the initrd, besides those of debian-13. */
   drivers?: readonly string[];
@@ -99,6 +101,7 @@ async function lenderVersion(root: string, options: AdaptOptions): Promise<Image
   const { version } = await buildImage({
     ...options,
     definitionDirectory: path.join(imageDefinitions, lenderName),
+    mirrors: mirrorsForDebian(distributionOf(new Tree(root)), options.mirrors),
     force: false,
     onNote: undefined,
     tag: versions.some(({ current }) => current) ? undefined : "current",

@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
-import { editImageScript, packageManagerScript } from "../../../paths.ts";
+import { aptMirrorsScript, editImageScript, packageManagerScript } from "../../../paths.ts";
 import type { DerivedDefinition } from "./derived-definition.ts";
 import { sharedPlace } from "../inside.ts";
 import { packageFileFormat } from "./package-names.ts";
@@ -25,6 +25,7 @@ export const sharedDefinition = `${sharedPlace}/definition`;
 export function copyEditScripts(shared: string, manager: PackageManager): void {
   copyFileSync(editImageScript, path.join(shared, "edit.sh"));
   copyFileSync(packageManagerScript(manager), path.join(shared, "packages.sh"));
+  copyFileSync(aptMirrorsScript, path.join(shared, path.basename(aptMirrorsScript)));
 }
 
 /** Creates `shared` with images/edit.sh and the files that it reads. */

@@ -8,6 +8,8 @@ import { dkmsFailure, removeDkmsLogs } from "./dkms-failure.ts";
 import { derivedFailureHint, lastWords } from "../failure.ts";
 import { proxyVariables, runInside, sharedPlace } from "../inside.ts";
 import { versionFiles } from "../manifest.ts";
+import { mirrorFailure } from "../mirrors/mirror-failure.ts";
+import { shareMirrors, withoutPasswords } from "../mirrors/mirror-files.ts";
 import { packageManagerOf } from "../packages.ts";
 import { createEditProgressReader } from "../progress.ts";
 
@@ -27,12 +29,13 @@ const rememberedLines = 200;
 export async function editTree(
   workspace: string,
   { mode, name, definition, baseName }: Edit,
-  options: Pick<BuildOptions, "store" | "environment" | "signal" | "onProgress" | "log">,
+  options: Pick<BuildOptions, "store" | "environment" | "signal" | "onProgress" | "log" | "mirrors">,
 ): Promise<void> {
   const { store, environment, signal, onProgress, log } = options;
   const root = path.join(workspace, versionFiles.root);
   const shared = path.join(workspace, ".shared");
   writeDeriveInputs(shared, name, definition, packageManagerOf(root));
+  const mirrors = shareMirrors(root, shared, options.mirrors);
   const logDirectory = path.join(store, name);
   removeDkmsLogs(logDirectory);
   const logFile = path.join(logDirectory, "build.log");
@@ -45,6 +48,7 @@ export async function editTree(
       root,
       shared,
       command: ["/bin/sh", `${sharedPlace}/edit.sh`, mode],
+      mirrors: mirrors.directories,
       network: true,
       terminal: false,
       path: environment["PATH"],
@@ -61,12 +65,18 @@ export async function editTree(
   );
   const readProgress = createEditProgressReader();
   const lines: string[] = [];
-  for await (const line of child.iterable({ from: "all" })) {
+  const warned = new Set<string>();
+  for await (const printed of child.iterable({ from: "all" })) {
+    const line = withoutPasswords(printed, mirrors.used);
     output.write(`${line}\n`);
     const progress = readProgress(line);
     if (progress !== undefined) onProgress(progress);
     // The build-initrd script in images of earlier releases prints these warnings.
     if (/^W: (?:NIC driver|the DKMS module) /.test(line)) log.warn({}, line.slice("W: ".length));
+    if (line.startsWith("W: the mirror ") && !warned.has(line)) {
+      warned.add(line);
+      log.warn({}, line.slice("W: ".length));
+    }
     // dnf 4 reports success even if a package's script has failed.
     if (/^Error in \S+ scriptlet in rpm package /.test(line)) log.warn({}, `${line}; see ${logFile}`);
     if (!line.startsWith("==> ") && lines.push(line) > rememberedLines) lines.shift();
@@ -77,10 +87,12 @@ export async function editTree(
   rmSync(shared, { recursive: true });
   if (!result.failed) return;
   const last = lastWords(lines);
-  const hint = derivedFailureHint(last, baseName);
+  const mirror = mirrorFailure(last, mirrors.used);
+  const hint = mirror?.hint ?? derivedFailureHint(last, baseName);
+  const summary = `failed to build ${name}:${mirror === undefined ? "" : ` ${mirror.cause}`}`;
   throw (
     dkmsFailure(root, logDirectory, startedAtMs) ??
-    new AppError("environment", [`failed to build ${name}:`, ...last.map((line) => `  ${line}`)].join("\n"), {
+    new AppError("environment", [summary, ...last.map((line) => `  ${line}`)].join("\n"), {
       hint: `${hint === undefined ? "" : `${hint}; `}see the full output in ${logFile}`,
     })
   );

@@ -60,7 +60,7 @@ export async function buildFromContainer(
     // Until the build ends, the tree contains the keys that packages generate.
     chmodSync(workspace, 0o700);
     onProgress({ phase: `unpacking ${definition.from}`, percent: 0 });
-    const { source, description } = await resolveContainer(container, architecture, signal);
+    const { source, description } = await resolveContainer(container, options);
     notes.push(...(await unpack({ source, workspace, root, architecture, signal })));
     checkPackageManager({ root, reference: definition.from }, definition);
     const edit = { name, definition, baseName: name };

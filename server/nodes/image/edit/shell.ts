@@ -8,6 +8,7 @@ import { prepareArchitecture } from "../cross-build.ts";
 import { resolveInside } from "../foreign-tree.ts";
 import { adoptTree, type ImportOptions } from "../import.ts";
 import { proxyVariables, runInside, sharedPlace } from "../inside.ts";
+import { shareMirrors } from "../mirrors/mirror-files.ts";
 import { packageManagerOf } from "../packages.ts";
 import { manifestOf } from "../versions.ts";
 import { copyRoot } from "../workspace.ts";
@@ -62,6 +63,7 @@ export async function shellImage(given: ShellOptions): Promise<ImageVersion | un
                 shellOf(root),
                 ...(terminal ? ["-i"] : []),
               ],
+              mirrors: shareMirrors(root, shared, options.mirrors).directories,
               network: true,
               terminal,
               path: options.environment["PATH"],

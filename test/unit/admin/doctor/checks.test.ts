@@ -286,6 +286,14 @@ describe("doctor on a head", () => {
     ["debian-13:canary", [{ ...image, tags: ["canary"] }], "ok"],
     ["debian-13:canary", [image], "fail"],
   ];
+  it("a missing debian-13 is imported if the node image package is installed, and built otherwise", () => {
+    const store = { status, images: [], faults: [] };
+    assert.match(find(head({ store }), "image").fix ?? "", /^provision import-image debian-13 \/usr\/lib\//);
+    assert.equal(
+      find(head({ store, fileExists: () => false }), "image").fix,
+      "provision build-image debian-13",
+    );
+  });
   for (const [wanted, there, state] of images) {
     it(`image ${wanted} with ${there.length} in the store: ${state}`, () => {
       const store = { status, images: there as ImageVersion[], faults: [] };
