@@ -51,7 +51,8 @@ export async function exportVersion(image: ImageVersion, file: string, controls:
   onProgress({ phase: "checking the root file", percent: 0 });
   await checkRootFile(image);
   try {
-    await replaceWithAsync(file, (draft) => writeImageFile(image, draft, controls));
+    // With a fixed name, the next export removes what a killed one has left.
+    await replaceWithAsync(file, (draft) => writeImageFile(image, draft, controls), `${file}.partial`);
   } catch (cause) {
     if (signal.aborted)
       throw new AppError("unavailable", "the export was interrupted; the partial file was removed", {
