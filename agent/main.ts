@@ -3,6 +3,7 @@ import { uptime } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../common/errors.ts";
+import { taskProgram } from "../common/tasks.ts";
 import { type AgentChecks, agentChecks } from "./health/agent-checks.ts";
 import { nvidiaDeviceCreator } from "./health/nvidia-devices.ts";
 import { IncidentQueue } from "./incidents/queue.ts";
@@ -44,6 +45,7 @@ import { machineRootKeeper } from "./root-disk/machine.ts";
 import { renewNfsLease } from "./session/nfs-lease.ts";
 import { Session } from "./session/session.ts";
 import { machineStops, reboot, startStorage } from "./session/systemd.ts";
+import { runTaskProgram, TaskRunner } from "./session/tasks.ts";
 import { currentReport, diskOutline, readStatus } from "./storage/status.ts";
 import { runWanted, storageConfigFile, unfinishedReport } from "./storage/watch.ts";
 import { Updater } from "./updates/updater.ts";
@@ -135,6 +137,11 @@ async function run(): Promise<void> {
   );
   const { problems, pendingChecks } = problemMonitor(updater, checks);
   const rootKeeper = machineRootKeeper(stateDirectory, say);
+  const tasks = new TaskRunner({
+    head,
+    run: (task) => runTaskProgram([process.argv[0] ?? "", taskProgram], task),
+    say,
+  });
   const session = new Session(
     {
       config,
@@ -158,7 +165,9 @@ async function run(): Promise<void> {
       updates: () => updater.report(),
       secrets: () => ({ ...updater.secrets(), ...joining.secrets() }),
       exchanged: () => joining.credentialExchanged(),
+      takesTasks: true,
       reported: (secret, answer) => {
+        if (answer.hasTask) void tasks.announced(secret);
         void joining.reported(secret, answer.members).then(() => updater.announced(secret, answer.updates));
         void order.heard(answer.reboot);
         void incidents.send(secret);

@@ -11,6 +11,7 @@
  *     POST /wipe         boot token, spent or not   WipeRequest          204: spent, wipe now; 403: never
  *     POST /incidents    credential                 see incidents.ts     204: stored; 429: repeat it later
  *     POST /next-boot    credential                 see next-boot.ts
+ *     POST /task         credential                 see tasks.ts
  *     GET  /updates      its own TLS                see updates.ts
  *
  * While a report would differ from the last one only in its load, the agent sends a datagram instead (heartbeat.ts).
@@ -74,6 +75,8 @@ export type NodeReport = {
   updates?: UpdatesReport;
   /** Absent if the agent is from a release without the rotation of secrets. */
   secrets?: SecretsReport;
+  /** Absent if the agent is from a release without tasks. */
+  takesTasks?: true;
 };
 
 /** A failure on a running node. `kind` is `mount`, `unit`, `file` or `check`; the head accepts and shows other kinds too. */
@@ -140,6 +143,8 @@ export type Hardware = {
   nics: readonly NicReport[];
   /** The active InfiniBand ports, such as `mlx5_0/1`. Absent if there are none. */
   infinibandLinks?: readonly string[];
+  /** The speeds of those ports, in the same order. 0 stands for an unknown speed. */
+  infinibandMbps?: readonly number[];
   disks: readonly DiskReport[];
   /** Ordered by PCI address. Absent if the node has none, or if its agent is from a release that does not report them. */
   gpus?: readonly GpuReport[];
@@ -153,7 +158,17 @@ export type Hardware = {
   vendor?: string;
   product?: string;
   firmware: "bios" | "uefi";
+  /** The serial number as the firmware has it, which may be a placeholder. */
+  serial?: string;
+  biosVersion?: string;
+  /** Absent unless the kernel's IPMI driver has found a BMC. */
+  bmcVersion?: string;
+  /** The occupied slots, if the firmware lists them. */
+  memoryModules?: readonly MemoryModule[];
 };
+
+/** `speedMts` is in megatransfers per second. */
+export type MemoryModule = { slot: string; bytes: number; speedMts?: number; part?: string; serial?: string };
 
 export type NicReport = {
   name: string;

@@ -84,6 +84,7 @@ export const agentEntryPoints = {
   storage: join(root, "agent/storage/main.ts"),
   mon: join(root, "agent/mon/main.ts"),
   migration: join(root, "agent/migration/main.ts"),
+  hardware: join(root, "agent/hardware/main.ts"),
   head: join(root, "agent/head-main.ts"),
 } as const;
 

@@ -8,6 +8,7 @@ import type { BondReport, DiskReport, Hardware, Load } from "../../common/contra
 import { hardwareIdentifiers } from "./boot-hardware.ts";
 import { cpuSignatures, parseCpu, type ThreadPlace } from "./cpu.ts";
 import { type DiskFiles, diskReport, type NicFiles, nicReport, type PciIds } from "./devices.ts";
+import { BmcVersion, readFirmware } from "./firmware.ts";
 import { GpuProbe } from "./gpus.ts";
 import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "./load.ts";
 import { shortText } from "./short-text.ts";
@@ -27,6 +28,7 @@ export class System {
   readonly #root: string;
   readonly #failovers = new FailoverCount();
   readonly #gpus: GpuProbe;
+  readonly #bmcVersion: BmcVersion;
   #before: CpuTimes = { busy: 0, total: 0 };
   #fixed: FixedHardware | undefined;
   #cpus: readonly string[] = [];
@@ -36,6 +38,7 @@ export class System {
   constructor(root = "/") {
     this.#root = root;
     this.#gpus = new GpuProbe(root);
+    this.#bmcVersion = new BmcVersion(root);
   }
 
   /** Processor time is counted from the call before; at first, from the kernel's start. */
@@ -57,10 +60,14 @@ export class System {
     const infinibandLinks = this.#infinibandLinks();
     const watchdogs = readWatchdogs(this.#root)?.armed;
     const identifiers = hardwareIdentifiers(this.#root, this.#cpus);
+    const infinibandMbps = infinibandLinks.map((link) => this.#infinibandMbps(link));
+    const bmcVersion = this.#bmcVersion.get({ refresh: true });
     return {
       ...this.#fixed,
+      ...(bmcVersion !== undefined && { bmcVersion }),
       nics,
       ...(infinibandLinks.length > 0 && { infinibandLinks }),
+      ...(infinibandMbps.some((speed) => speed > 0) && { infinibandMbps }),
       disks: this.disks(),
       ...(gpus.length > 0 && { gpus }),
       ...(watchdogs && { watchdogs }),
@@ -108,6 +115,7 @@ export class System {
       ...this.#list("sys/block"),
       ...this.#list("dev/disk/by-path"),
       this.#gpus.outline(),
+      this.#bmcVersion.get(),
       ...(readWatchdogs(this.#root)?.armed ?? []),
     ].join(" ");
   }
@@ -133,6 +141,7 @@ export class System {
       ...(vendor === undefined ? {} : { vendor }),
       ...(product === undefined ? {} : { product }),
       firmware: existsSync(join(this.#root, "sys/firmware/efi")) ? "uefi" : "bios",
+      ...readFirmware(this.#root),
     };
   }
 
@@ -146,6 +155,12 @@ export class System {
         .filter((port) => this.#text(`${ports}/${port}/state`)?.endsWith(" ACTIVE"))
         .map((port) => `${card}/${port}`);
     });
+  }
+
+  /** The file has a text such as `100 Gb/sec (4X EDR)`. */
+  #infinibandMbps(link: string): number {
+    const rate = this.#text(`sys/class/infiniband/${link.replace("/", "/ports/")}/rate`);
+    return 1000 * Number.parseFloat(rate ?? "") || 0;
   }
 
   #threadPlaces(): ThreadPlace[] {

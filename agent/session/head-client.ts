@@ -5,6 +5,7 @@ import { rebootHeader, type RebootWhen } from "../../common/contract.ts";
 import { useHeadTls } from "../../common/head-tls.ts";
 import { heartbeatsHeader } from "../../common/heartbeat.ts";
 import { membersHeader } from "../../common/membership.ts";
+import { taskHeader } from "../../common/tasks.ts";
 import { updatesHeader } from "../../common/updates.ts";
 
 // Not by `import`, which reads every export of node:http and with WebSocket loads all of undici: 57 ms in place of 5 on a
@@ -38,6 +39,8 @@ export type HeadResponse = {
   /** The head's offer to accept heartbeats (common/heartbeat.ts). */
   heartbeats?: string;
   reboot?: RebootWhen;
+  /** Set if the head has a task for the node (common/tasks.ts). */
+  hasTask?: true;
 };
 
 type PostOptions = { limitMs?: number; signal?: AbortSignal };
@@ -163,6 +166,7 @@ function askOnce(
         ...(typeof updates === "string" ? { updates } : {}),
         ...(typeof heartbeats === "string" ? { heartbeats } : {}),
         ...(reboot === "drained" || reboot === "now" ? { reboot } : {}),
+        ...(taskHeader.toLowerCase() in answer.headers && { hasTask: true }),
       });
     });
   });

@@ -31,6 +31,8 @@ export type SessionDeps = {
   updates?: () => UpdatesReport | undefined;
   /** Returns the versions of the secrets that the node uses, for each report. */
   secrets?: () => SecretsReport;
+  /** Set if `reported` runs the head's tasks. */
+  takesTasks?: true;
   /** Called with the response to each report of what the node is waiting for. */
   waited?: (answer: HeadResponse) => void;
   /** One plain line per event, for the journal. */
@@ -171,6 +173,7 @@ export class Session {
       ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()),
       ...(updates && { updates }),
       ...(secrets && { secrets }),
+      ...(this.#deps.takesTasks && { takesTasks: true }),
     };
   }
 

@@ -63,20 +63,30 @@ export class HeadClient {
   ): Promise<RouteResponse<Key>> {
     const timeout = AbortSignal.timeout(silenceMs);
     try {
-      const response = await this.#send(
-        encodeRequest(key, request),
-        AbortSignal.any([this.#signal, timeout]),
-      );
-      const body = await textOf(response);
-      const value = isSuccess(response) ? parseObject(body) : undefined;
-      if (value === undefined) throw problemOf(response, body);
-      return value as RouteResponse<Key>;
+      const signal = AbortSignal.any([this.#signal, timeout]);
+      return (await this.#json(encodeRequest(key, request), signal)) as RouteResponse<Key>;
     } catch (error) {
       if (!timeout.aborted || this.#signal.aborted) throw error;
       throw new AppError("unavailable", `the head did not respond within ${silenceMs / 1000} s`, {
         cause: error,
       });
     }
+  }
+
+  /** Like `call`, but without a time limit. For a route whose work has limits of its own. */
+  async callSlow<Key extends JsonRouteKey>(
+    key: Key,
+    ...[request]: RequestArguments<Key>
+  ): Promise<RouteResponse<Key>> {
+    return (await this.#json(encodeRequest(key, request), this.#signal)) as RouteResponse<Key>;
+  }
+
+  async #json(request: HttpRequest, signal: AbortSignal): Promise<unknown> {
+    const response = await this.#send(request, signal);
+    const body = await textOf(response);
+    const value = isSuccess(response) ? parseObject(body) : undefined;
+    if (value === undefined) throw problemOf(response, body);
+    return value;
   }
 
   /**

@@ -47,6 +47,13 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
     "rollout status": async () => (await import("./commands/nodes/show-rollout.ts")).addShowRollout,
     power: async () => (await import("./commands/power/power.ts")).addPower,
     console: async () => (await import("./commands/power/console.ts")).addConsole,
+    "bmc status": async () => (await import("./commands/power/bmc.ts")).addBmcStatus,
+    "bmc setup": declared(async () => (await import("../nodes/bmc/operations.ts")).bmcOperations),
+    "bmc password": async () => (await import("./commands/power/bmc.ts")).addBmcPassword,
+    "bmc firmware": async () => (await import("./commands/power/bmc-inventory.ts")).addBmcFirmware,
+    "bmc settings": async () => (await import("./commands/power/bmc-inventory.ts")).addBmcSettings,
+    "bmc log": async () => (await import("./commands/power/bmc-inventory.ts")).addBmcLog,
+    "check-rack": async () => (await import("./commands/nodes/check-rack.ts")).addCheckRack,
     exec: async () => (await import("./commands/nodes/exec.ts")).addExec,
     "wipe-disks": async () => (await import("./commands/nodes/wipe-disks.ts")).addWipeDisks,
     "health accept": declared(async () => (await import("../nodes/health/operations.ts")).healthOperations),
@@ -150,6 +157,10 @@ Build the head's box once with \`provision vagrant box\`, write a project with \
   cache: [
     "set up rack caches",
     "A rack cache serves kernels, initrds and root files to the nodes of a network.",
+  ],
+  bmc: [
+    "set up BMCs, and read firmware versions, BIOS settings and event logs",
+    "A baseboard management controller (BMC) switches a machine's power, and knows its firmware and its hardware errors.",
   ],
   rollout: [
     "follow reboots in waves",

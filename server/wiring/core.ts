@@ -31,7 +31,7 @@ import { RecoveryHistory } from "../nodes/recovery/history.ts";
 import { SlurmCluster } from "../workload/slurm/cluster.ts";
 import { checkSlurmInventory } from "../workload/slurm/inventory-check.ts";
 import { type Database, openDatabase } from "../state/store/database.ts";
-import { EnrolmentStore } from "../state/store/enrolment-store.ts";
+import { MachineValuesStore } from "../state/store/machine-values-store.ts";
 import { LeaseLog } from "../state/store/leases/lease-log.ts";
 import { NodeValuesStore } from "../state/store/node-values-store.ts";
 import { SlurmStore } from "../state/store/slurm-store.ts";
@@ -136,7 +136,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const { credentials, addresses, exchanges } = bootAccess;
   const identities = new Identities({
     directory,
-    store: new EnrolmentStore(database),
+    store: new MachineValuesStore(database, "tpm_enrolments"),
     secretOf: (text) => credentials.tpmSecret(text),
     isKexec: (node, bootId) => jobRules.of(node.id).rebooting?.kexec?.atMs === sequenceOf(bootId),
     refuse: refusals.record,
@@ -215,6 +215,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     exchanges,
     bootFiles.initrds,
     stores.tokenStore,
+    stores.bmcAccounts,
     identities,
     tracker,
     tracking.storage,

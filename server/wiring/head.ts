@@ -20,6 +20,7 @@ import type { Restart } from "../state/model/member.ts";
 import { createNfsServer } from "../netboot/nfs/server.ts";
 import { backupComponent, databaseComponent } from "../admin/schedules/database.ts";
 import { buildByCommand, createImageSchedules } from "../admin/schedules/image-builds.ts";
+import { bmcSetupComponent } from "../nodes/bmc/component.ts";
 import { discoveryComponent } from "../nodes/discovery/component.ts";
 import { rebootComponent } from "../nodes/rollouts/component.ts";
 import { rotationComponent } from "../nodes/rotations/component.ts";
@@ -156,6 +157,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       { name: "silence", start: async () => tracker.start(active && reconnectMs), stop: async () => {} },
       ...management.servers,
       recovery.component,
+      bmcSetupComponent(useCases.bmcSetups, log),
       ...servers.flatMap(([, ...finish]) => finish),
     ],
     log,

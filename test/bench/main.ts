@@ -23,6 +23,7 @@ import { Rivals } from "./rivals.ts";
 import { runningSuite } from "./running-suite.ts";
 import { rootSuite } from "./root-suite.ts";
 import { scaleSuite } from "./scale-suite.ts";
+import { rackCheckSuite } from "./rack-check-suite.ts";
 import { startupSuite } from "./startup-suite.ts";
 import { stormSuite } from "./storm-suite.ts";
 import { type Machine, renderReport } from "./table.ts";
@@ -55,6 +56,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   nfs: nfsSuite,
   startup: startupSuite,
   dashboard: dashboardSuite,
+  "rack-check": rackCheckSuite,
   failover: failoverSuite,
   takeover: takeoverSuite,
   "idle-pair": idlePairSuite,

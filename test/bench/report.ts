@@ -22,6 +22,7 @@ export const suites = [
   "nfs",
   "startup",
   "dashboard",
+  "rack-check",
   "failover",
   "takeover",
   "idle-pair",

@@ -37,6 +37,43 @@ test("DMTF's redfishtool can use the Redfish mock", async (t) => {
   assert.equal(mock.tokens.size, 0);
 });
 
+const sushyScript = `
+import json, sys, sushy
+root = sushy.Sushy(sys.argv[1], username="admin", password=sys.argv[2], verify=False)
+system = root.get_system()
+print(json.dumps({
+    "firmware": [[each.name, each.version] for each in root.get_update_service().firmware_inventory.get_members()],
+    "settings": system.bios.attributes,
+    "managers": [each.firmware_version for each in system.managers],
+}))`;
+
+test("sushy reads the mock's firmware versions and BIOS settings, and redfishtool its event log", async (t) => {
+  const mock = await new RedfishMock().listen(t);
+  const { resources } = mock;
+  resources.logEvent("Critical", "Uncorrectable memory error in DIMM_A3", 60);
+  const env = { no_proxy: "*" };
+  const address = `127.0.0.1:${mock.port}`;
+  const sushy = await execa(
+    "/usr/bin/python3",
+    ["-c", sushyScript, `https://${address}/redfish/v1`, RedfishMock.password],
+    // A variable that names a certificate bundle would override `verify`.
+    { env, extendEnv: false },
+  );
+  assert.deepEqual(JSON.parse(sushy.stdout), {
+    firmware: Object.values(resources.firmware),
+    settings: resources.settings,
+    managers: ["7.10.30"],
+  });
+  // Debian's sushy has no class for log services.
+  const login = ["-r", address, "-S", "Always", "-u", "admin", "-p", RedfishMock.password, "-T", "60"];
+  const { stdout } = await execa(
+    "redfishtool",
+    [...login, "Systems", "-1", "Logs", "-i", "SEL", "--Entries"],
+    { env },
+  );
+  assert.equal(JSON.parse(stdout).Members[0].Message, "Uncorrectable memory error in DIMM_A3");
+});
+
 test("a head controls machines by IPMI and Wake-on-LAN", { timeout: 300_000 }, async (t) => {
   const directory = temporaryDirectory(t);
   const rack = await createRack({ clients: [{ name: "sleeper", mac: "52:54:00:00:00:02" }] });

@@ -8,6 +8,7 @@ import { readSwitch } from "../../server/nodes/discovery/snmp.ts";
 import { collectHeadFiles } from "../../server/state/store/backups/collect.ts";
 import { sitePlaces } from "../../server/state/store/head-files.ts";
 import { discoveryScene, macOf } from "../support/discovery-scene.ts";
+import { hardwareWith, healthScene } from "../support/health-scene.ts";
 import { freeUdpPort, snmpSecrets, startSwitch } from "../support/snmp-switch.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
@@ -137,11 +138,23 @@ test("a new machine on a node's port takes over only with --replace, and the cab
 
   // The switch has forgotten the quiet machines.
   await plug({ "Gi1/0/1": [], "Gi1/0/2": [], "Gi1/0/3": [] });
-  const { nodes } = await core.useCases.matches.cabling(core.directory.nodes().slice(0, 2));
+  const nodes = await core.useCases.matches.cabling(core.directory.nodes().slice(0, 2));
   assert.deepEqual(nodes, [
     { name: "n1", planned: "sw1/Gi1/0/1", seen: ["sw1/Gi1/0/1"], isMiscabled: false },
     { name: "n2", planned: "sw1/Gi1/0/2", seen: ["sw1/Gi1/0/3"], isMiscabled: true },
   ]);
+
+  await run("set-node", "n3", "--relay-port", "sw1/Gi9/0/9");
+  for (const name of ["n1", "n2", "n3"]) await healthScene(core).report(name, { hardware: hardwareWith() });
+  const { findings, unchecked } = await core.useCases.rackCheck.check({ range: "all" });
+  assert.deepEqual(findings, [
+    { node: "n2", serial: "BBB2", check: "cabling", found: "sw1/Gi1/0/3", expected: "sw1/Gi1/0/2" },
+  ]);
+  const skipped = unchecked.filter(({ check }) => check === "cabling");
+  assert.match(
+    skipped.map(({ nodes: names, reason }) => `${names.join()}: ${reason}`).join("\n"),
+    /^n3: sw1 has no such port.*$/,
+  );
 });
 
 test("the secrets are in a backup, and a file that every user can read is refused", async (t) => {

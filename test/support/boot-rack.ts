@@ -49,6 +49,7 @@ import { Tracker } from "../../server/netboot/tracker/tracker.ts";
 import { headTls } from "../../server/nodes/trust/head-tls.ts";
 import { Registry } from "../../server/nodes/trust/registry.ts";
 import { FastRebootUseCases } from "../../server/nodes/rollouts/fast-reboots.ts";
+import { NodeTasks } from "../../server/nodes/tasks/node-tasks.ts";
 import { NodeReportUseCases } from "../../server/admin/use-cases/node-reports.ts";
 import { openInventory } from "./inventory.ts";
 import { temporaryDirectory } from "./temporary.ts";
@@ -260,10 +261,12 @@ export async function openBootRack(
     elapsedMs,
     log: silentLog,
   });
+  const tasks = new NodeTasks(tracker);
   const nodeReports = new NodeReportUseCases(
     {
       fastReboots,
       initrds,
+      tasks,
       incidents,
       crashes,
       directory,
@@ -373,6 +376,7 @@ export async function openBootRack(
     wipeOrders,
     jobRules,
     nodeReports,
+    tasks,
     heartbeats,
     fastReboots,
     incidents,

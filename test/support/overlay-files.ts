@@ -8,7 +8,14 @@ import { NodeFiles } from "../../server/nodes/overlay/node-files.ts";
 export function overlayWithoutPrograms(core: Core, node: ClusterNode): Promise<readonly OverlayFile[]> {
   const files = new NodeFiles(core.config, core.urls.base, () => core.registry.authorityCertificate());
   const empty = new Uint8Array();
-  files.programs = async () => ({ agent: empty, storage: empty, mon: empty, head: empty, migration: empty });
+  files.programs = async () => ({
+    agent: empty,
+    storage: empty,
+    mon: empty,
+    head: empty,
+    migration: empty,
+    hardware: empty,
+  });
   const { image } = core.bootScripts.planOf(node);
   return files.of(node, core.directory, {
     ...(image && { image }),

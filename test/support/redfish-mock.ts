@@ -8,6 +8,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { gzipSync } from "node:zlib";
+import { RedfishResources } from "./redfish-resources.ts";
 
 export const quirks = {
   "strong-etag": "refuses its own weak ETag",
@@ -100,6 +101,7 @@ export class RedfishMock {
   bootedMode: string | undefined;
   /** The reset types that it lists and accepts. */
   resetTypes = ["On", "ForceOff", "GracefulShutdown", "ForceRestart", "Resume"];
+  readonly resources = new RedfishResources();
   readonly tokens = new Set<string>();
   readonly requests: string[] = [];
   readonly server = createServer();
@@ -185,6 +187,7 @@ export class RedfishMock {
       Id: "RootService",
       RedfishVersion: "1.6.0",
       Systems: link("/redfish/v1/Systems"),
+      ...this.resources.rootLinks(),
       ...(this.#quirk === "no-sessions" ? {} : { Links: { Sessions: link(sessions) } }),
     };
   }
@@ -226,6 +229,8 @@ export class RedfishMock {
     if (route === `PATCH ${this.#quirk === "useless-settings" ? system : bootPath}`)
       return this.#patch(request.headers["if-match"], fields.Boot ?? {});
     if (route === `POST ${reset}`) return this.#reset(fields.ResetType);
+    const body = this.resources.get(route);
+    if (body !== undefined) return { status: 200, body };
     if (route !== "GET /redfish/v1/TaskMonitors/1") return refusal(404, "Base.1.0.ResourceMissingAtURI");
     if (this.#shows("tasks", 2)) return { status: 202 };
     if (this.#shows("task-resource", 2)) return { status: 200, body: { TaskState: "Running" } };
@@ -240,6 +245,7 @@ export class RedfishMock {
       ...link(system),
       Id: "1",
       Name: "System",
+      ...this.resources.systemLinks(),
       PowerState: this.#quirk === "upper-case" ? this.power.toUpperCase() : this.power,
       Boot: { ...this.boot, "BootSourceOverrideTarget@Redfish.AllowableValues": ["None", "Pxe", "Hdd"] },
       Actions: {

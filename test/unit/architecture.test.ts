@@ -50,12 +50,15 @@ const groups: Readonly<Record<string, readonly string[]>> = {
     "tpm",
     "overlay",
     "power",
+    "tasks",
+    "bmc",
     "health",
     "recovery",
     "rollouts",
     "rotations",
     "disks",
     "discovery",
+    "rack-check",
   ],
   workload: ["slurm", "balancer", "jobs", "local-agent"],
   standby: [],
@@ -129,7 +132,8 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/shared": agent("probes", "peers", "storage/command.ts"),
   "agent/migration": agent("jobs", "local", "peers", "placement"),
   "agent/mon": agent("local"),
-  "agent/session": agent("probes"),
+  "agent/session": agent("probes", "storage/command.ts"),
+  "agent/hardware": agent("storage/command.ts"),
   "agent/storage": agent("config.ts", "probes", "session"),
   "agent/reboot": agent("probes", "session", "storage/command.ts"),
   "agent/root-disk": agent("probes", "problems/root-damage.ts"),
@@ -218,7 +222,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
 /** The command line, and the files that are the entry point of a process. */
 const entryPoints = [
   ...server("cli", "wiring/main.ts", "testbed/simulate/walker.ts"),
-  ...agent("main.ts", "head-main.ts", "storage/main.ts", "mon/main.ts"),
+  ...agent("main.ts", "head-main.ts", "storage/main.ts", "mon/main.ts", "hardware/main.ts"),
 ];
 
 /** Returns one cycle, as `a -> b -> a`, for each import that closes one. */

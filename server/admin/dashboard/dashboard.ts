@@ -7,6 +7,7 @@ import { withoutIdleLimit } from "../../netboot/http/idle-limit.ts";
 import { AppError, httpStatusOf } from "../../base/lib/errors.ts";
 import { clipped, limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
+import { rackCheckCsv } from "../../nodes/rack-check/csv.ts";
 import { type Caller, hasRole, requireRole } from "../../state/model/access.ts";
 import type { Login } from "../use-cases/logins.ts";
 import { withoutQuotations } from "../use-cases/redaction.ts";
@@ -102,6 +103,13 @@ function loginRoutes({ useCases: { logins }, sessions, log }: Deps): Router {
 
 function pageRoutes({ useCases, sessions, live }: Deps): Router {
   const router = Router();
+  router.get("/rack-check.csv", (request, response) => {
+    requireSession(request, sessions);
+    const report = useCases.rackCheck.latest();
+    if (report === undefined)
+      throw new AppError("not-found", "no rack has been checked since the head started");
+    response.attachment("rack-check.csv").send(rackCheckCsv(report));
+  });
   for (const page of pages) {
     router.get(page.path, async (request, response) => {
       const session = requireSession(request, sessions);

@@ -3,6 +3,7 @@ import { json, Router, type Request } from "express";
 import { type PhaseReport, rebootHeader } from "../../../common/contract.ts";
 import { heartbeatsHeader } from "../../../common/heartbeat.ts";
 import { membersHeader } from "../../../common/membership.ts";
+import { taskHeader } from "../../../common/tasks.ts";
 import { updatesHeader } from "../../../common/updates.ts";
 import type { BootAccess } from "../../netboot/boot/access.ts";
 import type { Credentials, Proof } from "../../netboot/boot/credentials.ts";
@@ -30,6 +31,7 @@ import {
   nodeReportSchema,
   overlayRequestSchema,
   phaseReportSchema,
+  taskOutcomeSchema,
   tpmChallengeRequestSchema,
   wipeRequestSchema,
 } from "../../state/model/node-reports.ts";
@@ -97,7 +99,7 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
   router.post("/node/:id/report", body, async (request, response) => {
     const { node } = memberOf(deps, request);
     const report = checked(nodeReportSchema, request.body);
-    const { membersVersion, filesVersion, reboot } = await deps.nodeReports.report(
+    const { membersVersion, filesVersion, reboot, hasTask } = await deps.nodeReports.report(
       node,
       report,
       clientAddress(request),
@@ -106,6 +108,7 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const offer = deps.heartbeats.offerFor(node.id);
     if (offer !== undefined) response.set(heartbeatsHeader, offer);
     if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
+    if (hasTask) response.set(taskHeader, "1");
     if (reboot !== undefined) response.set(rebootHeader, reboot);
     response.status(204).end();
   });
@@ -114,6 +117,21 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const { node } = memberOf(deps, request);
     const isStored = await deps.nodeReports.incidents(node, checked(incidentBatchSchema, request.body));
     response.status(isStored ? 204 : 429).end();
+  });
+
+  router.post("/node/:id/task", body, (request, response) => {
+    const { node } = memberOf(deps, request);
+    if (!deps.access.isNode(node, { address: clientAddress(request) }))
+      throw refusal(deps, request, node, "a request for a task from another address than the node's");
+    const task = deps.nodeReports.task(node, isEncrypted(request));
+    if (task === undefined) response.status(204).end();
+    else response.json(task);
+  });
+
+  router.post("/node/:id/task-result", body, (request, response) => {
+    const { node } = memberOf(deps, request);
+    deps.nodeReports.taskResult(node, checked(taskOutcomeSchema, request.body));
+    response.status(204).end();
   });
 
   router.post("/node/:id/next-boot", body, async (request, response) => {

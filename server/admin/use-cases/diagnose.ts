@@ -20,6 +20,7 @@ import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
 import { diagnose } from "../../netboot/tracker/diagnosis.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import type { PowerLookup, PowerUseCases } from "../../nodes/power/use-cases.ts";
+import type { BmcUseCases } from "../../nodes/bmc/use-cases.ts";
 import { featureFindings } from "./findings.ts";
 
 /** A healthy node is up well within this time after its initrd has started. */
@@ -29,16 +30,18 @@ const slowStartMs = 120_000;
 export class DiagnoseUseCases {
   readonly #deps: UseCaseDeps;
   readonly #power: PowerUseCases;
+  readonly #bmc: BmcUseCases;
   readonly #rootChecks = new RootFileChecks();
 
-  constructor(deps: UseCaseDeps, power: PowerUseCases) {
+  constructor(deps: UseCaseDeps, power: PowerUseCases, bmc: BmcUseCases) {
     this.#deps = deps;
     this.#power = power;
+    this.#bmc = bmc;
   }
 
   /**
    * Diagnoses the last boot of a node or an unknown machine. `subject` is a node name or a MAC address.
-   * `powerOf` replaces the request to the BMC.
+   * `powerOf` replaces the request to the BMC, and the diagnosis then waits for no BMC.
    * @throws AppError("not-found") if it is neither
    */
   async why(subject: string, powerOf?: PowerLookup): Promise<WhyResponse> {
@@ -86,6 +89,8 @@ export class DiagnoseUseCases {
       bootId: boot?.id,
       events: timeline,
       powerState: () => this.#power.recentState(node, powerOf),
+      bmcProblems: (withLog: boolean) =>
+        this.#bmc.problemsOf(node, { withLog, waits: powerOf === undefined }),
     };
     for (const feature of featureFindings)
       why = (await feature.why?.(why, { ...lastBoot, nowMs: systemClock.nowMs() }, deps)) ?? why;

@@ -2,6 +2,7 @@ import { cacheFindings } from "../../netboot/caches/findings.ts";
 import { withIncidentFindings } from "../../netboot/tracker/incident-findings.ts";
 import { withNodeFindings } from "../../netboot/tracker/node-findings.ts";
 import { withUpdateFindings } from "../../netboot/tracker/update-findings.ts";
+import { bmcFindings } from "../../nodes/bmc/findings.ts";
 import { discoveryFindings } from "../../nodes/discovery/findings.ts";
 import { healthFindings } from "../../nodes/health/findings.ts";
 import { powerFindings } from "../../nodes/power/findings.ts";
@@ -50,6 +51,7 @@ export const featureFindings: readonly Findings[] = [
   },
   powerFindings,
   managementFindings,
+  bmcFindings,
   {
     why: async (why, { node }, { liveUpdates, bootScripts }) =>
       withUpdateFindings(why, await liveUpdates.stateOf(node, bootScripts.planOf(node))),

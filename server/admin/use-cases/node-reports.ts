@@ -3,6 +3,8 @@ import type { Heartbeat, HeartbeatOutcome } from "../../../common/heartbeat.ts";
 import type { IncidentBatch } from "../../../common/incidents.ts";
 import type { KernelMessage } from "../../../common/kernel-messages.ts";
 import type { NextBoot, NextBootRequest } from "../../../common/next-boot.ts";
+import type { AssignedTask, TaskOutcome } from "../../../common/tasks.ts";
+import type { NodeTasks } from "../../nodes/tasks/node-tasks.ts";
 import { bootOfToken } from "../../netboot/boot/boot-number.ts";
 import type { Proof } from "../../netboot/boot/credentials.ts";
 import { type Clock, systemClock } from "../../base/lib/clock.ts";
@@ -19,6 +21,7 @@ type Deps = Pick<
   "tracker" | "storage" | "jobRules" | "wipeOrders" | "credentials" | "access" | "addresses" | "registry"
 > & {
   fastReboots: FastRebootUseCases;
+  tasks: NodeTasks;
   directory: Pick<UseCaseDeps["directory"], "byId" | "byIp">;
   initrds: Pick<UseCaseDeps["initrds"], "reported" | "reachedHead">;
   crashes: Pick<UseCaseDeps["crashes"], "received">;
@@ -34,7 +37,7 @@ type Deps = Pick<
 type Versions = { membersVersion: string; filesVersion: string | undefined };
 
 /** The orders for a node. Only the response to a report carries them, so a node with orders sends a report in every interval. */
-type Orders = { reboot: RebootWhen | undefined };
+type Orders = { reboot: RebootWhen | undefined; hasTask?: true };
 
 /** A node's last report, which its heartbeats continue. `hadOrders` is true unless the response is known to have had none. */
 type LastReport = Pick<NodeReport, "uptimeSeconds" | "updates"> & { address: string; hadOrders: boolean };
@@ -132,6 +135,15 @@ export class NodeReportUseCases {
     return this.#deps.incidents.reported(node, batch);
   }
 
+  /** Returns the task that waits for a node. */
+  task(node: ClusterNode, isEncrypted: boolean): AssignedTask | undefined {
+    return this.#deps.tasks.fetch(node, isEncrypted);
+  }
+
+  taskResult(node: ClusterNode, outcome: TaskOutcome): void {
+    this.#deps.tasks.finish(node, outcome);
+  }
+
   /** Processes a netconsole message. Nothing but its source address identifies the node. */
   kernelMessage(address: string, message: KernelMessage): void {
     const { directory, crashes } = this.#deps;
@@ -169,7 +181,7 @@ export class NodeReportUseCases {
 
   /** This runs for every heartbeat, so it must be cheap. A field is undefined while there is nothing to do. */
   #ordersOf(node: ClusterNode): Orders {
-    return { reboot: this.#rebootOf(node) };
+    return { reboot: this.#rebootOf(node), ...(this.#deps.tasks.has(node.id) && { hasTask: true }) };
   }
 
   /** Unless it is forced, a requested reboot waits for the node's HTTP connections and Slurm jobs. */

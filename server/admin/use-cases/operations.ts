@@ -1,9 +1,11 @@
 import type { z } from "zod";
+import { bmcOperations } from "../../nodes/bmc/operations.ts";
 import { discoveryOperations } from "../../nodes/discovery/operations.ts";
 import { diskOperations } from "../../nodes/disks/operations.ts";
 import { healthOperations } from "../../nodes/health/operations.ts";
 import { imageOperations } from "../../nodes/image/operations.ts";
 import { powerOperations } from "../../nodes/power/operations.ts";
+import { rackCheckOperations } from "../../nodes/rack-check/operations.ts";
 import { rolloutOperations } from "../../nodes/rollouts/operations.ts";
 import { rotationOperations } from "../../nodes/rotations/operations.ts";
 import { tpmOperations } from "../../nodes/tpm/operations.ts";
@@ -15,12 +17,14 @@ import { slurmOperations } from "../../workload/slurm/operations.ts";
 
 /** The operations of all features, by route. */
 export const operations = {
+  ...bmcOperations,
   ...discoveryOperations,
   ...diskOperations,
   ...healthOperations,
   ...imageOperations,
   ...jobOperations,
   ...powerOperations,
+  ...rackCheckOperations,
   ...rolloutOperations,
   ...rotationOperations,
   ...serviceOperations,

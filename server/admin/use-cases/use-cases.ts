@@ -2,6 +2,10 @@ import { systemClock } from "../../base/lib/clock.ts";
 import type { ImageArchitecture } from "../../state/model/image-architecture.ts";
 import { ActionUseCases } from "./actions.ts";
 import { BackupUseCases } from "./backups.ts";
+import { BmcSetups } from "../../nodes/bmc/setups.ts";
+import { BmcUseCases } from "../../nodes/bmc/use-cases.ts";
+import { RackCheckUseCases } from "../../nodes/rack-check/use-cases.ts";
+import { NodeTasks } from "../../nodes/tasks/node-tasks.ts";
 import { ClusterUseCases } from "./cluster.ts";
 import { ConsoleUseCases } from "../../nodes/power/consoles.ts";
 import type { UseCaseDeps } from "./deps.ts";
@@ -45,23 +49,29 @@ export type UseCases = ReturnType<typeof createUseCases>;
 export function createUseCases(deps: UseCaseDeps) {
   const powerTargets = new PowerTargets(deps);
   const power = new PowerUseCases(deps, powerTargets);
+  const tasks = new NodeTasks(deps.tracker);
+  const bmcSetups = new BmcSetups({ ...deps, tasks, power, powerTargets });
+  const bmc = new BmcUseCases({ ...deps, bmcSetups, power });
   const status = new StatusUseCases(deps);
   const tokens = new TokenUseCases(deps);
   const jobRules = new JobRuleUseCases(deps);
   const nodes = new NodeUseCases(deps);
   const groups = new GroupUseCases(deps);
-  const diagnose = new DiagnoseUseCases(deps, power);
+  const diagnose = new DiagnoseUseCases(deps, power, bmc);
   const fastReboots = new FastRebootUseCases(deps, power, systemClock);
+  const matches = new MatchUseCases(deps);
   /** The use cases that implement operations. */
   const features = {
+    bmc,
     diskWipes: new DiskWipeUseCases(deps),
     frontend: new HttpServiceUseCases(deps),
     health: new HealthUseCases(deps),
     identities: new IdentityUseCases(deps),
     images: new ImageUseCases(deps),
     jobRules,
-    matches: new MatchUseCases(deps),
+    matches,
     power,
+    rackCheck: new RackCheckUseCases({ ...deps, tasks, power, matches }),
     rollouts: new RolloutUseCases(deps, { jobRules, diagnose }, systemClock),
     rotations: new RotationUseCases(deps, systemClock),
     slurm: new SlurmUseCases(deps, { nodes, groups }),
@@ -70,6 +80,7 @@ export function createUseCases(deps: UseCaseDeps) {
   return {
     ...features,
     actions,
+    bmcSetups,
     heads: new HeadUseCases(deps, actions),
     nodes,
     groups,
@@ -88,7 +99,7 @@ export function createUseCases(deps: UseCaseDeps) {
     discovery: { list: () => listDiscovered(deps), bmcs: () => listDiscoveredBmcs(deps) },
     events: new EventUseCases(deps),
     nodeLogs: new NodeLogUseCases(deps),
-    nodeReports: new NodeReportUseCases({ ...deps, fastReboots }),
+    nodeReports: new NodeReportUseCases({ ...deps, fastReboots, tasks }),
     snapshots: { create: () => createSnapshot(deps) },
     backups: new BackupUseCases(deps),
     storedData: { problems: () => storedDataProblems(deps) },

@@ -80,6 +80,8 @@ export const limits = {
   workbookCells: 10_000_000,
   /** Nodes in one power request to the API. The command line sends one request per node. */
   powerNodes: 1024,
+  /** Nodes in one `check-rack`. */
+  rackCheckNodes: 10_000,
   /** BMCs that the head switches at once. It reads the state of as many more. */
   powerConnections: 64,
   /** The time between the starts for two nodes in a power request. */

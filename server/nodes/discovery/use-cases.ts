@@ -18,8 +18,14 @@ type Deps = MatchFacts & Discovery & { inventory: Inventory };
 
 export type DiscoverRequest = { range?: string; apply?: boolean; replace?: boolean; dryRun?: boolean };
 
-/** The ports of a node, as `sw1/Gi1/0/7`. `seen` has those on which its MAC addresses were last seen. */
-export type Cabling = { name: string; planned: string | undefined; seen: string[]; isMiscabled: boolean };
+/** The ports of a node, as `sw1/Gi1/0/7`. `seen` has those on which its MAC addresses were last seen. `error` is why the plan cannot be compared. */
+export type Cabling = {
+  name: string;
+  planned: string | undefined;
+  seen: string[];
+  isMiscabled: boolean;
+  error?: string;
+};
 
 /** The history shows this author for what the head has learned by itself. */
 const head: Author = { user: "head", command: "first boot" };
@@ -107,17 +113,12 @@ export class MatchUseCases {
     this.#readAtMs = performance.now();
   }
 
-  /** Reads the switches, and compares the port on which each node was last seen with its plan. `problems` has what could not be compared. */
-  async cabling(
-    nodes: readonly ClusterNode[],
-    signal?: AbortSignal,
-  ): Promise<{ nodes: Cabling[]; problems: string[] }> {
+  /** Reads the switches, and compares the port on which each node was last seen with its plan. */
+  async cabling(nodes: readonly ClusterNode[], signal?: AbortSignal): Promise<Cabling[]> {
     const { switches } = this.#deps;
-    if (!switches.isConfigured) return { nodes: [], problems: [] };
+    if (!switches.isConfigured) return [];
     await switches.read(signal);
-    const errors = switches.errors();
-    const problems = [...errors];
-    const cablings = nodes.map((node): Cabling => {
+    return nodes.map((node): Cabling => {
       const port = switches.plannedPort(node);
       const seen = [...new Set(node.macs.flatMap((mac) => switches.lastSeen(mac) ?? []))];
       if (port === undefined) return { name: node.name, planned: undefined, seen, isMiscabled: false };
@@ -125,15 +126,14 @@ export class MatchUseCases {
         const isThere = seen.includes(port.name) || node.macs.some((mac) => port.macs.has(mac));
         return { name: node.name, planned: port.name, seen, isMiscabled: seen.length > 0 && !isThere };
       }
-      if (!errors.includes(port.error)) problems.push(`${node.name}: ${port.error}`);
       return {
         name: node.name,
         planned: node.relayPort && relayPortText(node.relayPort),
         seen,
         isMiscabled: false,
+        error: port.error,
       };
     });
-    return { nodes: cablings, problems };
   }
 
   /** Validates matches, and commits them if there is an `author`. Call it inside `exclusive`. */

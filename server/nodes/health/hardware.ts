@@ -1,4 +1,4 @@
-import type { Hardware, NodeProblem } from "../../../common/contract.ts";
+import type { Hardware, NicReport, NodeProblem } from "../../../common/contract.ts";
 import { computeDrivers, gpuName, type GpuReport, usableGpus } from "../../../common/gpus.ts";
 import { type HealthChecks, isEnabled, limitOf } from "../../../common/health-checks.ts";
 import { formatBytes } from "../../../common/sizes.ts";
@@ -10,9 +10,14 @@ const kernelSizeBytes = 64 * 2 ** 20;
 /** The USB link to a BMC and the virtual functions of a NIC come and go, and have no cable. */
 const virtualDrivers = /^(?:cdc_(?:ether|eem|ncm)|rndis_host|.*vf)$/;
 
+/** Returns the NICs that can have a cable. */
+export function cabledNics({ nics }: Hardware): NicReport[] {
+  return nics.filter(({ driver }) => !virtualDrivers.test(driver));
+}
+
 export function summarize(hardware: Hardware): HardwareSummary {
-  const { memoryBytes, cpu, gpus = [], nics, infinibandLinks = [] } = hardware;
-  const linked = nics.filter(({ linkUp, driver }) => linkUp && !virtualDrivers.test(driver));
+  const { memoryBytes, cpu, gpus = [], infinibandLinks = [] } = hardware;
+  const linked = cabledNics(hardware).filter(({ linkUp }) => linkUp);
   return {
     memoryBytes,
     cpus: cpu.threads,

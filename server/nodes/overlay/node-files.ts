@@ -53,6 +53,7 @@ const noPrograms: NodePrograms = {
   storage: new Uint8Array(),
   mon: new Uint8Array(),
   migration: new Uint8Array(),
+  hardware: new Uint8Array(),
 };
 
 /** Stands in for the secrets of a boot, where the rendered overlay is not booted. */

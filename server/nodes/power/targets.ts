@@ -1,3 +1,4 @@
+import { bmcAccountName } from "../../../common/tasks.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Config } from "../../state/config/config.ts";
@@ -8,16 +9,20 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { PowerDriver, PowerTarget } from "../../state/model/power.ts";
 import { type Bmc, bmcOf } from "../../state/model/settings/bmc.ts";
 import { parseBmcAddress, systemId } from "../../state/model/settings/bmc-address.ts";
+import type { BmcAccounts } from "../../state/store/bmc-accounts.ts";
 import { powerTiming } from "./timing.ts";
 
 export type PowerDeps = {
   config: Config;
   directory: Directory;
   tracker: Tracker;
+  bmcAccounts: Pick<BmcAccounts, "of">;
   labDriver: (() => Promise<PowerDriver>) | undefined;
   fence: Fence | undefined;
   recoveryHistory: { commanded: (node: ClusterNode) => Promise<void> };
 };
+
+export type Login = { user: string; password: string };
 
 /** Chooses the driver for a node, and gives it what it needs to know. */
 export class PowerTargets {
@@ -29,8 +34,15 @@ export class PowerTargets {
     this.#deps = deps;
   }
 
+  /** Returns a node's `bmc` setting, with the head's own account if it has one. Without `configure`, a password in the setting wins. */
   bmcOf(node: ClusterNode): Bmc {
-    return bmcOf(node, this.#deps.directory);
+    const bmc = bmcOf(node, this.#deps.directory);
+    const { password } = this.#deps.bmcAccounts.of(node);
+    const isWanted = bmc.configure === true || bmc.password === undefined;
+    const hasAccounts = bmc.driver === "ipmi" || bmc.driver === "redfish";
+    return password !== undefined && isWanted && hasAccounts
+      ? { ...bmc, user: bmcAccountName, password }
+      : bmc;
   }
 
   /** Returns undefined if the node has no BMC. */
@@ -49,10 +61,14 @@ export class PowerTargets {
   /** Returns the node's driver and its target. @throws AppError if the node has no BMC, or shares it with another */
   async open(
     node: ClusterNode,
-    options: Pick<PowerTarget, "signal" | "acceptCertificate">,
+    { login, ...options }: Pick<PowerTarget, "signal" | "acceptCertificate"> & { login?: Login | undefined },
   ): Promise<{ driver: PowerDriver; target: PowerTarget }> {
-    const bmc = this.bmcOf(node);
+    const bmc = { ...this.bmcOf(node), ...login };
     const driver = await this.#driverOf(node);
+    if (bmc.configure === true && bmc.password === undefined && bmc.address !== undefined)
+      throw new AppError("unavailable", "the BMC has not been set up yet", {
+        hint: `provision bmc status ${node.name}`,
+      });
     return { driver, target: { node, bmc, firmware: bmc.firmware ?? this.#seenFirmware(node), ...options } };
   }
 
@@ -66,13 +82,18 @@ export class PowerTargets {
         hint: "set bmc.address, bmc.user and bmc.password; see provision help power",
       });
     }
-    const others = this.#sharingWith(node).map((other) => other.name);
-    if (others.length > 0) {
-      throw new AppError("conflict", `the same BMC is set for ${namesText(others)}`, {
-        hint: "give each node its own bmc.address, bmc.port or bmc.system",
-      });
-    }
+    const error = this.sharingError(node);
+    if (error !== undefined) throw error;
     return driver;
+  }
+
+  /** Returns an error if another node has the same BMC. */
+  sharingError(node: ClusterNode): AppError | undefined {
+    const others = this.#sharingWith(node).map((other) => other.name);
+    if (others.length === 0) return undefined;
+    return new AppError("conflict", `the same BMC is set for ${namesText(others)}`, {
+      hint: "give each node its own bmc.address, bmc.port or bmc.system",
+    });
   }
 
   /** Returns the other nodes with this node's BMC, so that a mistake in a setting cannot switch the wrong machine. */

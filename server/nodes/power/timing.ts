@@ -23,6 +23,9 @@ export const powerTiming: PowerTiming = {
   settleMs: 15_000,
 };
 
+/** The time limit for the firmware versions, BIOS settings and event log of one BMC, which take many requests. */
+export const inventoryMs = 180_000;
+
 /** A deadline that can be postponed. */
 export class TimeLimit {
   readonly #controller = new AbortController();

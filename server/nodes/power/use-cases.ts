@@ -1,16 +1,17 @@
-import { AppError } from "../../base/lib/errors.ts";
+import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import { startsMachine } from "../../state/model/power.ts";
 import { recoveryAuthor } from "../../state/model/recovery.ts";
 import type { PowerRequest } from "../../state/model/requests.ts";
+import type { BmcInventory, BmcPart } from "../../state/model/responses/bmc.ts";
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
 import { BmcQueue, type Turn } from "./bmc-queue.ts";
 import { fenced } from "./fenced.ts";
 import { errorFields, type PowerOutcome, PowerSwitch } from "./switching.ts";
-import { powerTiming, TimeLimit } from "./timing.ts";
-import type { PowerDeps, PowerTargets } from "./targets.ts";
+import { inventoryMs, powerTiming, TimeLimit } from "./timing.ts";
+import type { Login, PowerDeps, PowerTargets } from "./targets.ts";
 
 /** `why` waits this long for a BMC, and reuses its answer for as long. */
 const diagnosisMs = 5000;
@@ -22,6 +23,8 @@ type StatusOptions = {
   acceptCertificate?: boolean;
   /** Aborted when the caller has gone. */
   signal?: AbortSignal | undefined;
+  /** Replaces the user and the password of the node. */
+  login?: Login | undefined;
 };
 
 type Talk = StatusOptions &
@@ -91,6 +94,41 @@ export class PowerUseCases {
     return { nodes: await Promise.all(results) };
   }
 
+  /** Logs in to a node's BMC, by default with its usual account. Returns the error, or undefined on success. */
+  async logIn(node: ClusterNode, signal: AbortSignal, login?: Login): Promise<string | undefined> {
+    // Other drivers succeed without using the password.
+    if (!/^(?:ipmi|redfish)$/.test(this.driverOf(node) ?? "")) return "the node has no BMC with accounts";
+    return (await this.#status(node, { signal, login })).error;
+  }
+
+  /** Reads firmware versions, BIOS settings or the event log from a node's BMC. Never rejects. */
+  async inventory(
+    node: ClusterNode,
+    parts: readonly BmcPart[],
+    abandoned = new AbortController().signal,
+  ): Promise<BmcInventory> {
+    const failed = (message: string): BmcInventory => ({
+      errors: Object.fromEntries(parts.map((part) => [part, message])),
+    });
+    const needsRedfish = failed("it needs a BMC with bmc.driver=redfish");
+    if (this.driverOf(node) !== "redfish") return needsRedfish;
+    const read = async (stop: AbortSignal): Promise<BmcInventory> => {
+      using limit = new TimeLimit(inventoryMs);
+      const signal = AbortSignal.any([limit.signal, stop]);
+      const { driver, target } = await this.#targets.open(node, { signal, acceptCertificate: false });
+      const control = driver.control(target);
+      try {
+        return (await control.inventory?.(parts)) ?? needsRedfish;
+      } catch (error) {
+        return failed(limit.signal.aborted ? limit.message() : messageOf(error));
+      } finally {
+        await control.close?.();
+      }
+    };
+    const turn = { kind: "read", bmc: this.#targets.bmcKey(node), abandoned } as const;
+    return await this.#queue.run(turn, read).catch((error: unknown) => failed(messageOf(error)));
+  }
+
   /** Cancels the requests that have not started, and waits until each cycle that has cut the power has restored it. */
   stop(): Promise<void> {
     return this.#queue.stop();
@@ -137,14 +175,18 @@ export class PowerUseCases {
   /** Never rejects. */
   async #talk(
     node: ClusterNode,
-    { signal = new AbortController().signal, acceptCertificate = false, onSwitched, ...turn }: Talk,
+    { signal = new AbortController().signal, acceptCertificate = false, login, onSwitched, ...turn }: Talk,
     use: (power: PowerSwitch) => Promise<PowerOutcome>,
   ): Promise<PowerResult> {
     const name = this.driverOf(node);
     const subject = { name: node.name, ...(name === undefined ? {} : { driver: name }) };
     const converse = async (abandoned: AbortSignal): Promise<PowerOutcome> => {
       using limit = new TimeLimit(turn.kind === "read" ? powerTiming.statusMs : powerTiming.changeMs);
-      const { driver, target } = await this.#targets.open(node, { signal: limit.signal, acceptCertificate });
+      const { driver, target } = await this.#targets.open(node, {
+        signal: limit.signal,
+        acceptCertificate,
+        login,
+      });
       const control = fenced(driver.control(target), this.#deps.fence);
       const { silenceHint } = driver;
       try {

@@ -19,11 +19,11 @@ import { allowsPcrState, expectedTpm, needsTpm, refusalOf } from "./decide.ts";
 import { decodeEvidence, type Evidence } from "./evidence.ts";
 import { makeCredential } from "./make-credential.ts";
 import { parseTicket, type TpmProof } from "./ticket.ts";
-import type { EnrolmentStore } from "../../state/store/enrolment-store.ts";
+import type { MachineValuesStore } from "../../state/store/machine-values-store.ts";
 
 export type IdentitiesDeps = {
   directory: Pick<Directory, "lineage">;
-  store: Pick<EnrolmentStore, "all" | "saveAll">;
+  store: Pick<MachineValuesStore<Enrolment>, "all" | "saveAll">;
   /** Derives 64 hex digits from a text and the head's key. */
   secretOf: (text: string) => string;
   isKexec: (node: ClusterNode, bootId: string) => boolean;

@@ -1,5 +1,6 @@
 import type { BootEvent } from "./boot-event.ts";
 import type { ClusterNode } from "./node.ts";
+import type { Problem } from "./problem.ts";
 import type { WhyResponse } from "./responses/boots.ts";
 import type { StatusResponse } from "./responses/head.ts";
 import type { PowerResult } from "./responses/power.ts";
@@ -10,6 +11,8 @@ export type LastBoot = {
   bootId: number | undefined;
   events: readonly BootEvent[];
   powerState: () => Promise<PowerResult | undefined>;
+  /** Returns the problems of the node's BMC. `withLog` adds the recent errors in its event log. */
+  bmcProblems: (withLog: boolean) => Promise<Problem[]>;
   nowMs: number;
 };
 

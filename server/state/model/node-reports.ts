@@ -3,6 +3,7 @@ import type { Heartbeat } from "../../../common/heartbeat.ts";
 import { type IncidentBatch, incidentLimits } from "../../../common/incidents.ts";
 import type { CertificateRequest } from "../../../common/membership.ts";
 import type { NextBootRequest } from "../../../common/next-boot.ts";
+import { taskErrorLimit, type TaskOutcome } from "../../../common/tasks.ts";
 import { z } from "zod";
 import { identifierLimits } from "../../../common/hardware-identifiers.ts";
 import {
@@ -92,11 +93,20 @@ function identifiers(kind: keyof typeof identifierLimits) {
   return z.array(z.string().regex(identifierLimits[kind].pattern)).max(identifierLimits[kind].count);
 }
 
+const memoryModule = z.strictObject({
+  slot: word,
+  bytes: size,
+  speedMts: size.exactOptional().describe("The speed in megatransfers per second."),
+  part: word.exactOptional(),
+  serial: word.exactOptional(),
+});
+
 export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   cpu: z.strictObject({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
   memoryBytes: size,
   nics: z.array(nic).max(256),
   infinibandLinks: z.array(word).max(256).exactOptional().describe("The active InfiniBand ports."),
+  infinibandMbps: z.array(size).max(256).exactOptional().describe("The speeds of those ports."),
   disks: z.array(disk).max(1024),
   gpus: z.array(gpu).max(256).exactOptional(),
   watchdogs: z.array(word).max(16).exactOptional().describe("The armed watchdogs with their timeouts."),
@@ -112,6 +122,12 @@ export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   vendor: word.exactOptional(),
   product: word.exactOptional(),
   firmware: z.enum(["bios", "uefi"]),
+  serial: word
+    .exactOptional()
+    .describe("The serial number as the firmware has it, which may be a placeholder."),
+  biosVersion: word.exactOptional(),
+  bmcVersion: word.exactOptional(),
+  memoryModules: z.array(memoryModule).max(256).exactOptional().describe("The occupied memory slots."),
 });
 
 export const bondReportSchema = z.strictObject({
@@ -231,6 +247,15 @@ export const incidentBatchSchema: z.ZodType<IncidentBatch> = z.strictObject({
     .max(incidentLimits.count),
 });
 
+export const taskOutcomeSchema: z.ZodType<TaskOutcome> = z.strictObject({
+  id: word,
+  error: z.string().max(taskErrorLimit).exactOptional(),
+  mac: z.mac().exactOptional(),
+  cpu: size.exactOptional(),
+  memory: size.exactOptional(),
+  network: size.exactOptional(),
+});
+
 export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   uptimeSeconds: size,
   load: loadSchema,
@@ -256,6 +281,7 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
       authorities: word.exactOptional(),
     })
     .exactOptional(),
+  takesTasks: z.literal(true).exactOptional(),
   storage: storageReportSchema.exactOptional(),
   jobs: z
     .strictObject({

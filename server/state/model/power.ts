@@ -1,4 +1,5 @@
 import type { ClusterNode } from "./node.ts";
+import type { BmcInventory, BmcPart } from "./responses/bmc.ts";
 import type { Bmc } from "./settings/bmc.ts";
 
 export const powerStates = ["on", "off", "unknown"] as const;
@@ -44,6 +45,8 @@ export type PowerControl = {
   bootFromNetwork?: () => Promise<void>;
   /** Returns whether the BMC is still set to boot from the network. Absent if the driver cannot read the boot device. */
   willBootFromNetwork?: () => Promise<boolean>;
+  /** Reads what the BMC knows about the machine. Absent if the driver cannot. */
+  inventory?: (parts: readonly BmcPart[]) => Promise<BmcInventory>;
   close?: () => Promise<void>;
 };
 

@@ -1,7 +1,9 @@
+import { BmcAccounts } from "./bmc-accounts.ts";
 import { BootStore } from "./boot-store.ts";
 import type { Database } from "./database.ts";
 import { HistoryStore } from "./history-store.ts";
 import { JobRulesTable } from "./job-rules-table.ts";
+import { MachineValuesStore } from "./machine-values-store.ts";
 import { NodeStore } from "./node-store.ts";
 import { NodeValuesStore } from "./node-values-store.ts";
 import { RolloutStore } from "./rollout-store.ts";
@@ -24,6 +26,7 @@ export function createStores(database: Database, nodeCount: () => number) {
     storageStore,
     wipeOrders: new WipeOrders(storageStore),
     jobRules: new JobRulesTable(new NodeValuesStore(database, "job_rules")),
+    bmcAccounts: new BmcAccounts(new MachineValuesStore(database, "bmc_accounts")),
     rolloutStore: new RolloutStore(database),
     rotationStore: new RotationStore(database),
   };

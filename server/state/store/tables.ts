@@ -96,6 +96,8 @@ export type Tables = {
   node_exchanges: { node_id: number; value: string };
   /** JSON: Enrolment */
   tpm_enrolments: { id: number; machine_id: string; value: string };
+  /** JSON: BmcAccount */
+  bmc_accounts: { id: number; machine_id: string; value: string };
   incidents: {
     id: number;
     node_id: number;

@@ -16,6 +16,19 @@ export const labNetwork = {
   domain: "lab.lan",
 } as const;
 
+/** The management network of a lab with BMCs, as the head's configuration has it. */
+export const labManagement = {
+  interface: "br2",
+  address: "10.78.0.1",
+  subnet: "10.78.0.0/24",
+  pool: "10.78.0.200-10.78.0.249",
+} as const;
+
+/** Returns the two ends of the TCP connection between a machine's IPMI device and its BMC. */
+export function bmcLink(index: number): { machine: string; bmc: string; port: number } {
+  return { machine: `169.254.${index}.1`, bmc: `169.254.${index}.2`, port: 9002 };
+}
+
 /** Node addresses end below the pool. */
 export const maxMachines = 100;
 

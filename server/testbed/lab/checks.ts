@@ -122,7 +122,12 @@ export function emulatorFaults(machines: readonly LabHardware[], has: LabHost): 
       ...missingFirmware(own, own.map(bootMethod), has.exists),
     ].map(({ file, debianPackage }) => notInstalled(file, debianPackage, architecture === "amd64"));
   });
-  return lacksTpm ? [...faults, notInstalled("swtpm", "swtpm", false)] : faults;
+  const lacksBmc = machines.some(({ bmc }) => bmc === true) && has.findProgram("ipmi_sim") === undefined;
+  return [
+    ...faults,
+    ...(lacksTpm ? [notInstalled("swtpm", "swtpm", false)] : []),
+    ...(lacksBmc ? [notInstalled("ipmi_sim", "openipmi", false)] : []),
+  ];
 }
 
 function architecturesOf(machines: readonly LabHardware[]): ImageArchitecture[] {

@@ -60,6 +60,10 @@ export const hardwareFields = {
   disks: z.array(disk),
   /** Set if the machine has a software TPM. */
   tpm: z.literal(true).exactOptional(),
+  /** Set if the machine has a simulated BMC. */
+  bmc: z.literal(true).exactOptional(),
+  /** The version that the firmware reports instead of its own. */
+  biosVersion: z.string().exactOptional(),
 };
 
 export type LabPort = Readonly<z.output<typeof port>>;

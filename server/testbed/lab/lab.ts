@@ -3,7 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import { pinnedNode, workerEntryPoints } from "../../paths.ts";
-import { maxMachines } from "./addresses.ts";
+import { labManagement, maxMachines } from "./addresses.ts";
+import { makeManagementNetwork } from "./bmc.ts";
 import { checkLab, type LabNeeds, readLabHost } from "./checks.ts";
 import {
   bringUpHead,
@@ -51,6 +52,8 @@ export type LabUpOptions = {
   rootJobs?: boolean;
   /** With 2, the lab also has a standby head and a witness. */
   heads?: number;
+  /** Adds a management network for the BMCs of machines. */
+  bmc?: boolean;
 };
 
 /** Dependencies that the CLI supplies to a lab. */
@@ -73,6 +76,8 @@ export async function labUp(options: LabUpOptions, context: LabContext): Promise
   if (options.machines.length > maxMachines) {
     throw new AppError("invalid", `a lab can have at most ${maxMachines} machines`);
   }
+  if (options.bmc === true && options.heads === 2)
+    throw new AppError("invalid", "a lab with two heads cannot have BMCs");
   const machines = options.machines.map((wanted, at) => newMachine(at + 1, wanted));
   refuseSecond(paths);
   checkLab({ ...options, machines, findImage: context.findImage }, readLabHost(context.searchPath));
@@ -185,7 +190,8 @@ async function makeLab(
     await startMembers(paths, context);
     say(`the heads pc1 and pc2 and the witness are running in the network namespaces ${paths.namespace}.*`);
   } else {
-    prepareHead(paths, values);
+    if (options.bmc === true) await makeManagementNetwork(paths.namespace);
+    prepareHead(paths, { ...values, ...(options.bmc === true && { management: labManagement }) });
     await bringUpHead(paths, context);
     say(`the head is running in network namespace ${paths.namespace}`);
   }

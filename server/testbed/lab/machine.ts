@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../../base/lib/errors.ts";
-import { machineSerial, tapName } from "./addresses.ts";
+import { bmcLink, machineSerial, tapName } from "./addresses.ts";
 import { bootScript, hidingRom, portsToBoot, portsToHide } from "./boot-loader.ts";
 import { controlMachine } from "./control.ts";
 import { writeFlash } from "./flash.ts";
@@ -30,6 +30,7 @@ export async function switchOn(paths: LabPaths, state: LabState, machine: LabMac
       tapOf: (port) => tapName(machine.index, port),
       diskFileOf: (disk) => diskFile(paths, machine.name, disk),
       files,
+      ...(machine.bmc && { bmcLink: bmcLink(machine.index) }),
     }),
   ];
   // If QEMU has crashed, its TPM may still be running and hold the lock on the state.

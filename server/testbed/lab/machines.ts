@@ -9,6 +9,7 @@ import { firmwaresOf } from "./firmware.ts";
 import { makeDisks } from "./disk-images.ts";
 import type { ConnectHead, LabHead } from "./head.ts";
 import { resetMachine, switchOff, switchOn } from "./machine.ts";
+import { startBmc } from "./bmc.ts";
 import { makeCables } from "./network.ts";
 import { type LabPaths, labPaths, nameFlag } from "./paths.ts";
 import { isRunning } from "../../base/os/processes.ts";
@@ -38,6 +39,8 @@ export function newMachine(index: number, { hardware, ...wanted }: WantedMachine
       },
     );
   }
+  if (hardware.bmc === true && architecture !== "amd64")
+    throw new AppError("invalid", `${wanted.name} is an ${architecture} machine and cannot have a BMC`);
   const built = buildHardware(hardware, index);
   checkBootPorts(wanted.name, built);
   return { ...wanted, index, ...built };
@@ -60,6 +63,7 @@ export async function addMachine(paths: LabPaths, machine: NewMachine): Promise<
   changeState(paths.state, (state) => withMachine(state, off));
   makeDisks(paths, machine);
   await makeCables(paths.namespace, machine);
+  if (machine.bmc) await startBmc(paths, machine);
   return turn(paths, (state) => switchOn(paths, state, off));
 }
 
@@ -87,7 +91,11 @@ export async function labAdd(
       hint: `provision lab power${nameFlag(paths)} ${machine.name} on`,
     });
   }
-  const { image, imageStore } = loadConfig(paths.config);
+  const { image, imageStore, management } = loadConfig(paths.config);
+  if (machine.bmc && management === undefined)
+    throw new AppError("conflict", "the lab has no management network for a BMC", {
+      hint: "create the lab with --bmc",
+    });
   const faults = [
     ...emulatorFaults([machine], readLabHost(context.searchPath)),
     // An unregistered machine may be given any image later.

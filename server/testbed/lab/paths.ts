@@ -106,6 +106,8 @@ export type MachinePaths = {
   /** The directory with the state of the software TPM, and the socket on which QEMU reaches it. */
   tpmState: string;
   tpmSocket: string;
+  /** The directory with the configuration and the state of the BMC. */
+  bmcState: string;
 };
 
 export function machinePaths(paths: LabPaths, machine: string): MachinePaths {
@@ -120,7 +122,13 @@ export function machinePaths(paths: LabPaths, machine: string): MachinePaths {
     hidingRom: file("rom"),
     tpmState: file("tpm"),
     tpmSocket: file("tpm.sock"),
+    bmcState: file("bmc"),
   };
+}
+
+/** Returns the network namespace of the BMC of the machine with this index. */
+export function bmcNamespace({ namespace }: LabPaths, index: number): string {
+  return `${namespace}.bmc${index}`;
 }
 
 /** The image of a machine's disk: on a disk itself, as `directory` often is memory. */

@@ -23,6 +23,8 @@ export type QemuMachine = {
   /** The image of a disk. */
   diskFileOf: (disk: string) => string;
   files: MachinePaths;
+  /** Where the machine's BMC listens, if it has one. */
+  bmcLink?: { bmc: string; port: number };
 };
 
 /** QEMU's emulator keeps translated code: without a bound, a GiB for each machine. */
@@ -73,6 +75,10 @@ export function qemuArguments(machine: QemuMachine): string[] {
     machineIpxe(hardware, files),
     diskArguments(hardware.disks, machine.diskFileOf),
     tpmArguments(hardware, files),
+    bmcArguments(machine),
+    hardware.biosVersion === undefined
+      ? []
+      : ["-smbios", `type=0,version=${hardware.biosVersion.replaceAll(",", ",,")}`],
     // EDK2's PXE client has no random numbers without it, and a kernel waits less for its own.
     ["-device", "virtio-rng-pci"],
     // The driver of this watchdog reports in `bootstatus` whether it caused the last reset.
@@ -134,6 +140,16 @@ function tpmArguments({ tpm, architecture }: LabHardware, files: MachinePaths): 
     ["-chardev", `socket,id=swtpm,path=${files.tpmSocket}`],
     ["-tpmdev", "emulator,id=tpm,chardev=swtpm"],
     ["-device", `${architecture === "amd64" ? "tpm-tis" : "tpm-tis-device"},tpmdev=tpm`],
+  ].flat();
+}
+
+function bmcArguments({ bmcLink }: QemuMachine): string[] {
+  if (bmcLink === undefined) return [];
+  return [
+    // Without `reconnect`, QEMU connects before the IPMI device exists, and crashes.
+    ["-chardev", `socket,id=bmc,host=${bmcLink.bmc},port=${bmcLink.port},nodelay=on,reconnect=1`],
+    ["-device", "ipmi-bmc-extern,id=bmc,chardev=bmc"],
+    ["-device", "isa-ipmi-kcs,bmc=bmc"],
   ].flat();
 }
 

@@ -1,6 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { namespaceExists, processesIn, removeNamespace } from "../../state/host/namespace.ts";
-import { labMembers, type LabPaths, memberPaths } from "./paths.ts";
+import { maxMachines } from "./addresses.ts";
+import { bmcNamespace, labMembers, type LabPaths, memberPaths } from "./paths.ts";
 import {
   endProcesses,
   isRunning,
@@ -20,7 +21,10 @@ const patienceMs = 10_000;
  */
 export async function removeLab(paths: LabPaths): Promise<boolean> {
   const directories = [paths.exported, paths.directory];
-  const members = labMembers.map((name) => memberPaths(paths, name).namespace);
+  const members = [
+    ...labMembers.map((name) => memberPaths(paths, name).namespace),
+    ...Array.from({ length: maxMachines }, (_, index) => bmcNamespace(paths, index + 1)),
+  ];
   const found =
     directories.some((each) => existsSync(each)) || [paths.namespace, ...members].some(namespaceExists);
   const state = readProcesses(paths.state);

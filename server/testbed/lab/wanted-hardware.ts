@@ -24,6 +24,8 @@ export type WantedHardware = Platform & {
   znyxCards: number;
   disks: readonly WantedDisk[];
   tpm?: boolean | undefined;
+  bmc?: boolean | undefined;
+  biosVersion?: string | undefined;
   /** `onboard/1`; absent: the first port. */
   bootPorts?: readonly string[];
   /** In the order of the ports; those that are missing are made up. */
@@ -67,6 +69,8 @@ export function buildHardware(wanted: WantedHardware, index: number): LabHardwar
     bootPorts: [...(wanted.bootPorts ?? ports.slice(0, 1).map(portName))],
     disks: wanted.disks.map((each, at) => buildDisk(each, index, at + 1)),
     ...(wanted.tpm === true && { tpm: true }),
+    ...(wanted.bmc === true && { bmc: true }),
+    ...(wanted.biosVersion !== undefined && { biosVersion: wanted.biosVersion }),
   };
 }
 

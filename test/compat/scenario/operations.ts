@@ -72,6 +72,14 @@ export const operations: Step[] = [
   cli("reboot n006 --now --fast --no-wait --json"),
   shapeOnly(node(6, "POST /next-boot", credential(6), { architecture: "amd64" })),
 
+  cli("set-node n006 --setting machineKind=gpu --dry-run --json"),
+  shapeOnly(cli("check-rack n006 --no-speed-tests --csv returns.csv --json")),
+  shapeOnly(apiAs("viewer", "GET /api/v1/rack-check")),
+  cli("bmc status n006 --json"),
+  ...["setup n006 --dry-run", "password n006", "firmware n006", "settings n006", "log n006"].map((words) =>
+    fails(cli(`bmc ${words} --json`)),
+  ),
+
   ...["host-key n006", "gossip-key", "munge-key", "authority"].flatMap((secret) =>
     ["--timeout 60", "--no-wait"].map((flag) => cli(`rotate ${secret} --force ${flag} --dry-run --json`)),
   ),

@@ -18,10 +18,10 @@ const storedObjects = /^[a-z]+-(?:(?:node|group|service|image|token|backup|lease
 const everydayActions =
   `setup install init doctor serve status uninstall reboot console exec wipe-disks drain undrain migrate
   block unblock limit export plan apply history rollback import backup restore dashboard why events logs mon render simulate
-  discover help completion`.split(/\s+/);
+  check-rack discover help completion`.split(/\s+/);
 
 /** `rotate` is an everyday action whose second word is the secret. */
-const subsystems = "cache head health lab power rollout rotate slurm tpm vagrant".split(" ");
+const subsystems = "bmc cache head health lab power rollout rotate slurm tpm vagrant".split(" ");
 
 const britishSpelling =
   /enrol(?!l)|colour|licence|centre|catalogue|(?:ali|ori|ani|imi|oni|ogni)s(?:e|ation)|yse\b/;

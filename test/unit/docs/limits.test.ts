@@ -49,6 +49,7 @@ const rows: Record<keyof typeof limits, string> = {
   kernelCommandLine: "Kernel command line",
   errors: "Errors listed",
   powerNodes: "Nodes in one power request",
+  rackCheckNodes: "Nodes in one `check-rack`",
   powerConnections: "BMCs that the head switches at once",
   staggerSeconds: "Seconds between two nodes of a staggered power request",
   consoles: "Open serial consoles",

@@ -3,6 +3,7 @@ import { identitySummarySchema } from "../../../state/model/responses/identities
 import { imageSchema, unreadableImageSchema } from "../../../state/model/responses/images.ts";
 import { nodeJobRulesSchema } from "../../../state/model/responses/jobs.ts";
 import { plainNodeSchema } from "../../../state/model/responses/plain-nodes.ts";
+import { rackCheckSchema } from "../../../state/model/responses/rack-check.ts";
 import { rolloutSchema } from "../../../state/model/responses/rollouts.ts";
 import { rotationSchema } from "../../../state/model/responses/rotations.ts";
 import { serviceSchema } from "../../../state/model/responses/services.ts";
@@ -44,6 +45,17 @@ export const featureRoutes = {
     filter: rangeFilterSchema,
     item: nodeJobRulesSchema,
     items: ({ range }, { jobRules }) => jobRules.list(range).nodes,
+  }),
+  "GET /api/v1/rack-check": jsonRoute({
+    summary: "Get the result of the last check of a rack",
+    role: "viewer",
+    response: z.strictObject({
+      latest: rackCheckSchema.exactOptional().describe("Absent if there was none since the head started."),
+    }),
+    handler: (_, { rackCheck }) => {
+      const latest = rackCheck.latest();
+      return latest === undefined ? {} : { latest };
+    },
   }),
   "GET /api/v1/rollouts": pageRoute({
     summary: "List the running and the last reboots in waves, newest first",

@@ -1,8 +1,9 @@
 import { z } from "zod";
 import { powerRequestSchema } from "../../../state/model/requests.ts";
+import { bmcInventorySchema, bmcSetupSchema } from "../../../state/model/responses/bmc.ts";
 import { consoleOutputSchema, powerSchema } from "../../../state/model/responses/power.ts";
-import { nameSchema } from "../request-schemas.ts";
-import { jsonRoute, type RouteTable } from "../route.ts";
+import { nameSchema, rangeFilterSchema } from "../request-schemas.ts";
+import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
 
 const { range } = powerRequestSchema.shape;
 const position = z.int().min(0);
@@ -21,6 +22,30 @@ export const powerRoutes = {
     request: z.strictObject({ range }),
     response: powerSchema,
     handler: (request, { power, signal }) => power.status(request.range, { acceptCertificate: true, signal }),
+  }),
+  "GET /api/v1/bmc-setups": pageRoute({
+    summary: "List how far the nodes have set up their BMCs",
+    role: "viewer",
+    filter: rangeFilterSchema,
+    item: bmcSetupSchema,
+    items: (filter, { bmc }) => bmc.status(filter.range),
+  }),
+  "GET /api/v1/bmc-inventory": jsonRoute({
+    summary: "Read the firmware versions, the BIOS settings or the hardware event logs of nodes",
+    role: "operator",
+    slow: true,
+    request: z.strictObject({ range, part: z.enum(["firmware", "settings", "log"]) }),
+    response: z.strictObject({ nodes: z.array(bmcInventorySchema) }),
+    handler: async (request, { bmc, signal }) => ({
+      nodes: await bmc.inventory(request.range, request.part, signal),
+    }),
+  }),
+  "GET /api/v1/nodes/:name/bmc-login": jsonRoute({
+    summary: "Get the account that the head has created on a node's BMC, with its password",
+    role: "admin",
+    request: nameSchema,
+    response: z.strictObject({ user: z.string(), password: z.string() }),
+    handler: ({ name }, { bmc }) => bmc.login(name),
   }),
   // A console can have a root shell, and shows what was typed into it.
   "POST /api/v1/nodes/:name/console": jsonRoute({

@@ -64,6 +64,7 @@ async function nodeView(why: WhyResponse, request: PageRequest): Promise<PageVie
     node,
     condition,
     isUp: why.phase === "up",
+    configuresBmc: (await useCases.bmc.status(name))[0]?.state !== "off",
     hasLessHardware: node.problems?.some(({ kind }) => kind === "hardware") === true,
     why: whyView(why),
     boot: bootTimeline(why.steps, nowMs),

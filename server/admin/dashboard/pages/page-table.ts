@@ -4,6 +4,7 @@ import { nodeListPage } from "./node-list.ts";
 import { nodePage } from "./node.ts";
 import { overviewPage } from "./overview.ts";
 import type { Page } from "./page.ts";
+import { rackCheckPage } from "./rack-check.ts";
 import { servicesPage } from "./services.ts";
 
 /** All pages. The first page of each section is in the navigation. */
@@ -11,6 +12,7 @@ export const pages: readonly Page[] = [
   overviewPage,
   nodeListPage,
   nodePage,
+  rackCheckPage,
   imagesPage,
   servicesPage,
   historyPage,

@@ -23,6 +23,8 @@ export type HardwareOptions = {
   disks?: readonly WantedDisk[];
   bootPort?: readonly string[];
   tpm?: boolean;
+  bmc?: boolean;
+  biosVersion?: string;
 };
 
 /** Hardware flags that cannot be combined with a cluster file, which specifies the hardware itself. */
@@ -31,6 +33,8 @@ export const describedFlags = {
   znyx: "--znyx",
   disks: "--disks",
   bootPort: "--boot-port",
+  bmc: "--bmc",
+  biosVersion: "--bios-version",
 } as const;
 
 export const memorySize = wholeNumber(320, 1_048_576);
@@ -67,6 +71,11 @@ export function addHardwareFlags(command: Command): Command {
     .option("--disks <sizes>", "SCSI disks, such as 3x18GB or 18GB,256MiB (default: none)", disks)
     .option("--tpm", "give each machine a software TPM 2.0 (needs the package swtpm)")
     .option(
+      "--bmc",
+      "give each machine a simulated BMC on the network 10.78.0.0/24 (needs the package openipmi)",
+    )
+    .option("--bios-version <text>", "version that the firmware reports")
+    .option(
       "--boot-port <ports>",
       "NICs to boot from, in boot order, such as znyx/3 or onboard/2,onboard/1 (default: onboard/1)",
       (value: string) => value.split(",").map((word) => word.trim()),
@@ -82,6 +91,8 @@ export function wantedHardware(options: HardwareOptions, platform: Platform): Wa
     znyxCards: options.znyx ?? 0,
     disks: options.disks ?? [],
     ...(options.tpm === true && { tpm: true }),
+    ...(options.bmc === true && { bmc: true }),
+    ...(options.biosVersion !== undefined && { biosVersion: options.biosVersion }),
     ...(options.bootPort === undefined ? {} : { bootPorts: options.bootPort }),
   };
 }

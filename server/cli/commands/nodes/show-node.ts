@@ -16,6 +16,7 @@ import { arrayText, rootLines } from "../../../state/model/storage-word.ts";
 import {
   type DiskReport,
   type Hardware,
+  type MemoryModule,
   type NicReport,
   problemText,
   type StorageReport,
@@ -194,22 +195,32 @@ function loadFields(load: NonNullable<NodeResponse["load"]>): (readonly [string,
 }
 
 function hardwareFields(hardware: Hardware): (readonly [string, string])[] {
-  const { cpu, gpus, infinibandLinks, watchdogs } = hardware;
+  const { cpu, gpus, infinibandLinks, infinibandMbps, watchdogs } = hardware;
+  const known = (name: string, value: string | undefined) => (value ? [[name, value] as const] : []);
   const maker = [hardware.vendor, hardware.product].filter((word) => word !== undefined).join(" ");
   return [
     [
       "machine",
       `${maker || "unknown"}, ${hardware.firmware}${hardware.uuid === undefined ? "" : `, ${hardware.uuid}`}`,
     ],
+    ...known("reported serial", hardware.serial),
+    ...known("bios version", hardware.biosVersion),
+    ...known("bmc version", hardware.bmcVersion),
     ["kernel", hardware.kernel],
     [
       "processor",
       `${cpu.model}, ${cpu.mhz} MHz; ${plural(cpu.sockets, "socket")}, ${plural(cpu.cores, "core")}, ${plural(cpu.threads, "thread")}`,
     ],
     ["memory", formatBytes(hardware.memoryBytes)],
+    ...known("memory modules", hardware.memoryModules?.map(moduleLine).join("\n")),
     ...(gpus === undefined ? [] : [["gpus", gpus.map(gpuLine).join("\n")] as const]),
     ["network interfaces", hardware.nics.map(nicLine).join("\n") || "none"],
-    ...(infinibandLinks === undefined ? [] : [["infiniband links", infinibandLinks.join(", ")] as const]),
+    ...known(
+      "infiniband links",
+      infinibandLinks
+        ?.map((link, at) => (infinibandMbps?.[at] ? `${link} ${infinibandMbps[at]} Mbit/s` : link))
+        .join(", "),
+    ),
     ["disks", hardware.disks.map(diskLine).join("\n") || "none"],
     ...(watchdogs === undefined ? [] : [["watchdog", watchdogs.join("\n") || "none"] as const]),
   ];
@@ -234,6 +245,10 @@ function bondLine({ name, mode, active, ports, failovers, trouble }: BondRespons
     plural(failovers, "failover"),
     shown.join(", ") || "no member interfaces",
   ].join("; ");
+}
+
+function moduleLine({ slot, bytes, speedMts, part, serial }: MemoryModule): string {
+  return [slot, formatBytes(bytes), speedMts && `${speedMts} MT/s`, part, serial].filter(Boolean).join("  ");
 }
 
 function gpuLine(gpu: GpuReport): string {

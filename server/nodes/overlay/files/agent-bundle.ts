@@ -8,18 +8,19 @@ export type Bundles = Readonly<Record<keyof typeof agentEntryPoints, Uint8Array>
 /** `mexec` is absent where the head cannot compile it. */
 export type NodePrograms = Omit<Bundles, "head"> & { readonly mexec?: Uint8Array };
 
+const bundleNames = Object.keys(agentEntryPoints) as (keyof Bundles)[];
+
 /**
  * Returns each agent program as one file for Node 26. A package brings them, and a checkout builds them here, so agents always
  * match the head's protocol. They are not minified, so that administrators can read what runs on a node.
  */
 export async function bundlePrograms(): Promise<Bundles> {
-  const prebuilt = (["agent", "storage", "mon", "migration", "head"] as const).flatMap(
-    (name) => prebuiltAgentProgram(name) ?? [],
-  );
-  const [agent, storage, mon, migration, head] = await Promise.all(prebuilt.map((file) => readFile(file)));
-  return agent && storage && mon && migration && head
-    ? { agent, storage, mon, migration, head }
-    : buildPrograms();
+  const read = async (name: keyof Bundles) => {
+    const file = prebuiltAgentProgram(name);
+    return file === undefined ? [] : [[name, await readFile(file)] as const];
+  };
+  const prebuilt = (await Promise.all(bundleNames.map(read))).flat();
+  return prebuilt.length > 0 ? (Object.fromEntries<Uint8Array>(prebuilt) as Bundles) : buildPrograms();
 }
 
 /**
@@ -58,8 +59,7 @@ async function buildPrograms(): Promise<Bundles> {
       if (file === undefined) throw new Error(`esbuild produced no output for ${name}`);
       return file.contents;
     };
-    const [agent, storage, mon] = [contentOf("agent"), contentOf("storage"), contentOf("mon")];
-    return { agent, storage, mon, migration: contentOf("migration"), head: contentOf("head") };
+    return Object.fromEntries(bundleNames.map((name) => [name, contentOf(name)])) as Bundles;
   } catch (error) {
     throw new AppError("environment", `cannot bundle the node agent: ${messageOf(error)}`, {
       hint: "run scripts/setup, which installs esbuild for this machine",

@@ -1,3 +1,4 @@
+import { taskProgram } from "../../../../common/tasks.ts";
 import { healthChecksFile } from "../../../../common/health-checks.ts";
 import { hostKeyFile, knownHostsFile } from "../../../../common/secrets.ts";
 import type { Rope } from "../../../base/lib/rope.ts";
@@ -120,6 +121,7 @@ export function overlayFiles(
     ...hostKeyFiles(input),
     publicFile("/usr/lib/provision/agent.mjs", input.programs.agent),
     publicFile("/usr/lib/provision/migration.mjs", input.programs.migration),
+    publicFile(taskProgram, input.programs.hardware),
     publicFile("/usr/lib/provision/mon.mjs", input.programs.mon),
     command("/usr/bin/mon", "/usr/lib/provision/mon.mjs"),
     ...(input.programs.mexec === undefined ? [] : nativeFiles(input.programs.mexec)),

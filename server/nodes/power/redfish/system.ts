@@ -1,8 +1,10 @@
 import { AppError } from "../../../base/lib/errors.ts";
 import type { PowerButton, PowerControl, PowerReading, PowerTarget } from "../../../state/model/power.ts";
+import type { BmcInventory, BmcPart } from "../../../state/model/responses/bmc.ts";
 import { systemId } from "../../../state/model/settings/bmc-address.ts";
 import { noResponse, refused } from "../failures.ts";
 import { BootOverride } from "./boot-override.ts";
+import { RedfishInventory } from "./inventory.ts";
 import { isBusy, isSuccess, textAt, valueAt } from "./replies.ts";
 import type { RedfishSession } from "./session.ts";
 import type { HttpReply } from "./transport.ts";
@@ -87,6 +89,10 @@ export class RedfishSystem implements PowerControl {
 
   async willBootFromNetwork(): Promise<boolean> {
     return (await this.#override?.isSet()) ?? false;
+  }
+
+  async inventory(parts: readonly BmcPart[]): Promise<BmcInventory> {
+    return await new RedfishInventory(this.#target, this.#session, await this.#read()).read(parts);
   }
 
   close(): Promise<void> {

@@ -2,6 +2,7 @@ import { changeResultSchema, changeSchema } from "./changes.ts";
 import { imageChangeSchema } from "./images.ts";
 import { wipeDisksSchema } from "./jobs.ts";
 import { powerSchema } from "./power.ts";
+import { rackCheckSchema } from "./rack-check.ts";
 import { rolloutStartSchema } from "./rollouts.ts";
 import { rotationStartSchema } from "./rotations.ts";
 import { slurmChangeSchema } from "./slurm.ts";
@@ -13,6 +14,7 @@ export const operationResponses = {
   imageChange: imageChangeSchema,
   wipe: wipeDisksSchema,
   power: powerSchema,
+  rackCheck: rackCheckSchema,
   rolloutStart: rolloutStartSchema,
   rotationStart: rotationStartSchema,
   slurmChange: slurmChangeSchema,

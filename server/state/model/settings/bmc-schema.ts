@@ -1,8 +1,9 @@
 import { z } from "zod";
 import { optional } from "../../../base/lib/described.ts";
+import { parseIpv4 } from "../../../base/lib/ipv4.ts";
 import { lengthError } from "../../../base/lib/limits.ts";
 import { parseBmcAddress } from "./bmc-address.ts";
-import { choice, flag, mac, oneLine, thing, whole, words } from "./field-types.ts";
+import { choice, flag, mac, oneLine, read, thing, whole, words } from "./field-types.ts";
 
 const bmcAddressForms =
   "an address, a host name or an https URL, such as 10.0.9.11, 10.0.9.{ip4} or {name}-bmc";
@@ -63,6 +64,26 @@ export const bmc = thing({
   firmware: optional(
     choice(["bios", "uefi"]),
     "The firmware type for a one-time network boot. Default: that of the last boot, otherwise `uefi`.",
+  ),
+  configure: optional(
+    flag,
+    "Makes the node [set up its BMC](power.md#set-up-bmcs-from-the-nodes): the IPv4 `address`, and an account for the head with a password of its own. Default: `false`.",
+  ),
+  prefixLength: optional(
+    whole(8, 30, "a prefix length"),
+    "For `configure`: the length of the BMC's network prefix. Default: that of the head's network that contains the address.",
+  ),
+  gateway: optional(
+    read(parseIpv4, "an IPv4 address"),
+    "For `configure`: the BMC's default gateway. Default: the router of that network; without one, the BMC keeps its gateway.",
+  ),
+  vlan: optional(
+    whole(0, 4094, "a VLAN ID"),
+    "For `configure`: the VLAN with which the BMC tags its packets. 0 turns tagging off. By default, the BMC keeps its VLAN.",
+  ),
+  channel: optional(
+    whole(1, 11, "a channel"),
+    "For `configure`: the IPMI channel of the BMC's NIC. Default: the first LAN channel.",
   ),
   recordConsole: optional(
     flag,

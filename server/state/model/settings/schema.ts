@@ -12,6 +12,7 @@ import {
   mountOptions,
   name,
   octal,
+  oneLine,
   read,
   seconds,
   settingHints,
@@ -263,6 +264,10 @@ export const settingsSchema = z.strictObject(
     bmc: optional(
       bmc,
       "The management controller through which `provision power` and `provision console` reach the machine; see [Power and console](power.md).",
+    ),
+    machineKind: optional(
+      oneLine,
+      "A name for the nodes that [`provision check-rack`](rack-check.md) compares with each other. Default: the vendor and the model of the machine.",
     ),
     tpm: optional(tpm, "How the node's TPM identifies it; see [Node identity](identity.md)."),
   },

@@ -28,6 +28,7 @@ import * as incidents from "./0019-incidents.ts";
 import * as nodeRecovery from "./0020-node-recovery.ts";
 import * as serialNumbers from "./0021-serial-numbers.ts";
 import * as nodeInitrds from "./0022-node-initrds.ts";
+import * as bmcAccounts from "./0023-bmc-accounts.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -53,6 +54,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0020-node-recovery": nodeRecovery,
     "0021-serial-numbers": serialNumbers,
     "0022-node-initrds": nodeInitrds,
+    "0023-bmc-accounts": bmcAccounts,
   };
 }
 

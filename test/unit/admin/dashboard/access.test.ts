@@ -32,7 +32,8 @@ test("without a session, no page, stream or action reveals or changes anything",
 
 test("every role sees every page, and only its own actions as buttons and in every step", async (t) => {
   const { logIn } = await serveDashboard(t);
-  const operations = /^(?:(?:un)?drain|(?:un)?block|(?:cancel-)?reboot|rollout|accept-hardware|power-\w+)$/;
+  const operations =
+    /^(?:(?:un)?drain|(?:un)?block|(?:cancel-)?reboot|rollout|accept-hardware|check-rack|power-\w+)$/;
   for (const role of roles) {
     const visitor = await logIn(role);
     const isAllowed = (name: string): boolean =>

@@ -1,0 +1,53 @@
+/**
+ * Tasks are work on a node's hardware that the head requests. Part of the contract (contract.ts).
+ *
+ * While a node has a task, the response to each of its reports has the header `Provision-Task`. The agent then sends:
+ *
+ *     POST /task          credential   {}            200: AssignedTask; 204: there is none any more
+ *     POST /task-result   credential   TaskOutcome   204
+ *
+ * An agent that restarts fetches the task again, so every task must be safe to repeat.
+ */
+
+export const taskHeader = "Provision-Task";
+
+/** The program that runs a task. It reads a `Task` on standard input, and prints a `TaskResult`. */
+export const taskProgram = "/usr/lib/provision/hardware.mjs";
+
+/** The agent kills the program after this time. */
+export const taskLimitMs = 120_000;
+
+/** The TCP port on which one node of a pair listens during a network test. */
+export const networkTestPort = 7947;
+
+/** The name of the account that the head creates on a BMC. */
+export const bmcAccountName = "provision";
+
+export type BmcNetwork = {
+  address: string;
+  netmask: string;
+  /** If absent, the BMC keeps its gateway. */
+  gateway?: string;
+  /** 0 turns tagging off. If absent, the BMC keeps its VLAN. */
+  vlan?: number;
+  /** The IPMI channel. Default: the first LAN channel. */
+  channel?: number;
+};
+
+/** It has a secret, so the head sends it only over TLS. */
+export type BmcTask = BmcNetwork & { kind: "bmc"; password: string; enablesIpmi: boolean };
+
+/** Both nodes of a pair get the same `token`. The one without a `peer` listens. */
+export type NetworkTask = { kind: "network"; token: string; peer?: string };
+
+export type Task = BmcTask | NetworkTask | { kind: "compute" };
+
+export type AssignedTask = { id: string; task: Task };
+
+/** `cpu` is in millions of steps per second, `memory` in MB/s, and `network` in Mbit/s received. `mac` is that of the BMC. */
+export type TaskResult = { error?: string; mac?: string; cpu?: number; memory?: number; network?: number };
+
+export type TaskOutcome = TaskResult & { id: string };
+
+/** The longest error in a result, in characters. */
+export const taskErrorLimit = 500;

@@ -1,0 +1,198 @@
+import type { Hardware } from "../../../common/contract.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import { exceedsLimit, limits } from "../../base/lib/limits.ts";
+import { eachInSteps, inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { nodesOfRange } from "../../state/model/node-lookup.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { RackCheck } from "../../state/model/responses/rack-check.ts";
+import { readSerial } from "../../state/model/serial-number.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import type { MatchUseCases } from "../discovery/use-cases.ts";
+import type { PowerUseCases } from "../power/use-cases.ts";
+import type { NodeTasks } from "../tasks/node-tasks.ts";
+import { type BmcReading, checkBmc, compareBmcData } from "./bmc-data.ts";
+import { checkCabling } from "./cabling.ts";
+import { compareHardware, type Machine } from "./hardware.ts";
+import { Results } from "./results.ts";
+import { SpeedTests } from "./speed-tests.ts";
+
+type Deps = {
+  directory: Directory;
+  tracker: Tracker;
+  registry: { addressOf: (node: ClusterNode) => string };
+  tasks: NodeTasks;
+  power: PowerUseCases;
+  matches: Pick<MatchUseCases, "cabling">;
+};
+
+export type RackCheckRequest = { range: string; speedTests?: boolean; dryRun?: boolean };
+
+type Kind = { name: string; machines: Machine[]; speeds?: SpeedTests };
+
+const speedChecks = "CPU, memory and network speed";
+
+/** A node that uses more of its CPUs is running work. A test would disturb that, and be disturbed. */
+const busyShare = 0.5;
+
+/** Compares nodes with their peers, to find the machines of a delivery that are faulty or not as ordered. */
+export class RackCheckUseCases {
+  readonly #deps: Deps;
+  #latest: RackCheck | undefined;
+  #isRunning = false;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the last result since the head started. */
+  latest(): RackCheck | undefined {
+    return this.#latest;
+  }
+
+  /** A dry run compares only the reported hardware, and its result is not kept. @throws AppError */
+  async check(request: RackCheckRequest, signal = new AbortController().signal): Promise<RackCheck> {
+    const nodes = nodesOfRange(request.range, this.#deps.directory);
+    if (nodes.length > limits.rackCheckNodes)
+      throw new AppError(
+        "invalid",
+        `the range ${exceedsLimit(limits.rackCheckNodes, "nodes")} for one check`,
+      );
+    if (request.dryRun === true) return await this.#check(nodes, request, signal);
+    // The speed tests of two checks would slow each other down.
+    if (this.#isRunning)
+      throw new AppError("conflict", "another check is running; try again when it has ended");
+    this.#isRunning = true;
+    try {
+      return (this.#latest = await this.#check(nodes, request, signal));
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  async #check(
+    nodes: readonly ClusterNode[],
+    request: RackCheckRequest,
+    signal: AbortSignal,
+  ): Promise<RackCheck> {
+    const { range, dryRun = false } = request;
+    const speedTests = !dryRun && request.speedTests !== false;
+    const results = new Results();
+    const hardware = await this.#deps.tracker.hardwareOf(nodes.map(({ id }) => id));
+    const machines = await mapInSlices(nodes, (node) =>
+      this.#machineOf(node, hardware.get(node.id), results),
+    );
+    const kinds = this.#kindsOf(machines.flat());
+    for (const { machines: peers } of kinds) {
+      if (peers.length > 1) await inSlices(compareHardware(peers, results));
+      else
+        for (const { node } of peers)
+          results.skips(node, "hardware and speed", "it is the only machine of its kind");
+    }
+    if (!dryRun) {
+      const present = machines.flat().map(({ node }) => node);
+      checkCabling(present, await this.#deps.matches.cabling(present, signal), results);
+      await Promise.all(
+        kinds.flatMap((kind) => [
+          this.#checkBmcs(kind, results, signal),
+          this.#testSpeed(kind, speedTests, results, signal),
+        ]),
+      );
+    }
+    if (signal.aborted) throw new AppError("unavailable", "the check was cancelled");
+    return { range, dryRun, speedTests, atMs: Date.now(), ...(await reportOf(nodes, kinds, results)) };
+  }
+
+  #machineOf(node: ClusterNode, hardware: Hardware | undefined, results: Results): Machine[] {
+    const { phase } = this.#deps.tracker.stateOf(node);
+    if (hardware === undefined) {
+      if (effectiveSettings(node, this.#deps.directory).boot === "local")
+        results.skips(node, "everything", "the node boots from its own disk");
+      else if (phase === "up")
+        results.skips(node, "everything", "the node has not reported its hardware yet");
+      else {
+        const found = phase === "new" ? "never appeared" : `appeared, but never came up (phase: ${phase})`;
+        results.differs(node, { check: "missing", found, expected: "up" });
+      }
+      return [];
+    }
+    if (phase === "lost" || phase === "failed")
+      results.differs(node, { check: "state", found: phase, expected: "up" });
+    const { value: serial } = readSerial(hardware.serial ?? "");
+    if (node.serial !== undefined && serial === undefined)
+      results.skips(node, "serial number", "the firmware has none, or a placeholder");
+    else if (node.serial !== undefined && serial !== undefined && serial !== node.serial)
+      results.differs(node, { check: "serial number", found: serial, expected: node.serial });
+    return [{ node, hardware }];
+  }
+
+  #kindsOf(machines: readonly Machine[]): Kind[] {
+    const kindOf = ({ node, hardware: { vendor, product } }: Machine): string =>
+      effectiveSettings(node, this.#deps.directory).machineKind ??
+      ([vendor, product].filter(Boolean).join(" ") || "unknown");
+    return Array.from(Map.groupBy(machines, kindOf), ([name, same]) => ({ name, machines: same }));
+  }
+
+  async #checkBmcs({ machines }: Kind, results: Results, signal: AbortSignal): Promise<void> {
+    const read = async ({ node }: Machine): Promise<BmcReading> => ({
+      node,
+      inventory: await this.#deps.power.inventory(node, ["firmware", "settings", "log"], signal),
+    });
+    const readings = await Promise.all(await mapInSlices(machines, read));
+    await inSlices(eachInSteps(readings, (reading) => checkBmc(reading, results, Date.now())));
+    await inSlices(compareBmcData(readings, results));
+  }
+
+  async #testSpeed(kind: Kind, isWanted: boolean, results: Results, signal: AbortSignal): Promise<void> {
+    const { tasks, tracker, registry } = this.#deps;
+    if (kind.machines.length < 2) return;
+    const idle = kind.machines.flatMap(({ node }) => {
+      const isBusy = (tracker.reportOf(node)?.load.cpuBusy ?? 0) > busyShare;
+      const reason = isWanted
+        ? (tasks.obstacle(node) ?? (isBusy ? "the node is busy" : undefined))
+        : "the speed tests were turned off";
+      if (reason !== undefined) results.skips(node, speedChecks, reason);
+      return reason === undefined ? [node] : [];
+    });
+    if (idle.length < 2)
+      return idle.forEach((node) => results.skips(node, speedChecks, "no peer can be tested"));
+    kind.speeds = new SpeedTests(
+      { run: (node, task) => tasks.run(node, task, signal), addressOf: (node) => registry.addressOf(node) },
+      idle,
+    );
+    await kind.speeds.run(results);
+  }
+}
+
+async function reportOf(
+  nodes: readonly ClusterNode[],
+  kinds: readonly Kind[],
+  results: Results,
+): Promise<Pick<RackCheck, "kinds" | "nodes" | "findings" | "unchecked">> {
+  const known = new Map(
+    kinds.flatMap((kind) => kind.machines.map(({ node, hardware }) => [node, { kind, hardware }])),
+  );
+  const rows = await mapInSlices(nodes, (node) => {
+    const { kind, hardware } = known.get(node) ?? {};
+    // The vendor needs the number of the machine that is there, even if the delivery list has another.
+    const serial = readSerial(hardware?.serial ?? "").value ?? node.serial;
+    const findings = results
+      .differencesOf(node)
+      .map((each) => ({ node: node.name, ...(serial && { serial }), ...each }));
+    const result = findings[0] === undefined ? "ok" : findings[0].check === "missing" ? "missing" : "differs";
+    const row = {
+      name: node.name,
+      ...(serial && { serial }),
+      ...(kind && { kind: kind.name }),
+      result,
+    } as const;
+    return { row: { ...row, ...kind?.speeds?.speedsOf(node) }, findings };
+  });
+  return {
+    kinds: kinds.map(({ name, machines }) => ({ name, count: machines.length })),
+    nodes: rows.map(({ row }) => row),
+    findings: rows.flatMap(({ findings }) => findings),
+    unchecked: results.unchecked(),
+  };
+}

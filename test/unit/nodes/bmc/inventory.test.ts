@@ -1,0 +1,125 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { BmcInventoryResponse } from "../../../../server/state/model/responses/bmc.ts";
+import type { RackCheck } from "../../../../server/state/model/responses/rack-check.ts";
+import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
+import { RedfishMock, refusal } from "../../../support/redfish-mock.ts";
+import { RedfishResources } from "../../../support/redfish-resources.ts";
+import { provisionInProcess } from "../../cli/in-process.ts";
+import { headWith } from "../power/power-fixture.ts";
+
+const day = 86_400;
+
+test("firmware versions and BIOS settings are listed with equal nodes joined, and nothing is written", async (t) => {
+  const mocks = [new RedfishMock(), new RedfishMock(), new RedfishMock()] as const;
+  mocks[0].resources.firmware["Previous-1"] = ["BIOS", "1.0"];
+  mocks[2].resources.firmware["Installed-1"] = ["BIOS", "2.9\u001B[2J"];
+  mocks[2].resources.settings = undefined;
+  Object.assign(mocks[1].resources.settings ?? {}, { IscsiChapSecret: "hunter2" });
+  const { run, core } = await headWith(t, ...mocks);
+  assert.deepEqual(
+    (await run("bmc", "firmware", "all"))
+      .trim()
+      .split("\n")
+      .map((line) => line.split(/ {2,}/)),
+    [
+      ["COMPONENT", "VERSION", "NODES"],
+      ["BIOS", String.raw`2.9\u001b[2J`, "n3"],
+      ["BIOS", "2.10.2", "n[1-2]"],
+      ["BMC", "7.10.30", "n[1-3]"],
+      ["Ethernet 25G 2P", "22.5.7", "n[1-3]"],
+    ],
+  );
+  const { status, stdout, stderr } = await provisionInProcess([
+    "bmc",
+    "settings",
+    "all",
+    "--config",
+    core.config.file,
+  ]);
+  assert.match(stdout, /^NumaNodesPerSocket +4 +n\[1-2\]$/m);
+  assert.doesNotMatch(stdout, /Password|hunter2/);
+  assert.deepEqual([status, stderr], [1, "n3: the BMC has no Bios resource\n"]);
+  for (const { requests, tokens } of mocks) {
+    assert.deepEqual(
+      requests.filter((route) => !/^GET |Sessions/.test(route)),
+      [],
+    );
+    assert.equal(tokens.size, 0);
+  }
+});
+
+for (const [variant, change] of Object.entries({
+  "a log in the system": {},
+  "a log in the manager": { logOwner: RedfishResources.manager },
+  "a list of links": { listsLinks: true },
+  "a clock in 1970": { nowMs: 30 * day * 1000 },
+})) {
+  test(`why shows the recent open errors of ${variant}`, async (t) => {
+    const mock = new RedfishMock();
+    const resources = Object.assign(mock.resources, change);
+    resources.logEvent("Critical", "CPU 1 has failed", 8 * day);
+    for (let count = 0; count < 50; count += 1) resources.logEvent("OK", "Log cleared", day);
+    resources.logEvent("Critical", "Fan 2 is too slow", 600, { EntryCode: "Deassert" });
+    for (const age of [900, 300]) resources.logEvent("Critical", "Uncorrectable error in DIMM_A3", age);
+    const { run } = await headWith(t, mock);
+    const why = await run("why", "n1");
+    assert.deepEqual(why.match(/\d+ \w+ ago, the BMC.*/g), [
+      "5 min ago, the BMC logged a hardware error: Uncorrectable error in DIMM_A3",
+    ]);
+    assert.match(why, /provision bmc log n1/);
+    const reads = mock.requests.filter((route) => route.includes("Entries")).length;
+    await run("why", "n1");
+    assert.equal(mock.requests.filter((route) => route.includes("Entries")).length, reads);
+    if ("listsLinks" in change) return;
+    const { nodes } = JSON.parse(await run("bmc", "log", "n1", "--json")) as {
+      nodes: BmcInventoryResponse[];
+    };
+    assert.deepEqual(
+      nodes[0]?.log?.map(({ message }) => message.split(" ")[0]),
+      ["Uncorrectable", "Uncorrectable", "CPU"],
+    );
+  });
+}
+
+test("check-rack compares what the BMCs report, without unique settings and the events of mounting a machine", async (t) => {
+  const mocks = Array.from({ length: 5 }, () => new RedfishMock());
+  for (const [index, { resources }] of mocks.entries()) {
+    Object.assign(resources.settings ?? {}, {
+      SystemServiceTag: index < 3 ? "same" : `tag${index}`,
+      OemCookie: `c${index}`,
+    });
+    resources.firmware["Installed-3"] = [
+      `Ethernet 25G 2P - 24:6E:96:8D:4B:9${index}`,
+      index === 1 ? "21.0.0" : "22.5.7",
+    ];
+    resources.firmware["Installed-4"] = ["Redundant System ROM", `1.${index % 2}`];
+    resources.logEvent("Critical", "The chassis is open while the power is off.", 60);
+    resources.logEvent("Critical", "The power input for power supply 2 is lost.", 60);
+  }
+  Object.assign(mocks[2]?.resources.settings ?? {}, { LogicalProc: "Disabled", SerialPortAddress: "Com1" });
+  mocks[3]?.resources.logEvent("Warning", "Correctable error rate exceeded for DIMM_B2", 7300);
+  Object.assign(mocks[4] ?? {}, {
+    intercept: (route: string) =>
+      route.endsWith("/Bios")
+        ? refusal(403, "Base.1.0.InsufficientPrivilege")
+        : route.endsWith("/Entries")
+          ? { status: 200, body: { Members: [null, 7, {}] } }
+          : undefined,
+  });
+  const { run, core } = await headWith(t, ...mocks);
+  for (const { name } of core.directory.nodes())
+    await healthScene(core).report(name, { hardware: hardwareWith() });
+  const { findings, unchecked } = JSON.parse(await run("check-rack", "all", "--json")) as RackCheck;
+  assert.deepEqual(
+    findings.map((each) => Object.values(each).join(" | ")),
+    [
+      "n2 | firmware | Ethernet 25G 2P | 21.0.0 | 22.5.7",
+      "n3 | BIOS settings | LogicalProc | Disabled | Enabled",
+      "n3 | BIOS settings | SerialPortAddress | Com1 | Com2",
+      "n4 | event log | warning | Correctable error rate exceeded for DIMM_B2 (2 h ago) | no error",
+    ],
+  );
+  const settings = unchecked.find(({ check }) => check === "BIOS settings");
+  assert.deepEqual([settings?.nodes, settings?.reason.includes("HTTP 403")], [["n5"], true]);
+});
