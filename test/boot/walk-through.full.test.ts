@@ -6,7 +6,12 @@ import { execa } from "execa";
 import { labKernelArguments } from "../../server/testbed/lab/kernel-arguments.ts";
 import { pinnedNode } from "../../server/paths.ts";
 import { checkout } from "../support/boot-lab.ts";
-import { documentedCommands, firstWalkThrough, mpiWalkThrough } from "../support/documented-commands.ts";
+import {
+  deliveryList,
+  documentedCommands,
+  firstWalkThrough,
+  mpiWalkThrough,
+} from "../support/documented-commands.ts";
 import { treeChanges } from "../support/file-tree.ts";
 import { headAddress, HeadVm, siteAddress } from "../support/head-vm.ts";
 import { slurmStore } from "../support/slurm-rack.ts";
@@ -17,13 +22,17 @@ import { slurmStore } from "../support/slurm-rack.ts";
  */
 const images = await slurmStore();
 const limit = { timeout: 2_400_000 };
-const macs = ["52:54:00:12:34:01", "52:54:00:9c:07:e5"] as const;
+const mac = "52:54:00:12:34:01";
+const serials = deliveryList
+  .split("\n")
+  .slice(1)
+  .map((row) => row.split(",")[1]);
 let vm: HeadVm;
 let cleanSystem: Record<string, string>;
 
 /** Logs, the state of other programs, and what the administrator's own commands change. */
 const notCompared =
-  /^\/(?:var\/log|var\/lib\/(?:dpkg|apt|chrony|nfs\/nfsdcld)|var\/cache\/apt|home\/ada|etc\/network\/interfaces\.d\/eth1|etc\/(?:passwd|g?shadow|group|sub[ug]id)-?)$/;
+  /^\/(?:var\/log|var\/lib\/(?:dpkg|apt|chrony|nfs\/nfsdcld)|var\/cache\/apt|home\/ada|root\/(?:delivery|returns)\.csv|etc\/network\/interfaces\.d\/eth1|etc\/(?:passwd|g?shadow|group|sub[ug]id)-?)$/;
 
 const head = (script: string): Promise<string> => vm.run(headAddress, script);
 const soon = (script: string): Promise<string> => vm.waitFor(headAddress, script);
@@ -60,8 +69,19 @@ test("the documented commands lead from a bare head to a first job", limit, asyn
       await head("mkdir -p /var/lib/provision/images; cp -al /opt/debian-13 /var/lib/provision/images/");
       continue;
     }
-    if (command.startsWith("provision add-node ")) await discoverMachines();
-    if (command === "provision list-nodes") await powerOnNode();
+    if (command.startsWith("provision import ")) {
+      await soon("test -S /run/provision/agent.sock");
+      await head(`cat >delivery.csv <<'LIST'\n${deliveryList}\nLIST`);
+    }
+    if (command.startsWith("provision check-rack ")) {
+      await powerOnNode();
+      const report = await head(`${command} || echo "status $?"; cat returns.csv`);
+      assert.match(
+        report,
+        new RegExp(`^n002 +${serials[1]} .*never appeared[^]*^status 1$[^]*${serials[1]}`, "m"),
+      );
+      continue;
+    }
     if (command.startsWith("su ")) await soon(asAda("mexec -n n001 true"));
     const answers = command.startsWith("adduser") ? String.raw`printf 'pw\npw\n\n\n\n\n\ny\n' | ` : "";
     output = await head(answers + command);
@@ -69,21 +89,11 @@ test("the documented commands lead from a bare head to a first job", limit, asyn
   assert.match(output, /^-+\nn001\n-+\nn001$/);
 });
 
-/** Each machine is powered off again, because it must not boot before it has the kernel arguments for emulation. */
-async function discoverMachines(): Promise<void> {
-  await soon("test -S /run/provision/agent.sock");
-  for (const mac of macs) {
-    await vm.bootNode(mac);
-    await soon(`provision list-discovered | grep ${mac}`);
-    await vm.powerOffNode(mac);
-  }
-}
-
 /** n002 stays off, because an emulated head serves its nodes slowly. */
 async function powerOnNode(): Promise<void> {
   const emulation = labKernelArguments("tcg").map((argument) => `--kernel-argument ${argument}`);
   await head(`provision set-node all ${emulation.join(" ")}`);
-  await vm.bootNode(macs[0]);
+  await vm.bootNode(mac, serials[0]);
   const api = "curl -s --unix-socket /run/provision/api.sock http://head/api/nodes";
   for (const phase of ["(root|up)", "up"]) await soon(`${api} | grep -E '"phase":"${phase}"'`);
 }

@@ -72,11 +72,15 @@ export class HeadVm {
   }
 
   /** Powers a node on, or off and on again. */
-  async bootNode(mac = nodeMac): Promise<void> {
+  async bootNode(mac = nodeMac, serial?: string): Promise<void> {
     await this.powerOffNode(mac);
     await execa(...this.#ssh(nodeAddress, ["-O", "exit"]), { reject: false });
     const nic = await this.#nic(mac, this.#nodeBridge);
-    this.#nodes.set(mac, this.#qemu(mac, [...nic, "-m", "512", "-boot", "order=n,reboot-timeout=5000"]));
+    const smbios = serial === undefined ? [] : ["-smbios", `type=1,serial=${serial}`];
+    this.#nodes.set(
+      mac,
+      this.#qemu(mac, [...nic, ...smbios, "-m", "512", "-boot", "order=n,reboot-timeout=5000"]),
+    );
   }
 
   async powerOffNode(mac: string): Promise<void> {

@@ -21,7 +21,7 @@ test("the README links to the tutorial, and no other page repeats its steps", ()
 });
 
 test("the tutorial leads from a bare head to an MPI job with accounting in at most 15 commands", () => {
-  const setup = first.filter((command) => !/list-nodes|mexec/.test(command));
+  const setup = first.filter((command) => !/check-rack|mexec/.test(command));
   const commands = [...setup, ...documentedCommands(mpiWalkThrough)];
   assert.match(commands.at(-1) ?? "", /sacct/);
   assert.ok(commands.length <= 15, `${commands.length} commands`);
