@@ -6,6 +6,8 @@ root=${1%/}
 install -m 0755 "$(dirname "$0")/entry-point" "$root/usr/sbin/provision-entry-point"
 chroot "$root" groupadd --system provision
 mkdir -p "$root"/{etc,var/lib,srv}/provision
+# NFS-Ganesha reads the mounts from this file, which systemd would create.
+ln -sfn ../proc/self/mounts "$root/etc/mtab"
 # The container engine supplies these, and the build machine's must not be published.
 : >"$root/etc/resolv.conf"
 : >"$root/etc/hostname"
