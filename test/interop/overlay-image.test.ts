@@ -21,6 +21,7 @@ async function headWithMachine(t: TestContext, architecture: string) {
     mon: empty,
     head: empty,
     migration: empty,
+    hardware: empty,
     mexec: Buffer.from("head"),
   });
   writeImageVersions(core.config.imageStore, [first, second], architecture);

@@ -29,6 +29,7 @@ export async function updateScene(t: TestContext, config = "liveUpdates: true\n"
     mon: empty,
     head: empty,
     migration: empty,
+    hardware: empty,
   });
   const image = join(core.config.imageStore, "debian-13/20260101-00000000/rootfs");
   writeTree(image, imageFiles);
