@@ -20,6 +20,8 @@ export type ServersFound = {
     release?: number;
     /** Its VFS module, a package of its own. */
     vfs: boolean;
+    /** True without /etc/mtab, which only systemd creates. Ganesha then starts, but finds no file system to export. */
+    lacksMtab?: boolean;
   };
 };
 
@@ -57,5 +59,7 @@ function ganeshaObstacle(ganesha: ServersFound["ganesha"]): Problem | undefined 
   const hint = installHint("nfs-ganesha", "nfs-ganesha-vfs");
   if (ganesha.program === undefined) return { message: "ganesha.nfsd is not installed", hint };
   if (!ganesha.vfs) return { message: "its VFS module is not installed", hint };
+  if (ganesha.lacksMtab === true)
+    return { message: "it needs /etc/mtab, which is missing", hint: "ln -s ../proc/self/mounts /etc/mtab" };
   return undefined;
 }

@@ -20,6 +20,7 @@ export async function findServers(searchPath: string, run: Run): Promise<Servers
       ...(program === undefined ? {} : { program }),
       ...(release === undefined ? {} : { release }),
       vfs: globSync(systemPath("/usr/lib/{,*/}ganesha/libfsalvfs.so")).length > 0,
+      ...(existsSync("/etc/mtab") ? {} : { lacksMtab: true }),
     },
   };
 }

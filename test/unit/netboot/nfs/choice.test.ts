@@ -38,6 +38,11 @@ describe("choice of the NFS server", () => {
     assert.equal(chooseBackend("kernel", noGanesha), "kernel");
   });
 
+  it("refuses Ganesha without /etc/mtab, because it would export nothing", () => {
+    const error = refusal("auto", { ...noKernel, ganesha: { ...both.ganesha, lacksMtab: true } });
+    assert.equal(error.hint, "ln -s ../proc/self/mounts /etc/mtab");
+  });
+
   it("names the package when there is neither", () => {
     const error = refusal("auto", { ...noKernel, ganesha: { vfs: false } });
     assert.match(error.message, /no nfsd module.*ganesha\.nfsd is not installed/);
