@@ -1,5 +1,6 @@
 import { networkInterfaces } from "node:os";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { type Ipv4, ipv4ToNumber } from "../../base/lib/ipv4.ts";
 import { execa } from "../../base/os/execa.ts";
 
 /** Lets further requests for addresses come in before ip(8) is started for all of them. */
@@ -11,6 +12,9 @@ export class Addresses {
   /** What the interface had before stays. */
   readonly #own: ReadonlySet<string | null>;
   readonly #held = new Map<string, Promise<void>>();
+  /** The number of machines that use each address. The first address of a subnet has one more, because Linux removes all others with it. */
+  readonly #users = new Map<string, number>();
+  readonly #subnets = new Set<string>();
   #waiting: { line: string; done: () => void; failed: (error: unknown) => void }[] = [];
   #running = false;
 
@@ -23,9 +27,21 @@ export class Addresses {
   async add(ip: string, bits: number): Promise<void> {
     const cidr = `${ip}/${bits}`;
     if (this.#own.has(cidr)) return;
+    const subnet = `${ipv4ToNumber(ip as Ipv4) >>> (32 - bits)}/${bits}`;
+    this.#users.set(cidr, (this.#users.get(cidr) ?? 0) + (this.#subnets.has(subnet) ? 1 : 2));
+    this.#subnets.add(subnet);
     const held = this.#held.get(cidr) ?? this.#change(`address replace ${cidr} dev ${this.#device}`);
     this.#held.set(cidr, held);
     await held;
+  }
+
+  /** Removes an address that its machine has given up. The head would otherwise find it in use, and withhold it from the next machine. */
+  async remove(ip: string, bits: number): Promise<void> {
+    const cidr = `${ip}/${bits}`;
+    const users = (this.#users.get(cidr) ?? 0) - 1;
+    this.#users.set(cidr, users);
+    if (users === 0 && this.#held.delete(cidr))
+      await this.#change(`address delete ${cidr} dev ${this.#device}`);
   }
 
   /** As it was before. */

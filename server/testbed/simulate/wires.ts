@@ -83,6 +83,7 @@ export class MachineWire {
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 1, maxFreeSockets: 1 });
   #tlsAgent: Agent | undefined;
   #address: string | undefined;
+  #bits = 0;
   #dhcpDeadlineMs = 0;
   #dhcpKey = "";
   #tftp: TftpPort | undefined;
@@ -101,11 +102,7 @@ export class MachineWire {
       case "http":
         return this.#http(effect);
       case "address":
-        this.#address = effect.ip;
-        return this.#options.addresses
-          .add(effect.ip, effect.bits)
-          .then(() => ({ kind: "done" as const }))
-          .catch((error: unknown) => ({ kind: "broken" as const, message: messageOf(error) }));
+        return this.#moveTo(effect);
       case "pause":
         return this.#wait(effect.why === "firmware" ? effect.ms * this.#options.pace : effect.ms);
       case "phase":
@@ -119,6 +116,21 @@ export class MachineWire {
     this.#tftp?.close();
     this.#agent.destroy();
     this.#tlsAgent?.destroy();
+  }
+
+  async #moveTo({ ip, bits }: Effect & { kind: "address" }): Promise<Event> {
+    const { addresses } = this.#options;
+    const [former, formerBits] = [this.#address, this.#bits];
+    [this.#address, this.#bits] = [ip, bits];
+    try {
+      await Promise.all([
+        addresses.add(ip, bits),
+        former === undefined ? undefined : addresses.remove(former, formerBits),
+      ]);
+      return { kind: "done" };
+    } catch (error) {
+      return { kind: "broken", message: messageOf(error) };
+    }
   }
 
   #agentFor({ url, authority }: HttpRequest): Agent {
