@@ -44,12 +44,20 @@ image_has_systemd_257() {
 }
 
 # systemd-networkd leaves a link alone until udev has a record of it, so network-online.target would wait for the image's udev.
-# The sticky bit keeps a record when the initrd ends (db_persist in udev(7)).
+# The sticky bit keeps a record when the initrd ends (db_persist in udev(7)). If a configured link has no record yet, such as a second
+# bond, none is kept: the node would otherwise count as online long before udev gets to that link.
 keep_udev_records() {
-    for _link in $_stack "$_net"/20-provision-*.network; do
-        _link=${_link##*/20-provision-} _link=${_link%.network}
-        read -r _index 2>/dev/null <"$SYS/class/net/$_link/ifindex" && [ -e "$RUN/udev/data/n$_index" ] && chmod +t "$RUN/udev/data/n$_index"
+    set --
+    for _file in "$_net"/20-provision-*.network; do
+        [ ! -e "$_file" ] || set -- "$@" "${_file##*/20-provision-}"
     done
+    _records=''
+    for _link in $_stack "$@"; do
+        read -r _index 2>/dev/null <"$SYS/class/net/${_link%.network}/ifindex" && [ -e "$RUN/udev/data/n$_index" ] || return 0
+        _records="$_records $RUN/udev/data/n$_index"
+    done
+    # shellcheck disable=SC2086
+    [ -z "$_records" ] || chmod +t $_records
 }
 
 # An older systemd-networkd takes each member of a bond down when it starts, and then waits forever for its own code on NFS.
@@ -119,4 +127,4 @@ if [ -e "$_plan/plan" ]; then
 fi
 if image_has /lib/systemd/systemd-networkd && image_has_systemd_257; then keep_udev_records; fi
 if image_has /lib/systemd/system/NetworkManager.service; then restrain_network_manager; fi
-unset _index _root _plan _net _stack _master _renderer _added _changed _waiting _unmanaged _link _file
+unset _index _records _root _plan _net _stack _master _renderer _added _changed _waiting _unmanaged _link _file

@@ -525,15 +525,19 @@ test("the members of the root's bond are hidden from a networkd older than 257",
   assert.deepEqual(hiddenFrom("257"), []);
 });
 
-test("udev's records of the configured links outlast the initrd, but only for a systemd that is as new as the initrd's", (t) => {
-  const keptFor = (version: string): string => {
+test("udev's records outlast the initrd only if all configured links have one, and the image's systemd is as new as the initrd's", (t) => {
+  const keptFor = (version: string, settings: Parameters<typeof render>[0]): number => {
     const { describe, shell, unpack, install } = machine(t, named);
     install("systemd-networkd", `libsystemd-shared-${version}.so`);
-    describe(unpack(render(withVlans)), "52:54:00:00:00:02");
-    const records =
-      'mkdir -p "$RUN/udev/data"; for each in lan1 lan2 zn2; do echo $each >"$SYS/class/net/$each/ifindex"; : >"$RUN/udev/data/n$each"; done';
-    const kept = 'find "$RUN/udev/data" -type f -perm -1000 -printf "%f\\n" | sort';
-    return shell(hooks("52:54:00:00:00:02", records, "lay-network.sh", kept)).trim();
+    describe(unpack(render(settings)), "52:54:00:00:00:02");
+    const records = `mkdir -p "$RUN/udev/data" "$SYS/class/net/bond0"
+      for each in $(ls "$SYS/class/net"); do echo $each >"$SYS/class/net/$each/ifindex"; : >"$RUN/udev/data/n$each"; done`;
+    const kept = 'find "$RUN/udev/data" -type f -perm -1000 | wc -l';
+    return Number(shell(hooks("52:54:00:00:00:02", records, "lay-network.sh", kept)));
   };
-  assert.deepEqual([keptFor("257"), keptFor("255")], ["nlan1\nnlan2\nnzn2", ""]);
+  // The first node has six NICs and one bond. The image's systemd-networkd has yet to create the other node's second bond.
+  assert.deepEqual(
+    [keptFor("257", bondOfTwo), keptFor("257", withVlans), keptFor("255", bondOfTwo)],
+    [7, 0, 0],
+  );
 });
