@@ -133,7 +133,7 @@ test("doctor finds no failure, and its advice is for EL", limit, async (t) => {
 });
 
 test("an upgrade asks systemd to restart the head, and the node keeps its root", limit, async () => {
-  const before = await head.run(readRoot);
+  const earlier = await head.waitFor(readRoot);
   writeFiles(root, { "usr/bin/systemctl": '#!/bin/sh\necho "$*" >>/tmp/systemctl\n' });
   await change(["install", rpms.new], { systemd: true });
   assert.equal(
@@ -143,7 +143,7 @@ test("an upgrade asks systemd to restart the head, and the node keeps its root",
   await head.run(`rm /usr/bin/systemctl /tmp/systemctl; ${stopHead}`);
   await startHead();
   assert.equal(await head.run("provision --version; getent group provision | grep -c ."), "1.0\n1");
-  assert.equal(await head.waitFor(readRoot), before);
+  assert.equal(await head.waitFor(readRoot), earlier);
   await head.waitFor(nodeIsUp);
 });
 
