@@ -60,7 +60,8 @@ export async function readSwitch(
         const mac = parseMac(Buffer.from(row.split(".").slice(-6).map(Number)).toString("hex"));
         // Port 0 is the switch itself. Some switches number their bridge ports like their interfaces, and omit the mapping.
         if (mac === undefined || typeof port !== "number" || port === 0) continue;
-        portOf(String(indexes.get(String(port)) ?? port)).macs.add(mac);
+        const index = indexes.get(String(port));
+        portOf(String(typeof index === "number" ? index : port)).macs.add(mac);
       }
     }
     if (ports.size === 0) throw new Error("it shows no MAC table; allow access to BRIDGE-MIB, or set vlans");
