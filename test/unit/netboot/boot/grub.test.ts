@@ -131,9 +131,9 @@ test("why accepts shim from the site's loader directory, and names the package i
       stops === "loader" ? [`${message}: ${hint}`] : [],
     );
   writeFileSync(join(files, "undionly.kpxe"), "iPXE");
-  const here = ["shimx64.efi", "grubx64.efi"].map((file) => placesOfLoader(file, []).at(-1) ?? assert.fail());
-  const expected = here.flatMap(({ directory, file }, index) => {
-    if (existsSync(join(directory, file))) return [];
+  const here = ["shimx64.efi", "grubx64.efi"].map((file) => placesOfLoader(file, []));
+  const expected = here.flatMap((places, index) => {
+    if (places.some(({ directory, file }) => existsSync(join(directory, file)))) return [];
     const [name, debianPackage] =
       index === 0 ? ["shimx64", "shim-signed"] : ["grubx64", "grub-efi-amd64-signed"];
     return [`the boot loader ${join(files, `${name}.efi`)} is missing: apt-get install ${debianPackage}`];
