@@ -7,8 +7,8 @@ import {
 } from "../../common/hardware-identifiers.ts";
 import { listOrEmpty, readText } from "../lib/files.ts";
 
-/** Matches the PCI aliases of storage controllers, NICs and serial buses. */
-const bootClass = /bc0[12C]sc/;
+/** Matches the PCI aliases of bridges, system peripherals, performance counters, instrumentation and functions without a class. */
+const chipsetClass = /bc(?:06|08|11|13|FF)sc/;
 
 /**
  * Returns what the head needs to select this machine's microcode and drivers. The result is undefined if it would be incomplete, and the
@@ -31,7 +31,7 @@ function aliasesOn(bus: string): string[] {
     // A server has hundreds of PCI functions in its CPUs and bridges, for which no module is ever loaded.
     const isRelevant =
       !alias.startsWith("pci:") ||
-      bootClass.test(alias) ||
+      !chipsetClass.test(alias) ||
       existsSync(join(bus, "devices", name, "driver/module"));
     return alias !== "" && isRelevant ? [alias] : [];
   });

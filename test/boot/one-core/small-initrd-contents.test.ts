@@ -96,3 +96,21 @@ test("modprobe asks for the whole initrd for each device whose driver was left o
     );
   }
 });
+
+test("a USB NIC whose present interface is not in the report does not cause a reboot", async (t) => {
+  // An RTL8153 has this interface only after r8152 has changed its configuration.
+  const { stepsFor } = await unpacked(
+    t,
+    "GenuineIntel-6-85-7",
+    "usb:v0BDAp8153d3000dc00dsc00dp00icFFiscFFip00in00",
+  );
+  for (const [driver, alias] of [
+    ["r8152", "usb:v0BDAp8153d3000dc00dsc00dp00ic02isc06ip00in00"],
+    // A BMC connects its NIC at any time, and cdc_mbim also matches it.
+    ["cdc_ncm", "usb:v1D6Bp0103d0100dc00dsc00dp00ic02isc0Dip00in00"],
+  ] as const) {
+    const steps = (await stepsFor(alias)).join("\n");
+    assert.ok(steps.includes(`/${driver}.ko`), steps);
+    assert.doesNotMatch(steps, /provision-retry-whole/);
+  }
+});

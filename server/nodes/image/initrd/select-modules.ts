@@ -10,7 +10,7 @@ export type ModuleSet = {
   aliases: ReadonlyMap<string, readonly string[]>;
 };
 
-/** `missingDrivers` are the omitted modules that the kernel or udev would request for a device. */
+/** `missingDrivers` are the omitted modules whose request by the kernel or udev shows that the hardware has changed. */
 export type Selection = { kept: ReadonlySet<string>; missingDrivers: ReadonlySet<string> };
 
 /**
@@ -25,7 +25,7 @@ const busProviders = new Map([
 ]);
 const childBuses = [...busProviders.keys()];
 
-/** A BMC connects its keyboard and its USB NIC at any time, which must not count as a change of hardware. */
+/** A BMC connects its keyboard and its USB NIC at any time, so a report may lack them. */
 const hotplugDrivers = ["usbhid", "cdc_ether", "cdc_ncm", "cdc_eem", "rndis_host"];
 
 /** The root is never mounted over RDMA, and this module needs half a megabyte of others. */
@@ -67,14 +67,21 @@ export function selectModules({ index, aliases }: ModuleSet, hardware: BootHardw
   const isWanted = (name: string): boolean => {
     if (drivers.has(name) || unusedModules.has(name)) return false;
     if (supportModules.includes(name)) return true;
-    if (!closure([name]).intersection(drivers).isSubsetOf(present)) return false;
+    // A module may extend several drivers, as irdma does, and each of them requests it.
+    const extended = closure([name]).intersection(drivers);
+    if (extended.size > 0 && extended.isDisjointFrom(present)) return false;
     if (!children.has(name)) return !libraries.has(name) || !isBelowDrivers(name);
     // A provider that is not in the index is built into the kernel.
     const providers = busesOf(name).flatMap((bus) => busProviders.get(bus) ?? []);
     return providers.some((provider) => !index.has(provider) || present.has(provider));
   };
   const kept = closure([...present, ...all.filter(isWanted)]);
-  return { kept, missingDrivers: drivers.union(children).difference(kept) };
+  // A report is never complete for USB: devices come and go, and some have other aliases until their driver has configured them.
+  const missingDrivers = drivers
+    .union(children)
+    .difference(kept)
+    .difference(namesOn(["usb"]));
+  return { kept, missingDrivers };
 }
 
 /** Compares devices with the patterns of modules.alias, which have the wildcards of fnmatch(3). */

@@ -87,6 +87,9 @@ export async function smallInitrd(
     (name) =>
       `install ${name} ${missingDrivers.has(name) ? `provision-retry-whole "driver ${name}"` : ":"}\n`,
   );
+  // Only these vendors have microcode. The name of another may contain spaces, which the agent removes and check-cpu.sh does not.
+  const checksCpus =
+    whole.microcode.length > 0 && cpus.every((cpu) => /^(?:GenuineIntel|AuthenticAMD)-/.test(cpu));
   const files = [
     ...whole.files
       .filter(({ path }) => !unwanted.has(path) && !unusedIndex.test(path))
@@ -97,7 +100,7 @@ export async function smallInitrd(
       ),
     textFile("/etc/modprobe.d/provision-omitted.conf", commands.join("")),
     // images/common/dracut/96provision/check-cpu.sh reads this file.
-    ...(whole.microcode.length === 0 ? [] : [textFile("/etc/provision-cpus", `${cpus.join(" ")}\n`)]),
+    ...(checksCpus ? [textFile("/etc/provision-cpus", `${cpus.join(" ")}\n`)] : []),
   ];
   const microcode = microcodeFor(whole.microcode, cpus);
   const drivers = await promisify(zstdCompress)(newcArchive(files).subarray(), {

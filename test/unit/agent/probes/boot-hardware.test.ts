@@ -23,11 +23,14 @@ test("the agent reports each kind of CPU and device once, or nothing if the head
   device("pci/0000:18:00.1", deviceAliases.ice);
   device("pci/0000:00:08.0", forcedeth, "driver/module");
   device("pci/0000:ff:0b.0", "pci:v00008086d00002014sv00008086sd00000000bc08sc80i00");
+  // With nomodeset, a graphics driver in the initrd is requested, but does not take its device.
+  const graphics = "pci:v00001A03d00002000sv000015D9sd00001B28bc03sc00i00";
+  device("pci/0000:04:00.0", graphics);
   device("platform/Fixed MDIO bus.0", "platform:Fixed MDIO bus");
   const hardware = new System(root).hardware();
   assert.deepEqual(hardwareSchema.parse(hardware).identifiers, {
     cpus: ["GenuineIntel-6-85-7", "GenuineIntel-6-85-4"],
-    devices: [forcedeth, deviceAliases.ice, "platform:Fixed MDIO bus"],
+    devices: [forcedeth, graphics, deviceAliases.ice, "platform:Fixed MDIO bus"],
   });
   device("acpi/long", `acpi:${"A".repeat(300)}`);
   assert.equal("identifiers" in new System(root).hardware(), false);

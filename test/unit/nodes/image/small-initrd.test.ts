@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { gzipSync } from "node:zlib";
+import { gzipSync, zstdDecompressSync } from "node:zlib";
 import { execa } from "execa";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { microcodeFor } from "../../../../server/nodes/image/initrd/microcode.ts";
@@ -11,7 +11,7 @@ import {
   smallInitrdLimits,
   SmallInitrdStore,
 } from "../../../../server/nodes/image/initrd/small-initrd-store.ts";
-import { splitInitrd } from "../../../../server/nodes/image/initrd/small-initrd.ts";
+import { smallInitrd, splitInitrd } from "../../../../server/nodes/image/initrd/small-initrd.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 import { deviceAliases, intelUpdate, modulesIn, wholeInitrd } from "../../../support/whole-initrd.ts";
 
@@ -46,6 +46,33 @@ test("a kernel with a built-in PHY library keeps its PHY drivers, also those wit
   ]);
   const { kept } = selectModules({ index, aliases }, machine(deviceAliases.tg3));
   assert.deepEqual([...kept], ["bcm_phy_lib", "broadcom", "tg3"]);
+});
+
+test("a driver for the child devices of two NICs is kept with either, because the NIC's driver will request it", () => {
+  const module = (name: string, ...needs: string[]) =>
+    [name, { name, file: `kernel/drivers/net/${name}.ko`, needs }] as const;
+  const index = new Map([module("ice"), module("i40e"), module("irdma", "ice", "i40e")]);
+  const aliases = new Map([
+    ["ice", ["pci:v00008086d0000159B*"]],
+    ["i40e", ["pci:v00008086d00001572*"]],
+    ["irdma", ["auxiliary:ice.roce", "auxiliary:i40e.iwarp"]],
+  ]);
+  const kept = (...devices: string[]) => [...selectModules({ index, aliases }, machine(...devices)).kept];
+  assert.deepEqual(kept(deviceAliases.ice), ["i40e", "ice", "irdma"]);
+  assert.deepEqual(kept(), []);
+});
+
+test("the check of the CPUs is left out for a vendor without microcode, whose name the hook may spell differently", async () => {
+  const whole = await splitInitrd(wholeInitrd());
+  const hasCheck = async (cpu: string): Promise<boolean> => {
+    const initrd = await smallInitrd(whole, selectModules(whole, machine()), [cpu]);
+    const drivers = zstdDecompressSync(initrd.subarray(initrd.lastIndexOf("28b52ffd", undefined, "hex")));
+    return drivers.includes("etc/provision-cpus");
+  };
+  assert.equal(await hasCheck("GenuineIntel-6-85-7"), true);
+  assert.equal(await hasCheck("AuthenticAMD-26-2-1"), true);
+  // In /proc/cpuinfo, this vendor has two spaces on each side.
+  assert.equal(await hasCheck("Shanghai-7-91-3"), false);
 });
 
 test("microcode is selected by the signatures in its headers", () => {
