@@ -27,6 +27,8 @@ const alwaysAvailable = 2;
 
 /** The completion codes for a busy BMC, a timeout and a BMC that is starting (table 5-2). */
 const busyCodes: ReadonlySet<number> = new Set([0xc0, 0xc3, 0xd2]);
+/** OpenBMC sends this code while it restarts its network. Some versions always send it for some commands, which is a refusal. */
+const noResponseCode = 0xce;
 const busyAttempts = 10;
 
 type Request = [command: keyof typeof commands, ...data: number[]];
@@ -65,7 +67,7 @@ class Bmc {
       const response = await this.#link(netFunction, number, data);
       const code = response[0] ?? 0xff;
       if (code === 0) return response.subarray(1);
-      if (!busyCodes.has(code))
+      if (!busyCodes.has(code) && (code !== noResponseCode || attempt === busyAttempts))
         throw new Refusal(`the BMC refused ${command} (completion code 0x${code.toString(16)})`);
       await sleep(this.#pauseMs);
     }
@@ -113,7 +115,7 @@ async function claimUser(bmc: Bmc, channel: number): Promise<number> {
     if (name === bmcAccountName) return user;
     // HPE iLO gives unused IDs this name. Other BMCs refuse to read them, so such an ID counts only if it has no access.
     if (name === "" || name === "(Empty User)") free.push(user);
-    else if (name === undefined && !(await hasAccess(bmc, channel, user))) free.push(user);
+    else if (name === undefined && !(await mayHaveAccess(bmc, channel, user))) free.push(user);
   }
   // An ID with a fixed name refuses another one.
   for (const user of free)
@@ -121,8 +123,9 @@ async function claimUser(bmc: Bmc, channel: number): Promise<number> {
   throw new Error("the BMC has no free account; remove one that is not in use");
 }
 
-async function hasAccess(bmc: Bmc, channel: number, user: number): Promise<boolean> {
-  const [, status = 0, , access = 0] = (await bmc.attempt("Get User Access", channel, user)) ?? [];
+async function mayHaveAccess(bmc: Bmc, channel: number, user: number): Promise<boolean> {
+  const [, status = 0, , access] = (await bmc.attempt("Get User Access", channel, user)) ?? [];
+  if (access === undefined) return true;
   const privilege = access & 0x0f;
   return status >> 6 === 1 || (privilege !== 0 && privilege !== 0x0f);
 }

@@ -99,6 +99,24 @@ test("the deviations of real BMCs", async (t) => {
   };
   let busy = 5;
   assert.equal(await attempt(() => (busy-- > 0 ? [0xc0] : undefined)), "user 3, 10.16.0.7; ");
+  // OpenBMC cannot respond while it restarts its network, and some versions never respond to Set Channel Access.
+  let restarting = 3;
+  assert.equal(
+    await attempt((command) => (command === setLan && restarting-- > 0 ? [0xce] : undefined)),
+    "user 3, 10.16.0.7; ",
+  );
+  assert.equal(
+    await attempt((command) => ([0x40, 0x41].includes(command) ? [0xce] : undefined)),
+    "user 3, 10.16.0.7; ",
+  );
+  // An ID whose name and access are both unknown may be in use. The first request for the access counts the IDs.
+  let accessReads = 0;
+  assert.equal(
+    await attempt((command, data) =>
+      (command === 0x46 && data[0] === 2) || (command === 0x44 && accessReads++ > 0) ? [0xff] : undefined,
+    ),
+    "user 3, 10.16.0.7; ",
+  );
   // One BMC has a fixed name for user 3, and another refuses to read names. The name of an account in use is never replaced.
   assert.equal(
     await attempt((command, [user]) => (command === 0x45 && user === 3 ? [0xcc] : undefined)),
