@@ -60,8 +60,34 @@ test("a wrong secret, a missing table and a damaged file each get a reason that 
     read(snmpSecrets.v3, {}, { ...impatient, responseMs: 20_000, rows: 1 }),
     /exceeds the limit of 1 rows/,
   );
+  await fails(
+    read(snmpSecrets.v2c, { vlans: [10, 1002] }, { ...impatient, responseMs: 1000 }),
+    /does not respond for VLAN 1002; check that this VLAN exists/,
+  );
+  await fails(read(`${snmpSecrets.v3}privacy: DES`), /has no valid privacy; see provision help discover/);
   await fails(read('community: "s3cret'), /must be YAML with the key community/);
   await fails(read("user: head\nauthPassword: s3cret"), /has no valid authPassword of at least 8 characters/);
+});
+
+test("a bridge port that the mapping omits is taken for an interface only if the switch numbers both alike", async (t) => {
+  const read = async (mapping: Record<number, number>) => {
+    const port = await freeUdpPort();
+    const moreRows = [
+      ...[3, 4, 5].map((index) => `31.1.1.1.1.${index} octet_str "swp${index}"`),
+      ...Object.entries(mapping).map(([from, to]) => `17.1.4.1.2.${from} integer ${to}`),
+      "17.4.3.1.2.82.84.0.0.0.1 integer 3",
+    ];
+    await startSwitch(t, undefined, { udpPort: port, ports: {}, moreRows });
+    const ports = await readSwitch(
+      { address: "127.0.0.1", port, credentials: secretsFile(t, snmpSecrets.v2c) },
+      never,
+    );
+    return ports.filter(({ macs }) => macs.has(macOf(1))).map(({ name }) => name);
+  };
+  assert.deepEqual(await read({ 1: 3, 2: 4, 3: 5 }), ["swp5"]);
+  assert.deepEqual(await read({ 1: 3, 2: 4 }), []);
+  assert.deepEqual(await read({ 4: 4 }), ["swp3"]);
+  assert.deepEqual(await read({}), ["swp3"]);
 });
 
 test("a slow switch and one that sends garbage end with an error", async (t) => {
@@ -101,7 +127,7 @@ test("uplinks, shared ports, unknown ports and a machine that two rules claim ma
     /^n1: mac .*:01, found by switch port sw1\/Gi1\/0\/1$/,
     /^n2: mac .*:02, found by switch port sw1\/Gi1\/0\/2$/,
     /^n3! sw1\/Gi1\/0\/3 has 5 MAC addresses, so it is an uplink/,
-    /^n6! sw1 has no such port; its ports have names such as Gi1\/0\/1/,
+    /^n6! sw1 has no such port; its ports have names such as Gi1\/0\/1.* set switches\.sw1\.vlans$/,
     /^n7! sw1 has several ports 1, such as Gi1\/0\/1 and Te1\/1\/1/,
     /^listed! .*:06 matches more than one node: listed by serial number AAA1, n5 by switch port sw1\/Gi1\/0\/5$/,
     /^n4! several machines match it/,

@@ -24,13 +24,15 @@ type SwitchOptions = {
   udpPort: number;
   /** `q`: Q-BRIDGE-MIB. `d`: BRIDGE-MIB. `cisco`: BRIDGE-MIB, and only for the community of VLAN 10. */
   table?: "q" | "d" | "cisco";
+  /** Further rows below mib-2, in the syntax of snmpd's `override`. */
+  moreRows?: readonly string[];
 };
 
 /** Runs Debian's snmpd on the loopback interface of this or another network namespace, with the tables of a switch. Returns a function that stops it. */
 export async function startSwitch(
   t: TestContext,
   namespace: string | undefined,
-  { ports, udpPort, table = "q" }: SwitchOptions,
+  { ports, udpPort, table = "q", moreRows = [] }: SwitchOptions,
 ): Promise<() => Promise<unknown>> {
   const directory = temporaryDirectory(t);
   const rows = Object.entries(ports).flatMap(([name, macs], index) => {
@@ -54,7 +56,7 @@ export async function startSwitch(
       : ["rocommunity 00c0mmunity"]),
     "createUser head SHA-256 auth-s3cret AES privacy-s3cret",
     "rouser head priv",
-    ...rows.map((row) => `override .1.3.6.1.2.1.${row}`),
+    ...[...rows, ...moreRows].map((row) => `override .1.3.6.1.2.1.${row}`),
   ];
   writeFileSync(join(directory, "switch.conf"), `${lines.join("\n")}\n`);
   mkdirSync(join(directory, "state"));

@@ -16,10 +16,11 @@ const userSchema = z.strictObject({
     .pipe(z.enum(["md5", "sha", "sha224", "sha256", "sha384", "sha512"]))
     .default("sha"),
   authPassword: password,
+  // The library also has DES, but Node.js cannot run it.
   privacy: z
     .string()
     .toLowerCase()
-    .pipe(z.enum(["des", "aes", "aes256b", "aes256r"]))
+    .pipe(z.enum(["aes", "aes256b", "aes256r"]))
     .default("aes"),
   privacyPassword: password.exactOptional(),
 });

@@ -33,7 +33,7 @@ or these for v3. Without privacyPassword, the requests are not encrypted.
     user: NAME
     auth: sha256          # or md5, sha (default), sha224, sha384, sha512
     authPassword: SECRET
-    privacy: aes          # the default; or des, aes256b, aes256r (Cisco)
+    privacy: aes          # the default; or aes256b, aes256r (Cisco), but not DES
     privacyPassword: SECRET`,
         examples: [
           ["provision discover", "show the matches"],

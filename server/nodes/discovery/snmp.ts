@@ -41,6 +41,7 @@ export async function readSwitch(
   );
   const walk = (session: Session | undefined, column: keyof typeof columns): Promise<Map<string, unknown>> =>
     walkColumn(session as Session, columns[column], limits.rows, ended);
+  let currentVlan: number | undefined;
   try {
     const [names, descriptions] = [await walk(sessions[0], "ifName"), await walk(sessions[0], "ifDescr")];
     const ports = new Map<string, SwitchPort & { macs: Set<Mac> }>();
@@ -52,16 +53,19 @@ export async function readSwitch(
       ports.set(index, port);
       return port;
     };
-    for (const session of sessions.length === 1 ? sessions : sessions.slice(1)) {
+    for (const [position, session] of (sessions.length === 1 ? sessions : sessions.slice(1)).entries()) {
+      currentVlan = target.vlans?.[position];
       const indexes = await walk(session, "dot1dBasePortIfIndex");
+      // Some switches number their bridge ports like their interfaces, and omit the mapping. On others, a guess would be another port.
+      const isNumberedAlike = [...indexes].every(([port, index]) => index === Number(port));
       for (const index of indexes.values()) portOf(String(index));
       const byVlan = await walk(session, "dot1qTpFdbPort");
       for (const [row, port] of byVlan.size > 0 ? byVlan : await walk(session, "dot1dTpFdbPort")) {
         const mac = parseMac(Buffer.from(row.split(".").slice(-6).map(Number)).toString("hex"));
-        // Port 0 is the switch itself. Some switches number their bridge ports like their interfaces, and omit the mapping.
+        // Port 0 is the switch itself.
         if (mac === undefined || typeof port !== "number" || port === 0) continue;
-        const index = indexes.get(String(port));
-        portOf(String(typeof index === "number" ? index : port)).macs.add(mac);
+        const index = isNumberedAlike ? port : indexes.get(String(port));
+        if (typeof index === "number") portOf(String(index)).macs.add(mac);
       }
     }
     if (ports.size === 0) throw new Error("it shows no MAC table; allow access to BRIDGE-MIB, or set vlans");
@@ -71,7 +75,7 @@ export async function readSwitch(
       "environment",
       deadline.aborted
         ? `it is too slow: reading it ${exceedsLimit(limits.totalMs / 1000, "seconds")}`
-        : reasonOf(error, credentials),
+        : reasonOf(error, credentials, currentVlan),
     );
   } finally {
     for (const session of sessions) session.close();
@@ -147,8 +151,11 @@ function printable(value: unknown): string {
     .replaceAll(/[^ -~]/g, "?");
 }
 
-function reasonOf(error: unknown, credentials: SnmpCredentials): string {
+function reasonOf(error: unknown, credentials: SnmpCredentials, vlan: number | undefined): string {
   const text = messageOf(error);
+  // The switch has accepted the credentials before the first VLAN is read.
+  if (vlan !== undefined && /^Request timed out|AuthorizationError/.test(text))
+    return `it does not respond for VLAN ${vlan}; check that this VLAN exists${"community" in credentials ? "" : `, and that the user may read the context vlan-${vlan}`}`;
   // An agent ignores a request with a wrong community or a wrong key for encryption.
   if (text === "Request timed out")
     return `it does not respond; check its address, its access list and the ${"community" in credentials ? "community" : "privacy settings"}`;

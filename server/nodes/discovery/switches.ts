@@ -85,7 +85,9 @@ export class Switches {
     const [port, other] = table.find?.(planned) ?? [];
     if (port === undefined) {
       const examples = table.ports.slice(0, 3).map(({ name }) => name);
-      return { error: `${switchName} has no such port; its ports have names such as ${examples.join(", ")}` };
+      return {
+        error: `${switchName} has no such port; its ports have names such as ${examples.join(", ")}; if it has a table for each VLAN, set switches.${switchName}.vlans`,
+      };
     }
     if (other !== undefined)
       return {
