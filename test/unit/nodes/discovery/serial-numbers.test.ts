@@ -9,11 +9,17 @@ const uuid = "4c4c4544-0000-1000-8000-000000000001";
 test("a serial number ignores case and spaces, and a placeholder is none", () => {
   assert.equal(readSerial(" VMware-56 4d 1a ").value, "VMWARE-564D1A");
   assert.equal(readSerial("/7xk4q93/CN7016/").value, "/7XK4Q93/CN7016/");
+  for (const text of ["1234", "123456A", "S1234567", "1234568"]) assert.equal(readSerial(text).value, text);
   const placeholders = [
     "To Be Filled By O.E.M.",
     "Default string",
     "System Serial Number",
     "0123456789",
+    "123456789",
+    "123456789012",
+    "01234567890123456789AB",
+    "SSN12345678901234567",
+    "MB-1234567890",
     "Not Specified",
     "0000000",
     "....",
