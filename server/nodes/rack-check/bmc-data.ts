@@ -22,6 +22,10 @@ const ignored = {
 const handling =
   /intrusion|chassis.* open|\bAC\b|(?:input|power|redundancy).*\blost|input.*loss|link.*(?:down|fail)/i;
 
+/** No cable affects the links and the redundancy of these parts. The event of a NIC may name its PCIe slot. */
+const innerParts =
+  /^(?!.*\b(?:network|NIC|ethernet|infiniband)\b).*\b(?:PCIe?|[UQ]PI|xGMI|NVLink|CPU\d*|processor|memory|DIMM|fans?)\b/i;
+
 /** Reports the parts that a BMC could not provide, and the recent errors in its log. */
 export function checkBmc(
   { node, inventory: { errors, log = [] } }: BmcReading,
@@ -31,7 +35,9 @@ export function checkBmc(
   const names = { ...checks, firmware: "firmware (other components)" };
   for (const part of ["firmware", "settings", "log"] as const)
     if (errors[part] !== undefined) results.skips(node, names[part], errors[part]);
-  const defects = log.filter(({ message }) => !handling.test(message));
+  const defects = log.filter(({ message }) => innerParts.test(message) || !handling.test(message));
+  if (defects.some(({ atMs }) => atMs === undefined))
+    results.skips(node, checks.log, "it has errors without a valid time; see provision bmc log");
   for (const { age, severity, message } of recentEvents(defects, nowMs))
     results.differs(node, {
       check: checks.log,

@@ -15,6 +15,9 @@ const systemLog = /\/(?:sel|iml|log1|eventlog|platformlog)\/?$/i;
 /** The other logs of a BMC itself record logins and changes. */
 const managerLog = /\/sel\/?$/i;
 
+/** Until its clock is set, a BMC counts from 1970 or 2000. An earlier time than this says nothing about the age of an entry. */
+const earliestEventMs = Date.UTC(2001, 0);
+
 /** Reads the firmware versions, the BIOS settings and the event log of a Redfish system. It changes nothing. */
 export class RedfishInventory {
   readonly #target: PowerTarget;
@@ -89,7 +92,7 @@ export class RedfishInventory {
           clipped(textAt(entry, "Message") ?? textAt(entry, "MessageId") ?? "no message"),
           this.#target.bmc,
         ),
-        ...(Number.isFinite(atMs) && { atMs: Math.min(atMs, nowMs) }),
+        ...(atMs >= earliestEventMs && { atMs: Math.min(atMs, nowMs) }),
       }));
   }
 
@@ -119,7 +122,11 @@ export class RedfishInventory {
     const seen = new Set([pathOf(valueAt(owner, key))]);
     const pages: unknown[] = [];
     for (let page = await this.#follow(owner, key); ;) {
-      pages.push(valueAt(page, "Members") ?? []);
+      const members = valueAt(page, "Members");
+      // A failure must not pass for an empty list. Some BMCs omit the members of one that is empty.
+      if (Array.isArray(members)) pages.push(members);
+      else if (valueAt(page, "Members@odata.count") !== 0)
+        throw refused(`the BMC sent the list ${key} without its members`);
       const next = textAt(page, "Members@odata.nextLink") ?? textAt(page, "@odata.nextLink");
       if (next === undefined || seen.has(next)) return pages.flat();
       if (seen.add(next).size > most.pages)

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import type { BmcInventoryResponse } from "../../../../server/state/model/responses/bmc.ts";
 import type { RackCheck } from "../../../../server/state/model/responses/rack-check.ts";
 import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
@@ -122,4 +122,68 @@ test("check-rack compares what the BMCs report, without unique settings and the 
   );
   const settings = unchecked.find(({ check }) => check === "BIOS settings");
   assert.deepEqual([settings?.nodes, settings?.reason.includes("HTTP 403")], [["n5"], true]);
+});
+
+/** Returns the findings of check-rack for these BMCs, and what it could not check of their firmware and logs. */
+async function checked(t: TestContext, ...mocks: RedfishMock[]): Promise<string[]> {
+  const { run, core } = await headWith(t, ...mocks);
+  for (const { name } of core.directory.nodes())
+    await healthScene(core).report(name, { hardware: hardwareWith() });
+  const { findings, unchecked } = JSON.parse(await run("check-rack", "all", "--json")) as RackCheck;
+  return [
+    ...findings.map(({ node, found }) => `${node}: ${found}`),
+    ...unchecked
+      .filter(({ check }) => /other components|event log/.test(check))
+      .map(({ nodes, reason }) => `${nodes.join()}? ${reason}`),
+  ];
+}
+
+test("a lost link or redundancy inside a machine is a defect, and one of its cables is not", async (t) => {
+  const defects = [
+    "A PCIe link training failure is observed in Slot 3 and the link is disabled.",
+    "CPU 1 UPI link 2 has failed",
+    "Fan redundancy is lost.",
+    "Memory redundancy is lost.",
+  ];
+  const mocks = defects.map((defect) => {
+    const mock = new RedfishMock();
+    for (const message of [
+      defect,
+      "Power supply redundancy is lost.",
+      "The NIC in Slot 1 Port 2 network link is down.",
+      "Network Adapter Link Down (PCIe Slot 0, Port 1)",
+    ])
+      mock.resources.logEvent("Critical", message, 7300);
+    return mock;
+  });
+  assert.deepEqual(
+    await checked(t, ...mocks),
+    defects.map((defect, index) => `n${index + 1}: ${defect} (2 h ago)`),
+  );
+});
+
+test("an error without a usable time is reported as not checked", async (t) => {
+  const mocks = ["0000-00-00T00:00:00Z", "2017-05-05T17:38:25+34:07", "1970-01-01T00:00:41Z"].map(
+    (Created) => {
+      const mock = new RedfishMock();
+      mock.resources.logEvent("Critical", "Uncorrectable error in DIMM_A3", 0, { Created });
+      return mock;
+    },
+  );
+  assert.deepEqual(await checked(t, ...mocks, new RedfishMock()), [
+    "n1,n2,n3? it has errors without a valid time; see provision bmc log",
+  ]);
+});
+
+test("a list without members is a failure unless it says that it is empty", async (t) => {
+  const mocks = [{ Name: "List" }, { "Members@odata.count": 0 }].map((body) =>
+    Object.assign(new RedfishMock(), {
+      intercept: (route: string) =>
+        /\/(?:Entries|FirmwareInventory)$/.test(route) ? { status: 200, body } : undefined,
+    }),
+  );
+  assert.deepEqual(await checked(t, ...mocks), [
+    "n1? the BMC sent the list FirmwareInventory without its members",
+    "n1? the BMC sent the list Entries without its members",
+  ]);
 });
