@@ -111,6 +111,21 @@ function firewallComponent(
   );
 }
 
+/** Keeps the table loaded on a standby, which has both networks too. `current` returns the configuration that the active head serves. */
+export function standbyFirewall(current: () => Config, searchPath: string, log: Log): Component {
+  let firewall: ManagementFirewall | undefined;
+  const update = async (): Promise<void> => {
+    const config = current();
+    if (config.management === undefined) return;
+    firewall ??= new ManagementFirewall(requireServerProgram("nat", searchPath));
+    await firewall.update(renderFirewall(config, config.management, undefined));
+  };
+  return optionalComponent(
+    { name: "management-firewall", start: update, check: update, stop: async () => {} },
+    log,
+  );
+}
+
 /** Removes the table that an earlier configuration of this head has left. */
 function leftoverFirewall({ interface: device }: Config, searchPath: string, log: Log): Component {
   const remove = async (): Promise<void> => {

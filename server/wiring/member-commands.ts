@@ -12,6 +12,7 @@ import type { Log } from "../base/lib/log.ts";
 import type { Member } from "../state/model/member.ts";
 import type { Component } from "../state/host/components.ts";
 import type { Core } from "./core.ts";
+import { standbyFirewall } from "./management.ts";
 import type { MemberMirror } from "./member-mirror.ts";
 import { serveStandbyAgent, standbyAgentComponent } from "./standby-agent.ts";
 
@@ -20,7 +21,7 @@ type Deps = {
   machine: MemberMachine;
   member: Member;
   pair: Pair;
-  mirror: Pick<MemberMirror, "core" | "download">;
+  mirror: Pick<MemberMirror, "core" | "download" | "configurations">;
   searchPath: string;
   log: Log;
 };
@@ -55,5 +56,9 @@ export function connectCommands(deps: Deps): () => Component[] {
     },
     log,
   );
-  return () => [{ name: "api", ...createSocketHttpServer(config.socket, api) }, standbyAgentComponent(deps)];
+  return () => [
+    { name: "api", ...createSocketHttpServer(config.socket, api) },
+    standbyAgentComponent(deps),
+    standbyFirewall(() => mirror.configurations.current, deps.searchPath, log),
+  ];
 }
