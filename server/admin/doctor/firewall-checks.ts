@@ -5,7 +5,14 @@ import { findProgram } from "../../base/os/processes.ts";
 import { ntpPort } from "../../site/ntp/probe.ts";
 import type { Config } from "../../state/config/config.ts";
 import { type Check, ok, warn } from "../../state/model/check.ts";
-import { type Firewall, type OpenPort, type Query, readFirewalld, readUfw } from "./firewalls.ts";
+import {
+  type Firewall,
+  type OpenPort,
+  type Query,
+  readFirewalld,
+  readUfw,
+  type Traffic,
+} from "./firewalls.ts";
 import { hasDefaultRoute } from "./server-obstacles.ts";
 
 type Needed = OpenPort & { use: string };
@@ -39,13 +46,15 @@ export async function firewallChecks(config: Config, searchPath: string): Promis
 function firewallCheck(firewall: Firewall, config: Config, isUplink: boolean): Check {
   const { interface: device, address, networkServices } = config;
   const closed = closedPorts(firewall, neededPorts(config), device, address);
-  const blocksNat = networkServices.nat && !isUplink && !firewall.forwards(device);
+  const blocksNat = networkServices.nat && !isUplink && !firewall.forwards(device, address);
   if (closed.length === 0 && !blocksNat) return ok(firewall.name, `accepts the nodes' traffic on ${device}`);
   return warn(
     firewall.name,
     `blocks the nodes on ${device}: ${[...describe(closed), ...(blocksNat ? ["NAT"] : [])].join(", ")}`,
     // Other machines than nodes reach the head through its uplink, so only single ports are opened there.
-    isUplink ? firewall.openCommand(device, closed) : firewall.trustCommand(device, networkServices.nat),
+    isUplink
+      ? firewall.openCommand(device, closed)
+      : firewall.trustCommand(device, networkServices.nat, closed),
   );
 }
 
@@ -60,11 +69,15 @@ function managementChecks(firewall: Firewall, config: Config): Check[] {
   return [warn(firewall.name, detail, firewall.openCommand(device, closed))];
 }
 
-/** The head's own address stands for any address of its subnet. */
-function closedPorts(firewall: Firewall, ports: readonly Needed[], device: string, address: Ipv4): Needed[] {
-  return ports.filter(
-    (port) => !firewall.accepts({ ...port, device, ...(port.use === "DHCP" ? {} : { from: address }) }),
-  );
+function closedPorts(
+  firewall: Firewall,
+  ports: readonly Needed[],
+  device: string,
+  address: Ipv4,
+): (Needed & Traffic)[] {
+  return ports
+    .map((port) => ({ ...port, device, ...(port.use === "DHCP" ? {} : { from: address }) }))
+    .filter((traffic) => !firewall.accepts(traffic));
 }
 
 function describe(ports: readonly Needed[]): string[] {

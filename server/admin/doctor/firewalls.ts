@@ -4,18 +4,18 @@ import { type Ipv4, parseSubnet, subnetContains } from "../../base/lib/ipv4.ts";
 
 export type OpenPort = { port: number; protocol: "tcp" | "udp" };
 
-/** Packets of the nodes. `from` is absent for DHCP, whose clients have no address yet. */
+/** Packets of the nodes. `from` is the head's address, and stands for its whole subnet. It is absent for DHCP, which is broadcast. */
 export type Traffic = OpenPort & { device: string; from?: Ipv4 };
 
 export type Firewall = {
   name: string;
   accepts: (traffic: Traffic) => boolean;
   /** Returns whether connections from an interface are passed on to other networks. */
-  forwards: (device: string) => boolean;
-  /** Returns the command that accepts everything from an interface. */
-  trustCommand: (device: string, forwarding: boolean) => string;
+  forwards: (device: string, from: Ipv4) => boolean;
+  /** Returns the command that accepts everything from an interface, including the traffic `closed`. */
+  trustCommand: (device: string, forwarding: boolean, closed: readonly Traffic[]) => string;
   /** Returns the command that accepts only some ports. */
-  openCommand: (device: string, ports: readonly OpenPort[]) => string;
+  openCommand: (device: string, ports: readonly Traffic[]) => string;
 };
 
 /** Runs the firewall's command, and returns its output, or undefined if it fails. */
@@ -37,11 +37,18 @@ export async function readFirewalld(query: Query): Promise<Firewall | undefined>
   const servicePorts = new Map<string, string[]>();
   for (const service of new Set(zones.flatMap(({ text }) => field(text, "services"))))
     servicePorts.set(service, field((await query(`--info-service=${service}`)) ?? "", "ports"));
+  const sourceZone = (from?: Ipv4) =>
+    zones.find(({ text }) => field(text, "sources").some((source) => covers(source, from)));
   const zoneOf = (device: string, from?: Ipv4) =>
-    zones.find(({ text }) => field(text, "sources").some((source) => covers(source, from))) ??
+    sourceZone(from) ??
     zones.find(({ text }) => field(text, "interfaces").includes(device)) ??
     zones.find(({ name }) => name === defaultZone);
   const isTrusted = (text = ""): boolean => field(text, "target").includes("ACCEPT");
+  const additions = (ports: readonly Traffic[]): string[] =>
+    [...Map.groupBy(ports, ({ device, from }) => zoneOf(device, from)?.name)].map(
+      ([zone, own]) =>
+        `--zone=${zone} ${own.map(({ port, protocol }) => `--add-port=${port}/${protocol}`).join(" ")}`,
+    );
   return {
     name: "firewalld",
     accepts: (traffic) => {
@@ -57,13 +64,18 @@ export async function readFirewalld(query: Query): Promise<Firewall | undefined>
       );
     },
     forwards: (device) => isTrusted(zoneOf(device)?.text),
-    trustCommand: (device) =>
-      `firewall-cmd --permanent --zone=trusted --change-interface=${device} && firewall-cmd --reload`,
-    openCommand: (device, ports) => {
-      const flags = ports.map(({ port, protocol }) => `--add-port=${port}/${protocol}`);
-      return `firewall-cmd --permanent --zone=${zoneOf(device)?.name} ${flags.join(" ")} && firewall-cmd --reload`;
-    },
+    // A zone that has the nodes' subnet as a source takes precedence over the zone of their interface.
+    trustCommand: (device, _, closed) =>
+      permanently([
+        `--zone=trusted --change-interface=${device}`,
+        ...additions(closed.filter(({ from }) => sourceZone(from) !== undefined)),
+      ]),
+    openCommand: (_, ports) => permanently(additions(ports)),
   };
+}
+
+function permanently(changes: readonly string[]): string {
+  return [...changes.map((each) => `firewall-cmd --permanent ${each}`), "firewall-cmd --reload"].join(" && ");
 }
 
 /** Returns the words of a line such as `  ports: 67/udp 69/udp`. */
@@ -75,27 +87,37 @@ function field(text: string, name: string): string[] {
 export async function readUfw(query: Query): Promise<Firewall | undefined> {
   const status = await query("status", "verbose");
   if (status?.startsWith("Status: active") !== true) return undefined;
-  const rules = [...status.matchAll(/^(\S.*?) +(ALLOW|LIMIT|DENY|REJECT) (IN|FWD) +(\S.*)$/gm)]
+  const rules = [...status.matchAll(/^(\S.*?) +(ALLOW|LIMIT|DENY|REJECT) (IN|FWD) +([^#\n]+)/gm)]
     .filter(([line]) => !line.includes("(v6)"))
     .map(([, to = "", action = "", direction, from = ""]) => ({
       direction,
       allows: action === "ALLOW" || action === "LIMIT",
-      // The destination is an address, a list of ports or both.
-      ports: /(?:^| )([\d,:]+(?:\/(?:tcp|udp))?)(?: |$)/.exec(to)?.[1],
-      device: / on (\S+)/.exec(direction === "IN" ? to : from)?.[1],
-      source: from.split(" ")[0] ?? "",
+      to: ufwEnd(to),
+      from: ufwEnd(from),
     }));
-  const on = (direction: string, device: string) =>
-    rules.filter((rule) => rule.direction === direction && (rule.device ?? device) === device);
+  const on = (direction: string, device: string, address: Ipv4 | undefined) =>
+    rules.filter(
+      ({ to, from, ...rule }) =>
+        rule.direction === direction &&
+        ((direction === "IN" ? to : from).device ?? device) === device &&
+        from.ports === undefined &&
+        (from.address === undefined || covers(from.address, address)),
+    );
   return {
     name: "ufw",
     accepts: (traffic) =>
-      on("IN", traffic.device).find(
-        ({ ports, source }) =>
-          (ports === undefined || hasPort(ports, traffic)) &&
-          (source === "Anywhere" || covers(source, traffic.from)),
+      on("IN", traffic.device, traffic.from).find(
+        ({ to, from }) =>
+          (to.ports === undefined || hasPort(to.ports, traffic)) &&
+          (to.protocol ?? from.protocol ?? traffic.protocol) === traffic.protocol &&
+          (to.address === undefined ||
+            to.address === (traffic.from ?? "255.255.255.255") ||
+            covers(to.address, traffic.from)),
       )?.allows ?? status.includes("allow (incoming)"),
-    forwards: (device) => on("FWD", device).some(({ allows }) => allows) || status.includes("allow (routed)"),
+    forwards: (device, address) =>
+      on("FWD", device, address).some(
+        ({ allows, to }) => allows && to.address === undefined && to.ports === undefined,
+      ) || status.includes("allow (routed)"),
     // The first matching rule wins, so the new ones go first.
     trustCommand: (device, forwarding) =>
       `ufw prepend allow in on ${device}${forwarding ? ` && ufw route prepend allow in on ${device}` : ""}`,
@@ -107,6 +129,21 @@ export async function readUfw(query: Query): Promise<Firewall | undefined> {
         )
         .join(" && "),
   };
+}
+
+/** An absent part matches everything. */
+type UfwEnd = Record<"address" | "protocol" | "ports" | "device", string | undefined>;
+
+/** Reads the source or destination of a rule, such as `Anywhere/tcp on eth1`, `10.0.0.0/24 53` or `137,138/udp (Samba)`. */
+function ufwEnd(text: string): UfwEnd {
+  const [place = "", device] = text
+    .replace(/ \(.*\)/, "")
+    .trim()
+    .split(" on ");
+  const words = place.split(" ");
+  const ports = words.find((word) => /^\d[\d,:]*(?:\/(?:tcp|udp))?$/.test(word));
+  const [address, protocol] = words.find((word) => word !== ports)?.split(/\/(?=[a-z])/) ?? [];
+  return { address: address === "Anywhere" ? undefined : address, protocol, ports, device };
 }
 
 /** `list` is a port, a range or a list of them, and may end with a protocol: `67/udp`, `60-70/udp`, `53,60:70`. */
