@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
-import { exportVersion } from "../../server/nodes/image/transfer/export-file.ts";
+import { checkExport, exportVersion } from "../../server/nodes/image/transfer/export-file.ts";
 import { importFile } from "../../server/nodes/image/transfer/import-file.ts";
 import { appendHashTree } from "../../server/nodes/image/verity.ts";
 import { createImageCatalog } from "../../server/nodes/image/versions.ts";
@@ -44,6 +44,31 @@ test("a disk that fills up during an export or import is reported, and nothing i
       hint: /the disk is full/,
     });
     assert.deepEqual(readdirSync(small, { recursive: true }), ["debian-13"]);
+  } finally {
+    await execa("umount", [small]);
+  }
+});
+
+test("what a killed export or import has left on a full disk does not block the next one", async (t) => {
+  const { directory, image, file } = await scene(t);
+  await exportVersion(image, file, quiet);
+  const small = join(directory, "small");
+  mkdirSync(small);
+  await execa("mount", ["-t", "tmpfs", "-o", "size=4m", "none", small]);
+  const fill = (path: string): void =>
+    assert.throws(() => writeFileSync(join(small, path), Buffer.alloc(5 * 1024 ** 2)), { code: "ENOSPC" });
+  try {
+    fill("file.partial");
+    checkExport(image, join(small, "file"), false);
+    await exportVersion(image, join(small, "file"), quiet);
+    rmSync(join(small, "file"));
+    // No process has this start time.
+    const workspace = `.building-${process.pid}-0`;
+    mkdirSync(join(small, workspace));
+    fill(`${workspace}/data`);
+    const request = { file, name: "debian-13", architecture: "amd64", store: small, tag: "current" } as const;
+    await importFile({ ...request, ...quiet, environment: process.env });
+    assert.deepEqual(readdirSync(small), ["debian-13"]);
   } finally {
     await execa("umount", [small]);
   }

@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import path from "node:path";
-import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { AppError, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { execa } from "../../base/os/execa.ts";
 import { freeBytes, readOrEmpty } from "../../base/os/files.ts";
@@ -43,6 +43,11 @@ export async function openWorkspace(
   const directory = path.join(store, partOf === undefined ? own : `${own}-part`);
   mkdirSync(directory, { mode: 0o755 });
   return directory;
+}
+
+/** Returns true if the store has the workspace of a running or a killed build. */
+export function hasWorkspace(store: string): boolean {
+  return orUndefined(() => readdirSync(store))?.some((entry) => entry.startsWith(prefix)) === true;
 }
 
 /** Checks for the programs that write the root file, because a build would otherwise miss them only at its end. */

@@ -39,7 +39,8 @@ export function checkExport(image: ImageVersion, file: string, overwrite: boolea
   if (existing !== undefined && !overwrite)
     throw new AppError("conflict", `${file} already exists`, { hint: "--force to overwrite it" });
   const [free = Infinity, needed] = [freeBytes(directory), estimatedFileBytes(image)];
-  if (free < needed) {
+  const leftOver = statSync(draftOf(file), { throwIfNoEntry: false })?.size ?? 0;
+  if (free + leftOver < needed) {
     const message = `${directory} has ${formatBytes(free)} free, but the file needs about ${formatBytes(needed)}`;
     throw new AppError("environment", message, { hint: "free up space, or write to another directory" });
   }
@@ -51,8 +52,7 @@ export async function exportVersion(image: ImageVersion, file: string, controls:
   onProgress({ phase: "checking the root file", percent: 0 });
   await checkRootFile(image);
   try {
-    // With a fixed name, the next export removes what a killed one has left.
-    await replaceWithAsync(file, (draft) => writeImageFile(image, draft, controls), `${file}.partial`);
+    await replaceWithAsync(file, (draft) => writeImageFile(image, draft, controls), draftOf(file));
   } catch (cause) {
     if (signal.aborted)
       throw new AppError("unavailable", "the export was interrupted; the partial file was removed", {
@@ -62,6 +62,11 @@ export async function exportVersion(image: ImageVersion, file: string, controls:
     throw new AppError("environment", `cannot write ${file}: ${messageOf(cause)}`, { cause, ...hint });
   }
   return statSync(file).size;
+}
+
+/** With a fixed name, the next export removes what a killed one has left. */
+function draftOf(file: string): string {
+  return `${file}.partial`;
 }
 
 /** The file's checksum would vouch for damage that the version has already. A head without veritysetup skips this check. */

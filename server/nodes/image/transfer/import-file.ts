@@ -15,7 +15,7 @@ import { checkWhole } from "../library.ts";
 import { type Manifest, versionFiles } from "../manifest.ts";
 import type { BuildProgress } from "../progress.ts";
 import { createImageCatalog, manifestOf } from "../versions.ts";
-import { checkRoom, openWorkspace, removeWorkspace } from "../workspace.ts";
+import { checkRoom, hasWorkspace, openWorkspace, removeWorkspace } from "../workspace.ts";
 import { type Header, verifyImageFile } from "./image-file.ts";
 import { storedBytes, unpackVersion } from "./version-tar.ts";
 
@@ -73,12 +73,23 @@ async function plan(handle: FileHandle, options: FileImport): Promise<Plan> {
   const known = createImageCatalog(store)
     .list()
     .filter((image) => image.name === name && image.builtAtMs === manifest.builtAtMs)
-    .find((image) => manifestOf(image)?.rootDigest === manifest.rootDigest);
+    .find((image) => manifestOf(image)?.rootDigest === manifest.rootDigest && isWhole(image));
   if (known === undefined) {
     requireProgram("tar", "tar", environment["PATH"] ?? "/usr/bin:/bin");
-    checkRoom(store, storedBytes(manifest));
-  } else checkWhole(known);
+    // `openWorkspace` checks the space too, after it has removed what a killed build or import has left.
+    if (!hasWorkspace(store)) checkRoom(store, storedBytes(manifest));
+  }
   return { ...header, known };
+}
+
+/** A head without an image builder can replace an incomplete version only by importing it again. */
+function isWhole(image: ImageVersion): boolean {
+  try {
+    checkWhole(image);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 async function addVersion(

@@ -76,6 +76,15 @@ test("another build with the same name is kept, because nodes may run it", async
   assert.equal(createImageCatalog(target).list().length, 2);
 });
 
+test("a version that has lost a file is imported again", async (t) => {
+  const { write, read } = scene(t);
+  await write();
+  rmSync((await read()).version.initrd);
+  const { version: second, cached } = await read();
+  assert.deepEqual([cached, second.tags, existsSync(second.initrd)], [false, ["current"], true]);
+  assert.equal((await read()).cached, true);
+});
+
 test("a changed byte, a missing end and an added end are refused before the store exists", async (t) => {
   const { target, file, write, read } = scene(t);
   const size = await write();
