@@ -16,6 +16,8 @@ use_mirror() {
     url=$(sed 's/[\\%&]/\\&/g' "$here/mirrors/$1")
     list="^(mirrorlist|metalink) *= *https?://$2" base="^#? *baseurl *= *https?://$3"
     grep -Els -e "$list" -e "$base" /etc/yum.repos.d/*.repo | while read -r file; do
+        # A file without such a baseurl keeps its mirror lists, unless dnf can do without its repositories.
+        grep -Eiq -e "$base" -e '^skip_if_unavailable *= *(1|true|yes)' "$file" || continue
         sed -Ei -e "\\%$list%s/^/#provision-mirror# /" -e "\\%$base%{h; s/^/#provision-mirror# /p; g" \
             -e "s%$base%#provision-mirror-start#\\nbaseurl=$url%" -e "r $here/mirrors/$1.repo" -e 'a #provision-mirror-end#' -e '}' "$file"
     done

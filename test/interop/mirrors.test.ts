@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -101,6 +109,8 @@ test("mmdebstrap uses a mirror with its own key and a password, which the image 
   await assert.rejects(build({ distribution: archive }), {
     message: /^the mirror .*my mirror\/debian lacks the file tool\.deb:/,
   });
+  appendFileSync(join(archive, `dists/trixie/main/binary-${architecture}/Packages`), "\n");
+  await assert.rejects(build({ distribution: archive }), { message: /has a damaged copy of Packages:/ });
   assert.doesNotMatch(lines.join("\n"), /s3cret/);
 });
 
@@ -152,6 +162,47 @@ Suites: ./
   );
 });
 
+test("apt needs only the package lists of a mirror, whichever address of the archive a tree has", async (t) => {
+  const place = temporaryDirectory(t);
+  const archive = join(place, "debian");
+  const key = await signedRepository(archive, { name: "tool", files: {} }, "armored", "trixie", [
+    "main/cnf/Commands",
+    "main/source/Sources",
+  ]);
+  writeFiles(place, { key });
+  const update = async (file: string, sources: string): Promise<string> => {
+    const directory = temporaryDirectory(t);
+    const [root, files] = [join(directory, "root"), join(directory, "files")];
+    writeFiles(root, {
+      [`etc/apt/sources.list.d/${file}`]: sources,
+      // The packages command-not-found, appstream and apt-file add indexes in this way.
+      "etc/apt/apt.conf.d/index": `Acquire::IndexTargets::deb::CNF {
+        MetaKey "$(COMPONENT)/cnf/Commands"; ShortDescription "Commands"; Description "Commands"; };`,
+      "var/lib/apt/lists/partial/.keep": "",
+      "var/cache/apt/archives/partial/.keep": "",
+      "tmp/.keep": "",
+    });
+    writeHostMirrors(files, { debian: archive, keyring: join(place, "key") });
+    appendFileSync(join(files, "apt.conf"), `Dir "${root}";\n`);
+    const script = `perl "$@" 2>&1; apt-get update -qq --error-on=any; apt-get indextargets --format '$(IDENTIFIER)'`;
+    const words = ["--net", "sh", "-ec", script, "sh", aptMirrorsScript, root, files];
+    return (await execa("unshare", words, { env: { APT_CONFIG: join(files, "apt.conf") } })).stdout;
+  };
+  const line = "http://deb.debian.org/debian trixie main\n";
+  const stanza = (uri: string): string =>
+    `Types: deb deb-src\nURIs: ${uri}\nSuites: trixie\nComponents: main\n`;
+  assert.equal(await update("a.list", `deb ${line}deb-src ${line}`), "Packages");
+  for (const uri of ["mirror+file:///etc/apt/mirrors/debian.list", "http://cdn-aws.deb.debian.org/debian"])
+    assert.equal(await update("a.sources", stanza(uri)), "Packages");
+  writeFiles(archive, { "dists/trixie/main/source/Sources": "\n" });
+  assert.match(await update("a.list", `deb ${line}deb-src ${line}`), /^Sources$/m);
+  assert.match(await update("a.sources", stanza("http://deb.debian.org/debian")), /^Sources$/m);
+  assert.match(
+    await update("a.list", `deb [trusted=yes] copy:${archive}/dists/trixie/main/binary-${architecture} ./\n`),
+    /^W: the mirror is not used/,
+  );
+});
+
 test("dnf reads Rocky Linux and EPEL from their mirrors, and the repository files are restored", async (t) => {
   const place = temporaryDirectory(t);
   await rpmRepository(join(place, "served/rocky/9/BaseOS"), [{ name: "from-baseos", files: {} }]);
@@ -166,7 +217,14 @@ enabled=1
 # baseurl=https://download.example/pub/epel/$releasever/Everything/
 metalink=https://mirrors.fedoraproject.org/metalink?repo=epel-$releasever&arch=$basearch
 `;
+  // The mirror has no place for this repository, so it needs its mirror list.
+  const group = `[sig]
+mirrorlist=https://mirrors.rockylinux.org/mirrorlist?repo=sig-hpc-$releasever
+#baseurl=http://dl.rockylinux.org/$sigcontentdir/$releasever/hpc/
+enabled=0
+`;
   writeFiles(place, {
+    "root/etc/yum.repos.d/sig.repo": group,
     "root/etc/os-release": 'ID="rocky"\nID_LIKE="rhel centos fedora"\n',
     "root/usr/bin/dnf": "",
     "root/etc/yum.repos.d/all.repo": repositories,
@@ -184,6 +242,7 @@ metalink=https://mirrors.fedoraproject.org/metalink?repo=epel-$releasever&arch=$
     run_dnf $flags --quiet repoquery --queryformat '%{name}'
     run_dnf $flags --nogpgcheck install missing 2>&1 || true
     run_dnf $flags --setopt=gpgcheck=1 install from-baseos 2>&1 || true
+    cp /etc/yum.repos.d/sig.repo "$here/sig.repo"
     restore_repositories`;
   const words = ["--mount", "sh", "-euc", script, "sh", place, packageManagerScript("dnf")];
   const { stdout } = await execa("unshare", words, {
@@ -197,6 +256,7 @@ metalink=https://mirrors.fedoraproject.org/metalink?repo=epel-$releasever&arch=$
     `the mirror ${url}/rocky lacks the package missing`,
   );
   assert.equal(readFileSync(join(place, "root/etc/yum.repos.d/all.repo"), "utf8"), repositories);
+  assert.equal(readFileSync(join(place, "sig.repo"), "utf8"), group);
 });
 
 test("a container image comes from another registry, or from a directory of skopeo sync", async (t) => {

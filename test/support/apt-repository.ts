@@ -43,12 +43,16 @@ export async function buildPackage(
   }
 }
 
-/** Creates an APT repository with one package, signed by a new key. It is flat unless `suite` is given. Returns the public key. */
+/**
+ * Creates an APT repository with one package, signed by a new key. It is flat unless `suite` is given. Returns the public key.
+ * The Release file also lists the indexes `missing`, each with one empty line as its content.
+ */
 export async function signedRepository(
   directory: string,
   content: TestPackage,
   format: "armored" | "binary",
   suite?: string,
+  missing: readonly string[] = [],
 ): Promise<Uint8Array> {
   const control = await buildPackage(directory, content);
   const sha256 = (bytes: Uint8Array | string): string => createHash("sha256").update(bytes).digest("hex");
@@ -57,9 +61,10 @@ export async function signedRepository(
   const top = suite === undefined ? directory : join(directory, "dists", suite);
   const list = suite === undefined ? "Packages" : `main/binary-${hostArchitecture}/Packages`;
   const names = suite === undefined ? "" : `Codename: ${suite}\nComponents: main\n`;
+  const others = missing.map((name) => ` ${sha256("\n")} 1 ${name}\n`).join("");
   writeFiles(top, {
     [list]: index,
-    Release: `${names}Date: ${new Date().toUTCString()}\nSHA256:\n ${sha256(index)} ${index.length} ${list}\n`,
+    Release: `${names}Date: ${new Date().toUTCString()}\nSHA256:\n ${sha256(index)} ${index.length} ${list}\n${others}`,
   });
   const home = mkdtempSync(join(tmpdir(), "provision-gpg-"));
   const gpg = (...words: string[]) =>

@@ -3,13 +3,21 @@ import { installHint } from "../../base/os/system-packages.ts";
 /** What to do about a failed mmdebstrap, from the last of its words. */
 export function failureHint(lines: readonly string[]): string | undefined {
   const text = lines.join("\n");
-  return causes.find(([pattern]) => pattern.test(text))?.[1];
+  return machineFaultHint(lines) ?? causes.find(([pattern]) => pattern.test(text))?.[1];
+}
+
+/** Returns advice if this machine's disk or clock is at fault. The package managers then report a failed download or signature too. */
+export function machineFaultHint(lines: readonly string[]): string | undefined {
+  const text = lines.join("\n");
+  if (/no space left on device/i.test(text)) return diskFullHint;
+  return /is not valid yet|not live until|certificate is not yet valid/i.test(text)
+    ? "correct this machine's clock: it is behind the date of the repository"
+    : undefined;
 }
 
 /** Returns advice for a failed build on top of the image `base`, given the last lines of its output. */
 export function derivedFailureHint(lines: readonly string[], base: string): string | undefined {
   const specific: readonly (readonly [RegExp, string | undefined])[] = [
-    [/no space left on device/i, failureHint(lines)],
     [/^E: (?:the script|DKMS failed)/m, undefined],
     [
       /^E: (?:cannot install the headers|the base image was built by an earlier)/m,
@@ -45,7 +53,7 @@ export function derivedFailureHint(lines: readonly string[], base: string): stri
   ];
   const text = lines.join("\n");
   const found = specific.find(([pattern]) => pattern.test(text));
-  return found === undefined ? failureHint(lines) : found[1];
+  return machineFaultHint(lines) ?? (found === undefined ? failureHint(lines) : found[1]);
 }
 
 /** The lines that say why, without the noise of progress. */
@@ -66,7 +74,6 @@ const causes: readonly (readonly [RegExp, string])[] = [
     /lacks firmware/,
     "add the firmware package to packages in image.yaml, or remove the driver from dracut.drivers",
   ],
-  [/no space left on device/i, diskFullHint],
   [
     /unable to locate package|has no installation candidate/i,
     "check the packages in image.yaml: one of them does not exist in this Debian suite",

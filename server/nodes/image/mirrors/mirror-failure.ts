@@ -1,4 +1,5 @@
 import { unescape } from "node:querystring";
+import { machineFaultHint } from "../failure.ts";
 import type { PlacedMirror } from "./mirror-files.ts";
 
 /** `cause` is a sentence that names the mirror. */
@@ -18,14 +19,14 @@ const aboutMirror: readonly (readonly [RegExp, string, string])[] = [
     "lacks the file",
     update,
   ],
-  [/([^/\s]+\.deb) +(?:Hash Sum mismatch|File has unexpected size)/, "has a damaged copy of", update],
+  [/([^/\s]+) +(?:Hash Sum mismatch|File has unexpected size)/, "has a damaged copy of", update],
   [
     /certificate (?:verif|is not trusted|problem)/i,
     "has a certificate that this machine does not trust",
     "add its authority to this machine's certificates",
   ],
   [
-    /resolv|connect/i,
+    / (?:resolv|connect)/i,
     "cannot be reached",
     "check its URL, and this machine's network, http_proxy and no_proxy",
   ],
@@ -49,6 +50,7 @@ export function mirrorFailure(
   lines: readonly string[],
   used: readonly PlacedMirror[],
 ): MirrorFailure | undefined {
+  if (machineFaultHint(lines) !== undefined) return undefined;
   // apt shortens file:/// to file:/, and decodes the path. A guessed mirror is last, because its URL can be the same as another.
   const mirrorIn = (line: string): PlacedMirror | undefined =>
     used.find(({ url, location }) =>
