@@ -54,6 +54,7 @@ const allowed = {
   "They compare with times that onClockStep moves.": [
     "server/nodes/trust/registry.ts",
     "server/admin/use-cases/diagnose.ts",
+    "server/nodes/discovery/use-cases.ts",
     "server/nodes/image/uses.ts",
     "server/admin/use-cases/metrics/head-metrics.ts",
   ],
