@@ -16,7 +16,7 @@ import type { Directory } from "../../state/model/directory.ts";
 import { networkOf } from "../../state/model/network.ts";
 import type { Bmc } from "../../state/model/settings/bmc.ts";
 
-/** What a node is to give its BMC, besides the password. */
+/** A plan holds the settings that a node gives its BMC, apart from the password. */
 export type BmcPlan = Omit<BmcTask, "kind" | "password">;
 
 type Site = Pick<Config, "address" | "networks" | "management">;

@@ -5,7 +5,7 @@ import type { Directory } from "../../state/model/directory.ts";
 import type { DiscoveredMachine } from "../../state/model/node.ts";
 import { readSerial, type Serial } from "../../state/model/serial-number.ts";
 
-/** What a machine's loader has reported. `text` is printable ASCII, and `serial` is undefined if `error` says why it identifies nothing. */
+/** A machine's loader sends this report. `text` is printable ASCII, and `serial` is undefined if `error` says why it identifies nothing. */
 export type SerialReport = {
   text: string;
   serial: Serial | undefined;

@@ -10,7 +10,7 @@ import { architectureOfTree, emulationPrefix } from "./emulation.ts";
 /** Where a command inside finds what it was given. */
 export const sharedPlace = "/run/provision-shared";
 
-/** Where it finds the mirrors that are directories of this machine, by name. */
+/** A command inside a tree finds the local mirrors below this directory, by name. */
 export const mirrorsPlace = "/run/provision-mirrors";
 
 /** Names in what is shared with a tree's customize.sh. */

@@ -14,7 +14,7 @@ export const archiveNames = [
 
 export type ArchiveName = (typeof archiveNames)[number];
 
-/** Where image builds download from. A location is an HTTP or HTTPS URL or an absolute path, without a slash at its end. */
+/** Image builds download from these locations. A location is an HTTP or HTTPS URL or an absolute path, without a slash at its end. */
 export type Mirrors = Readonly<Partial<Record<ArchiveName, string>>> & {
   /** Replaces the archive of whichever distribution is built. It comes from --mirror without a name. */
   readonly distribution?: string;

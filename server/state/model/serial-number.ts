@@ -6,7 +6,7 @@ export type Serial = string & { readonly __brand: "Serial" };
 /** The length that SMBIOS 2.6 allows for a string. */
 const longestSerial = 64;
 
-/** What manufacturers leave in the field, and what people type for a missing value. Only letters and digits are compared. */
+/** Manufacturers leave these values in the field, or people type them for a missing one. Only letters and digits are compared. */
 const placeholders = [
   /^TOBEFILLED|^DEFAULTSTRING|^TYPE\dPRODUCT/,
   /^(?:SYSTEM|CHASSIS|BASEBOARD|BOARD|PRODUCT)?SERIAL(?:NUMBER|NUM|NO)?$/,

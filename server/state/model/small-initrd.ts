@@ -6,7 +6,7 @@ export type BootHardware = HardwareIdentifiers & { drivers: readonly string[] };
 /** An initrd with the drivers and microcode for one kind of hardware. `id` is a hash of its contents in decimal digits. */
 export type SmallInitrd = { id: string; path: string; bytes: number };
 
-/** What the head stores to choose a node's initrd. */
+/** The head stores this record to choose a node's initrd. */
 export type InitrdRecord = {
   hardware: BootHardware;
   macs: readonly string[];

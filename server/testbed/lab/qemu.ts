@@ -23,7 +23,7 @@ export type QemuMachine = {
   /** The image of a disk. */
   diskFileOf: (disk: string) => string;
   files: MachinePaths;
-  /** Where the machine's BMC listens, if it has one. */
+  /** The machine's BMC listens here, if it has one. */
   bmcLink?: { bmc: string; port: number };
 };
 
