@@ -17,7 +17,7 @@ export async function nfsSuite({ workplace, quick }: Bench): Promise<Row[]> {
   const wanted = quick ? 500 : 10_000;
   workplace.say(`nfs, ${wanted} pairs of dependent recipe lines in an emulated machine`);
   const lay = async (directory: string): Promise<void> => {
-    await bundleDriver("nfs-pairs-driver", join(directory, "pairs.mjs"));
+    await bundleDriver("nfs-pairs-driver.ts", join(directory, "pairs.mjs"));
     await compileNfsPairs(join(directory, "nfs-pairs"));
   };
   try {

@@ -36,7 +36,7 @@ test(
     ]);
     for (const argv of tapCommands(paths.namespace, "server", 1)) await run(argv);
     const lay = async (directory: string): Promise<void> => {
-      await bundleDriver("kernel-takeover-driver", join(directory, "driver.mjs"));
+      await bundleDriver("kernel-takeover-driver.ts", join(directory, "driver.mjs"));
       const [driver = ""] = globSync(
         join(guestImage.root, "usr/lib/modules/*/kernel/drivers/net/**/e1000.ko.xz"),
       );

@@ -3,8 +3,10 @@ import { globSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { execute } from "./execute.ts";
-import { planRun } from "./plan.ts";
-import { openRecord, sourceDigest } from "./record.ts";
+import { untilIdle } from "./idle.ts";
+import { inputDigest, productDigest, readSources } from "./inputs.ts";
+import { type Job, planRun } from "./plan.ts";
+import { openRecord } from "./record.ts";
 import { outcomeText, summaryText } from "./report.ts";
 import { type Outcome, runJobs } from "./schedule.ts";
 
@@ -18,8 +20,8 @@ servers against real clients, and boots in QEMU. Everything except static checks
               static/unused
   --full      add the long scenarios
   --release   also add the scenarios that take more than 15 minutes each
-  --restart   run all files again; without it, --full and --release continue an earlier run of the
-              same sources and leave out the files that have passed, unless a PATTERN selects them
+  --restart   run all files again; without it, --full and --release leave out the files that have
+              passed with the same product and test code, unless a PATTERN selects them
   --list      print what would run
   --verbose   also print the output of files that pass
 
@@ -73,11 +75,14 @@ async function main(): Promise<number> {
   );
   const { jobs, unmatched } = planRun(files, { patterns, level });
   if (unmatched.length > 0) usageError(`no test file matches ${unmatched.join(", ")}`);
-  const digest = level === "default" ? undefined : sourceDigest(".", process.env);
-  const record = digest === undefined ? undefined : openRecord("dist/test-records", digest, restart && !list);
+  const sources = level === "default" ? undefined : readSources(".");
+  const record =
+    sources && openRecord("dist/test-records", productDigest(sources, process.env), restart && !list);
+  const inputsOf = (job: Job, state = sources && readSources(".")): string =>
+    state === undefined ? "" : inputDigest(job.name, state, ".");
   const continued = patterns.length === 0 && !restart ? record : undefined;
-  const earlier = jobs.flatMap((job) => continued?.outcomeOf(job) ?? []);
-  const remaining = jobs.filter((job) => continued?.outcomeOf(job) === undefined);
+  const earlier = jobs.flatMap((job) => continued?.outcomeOf(job, inputsOf(job, sources)) ?? []);
+  const remaining = jobs.filter((job) => !earlier.some((outcome) => outcome.job === job));
   if (list) {
     for (const { name } of remaining) console.log(name);
     return 0;
@@ -101,20 +106,22 @@ async function main(): Promise<number> {
   const outcomes = await runJobs(remaining, {
     cores: availableParallelism(),
     signal,
-    run: (job) => {
+    // Long scenarios wait for time-outs most of the time.
+    ...(level === "default" ? {} : { untilIdle }),
+    run: async (job) => {
       if (job.step === "boots" || job.step === "images") console.log(`...            ${job.name}`);
       // The fuzzer reads V8's block coverage, which code from the cache does not have.
       const cache = job.name.includes("fuzz")
         ? {}
         : { NODE_COMPILE_CACHE: `${process.cwd()}/.node/compile-cache` };
-      return execute(job, { ...env, ...cache }, signal);
+      const inputs = inputsOf(job);
+      const outcome = await execute(job, { ...env, ...cache }, signal);
+      // A file whose inputs were edited while it ran proves nothing about either state.
+      if (!signal.aborted && inputsOf(job) === inputs) record?.add(later(outcome, offsetMs), inputs);
+      return outcome;
     },
     onOutcome: (outcome) => {
-      if (signal.aborted) return;
-      console.log(outcomeText(outcome, verbose));
-      // A file that ran while the sources were being edited proves nothing about either state.
-      if (digest !== undefined && sourceDigest(".", process.env) === digest)
-        record?.add(later(outcome, offsetMs));
+      if (!signal.aborted) console.log(outcomeText(outcome, verbose));
     },
   });
   if (signal.aborted) {

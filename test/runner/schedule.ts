@@ -10,11 +10,17 @@ export type Scheduling = {
   onOutcome: (outcome: Outcome) => void;
   /** Once aborted, no further job starts. */
   signal: AbortSignal;
+  /** Resolves when the processor has had time to spare for a while. Without it, only the jobs' `cores` count. */
+  untilIdle?: () => Promise<void>;
 };
+
+/** Jobs that wait now may all be busy a moment later. Their time limits allow for a machine that is half as fast, and for no more. */
+const overbooking = 2;
 
 /**
  * Runs the jobs in order, as many at once as the cores allow. A job whose prerequisites are still running is passed
  * over; one whose prerequisite failed fails without running. A job that needs more cores than there are runs alone.
+ * Each time the processor is idle, one job starts beyond the number of cores.
  */
 export async function runJobs(jobs: readonly Job[], scheduling: Scheduling): Promise<Outcome[]> {
   const waiting = new Set(jobs);
@@ -27,16 +33,28 @@ export async function runJobs(jobs: readonly Job[], scheduling: Scheduling): Pro
     const output = `not run, because ${broken} failed`;
     return Promise.resolve({ job, passed: 0, failed: 1, skipped: 0, startMs: nowMs, endMs: nowMs, output });
   };
+  let idle: Promise<void> | undefined;
+  let isIdle = false;
   for (;;) {
     for (const job of scheduling.signal.aborted ? [] : waiting) {
       if (!job.needs.every((name) => outcomes.has(name))) continue;
       const busy = [...running.keys()].reduce((sum, { cores }) => sum + cores, 0);
-      if (busy > 0 && busy + job.cores > scheduling.cores) break;
+      if (busy > 0 && busy + job.cores > scheduling.cores) {
+        if (!isIdle) break;
+        if (busy + job.cores > scheduling.cores * overbooking) continue;
+      }
+      isIdle = false;
       waiting.delete(job);
       running.set(job, start(job));
     }
     if (running.size === 0) return [...outcomes.values()];
-    const outcome = await Promise.race(running.values());
+    idle ??= scheduling.untilIdle?.();
+    const outcome = await Promise.race([...running.values(), ...(idle === undefined ? [] : [idle])]);
+    isIdle = outcome === undefined;
+    if (outcome === undefined) {
+      idle = undefined;
+      continue;
+    }
     running.delete(outcome.job);
     outcomes.set(outcome.job.name, outcome);
     scheduling.onOutcome(outcome);

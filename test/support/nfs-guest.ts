@@ -49,7 +49,7 @@ export async function compileNfsPairs(program: string): Promise<void> {
 /** A TypeScript program with all that it imports, as one file that Node runs. */
 export async function bundleDriver(name: string, outfile: string): Promise<void> {
   await build({
-    entryPoints: [fileURLToPath(import.meta.resolve(`./${name}.ts`))],
+    entryPoints: [fileURLToPath(import.meta.resolve(`./${name}`))],
     bundle: true,
     platform: "node",
     format: "esm",

@@ -10,7 +10,7 @@ test(
   async (t) => {
     const mishaps = ["cut", "restart:0", "restart:50"];
     const output = await runInGuest(
-      (directory) => bundleDriver("kernel-cut-driver", join(directory, "driver.mjs")),
+      (directory) => bundleDriver("kernel-cut-driver.ts", join(directory, "driver.mjs")),
       `node /driver.mjs 120 ${mishaps.join(" ")} </dev/null`,
       850_000,
     );

@@ -15,10 +15,10 @@ describe("the kernel's NFS server", () => {
   before(
     async () => {
       const lay = async (directory: string): Promise<void> => {
-        await bundleDriver("kernel-nfs-driver", path.join(directory, "driver.mjs"));
-        await bundleDriver("nfs-pairs-driver", path.join(directory, "pairs.mjs"));
+        await bundleDriver("kernel-nfs-driver.ts", path.join(directory, "driver.mjs"));
+        await bundleDriver("nfs-pairs-driver.ts", path.join(directory, "pairs.mjs"));
         await compileNfsPairs(path.join(directory, "nfs-pairs"));
-        await bundleDriver("root-file-driver", path.join(directory, "root-file.mjs"));
+        await bundleDriver("root-file-driver.ts", path.join(directory, "root-file.mjs"));
         const verity = await smallRootFile(path.join(directory, "rootfs.squashfs"));
         writeFileSync(path.join(directory, "verity.json"), JSON.stringify(verity));
       };

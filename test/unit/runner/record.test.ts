@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { openRecord, sourceDigest } from "../../runner/record.ts";
+import { inputDigest, productDigest, readSources } from "../../runner/inputs.ts";
+import { openRecord } from "../../runner/record.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { until } from "../../support/until.ts";
 
@@ -66,37 +67,78 @@ test("an interrupted --full continues with the files that have not passed, and c
   assert.doesNotMatch((await run("--list")).stdout, /test\/unit/);
 });
 
-test("an edit, a new file and another seed each begin a new record", async (t) => {
+test("a change of the product or another seed begins a new record, and a change of a test does not", async (t) => {
   const cwd = temporaryDirectory(t);
-  assert.equal(sourceDigest(cwd, {}), undefined);
+  assert.equal(readSources(cwd), undefined);
   await repository(cwd);
-  const digests = [sourceDigest(cwd, {}), sourceDigest(cwd, { PROVISION_TEST_SEED: "2" })];
-  for (const file of ["test/unit/passes.test.ts", "new", "new", "dist/ignored"]) {
+  const digest = (env = {}) => productDigest(readSources(cwd)!, env);
+  const changes = (file: string) => {
+    const before = digest();
     appendFileSync(join(cwd, file), "\n");
-    digests.push(sourceDigest(cwd, {}));
+    return digest() !== before;
+  };
+  const files = ["new", "new", "scripts/provision", "dist/ignored", "test/unit/passes.test.ts", "README.md"];
+  assert.deepEqual(files.map(changes), [true, true, true, false, false, false]);
+  assert.notEqual(digest({ PROVISION_TEST_SEED: "2" }), digest());
+  const uncommitted = digest();
+  await execa("git", ["add", "."], { cwd });
+  assert.equal(digest(), uncommitted);
+  rmSync(join(cwd, "new"));
+  assert.notEqual(digest(), uncommitted);
+});
+
+test("a boot test runs again after a change of the product, or of a file that it can read", async (t) => {
+  const cwd = temporaryDirectory(t);
+  const files = {
+    "test/boot/a.test.ts": 'import "../support/lab.ts"; read("docs", "tutorial.md");',
+    "test/support/lab.ts": 'start(driver("lab-driver.ts"));',
+    "test/support/lab-driver.ts": "",
+    "test/support/job.c": "",
+    "docs/tutorial.md": "See other.md.",
+    "server/main.ts": "",
+    "test/boot/b.test.ts": "",
+    "test/support/other.ts": "",
+    "docs/other.md": "",
+  };
+  await repository(cwd);
+  for (const [file, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(cwd, file)), { recursive: true });
+    writeFileSync(join(cwd, file), text);
   }
-  assert.equal(new Set(digests).size, 5);
-  assert.equal(digests.at(-1), digests.at(-2));
+  const inputsOf = (job: string) =>
+    Object.keys(files).filter((file) => {
+      const before = inputDigest(job, readSources(cwd)!, cwd);
+      appendFileSync(join(cwd, file), "\n");
+      return inputDigest(job, readSources(cwd)!, cwd) !== before;
+    });
+  assert.deepEqual(inputsOf("test/boot/a.test.ts"), Object.keys(files).slice(0, 6));
+  for (const job of ["test/unit/passes.test.ts", "static/types"])
+    assert.deepEqual(inputsOf(job), Object.keys(files));
 });
 
 test("a record survives an incomplete line, and a later failure cancels a pass", (t) => {
   const directory = temporaryDirectory(t);
   const job = (name: string) => ({ name, step: "step", cores: 1, needs: [] });
   const add = (name: string, failed: number) =>
-    openRecord(directory, "d", false).add({
-      job: job(name),
-      passed: 1,
-      failed,
-      skipped: 0,
-      startMs: 0,
-      endMs: 5,
-      output: "",
-    });
+    openRecord(directory, "d", false).add(
+      {
+        job: job(name),
+        passed: 1,
+        failed,
+        skipped: 0,
+        startMs: 0,
+        endMs: 5,
+        output: "",
+      },
+      "inputs",
+    );
   add("a", 0);
   appendFileSync(join(directory, "d.jsonl"), '\n{"name":');
   add("b", 0);
   add("a", 1);
   const passed = (restart: boolean) =>
-    ["a", "b"].filter((name) => openRecord(directory, "d", restart).outcomeOf(job(name)));
+    ["a", "b"].filter((name) => openRecord(directory, "d", restart).outcomeOf(job(name), "inputs"));
   assert.deepEqual([passed(false), passed(true)], [["b"], []]);
+  add("b", 0);
+  assert.equal(openRecord(directory, "d", false).outcomeOf(job("b"), "other inputs"), undefined);
 });

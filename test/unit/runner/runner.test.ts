@@ -101,6 +101,31 @@ test("jobs share the cores, wait for what they need, and fail if that failed", a
   );
 });
 
+test("each time the processor is idle, one more job starts, up to twice the cores", async () => {
+  const started: string[] = [];
+  const end = Promise.withResolvers<void>();
+  let idle = Promise.withResolvers<void>();
+  const jobs = [job("a", 2), job("b", 1), job("wide", 2), job("c", 1), job("d", 1), job("alone", Infinity)];
+  const run = runJobs(jobs, {
+    cores: 2,
+    signal,
+    onOutcome: () => undefined,
+    untilIdle: () => (idle = Promise.withResolvers()).promise,
+    run: async (each) => {
+      started.push(each.name);
+      await end.promise;
+      return outcome(each, 0);
+    },
+  });
+  for (const expected of ["a", "a b", "a b c", "a b c"]) {
+    await nextTurn();
+    assert.equal(started.join(" "), expected);
+    idle.resolve();
+  }
+  end.resolve();
+  assert.equal((await run).length, jobs.length);
+});
+
 test("a file that fails, crashes or has no test counts as failed", async (t) => {
   const directory = temporaryDirectory(t);
   const counts = async (body: string) => {
