@@ -40,11 +40,14 @@ export type BmcTask = BmcNetwork & { kind: "bmc"; password: string; enablesIpmi:
 /** Both nodes of a pair get the same `token`. The one without a `peer` listens. */
 export type NetworkTask = { kind: "network"; token: string; peer?: string };
 
-export type Task = BmcTask | NetworkTask | { kind: "compute" };
+/** Peers get the same `maxBytes` for their buffers, because a smaller buffer stays in the CPU's caches and seems faster. */
+export type ComputeTask = { kind: "compute"; maxBytes: number };
+
+export type Task = BmcTask | NetworkTask | ComputeTask;
 
 export type AssignedTask = { id: string; task: Task };
 
-/** `cpu` is in millions of steps per second, `memory` in MB/s, and `network` in Mbit/s received. `mac` is that of the BMC. */
+/** `cpu` is in MB/s hashed, `memory` in MB/s copied, and `network` in Mbit/s received. `mac` is that of the BMC. */
 export type TaskResult = { error?: string; mac?: string; cpu?: number; memory?: number; network?: number };
 
 export type TaskOutcome = TaskResult & { id: string };

@@ -21,7 +21,9 @@ async function run(): Promise<TaskResult> {
   // A test must not inherit the agent's priority, or its protection from the OOM killer.
   orUndefined(() => setPriority(0));
   orUndefined(() => writeFileSync("/proc/self/oom_score_adj", "1000"));
-  return task.kind === "network" ? { network: await testNetwork(task) } : testCompute(process.argv[1] ?? "");
+  return task.kind === "network"
+    ? { network: await testNetwork(task) }
+    : testCompute(task, process.argv[1] ?? "");
 }
 
 function finish(result: TaskResult): void {

@@ -193,6 +193,23 @@ test("an administrator runs a rack of simulated machines from Chromium", { timeo
     await inspect(page, "nodes-dark");
   });
 
+  await t.test("the rack check names the machine that never appeared, also in the CSV file", async () => {
+    await page.getByRole("link", { name: "Rack check" }).click();
+    await button("Check…").click();
+    await button("Show plan", dialog).click();
+    await dialog.getByLabel("Skip the speed tests").check();
+    await inspect(page, "dialog-rack-check");
+    await button("Check", dialog).click();
+    await page.getByRole("row", { name: "n024 missing never appeared up" }).waitFor();
+    await inspect(page, "rack-check");
+    const download = page.waitForEvent("download");
+    await page.getByRole("link", { name: "Download CSV" }).click();
+    assert.match(
+      readFileSync(await (await download).path(), "utf8"),
+      /^,n024,,missing,,never appeared,up\r?$/m,
+    );
+  });
+
   await t.test("the other pages are accessible, and the history names the user", async () => {
     await page.getByRole("button", { name: "Switch between light and dark" }).click();
     for (const name of ["images", "services", "history"]) {

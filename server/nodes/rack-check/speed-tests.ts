@@ -7,6 +7,7 @@ import type { Results } from "./results.ts";
 export type SpeedDeps = {
   run: (node: ClusterNode, task: Task) => Promise<TaskResult>;
   addressOf: (node: ClusterNode) => string;
+  freeBytesOf: (node: ClusterNode) => number;
 };
 
 type Measure = "cpu" | "memory" | "network";
@@ -14,7 +15,7 @@ type Pair = readonly [listener: ClusterNode, caller: ClusterNode];
 
 /** A node is slow below this `share` of the median. One TCP connection varies more than a CPU does. */
 const measures: Readonly<Record<Measure, { check: string; unit: string; share: number }>> = {
-  cpu: { check: "CPU speed", unit: "M steps/s", share: 0.7 },
+  cpu: { check: "CPU speed", unit: "MB/s", share: 0.7 },
   memory: { check: "memory speed", unit: "MB/s", share: 0.7 },
   network: { check: "network speed", unit: "Mbit/s", share: 0.5 },
 };
@@ -29,6 +30,7 @@ const spreadFactor = 4;
 export class SpeedTests {
   readonly #deps: SpeedDeps;
   readonly #nodes: readonly ClusterNode[];
+  readonly #computeTask: Task;
   readonly #best: Record<Measure, Map<ClusterNode, number>> = {
     cpu: new Map(),
     memory: new Map(),
@@ -40,6 +42,10 @@ export class SpeedTests {
   constructor(deps: SpeedDeps, nodes: readonly ClusterNode[]) {
     this.#deps = deps;
     this.#nodes = nodes;
+    this.#computeTask = {
+      kind: "compute",
+      maxBytes: Math.floor(Math.min(...nodes.map(deps.freeBytesOf)) / 4),
+    };
   }
 
   async run(results: Results): Promise<void> {
@@ -67,7 +73,7 @@ export class SpeedTests {
           error = "the test gave no result",
           cpu,
           memory,
-        } = await this.#deps.run(node, { kind: "compute" });
+        } = await this.#deps.run(node, this.#computeTask);
         if (cpu === undefined || memory === undefined) this.#errors.compute.set(node, error);
         else this.#record(node, "compute", { cpu, memory });
       }),
@@ -138,6 +144,8 @@ export class SpeedTests {
       else if (!slow.has(node)) continue;
       else if ((this.#counts[test].get(node) ?? 0) <= repeats)
         results.skips(node, check, "a slow result could not be confirmed");
+      else if (2 * slow.size >= best.size)
+        results.skips(node, check, "it is slower than a peer, but no majority is faster");
       else if (usual - speed < spreadFactor * spread)
         results.skips(node, check, "the results of its peers vary too much");
       else results.differs(node, { check, found: text(speed), expected: text(usual) });

@@ -158,7 +158,11 @@ export class RackCheckUseCases {
     if (idle.length < 2)
       return idle.forEach((node) => results.skips(node, speedChecks, "no peer can be tested"));
     kind.speeds = new SpeedTests(
-      { run: (node, task) => tasks.run(node, task, signal), addressOf: (node) => registry.addressOf(node) },
+      {
+        run: (node, task) => tasks.run(node, task, signal),
+        addressOf: (node) => registry.addressOf(node),
+        freeBytesOf: (node) => tracker.reportOf(node)?.load.memoryAvailableBytes ?? 0,
+      },
       idle,
     );
     await kind.speeds.run(results);

@@ -12,7 +12,7 @@ export const rackCheckSchema = z.strictObject({
     serial: optionalText,
     kind: optionalText.describe("Absent if the node has never reported its hardware."),
     result: z.enum(["ok", "differs", "missing"]).describe("`ok` covers only what could be checked."),
-    cpuSpeed: optionalNumber.describe("Millions of steps of a test loop per second."),
+    cpuSpeed: optionalNumber.describe("MB/s hashed with SHA-512."),
     memorySpeed: optionalNumber.describe("MB copied per second."),
     networkSpeed: optionalNumber.describe("Mbit/s."),
   }).describe("Every node of the range."),

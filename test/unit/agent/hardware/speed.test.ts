@@ -25,10 +25,19 @@ test("the bundled program measures the CPU and the memory", async (t) => {
     cpu = 0,
     memory = 0,
     error,
-  } = await runTaskProgram([process.execPath, program], { kind: "compute" });
+  } = await runTaskProgram([process.execPath, program], { kind: "compute", maxBytes: 2 ** 26 });
   assert.equal(error, undefined);
   assert.ok(cpu > 0 && memory > 0 && Number.isFinite(cpu + memory));
-  const missing = await runTaskProgram([process.execPath, `${program}.absent`], { kind: "compute" });
+  // A busy node optimizes JavaScript late. Without any optimization, a loop in JavaScript is over ten times slower.
+  const unoptimized = await runTaskProgram([process.execPath, "--jitless", program], {
+    kind: "compute",
+    maxBytes: 2 ** 26,
+  });
+  assert.ok((unoptimized.cpu ?? 0) > cpu / 5, `${unoptimized.cpu} against ${cpu}`);
+  const missing = await runTaskProgram([process.execPath, `${program}.absent`], {
+    kind: "compute",
+    maxBytes: 2 ** 26,
+  });
   assert.match(missing.error ?? "", /exit status 1/);
 });
 

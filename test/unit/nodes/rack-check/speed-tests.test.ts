@@ -15,7 +15,10 @@ async function judge(count: number, speed: (index: number, measure: string) => n
   const tests = new SpeedTests(
     {
       addressOf: ({ ip }) => ip,
-      run: async ({ id }, { kind }) => {
+      freeBytesOf: ({ id }) => (id + 1) * 400,
+      run: async ({ id }, task) => {
+        const { kind } = task;
+        if (task.kind === "compute") assert.equal(task.maxBytes, 100, "all peers use buffers of one size");
         assert.ok(!running.has(id), "a node is in two tests at once");
         running.add(id);
         await Promise.resolve();
@@ -66,6 +69,19 @@ test("noise of 25% on every test, and two bad results of any node, raise no alar
       assert.deepEqual(found, []);
     }),
   );
+});
+
+test("a node is not called slow unless most of the tested nodes are faster", async () => {
+  for (const [count, names] of [
+    [2, "n0"],
+    [4, "n0,n2"],
+  ] as const)
+    assert.deepEqual(
+      (
+        await judge(count, (index, measure) => (measure === "memory" && index % 2 === 0 ? 0.3 : 1))
+      ).unchecked.filter((line) => line.includes("memory")),
+      [`${names} memory speed: it is slower than a peer, but no majority is faster`],
+    );
 });
 
 test("peers that vary too much, and a test that fails, are reported as not checked", async () => {

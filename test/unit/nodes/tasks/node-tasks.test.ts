@@ -43,7 +43,7 @@ test("a report announces tasks in order, and a lost result is sent again without
   assert.equal(tasks.obstacle(node), undefined);
 
   const results = [
-    tasks.run(node, { kind: "compute" }, signal),
+    tasks.run(node, { kind: "compute", maxBytes: 2 ** 26 }, signal),
     tasks.run(node, { kind: "network", token: "t" }, signal),
   ];
   assert.equal((await report()).hasTask, true);
@@ -85,7 +85,7 @@ test("a BMC password goes only over TLS, and only to the node's credential", asy
 test("a task fails if the node does not fetch it, or sends no result", async (t) => {
   const { tasks, node } = await bootedRack(t);
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const [first, second] = [1, 2].map(() => tasks.run(node, { kind: "compute" }, signal));
+  const [first, second] = [1, 2].map(() => tasks.run(node, { kind: "compute", maxBytes: 2 ** 26 }, signal));
   t.mock.timers.tick(60_000);
   tasks.fetch(node, false);
   t.mock.timers.tick(140_000);
