@@ -196,11 +196,13 @@ test("an administrator runs a rack of simulated machines from Chromium", { timeo
   await t.test("the rack check names the machine that never appeared, also in the CSV file", async () => {
     await page.getByRole("link", { name: "Rack check" }).click();
     await button("Check…").click();
+    await dialog.getByLabel("Nodes").fill("@gpu");
     await button("Show plan", dialog).click();
     await dialog.getByLabel("Skip the speed tests").check();
     await inspect(page, "dialog-rack-check");
     await button("Check", dialog).click();
     await page.getByRole("row", { name: "n024 missing never appeared up" }).waitFor();
+    assert.match(await page.locator("#report").innerText(), /\s@gpu ·[^]*\b8 nodes: /);
     await inspect(page, "rack-check");
     const download = page.waitForEvent("download");
     await page.getByRole("link", { name: "Download CSV" }).click();

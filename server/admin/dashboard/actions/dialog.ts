@@ -104,9 +104,10 @@ function titleOf({ action, values }: Request): string {
 /** Returns the variables of every dialog. `hidden` carries the named fields to the next step. */
 function frameOf(request: Request, carried: readonly string[]): object {
   const { name, action, values } = request;
+  // A name that is sent twice becomes a list, so a field of the form is carried only by `carried`.
+  const isField = (each: string): boolean => action.fields?.some((field) => field.name === each) === true;
   const names = [
-    action.subject,
-    ...(action.carries ?? []),
+    ...[action.subject, ...(action.carries ?? [])].filter((each) => !isField(each)),
     ...(action.fields ?? []).map((field) => `was.${field.name}`),
     ...carried,
   ];
