@@ -13,6 +13,9 @@ const phaseMs = 1000;
 const hashedPerSlice = mebibyte / 32;
 const copiedPerSlice = mebibyte / 4;
 
+/** Addresses that differ by a power of two compete for the same entries of the caches, so the copy is shifted by this odd number of pages. */
+const skewBytes = 37 * 4096;
+
 export type WorkerInput = { threads: number; bytes: number; arrivals: Int32Array };
 type Speeds = { cpu: number; memory: number };
 
@@ -34,7 +37,7 @@ export async function testCompute({ maxBytes }: ComputeTask, program: string): P
 
 /** Runs the share of one thread. */
 export function measureThread({ threads, bytes, arrivals }: WorkerInput): Speeds {
-  const buffer = new Uint8Array(bytes).fill(1);
+  const buffer = new Uint8Array(bytes + skewBytes).fill(1);
   const measure = (phase: number, slice: () => void): number => {
     Atomics.add(arrivals, phase, 1);
     while (Atomics.load(arrivals, phase) < threads) slice();
@@ -46,7 +49,7 @@ export function measureThread({ threads, bytes, arrivals }: WorkerInput): Speeds
   let offset = 0;
   const memory = measure(1, () => {
     offset = (offset + copiedPerSlice) % (bytes / 2);
-    buffer.copyWithin(bytes / 2 + offset, offset, offset + copiedPerSlice);
+    buffer.copyWithin(bytes / 2 + skewBytes + offset, offset, offset + copiedPerSlice);
   });
   return { cpu: hashedPerSlice / cpu, memory: copiedPerSlice / memory };
 }

@@ -26,6 +26,7 @@ const names = ["n001", "n002", "n003", "n004"];
 const run = async (...words: string[]) => expectSuccess(await provision(...words), words).stdout;
 const inside = (namespace: string, command: string) =>
   execa("ip", ["netns", "exec", namespace, "sh", "-c", command]);
+const isSpeed = (check: string) => /^(?:CPU|memory|network) speed$/.test(check);
 const setups = async () =>
   (await readFromHead<{ items: BmcSetupResponse[] }>(paths.socket, "/api/v1/bmc-setups")).items;
 
@@ -121,17 +122,20 @@ test(
       ["LAB0003", "0.9,beta", "1.08", [512 * 2 ** 20]],
     );
     const file = join(paths.directory, "returns.csv");
-    // On a busy host, an emulated node can seem too busy for the speed tests.
-    const report = await eventually("every node has run the speed tests", 600, async () => {
+    // The machines share the host's cores with other tests, so one can be too busy for the speed tests, or really slow for a while.
+    const report = await eventually("every node has passed the speed tests", 600, async () => {
       for (const name of names) await waitForPhase(name, 120, "up");
       const { stdout, exitCode } = await provision("check-rack", "all", "--json", "--csv", file);
       const result = JSON.parse(stdout) as RackCheck;
       t.diagnostic(JSON.stringify(result));
       assert.deepEqual(
-        result.findings.map(({ serial, check, item }) => [serial, check, item].join(" ").trim()),
+        result.findings
+          .filter(({ check }) => !isSpeed(check))
+          .map(({ serial, check, item }) => [serial, check, item].join(" ").trim()),
         ["LAB0002 memory", "LAB0002 memory modules", "LAB0003 firmware BIOS version"],
       );
       assert.equal(exitCode, 1);
+      if (result.findings.some(({ check }) => isSpeed(check))) return undefined;
       return result.nodes.every((node) => node.cpuSpeed && node.memorySpeed && node.networkSpeed)
         ? result
         : undefined;
