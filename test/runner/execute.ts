@@ -4,7 +4,7 @@ import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } fr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Job } from "./plan.ts";
-import type { Counts, Outcome } from "./schedule.ts";
+import { type Counts, nowMs, type Outcome } from "./schedule.ts";
 
 /** The limit ends a job that hangs, so that the run still reports the others. */
 const defaultTimeoutMinutes = 30;
@@ -25,7 +25,7 @@ export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSig
     `--test-reporter-destination=${countsFile}`,
     job.name,
   ];
-  const startMs = performance.now();
+  const startMs = nowMs();
   // A file, not a pipe: a process that a test leaves behind would keep a pipe open.
   const descriptor = openSync(outputFile, "a");
   const child = spawn(program, args, {
@@ -48,7 +48,7 @@ export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSig
   if (counts.failed === 0 && (!succeeded || counts.passed + counts.skipped === 0)) counts.failed = 1;
   const output = readFileSync(outputFile, "utf8") + problem;
   rmSync(directory, { recursive: true });
-  return { job, ...counts, startMs, endMs: performance.now(), output };
+  return { job, ...counts, startMs, endMs: nowMs(), output };
 }
 
 function readCounts(file: string): Counts {

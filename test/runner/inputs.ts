@@ -30,14 +30,8 @@ export function readSources(checkout: string): Sources | undefined {
 
 const isTestOrPage = (file: string): boolean => file.startsWith("test/") || file.endsWith(".md");
 
-const digestOf = (lines: readonly string[]): string =>
-  createHash("sha256").update(lines.toSorted().join("\n")).digest("hex").slice(0, 16);
-
-/** Returns a digest of everything except the tests and the manual, and of the tests' settings. */
-export function productDigest(sources: Sources, env: NodeJS.ProcessEnv): string {
-  const settings = Object.entries(env).filter(([name]) => name.startsWith("PROVISION_"));
-  return digestOf([...[...sources].filter(([file]) => !isTestOrPage(file)), ...settings].map(String));
-}
+const digestOf = (pairs: readonly (readonly unknown[])[]): string =>
+  createHash("sha256").update(pairs.map(String).toSorted().join("\n")).digest("hex").slice(0, 16);
 
 /** Reading every test file for every job would be slow, so the names are kept by the file's path and hash. */
 const namedFiles = new Map<string, readonly string[]>();
@@ -60,15 +54,21 @@ function namedBy(file: string, sources: Sources, checkout: string): readonly str
 }
 
 /**
- * Returns a digest of the files that the result of a job depends on, so that the repair of one test does not repeat hours of others.
+ * Returns a digest of the settings and files that the result of a job depends on, so that the repair of one test does not repeat hours of others.
  * A test that boots or runs real clients depends on the product, on the modules and pages that it names, directly or through another module,
  * and on all files under `test/` that are not modules. Static checks and unit tests read the whole tree, so they depend on every file.
  */
-export function inputDigest(jobName: string, sources: Sources, checkout: string): string {
-  if (!sources.has(jobName) || jobName.startsWith("test/unit/")) return digestOf([...sources].map(String));
+export function inputDigest(
+  jobName: string,
+  sources: Sources,
+  checkout: string,
+  env: NodeJS.ProcessEnv,
+): string {
+  const settings = Object.entries(env).filter(([name]) => name.startsWith("PROVISION_"));
+  if (!sources.has(jobName) || jobName.startsWith("test/unit/")) return digestOf([...sources, ...settings]);
   const named = new Set([jobName]);
   for (const file of named) for (const next of namedBy(file, sources, checkout)) named.add(next);
   const isInput = (file: string): boolean =>
     named.has(file) || !isTestOrPage(file) || !/\.(?:ts|md)$/.test(file);
-  return digestOf([...sources].filter(([file]) => isInput(file)).map(String));
+  return digestOf([...[...sources].filter(([file]) => isInput(file)), ...settings]);
 }

@@ -4,11 +4,11 @@ import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { execute } from "./execute.ts";
 import { untilIdle } from "./idle.ts";
-import { inputDigest, productDigest, readSources } from "./inputs.ts";
+import { inputDigest, readSources } from "./inputs.ts";
 import { type Job, planRun } from "./plan.ts";
 import { openRecord } from "./record.ts";
 import { outcomeText, summaryText } from "./report.ts";
-import { type Outcome, runJobs } from "./schedule.ts";
+import { runJobs } from "./schedule.ts";
 
 const usage = `Usage: scripts/test [--full | --release] [--restart] [--list] [--verbose] [PATTERN...]
 
@@ -57,10 +57,6 @@ function parseCommandLine(): { patterns: string[]; flags: Partial<Record<string,
   }
 }
 
-function later(outcome: Outcome, ms: number): Outcome {
-  return { ...outcome, startMs: outcome.startMs + ms, endMs: outcome.endMs + ms };
-}
-
 async function main(): Promise<number> {
   const { patterns, flags } = parseCommandLine();
   const { restart = false, list = false, verbose = false, help = false } = flags;
@@ -76,10 +72,9 @@ async function main(): Promise<number> {
   const { jobs, unmatched } = planRun(files, { patterns, level });
   if (unmatched.length > 0) usageError(`no test file matches ${unmatched.join(", ")}`);
   const sources = level === "default" ? undefined : readSources(".");
-  const record =
-    sources && openRecord("dist/test-records", productDigest(sources, process.env), restart && !list);
+  const record = sources && openRecord("dist/test-record.jsonl", restart && !list);
   const inputsOf = (job: Job, state = sources && readSources(".")): string =>
-    state === undefined ? "" : inputDigest(job.name, state, ".");
+    state === undefined ? "" : inputDigest(job.name, state, ".", process.env);
   const continued = patterns.length === 0 && !restart ? record : undefined;
   const earlier = jobs.flatMap((job) => continued?.outcomeOf(job, inputsOf(job, sources)) ?? []);
   const remaining = jobs.filter((job) => !earlier.some((outcome) => outcome.job === job));
@@ -91,7 +86,6 @@ async function main(): Promise<number> {
     console.log(
       `Continuing: ${earlier.length} of ${jobs.length} files and checks have passed with these sources.`,
     );
-  const offsetMs = record?.elapsedMs ?? 0;
 
   const interruption = new AbortController();
   const { signal } = interruption;
@@ -117,7 +111,7 @@ async function main(): Promise<number> {
       const inputs = inputsOf(job);
       const outcome = await execute(job, { ...env, ...cache }, signal);
       // A file whose inputs were edited while it ran proves nothing about either state.
-      if (!signal.aborted && inputsOf(job) === inputs) record?.add(later(outcome, offsetMs), inputs);
+      if (!signal.aborted && inputsOf(job) === inputs) record?.add(outcome, inputs);
       return outcome;
     },
     onOutcome: (outcome) => {
@@ -128,9 +122,7 @@ async function main(): Promise<number> {
     console.error(`test: interrupted${record === undefined ? "" : `; scripts/test --${level} continues`}`);
     return 130;
   }
-  const sinceMs = earlier.length > 0 ? offsetMs : 0;
-  const all = [...earlier, ...outcomes.map((outcome) => later(outcome, sinceMs))];
-  console.log(summaryText(all, sinceMs + performance.now()));
+  console.log(summaryText([...earlier, ...outcomes]));
   return outcomes.some(({ failed }) => failed > 0) ? 1 : 0;
 }
 

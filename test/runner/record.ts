@@ -1,27 +1,23 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { dirname } from "node:path";
 import type { Job } from "./plan.ts";
 import type { Outcome } from "./schedule.ts";
 
-/** The test files that have passed with one state of the product, so that an interrupted run can continue. */
+/** The test files that have passed, so that an interrupted run can continue. */
 export type PassRecord = {
-  /** Returns the earlier outcome of a job that has passed with these inputs. Its times count from the start of the first sitting. */
+  /** Returns the earlier outcome of a job that has passed with these inputs. */
   outcomeOf: (job: Job, inputs: string) => Outcome | undefined;
-  /** The time that the earlier sittings took, up to their last finished job. */
-  elapsedMs: number;
   add: (outcome: Outcome, inputs: string) => void;
 };
 
 type Entry = Omit<Outcome, "job" | "output"> & { name: string; inputs: string };
 
-/** Opens the record of `digest`. With `restart`, it begins empty. */
-export function openRecord(directory: string, digest: string, restart: boolean): PassRecord {
-  const file = join(directory, `${digest}.jsonl`);
+/** Opens the record in `file`. With `restart`, it begins empty. */
+export function openRecord(file: string, restart: boolean): PassRecord {
   if (restart) rmSync(file, { force: true });
   const entries = existsSync(file) ? readFileSync(file, "utf8").split("\n").flatMap(parseEntry) : [];
   const latest = new Map(entries.map((entry) => [`${entry.name} ${entry.inputs}`, entry]));
   return {
-    elapsedMs: Math.max(0, ...entries.map(({ endMs }) => endMs)),
     outcomeOf: (job, inputs) => {
       const entry = latest.get(`${job.name} ${inputs}`);
       // An image may have been removed since, and the command that builds it returns at once if it has not.
@@ -29,7 +25,7 @@ export function openRecord(directory: string, digest: string, restart: boolean):
     },
     add: ({ job, passed, failed, skipped, startMs, endMs }, inputs) => {
       const entry: Entry = { name: job.name, inputs, passed, failed, skipped, startMs, endMs };
-      mkdirSync(directory, { recursive: true });
+      mkdirSync(dirname(file), { recursive: true });
       // The line starts with a newline, because a power cut may have left the previous one incomplete.
       appendFileSync(file, `\n${JSON.stringify(entry)}`);
     },

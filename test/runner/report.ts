@@ -12,6 +12,16 @@ function total(outcomes: readonly Outcome[]): Counts {
   return { passed: sum("passed"), failed: sum("failed"), skipped: sum("skipped") };
 }
 
+/** Returns how long at least one of the jobs was running, so that the pauses of a continued run do not count. */
+function runningMs(outcomes: readonly Outcome[]): number {
+  let [sumMs, untilMs] = [0, -Infinity];
+  for (const { startMs, endMs } of outcomes.toSorted((left, right) => left.startMs - right.startMs)) {
+    sumMs += Math.max(0, endMs - Math.max(startMs, untilMs));
+    untilMs = Math.max(untilMs, endMs);
+  }
+  return sumMs;
+}
+
 /** Returns the line for a finished job, followed by its output if it failed or `verbose` is set. */
 export function outcomeText(outcome: Outcome, verbose: boolean): string {
   const failed = outcome.failed > 0;
@@ -20,12 +30,10 @@ export function outcomeText(outcome: Outcome, verbose: boolean): string {
 }
 
 /** Returns the time of each step, the ten slowest jobs, the failed jobs and, as the last line, the counts. */
-export function summaryText(outcomes: readonly Outcome[], elapsedMs: number): string {
-  const steps = [...Map.groupBy(outcomes, ({ job }) => job.step)].map(([step, some]) => {
-    const spanMs =
-      Math.max(...some.map(({ endMs }) => endMs)) - Math.min(...some.map(({ startMs }) => startMs));
-    return `${seconds(spanMs)}  ${step}: ${countsText(total(some))}`;
-  });
+export function summaryText(outcomes: readonly Outcome[]): string {
+  const steps = [...Map.groupBy(outcomes, ({ job }) => job.step)].map(
+    ([step, some]) => `${seconds(runningMs(some))}  ${step}: ${countsText(total(some))}`,
+  );
   const slowest = outcomes
     .toSorted((left, right) => durationMs(right) - durationMs(left))
     .slice(0, 10)
@@ -35,7 +43,7 @@ export function summaryText(outcomes: readonly Outcome[], elapsedMs: number): st
     ["", "Steps (they overlap):", ...steps],
     ["", "Slowest:", ...slowest],
     failures.length === 0 ? [] : ["", "Failed:", ...failures],
-    ["", `${seconds(elapsedMs)}  in total`, countsText(total(outcomes))],
+    ["", `${seconds(runningMs(outcomes))}  in total`, countsText(total(outcomes))],
   ]
     .flat()
     .join("\n");

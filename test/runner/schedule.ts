@@ -4,6 +4,9 @@ export type Counts = { passed: number; failed: number; skipped: number };
 
 export type Outcome = Counts & { job: Job; startMs: number; endMs: number; output: string };
 
+/** The time is comparable between runs, and does not jump within one. */
+export const nowMs = (): number => performance.timeOrigin + performance.now();
+
 export type Scheduling = {
   cores: number;
   run: (job: Job) => Promise<Outcome>;
@@ -14,8 +17,8 @@ export type Scheduling = {
   untilIdle?: () => Promise<void>;
 };
 
-/** Jobs that wait now may all be busy a moment later. Their time limits allow for a machine that is half as fast, and for no more. */
-const overbooking = 2;
+/** Jobs that wait now may all be busy a moment later, and their time limits leave room for no more than this. */
+const overbooking = 1.5;
 
 /**
  * Runs the jobs in order, as many at once as the cores allow. A job whose prerequisites are still running is passed
@@ -29,9 +32,9 @@ export async function runJobs(jobs: readonly Job[], scheduling: Scheduling): Pro
   const start = (job: Job): Promise<Outcome> => {
     const broken = job.needs.find((name) => outcomes.get(name)?.failed !== 0);
     if (broken === undefined) return scheduling.run(job);
-    const nowMs = performance.now();
+    const atMs = nowMs();
     const output = `not run, because ${broken} failed`;
-    return Promise.resolve({ job, passed: 0, failed: 1, skipped: 0, startMs: nowMs, endMs: nowMs, output });
+    return Promise.resolve({ job, passed: 0, failed: 1, skipped: 0, startMs: atMs, endMs: atMs, output });
   };
   let idle: Promise<void> | undefined;
   let isIdle = false;

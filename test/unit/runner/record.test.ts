@@ -3,7 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileS
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { inputDigest, productDigest, readSources } from "../../runner/inputs.ts";
+import { inputDigest, readSources } from "../../runner/inputs.ts";
 import { openRecord } from "../../runner/record.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { until } from "../../support/until.ts";
@@ -67,11 +67,13 @@ test("an interrupted --full continues with the files that have not passed, and c
   assert.doesNotMatch((await run("--list")).stdout, /test\/unit/);
 });
 
-test("a change of the product or another seed begins a new record, and a change of a test does not", async (t) => {
+test("an edit, a new or removed file of the product and another seed each change the inputs, and staging does not", async (t) => {
   const cwd = temporaryDirectory(t);
   assert.equal(readSources(cwd), undefined);
   await repository(cwd);
-  const digest = (env = {}) => productDigest(readSources(cwd)!, env);
+  mkdirSync(join(cwd, "test/boot"));
+  writeFileSync(join(cwd, "test/boot/a.test.ts"), "");
+  const digest = (env = {}) => inputDigest("test/boot/a.test.ts", readSources(cwd)!, cwd, env);
   const changes = (file: string) => {
     const before = digest();
     appendFileSync(join(cwd, file), "\n");
@@ -107,9 +109,9 @@ test("a boot test runs again after a change of the product, or of a file that it
   }
   const inputsOf = (job: string) =>
     Object.keys(files).filter((file) => {
-      const before = inputDigest(job, readSources(cwd)!, cwd);
+      const before = inputDigest(job, readSources(cwd)!, cwd, {});
       appendFileSync(join(cwd, file), "\n");
-      return inputDigest(job, readSources(cwd)!, cwd) !== before;
+      return inputDigest(job, readSources(cwd)!, cwd, {}) !== before;
     });
   assert.deepEqual(inputsOf("test/boot/a.test.ts"), Object.keys(files).slice(0, 6));
   for (const job of ["test/unit/passes.test.ts", "static/types"])
@@ -120,7 +122,7 @@ test("a record survives an incomplete line, and a later failure cancels a pass",
   const directory = temporaryDirectory(t);
   const job = (name: string) => ({ name, step: "step", cores: 1, needs: [] });
   const add = (name: string, failed: number) =>
-    openRecord(directory, "d", false).add(
+    openRecord(join(directory, "d.jsonl"), false).add(
       {
         job: job(name),
         passed: 1,
@@ -137,8 +139,10 @@ test("a record survives an incomplete line, and a later failure cancels a pass",
   add("b", 0);
   add("a", 1);
   const passed = (restart: boolean) =>
-    ["a", "b"].filter((name) => openRecord(directory, "d", restart).outcomeOf(job(name), "inputs"));
+    ["a", "b"].filter((name) =>
+      openRecord(join(directory, "d.jsonl"), restart).outcomeOf(job(name), "inputs"),
+    );
   assert.deepEqual([passed(false), passed(true)], [["b"], []]);
   add("b", 0);
-  assert.equal(openRecord(directory, "d", false).outcomeOf(job("b"), "other inputs"), undefined);
+  assert.equal(openRecord(join(directory, "d.jsonl"), false).outcomeOf(job("b"), "other inputs"), undefined);
 });

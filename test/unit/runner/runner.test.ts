@@ -101,11 +101,18 @@ test("jobs share the cores, wait for what they need, and fail if that failed", a
   );
 });
 
-test("each time the processor is idle, one more job starts, up to twice the cores", async () => {
+test("each time the processor is idle, one more job starts, up to 1.5 times the cores", async () => {
   const started: string[] = [];
   const end = Promise.withResolvers<void>();
   let idle = Promise.withResolvers<void>();
-  const jobs = [job("a", 2), job("b", 1), job("wide", 2), job("c", 1), job("d", 1), job("alone", Infinity)];
+  const jobs = [
+    job("a", 2),
+    job("b", 0.5),
+    job("wide", 2),
+    job("c", 0.5),
+    job("d", 0.5),
+    job("alone", Infinity),
+  ];
   const run = runJobs(jobs, {
     cores: 2,
     signal,
@@ -146,7 +153,15 @@ test("the summary lists the ten slowest jobs and ends with the counts", () => {
   const outcomes = Array.from({ length: 12 }, (_, at) =>
     outcome(job(`job${at}`), Number(at === 0), at * 1000),
   );
-  const text = summaryText(outcomes, 20_000);
+  const text = summaryText(outcomes);
   assert.deepEqual(text.match(/(?<=\d s {2}job)\d+/g), ["11", "10", "9", "8", "7", "6", "5", "4", "3", "2"]);
   assert.match(text, /Failed:\n {2}job0\n[^]*\n11 passed, 1 failed, 0 skipped$/);
+});
+
+test("the total of a continued run leaves out the pause", () => {
+  const during = (startMs: number, endMs: number) => ({ ...outcome(job("a"), 0), startMs, endMs });
+  assert.match(
+    summaryText([during(90_000, 92_000), during(0, 5000), during(1000, 3000), during(4000, 6000)]),
+    / 8\.0 s {2}in total/,
+  );
 });
