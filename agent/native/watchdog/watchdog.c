@@ -37,10 +37,12 @@ char *read_small_file(int directory, const char *path, char *text, size_t size) 
   return text;
 }
 
+/* dprintf cannot be used, because glibc first asks for the file's position, and gives up when /dev/kmsg refuses that. */
 static void write_small_file(int directory, const char *path, const char *text) {
   const int file = openat(directory, path, O_WRONLY | O_CLOEXEC);
   if (file < 0) return;
-  dprintf(file, "%s\n", text);
+  char line[258];
+  (void)!write(file, line, (size_t)snprintf(line, sizeof line, "%.256s\n", text));
   close(file);
 }
 

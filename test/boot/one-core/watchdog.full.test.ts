@@ -58,7 +58,9 @@ for (const image of ["debian-13", "busybox"]) {
       await run("set-node", "n001", "--image", image);
       const { length } = consoleLog();
       await run("reboot", "n001", "--fast", "--timeout", "800");
-      assert.doesNotMatch(consoleLog().slice(length), /SeaBIOS|watchdog did not stop/);
+      // A shutdown leaves softdog running as watchdog1, in case it hangs. That one ends with the kernel.
+      assert.doesNotMatch(consoleLog().slice(length), /SeaBIOS|watchdog0: watchdog did not stop/);
+      assert.match(await on("n001", "dmesg"), /provision-watchdog: armed \/dev\/watchdog0/);
       assert.equal(await device("state", "bootstatus"), "active\n0");
     },
   );
