@@ -61,6 +61,7 @@ test(
   async (t) => {
     await waitForPhase("n001", 200, "up");
     await waitForPhase("n002", 100, "up");
+    assert.equal(await on("n001", "umask"), "0022");
     assert.match(await on("n002", "cat /proc/cmdline"), / note="two words" BOOTIF=/);
     for (const [node, root] of [
       ["n001", /^root=nfsfile:\S+:\/run\/provision-roots\/busybox@/],
