@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { type BootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
@@ -56,8 +65,10 @@ export function testRootFile(rack: BootLab): void {
     "a running node does not read a changed byte, and why names the block",
     { timeout: 600_000 },
     async () => {
-      // This is in the compressed kernel modules, far from the programs that run.
-      const position = 10_000 * 4096;
+      // No node loads this module. It is compressed already, so the root file has its bytes unchanged.
+      const [module = ""] = globSync(join(imageStore, "busybox/current/rootfs/usr/lib/modules/**/btrfs.ko*"));
+      const position = readFileSync(rootFile).indexOf(readFileSync(module).subarray(140_000, 140_064));
+      assert.ok(position > 0);
       await changeByte(position);
       assert.match(
         await on("n001", "find /usr/lib/modules -type f | xargs cat 2>&1 >/dev/null || true"),
@@ -65,7 +76,7 @@ export function testRootFile(rack: BootLab): void {
       );
       const isNamed = async (): Promise<string | undefined> =>
         (await why("n001")).findings.find((finding) =>
-          finding.startsWith("root file: damaged: data block 10000 "),
+          finding.startsWith(`root file: damaged: data block ${Math.floor(position / 4096)} `),
         );
       await eventually(
         "why names the block",
