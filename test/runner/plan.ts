@@ -129,10 +129,12 @@ export function planRun(files: readonly string[], { patterns, level }: Selection
     job.needs = [...job.needs, ...arm64.jobs.map(({ name }) => name)];
   for (const job of tests.filter(({ name }) => name.startsWith(pairFaults))) job.cores = 1;
   for (const job of tests.filter(({ name }) => name.startsWith(slurmInNamespaces))) job.cores = 0.5;
+  // Long boots wait for much of their time. If they start first, the short files can fill those gaps.
+  const turnOf = ({ step }: Job): number => (level !== "default" && step === "boots" ? 0 : 1);
   const all = [
     ...images,
     ...staticChecks,
-    ...tests.filter(({ name }) => name !== storm),
+    ...tests.filter(({ name }) => name !== storm).toSorted((left, right) => turnOf(left) - turnOf(right)),
     ...tests
       .filter(({ name }) => name === storm)
       .map((job) => Object.assign(job, { step: "boot storm", cores: Infinity })),

@@ -18,7 +18,7 @@ export type Scheduling = {
 };
 
 /** Jobs that wait now may all be busy a moment later, and their time limits leave room for no more than this. */
-const overbooking = 1.5;
+const overbooking = 1.75;
 
 /**
  * Runs the jobs in order, as many at once as the cores allow. A job whose prerequisites are still running is passed
@@ -44,7 +44,11 @@ export async function runJobs(jobs: readonly Job[], scheduling: Scheduling): Pro
       const busy = [...running.keys()].reduce((sum, { cores }) => sum + cores, 0);
       if (busy > 0 && busy + job.cores > scheduling.cores) {
         if (!isIdle) break;
-        if (busy + job.cores > scheduling.cores * overbooking) continue;
+        if (busy + job.cores > scheduling.cores * overbooking) {
+          // Smaller jobs may overtake only while one of this size runs. Otherwise they would keep it waiting until the end.
+          if ([...running.keys()].some(({ cores }) => cores >= job.cores)) continue;
+          break;
+        }
       }
       isIdle = false;
       waiting.delete(job);

@@ -41,6 +41,12 @@ test("a pattern selects matching files and the images they need", () => {
   assert.deepEqual(planRun(files, { patterns: ["rack", "typo"], level: "default" }).unmatched, ["typo"]);
 });
 
+test("boots start last in the default run, and first with --full", () => {
+  const order = (full: boolean) => planned(["dhcp-clients", "rack"], full).slice(images.length);
+  assert.deepEqual(order(false), [files[1], files[2]]);
+  assert.deepEqual(order(true), [files[2], files[1]]);
+});
+
 test("the longest scenarios run only with --release, or if a pattern matches nothing else", () => {
   const longest = "test/boot/proxy-storm.release.test.ts";
   const runs = (patterns: string[], level) =>
@@ -101,13 +107,13 @@ test("jobs share the cores, wait for what they need, and fail if that failed", a
   );
 });
 
-test("each time the processor is idle, one more job starts, up to 1.5 times the cores", async () => {
+test("each time the processor is idle, one more job starts, up to 1.75 times the cores", async () => {
   const started: string[] = [];
   const end = Promise.withResolvers<void>();
   let idle = Promise.withResolvers<void>();
   const jobs = [
     job("a", 2),
-    job("b", 0.5),
+    job("b", 1),
     job("wide", 2),
     job("c", 0.5),
     job("d", 0.5),
@@ -131,6 +137,27 @@ test("each time the processor is idle, one more job starts, up to 1.5 times the 
   }
   end.resolve();
   assert.equal((await run).length, jobs.length);
+});
+
+test("small jobs do not keep a wide one waiting", async () => {
+  const started: string[] = [];
+  const ends = new Map<string, () => void>();
+  let idle = Promise.withResolvers<void>();
+  void runJobs([job("a"), job("b"), job("wide", 2), job("c")], {
+    cores: 2,
+    signal,
+    onOutcome: () => undefined,
+    untilIdle: () => (idle = Promise.withResolvers()).promise,
+    run: (each) => {
+      started.push(each.name);
+      return new Promise((resolve) => void ends.set(each.name, () => resolve(outcome(each))));
+    },
+  });
+  for (const step of [() => idle.resolve(), () => ends.get("a")?.(), () => idle.resolve()]) {
+    step();
+    await nextTurn();
+  }
+  assert.deepEqual(started, ["a", "b", "wide"]);
 });
 
 test("a file that fails, crashes or has no test counts as failed", async (t) => {
