@@ -14,6 +14,8 @@ import { startCertifiedAgent } from "../support/certified-agent.ts";
 import { clientAddress, createHeadPair, lastLogLines, type PairMachine } from "../support/head-pair.ts";
 import { writeImageVersions } from "../support/image-versions.ts";
 import { longTest } from "../support/long-test.ts";
+import { copyStoreToHeads } from "../support/pair-stores.ts";
+import { privateStore } from "../support/private-store.ts";
 import { until } from "../support/until.ts";
 
 // The test injects no fault, so a busy machine must not cause a takeover.
@@ -134,6 +136,10 @@ test("mexec, backup FILE and builds work on the standby", { timeout: 600_000 }, 
 
 longTest("build-image works on the standby", { timeout: 1_200_000 }, async (t) => {
   const { heads, ready } = await createHeadPair(t, { nfsBackend: "none" });
+  // The busybox image takes its kernel from the Debian image.
+  const debian = await privateStore("debian-13");
+  t.after(debian.remove);
+  await copyStoreToHeads(debian, heads);
   const { active, standby } = await ready();
   await knowsActiveHead(standby);
   const argv = ["--config", pathOn(standby, "provision.yaml"), "build-image", "busybox", "--json"];

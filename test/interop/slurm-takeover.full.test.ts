@@ -1,15 +1,6 @@
 /** Two real heads with the real slurmctld, whose queue is on NFS-Ganesha, and a node with the real slurmd. */
 import assert from "node:assert/strict";
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  realpathSync,
-  rmdirSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,6 +9,7 @@ import type { HeadsResponse } from "../../server/state/model/responses/heads.ts"
 import { readOrEmpty } from "../../server/base/os/files.ts";
 import { startFileServer } from "../support/file-server.ts";
 import { clientAddress, createHeadPair, lastLogLines, type PairMachine } from "../support/head-pair.ts";
+import { copyStoreToHeads } from "../support/pair-stores.ts";
 import { startReportingNodes } from "../support/reporting-nodes.ts";
 import { inTree, slurmStore, withoutCgroups } from "../support/slurm-rack.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
@@ -34,14 +26,8 @@ test(
     const [first, second] = heads;
     const { directory } = first.member;
     const server = await startFileServer(t, rack);
-    mkdirSync(images.files);
-    for (const head of heads) {
-      const [link, store] = [join(head.member.directory, "images"), join(images.files, head.name)];
-      await execa("cp", ["-al", images.store, store]);
-      rmdirSync(link);
-      symlinkSync(store, link);
-      head.prefix = server.mounting(slurmDirectory);
-    }
+    await copyStoreToHeads(images, heads);
+    for (const head of heads) head.prefix = server.mounting(slurmDirectory);
     for (const [name, text] of Object.entries(withoutCgroups)) writeFileSync(join(directory, name), text);
     await ready();
 

@@ -100,6 +100,9 @@ const pairFaults = "test/interop/pair-faults/";
 /** These files need the images, but boot no machine and mostly wait for Slurm. */
 const slurmInNamespaces = "test/boot/one-core/slurm-";
 
+/** The long scenarios of these files use the images, although their folder does not. */
+const pairsWithImages = /^test\/interop\/(?:either-head|slurm-takeover)\./;
+
 /** The longest scenario boots sixteen emulated machines, which takes more than an hour on two slow cores. */
 const longTimeoutMinutes = 150;
 
@@ -129,6 +132,8 @@ export function planRun(files: readonly string[], { patterns, level }: Selection
     job.needs = [...job.needs, ...arm64.jobs.map(({ name }) => name)];
   for (const job of tests.filter(({ name }) => name.startsWith(pairFaults))) job.cores = 1;
   for (const job of tests.filter(({ name }) => name.startsWith(slurmInNamespaces))) job.cores = 0.5;
+  for (const job of tests.filter(({ name }) => pairsWithImages.test(name)))
+    if (level !== "default" || rankOf(job) > 0) job.needs = imageNames;
   // Long boots wait for much of their time. If they start first, the short files can fill those gaps.
   const turnOf = ({ step }: Job): number => (level !== "default" && step === "boots" ? 0 : 1);
   const all = [

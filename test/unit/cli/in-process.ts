@@ -4,7 +4,7 @@ process.env["TZ"] = "UTC";
 
 /**
  * Runs a command in the test's own process, without a terminal, which saves the start of Node. Errors are thrown:
- * use `provision` of fake-head.ts to test error messages, signals and anything else that main.ts handles.
+ * use `provision` of fake-head.ts to test error messages, signals and anything else that server/cli/main.ts handles.
  */
 export async function provisionInProcess(
   words: readonly string[],
