@@ -2,7 +2,7 @@ import { cpus } from "node:os";
 import { setTimeout } from "node:timers/promises";
 
 /** A test that has just started shows its load within this time. */
-const periodMs = 4000;
+const periodMs = 5000;
 const idleShare = 0.25;
 
 function processorTimes(): { idle: number; total: number } {

@@ -18,7 +18,7 @@ export type Scheduling = {
 };
 
 /** Jobs that wait now may all be busy a moment later, and their time limits leave room for no more than this. */
-const overbooking = 1.75;
+const overbooking = 2;
 
 /**
  * Runs the jobs in order, as many at once as the cores allow. A job whose prerequisites are still running is passed

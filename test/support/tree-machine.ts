@@ -1,5 +1,5 @@
 import { readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { lastLines } from "../../server/base/os/processes.ts";
@@ -8,8 +8,9 @@ import { emulatedCpu } from "../../server/testbed/lab/qemu.ts";
 import { eventually } from "./boot-lab.ts";
 import { nodeAddress, nodeMac } from "./head-vm.ts";
 import type { Rack } from "./netns.ts";
+import { createPrivateCgroup } from "./private-cgroup.ts";
 
-/** A root file system that runs as the head of a rack, in mount and process namespaces of its own. */
+/** A root file system that runs as the head of a rack, in mount and process namespaces and a cgroup of its own. */
 export type TreeMachine = {
   /** Runs a shell script inside, and returns its output. Rejects if a command in it fails. */
   run: (script: string) => Promise<string>;
@@ -39,7 +40,9 @@ export function startTree(
   root: string,
   { argv, env, mounts = 'mount --bind "$root" "$root"' }: Start,
 ): TreeMachine {
-  const script = `root=$1; shift; ${mounts}\n${kernelMounts}; exec "$@"`;
+  const group = createPrivateCgroup();
+  const enterGroup = `echo $$ >"$root/sys/fs/cgroup/${basename(group.path)}/cgroup.procs"`;
+  const script = `root=$1; shift; ${mounts}\n${kernelMounts}; ${enterGroup}; exec "$@"`;
   const unshare = ["unshare", "--mount", "--ipc", "--pid", "--fork", "--kill-child"];
   const start = ["env", "-i", ...env, "/usr/sbin/chroot", root, ...argv];
   const child = rack.spawn(rack.head, [...unshare, "sh", "-ec", script, "sh", root, ...start], {
@@ -54,8 +57,8 @@ export function startTree(
     // Before process 1 has changed its root, the script would run on the test machine.
     if (statSync(`/proc/${firstPid()}/root`).ino === statSync("/").ino)
       throw new Error("the tree has not started yet");
-    return (await execa("nsenter", [...enter, "env", "-i", ...env, "sh", "-ec", text], { stdin: "ignore" }))
-      .stdout;
+    const words = [...group.enter, "nsenter", ...enter, "env", "-i", ...env, "sh", "-ec", text];
+    return (await execa("env", words, { stdin: "ignore" })).stdout;
   };
   return {
     run,
@@ -74,7 +77,7 @@ export function startTree(
         Promise.resolve([failure, output, details()].join("\n")),
       );
     },
-    exited: child.then(({ exitCode }) => exitCode),
+    exited: child.then(({ exitCode }) => exitCode).finally(group.remove),
     output: () => output,
     signal: (name) => process.kill(Number(firstPid()), name),
   };
