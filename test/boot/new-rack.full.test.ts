@@ -30,6 +30,19 @@ const isSpeed = (check: string) => /^(?:CPU|memory|network) speed$/.test(check);
 const setups = async () =>
   (await readFromHead<{ items: BmcSetupResponse[] }>(paths.socket, "/api/v1/bmc-setups")).items;
 
+/** Waits for a new report of each node that shows it idle. The last report may still show the load of the previous check. */
+async function waitUntilIdle(): Promise<void> {
+  const sinceMs = Date.now();
+  await eventually("all nodes are idle", 300, async () => {
+    const nodes = await Promise.all(names.map(nodeOf));
+    const areIdle = nodes.every(
+      ({ phase, lastHeartbeatMs = 0, load }) =>
+        phase === "up" && lastHeartbeatMs > sinceMs && (load?.cpuBusy ?? 1) < 0.5,
+    );
+    return areIdle || undefined;
+  });
+}
+
 test("machines that are known only by their serial numbers boot", long, async () => {
   expectSuccess(await lab("up", "--nodes", "0", "--bmc", "--image", "busybox", "--image-store", imageStore), [
     "lab up",
@@ -124,7 +137,7 @@ test(
     const file = join(paths.directory, "returns.csv");
     // The machines share the host's cores with other tests, so one can be too busy for the speed tests, or really slow for a while.
     const report = await eventually("every node has passed the speed tests", 600, async () => {
-      for (const name of names) await waitForPhase(name, 120, "up");
+      await waitUntilIdle();
       const { stdout, exitCode } = await provision("check-rack", "all", "--json", "--csv", file);
       const result = JSON.parse(stdout) as RackCheck;
       t.diagnostic(JSON.stringify(result));

@@ -17,8 +17,11 @@ export type Scheduling = {
   untilIdle?: () => Promise<void>;
 };
 
-/** Jobs that wait now may all be busy a moment later, and their time limits leave room for no more than this. */
-const overbooking = 2;
+/**
+ * Jobs that wait now may all be busy a moment later, and their time limits leave room for no more than this. On two cores, it
+ * also keeps two racks from running together.
+ */
+const overbooking = 1.75;
 
 /**
  * Runs the jobs in order, as many at once as the cores allow. A job whose prerequisites are still running is passed

@@ -107,7 +107,7 @@ test("jobs share the cores, wait for what they need, and fail if that failed", a
   );
 });
 
-test("each time the processor is idle, one more job starts, up to twice the cores", async () => {
+test("each time the processor is idle, one more job starts, up to 1.75 times the cores", async () => {
   const started: string[] = [];
   const end = Promise.withResolvers<void>();
   let idle = Promise.withResolvers<void>();
