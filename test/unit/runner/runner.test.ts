@@ -111,7 +111,14 @@ test("each time the processor is idle, one more job starts, up to 1.75 times the
   const started: string[] = [];
   const end = Promise.withResolvers<void>();
   let idle = Promise.withResolvers<void>();
-  const jobs = [job("a", 2), job("b", 1), job("wide", 2), job("c", 1), job("d", 0.5), job("alone", Infinity)];
+  const jobs = [
+    job("a", 2),
+    job("b", 1),
+    job("wide", 2),
+    job("c", 0.5),
+    job("d", 0.5),
+    job("alone", Infinity),
+  ];
   const run = runJobs(jobs, {
     cores: 2,
     signal,
@@ -136,7 +143,7 @@ test("small jobs do not keep a wide one waiting", async () => {
   const started: string[] = [];
   const ends = new Map<string, () => void>();
   let idle = Promise.withResolvers<void>();
-  void runJobs([job("a"), job("b"), job("wide", 3), job("c")], {
+  void runJobs([job("a"), job("b"), job("wide", 2), job("c")], {
     cores: 2,
     signal,
     onOutcome: () => undefined,
