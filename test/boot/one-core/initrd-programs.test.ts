@@ -11,8 +11,9 @@ import { debianImage } from "../../support/image-programs.ts";
 
 const image = join(debianImage, "rootfs");
 const initrd = mkdtempSync(join(tmpdir(), "provision-initrd-"));
+/** Errors go to the same pipe as the output, because two pipes would not keep the order of their lines. */
 const inInitrd = async (script: string, ...words: string[]): Promise<string> =>
-  (await execa("chroot", [initrd, "/bin/sh", "-c", script, "sh", ...words], { all: true })).all;
+  (await execa("chroot", [initrd, "/bin/sh", "-c", `exec 2>&1; ${script}`, "sh", ...words])).stdout;
 
 before(async () => {
   const archive = join(image, "boot/initrd-common.img");
