@@ -33,6 +33,8 @@ export type MachineReport = {
   freeBytes: number | undefined;
   /** Absent if the member has no seat, or has not checked its etcd yet. */
   etcd: EtcdHealth | undefined;
+  /** The seat that `etcd` describes. Release 0.3.0 does not send it. */
+  seatId?: string | undefined;
   /** The names of the members that this one cannot reach. */
   unreachable: string[];
   /** The names of the members whose etcd does not respond to this one. Only heads check that. */
@@ -209,6 +211,7 @@ export class MemberMachine {
       nowMs: Date.now(),
       freeBytes: freeBytes(this.#options.stateDirectory),
       etcd: this.#seatId === undefined ? undefined : (failure ?? this.#health),
+      seatId: this.#seatId,
       unreachable: roster.members
         .filter(({ id }) => id !== self.id && !this.#observations.has(id))
         .map(({ name }) => name),

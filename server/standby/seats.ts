@@ -150,7 +150,10 @@ export class Seats {
     const nowMs = performance.now();
     if (this.#failure !== undefined && nowMs - this.#failure.atMs > retryMs) this.#failure = undefined;
     const learner = members.find(({ seat }) => seat?.votes === false);
-    const health = learner && this.#machine.observe(learner.id)?.etcd;
+    const report = learner && this.#machine.observe(learner.id);
+    // After an attempt that was withdrawn, the member reports the failure of its old seat until it has heard of the new one.
+    const isOutdated = report?.seatId !== undefined && report.seatId !== learner?.seat?.id;
+    const health = isOutdated ? undefined : report?.etcd;
     const isStalled = nowMs - (this.#learnerSinceMs ?? nowMs) > catchUpMs;
     if (learner !== undefined && this.#failure === undefined && (health?.hasFailed === true || isStalled)) {
       const reason = health?.hasFailed === true ? health.problem : "it did not catch up with etcd's leader";

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { silentLog } from "../../../server/base/lib/log.ts";
+import { generateDataKey } from "../../../server/standby/cipher.ts";
 import { peerUrl, type RosterMember } from "../../../server/standby/membership.ts";
-import { decideSeats, type EtcdMember } from "../../../server/standby/seats.ts";
+import { decideSeats, type EtcdMember, Seats } from "../../../server/standby/seats.ts";
 import { pairMachines } from "../../support/etcd-members.ts";
 
 type Seat = "voter" | "learner" | "none";
@@ -65,4 +67,25 @@ test("the roster follows etcd after a head has stopped between the two changes",
     members: roster("voter", "none", "none"),
   });
   assert.equal(decideSeats(roster("voter", "none", "none"), etcd("voter", "learner"), true).kind, "shrink");
+});
+
+test("the failure of an earlier seat does not end the attempt to give a member a vote", async () => {
+  const failureAfterReportOf = async (seatId: string | undefined) => {
+    const members = roster("voter", "learner", "none");
+    const machine = {
+      membership: () => ({ self: members[0], roster: { members } }),
+      observe: () => ({ seatId, etcd: { problem: "etcd died", hasFailed: true }, unreachable: [] }),
+      etcd: {
+        get: async () => [],
+        call: async () => ({ header: { member_id: members[0].name }, members: etcd("voter", "learner") }),
+      },
+    };
+    const seats = new Seats(machine, generateDataKey(), silentLog);
+    await seats.step();
+    return seats.failure;
+  };
+  assert.equal(await failureAfterReportOf("earlier"), undefined);
+  // Release 0.3.0 does not report its seat.
+  for (const seatId of ["0", undefined])
+    assert.match(await failureAfterReportOf(seatId), /could not get a vote: etcd died/);
 });
