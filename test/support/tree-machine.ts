@@ -77,7 +77,10 @@ export function startTree(
         Promise.resolve([failure, output, details()].join("\n")),
       );
     },
-    exited: child.then(({ exitCode }) => exitCode).finally(group.remove),
+    exited: child.then(async ({ exitCode }) => {
+      await group.remove();
+      return exitCode;
+    }),
     output: () => output,
     signal: (name) => process.kill(Number(firstPid()), name),
   };
