@@ -9,8 +9,11 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
+import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { setImmediate, setTimeout } from "node:timers/promises";
+import { CachedFile } from "../../../../../server/netboot/http/boot/cached-file.ts";
 import { FileCache } from "../../../../../server/netboot/http/boot/file-cache.ts";
 import type { OpenFile } from "../../../../../server/netboot/http/boot/open-file.ts";
 import { AppError } from "../../../../../server/base/lib/errors.ts";
@@ -29,7 +32,23 @@ function scene(t: TestContext, { cacheBytes = 1_000_000, aheadMs = 86_400_000, b
     writeFileSync(join(directory, name), content);
     return join(directory, name);
   };
-  return { directory, clock, cache, file };
+  // The cache's own reading uses a file until it is closed, which can be after the last byte was sent. The delay makes it always so.
+  const reads: Promise<boolean>[] = [];
+  // oxlint-disable-next-line typescript/unbound-method -- It is called with its object below.
+  const { fill } = CachedFile.prototype;
+  t.mock.method(CachedFile.prototype, "fill", function (this: CachedFile, handle: FileHandle) {
+    const read = fill.call(this, handle).then((whole) => setTimeout(5, whole));
+    reads.push(read);
+    return read;
+  });
+  /** Returns the file's text once the cache has finished all reading. */
+  const sent = async (path: string): Promise<string> => {
+    const text = await textOf(await cache.open(path));
+    await Promise.all(reads);
+    await setImmediate();
+    return text;
+  };
+  return { directory, clock, cache, file, sent };
 }
 
 async function textOf(file: OpenFile, from = 0): Promise<string> {
@@ -55,9 +74,9 @@ test("a file is read once, however many ask for it at the same time and later", 
 });
 
 test("a file that was replaced is another one, from the next look on; who was sent the old one gets all of it", async (t) => {
-  const { cache, clock, file, directory } = scene(t);
+  const { cache, clock, file, directory, sent } = scene(t);
   const path = file("loader", "a".repeat(300_000));
-  await textOf(await cache.open(path));
+  await sent(path);
   const old = await cache.open(path);
   writeFileSync(join(directory, "new"), "b".repeat(300_000));
   renameSync(join(directory, "new"), path);
@@ -82,42 +101,41 @@ test("written over in place, with size and time of modification set back: still 
 });
 
 test("between two looks a name is not looked up again", async (t) => {
-  const { cache, clock, file } = scene(t);
+  const { cache, clock, file, sent } = scene(t);
   const path = file("kernel", "kernel");
-  await textOf(await cache.open(path));
+  await sent(path);
   unlinkSync(path);
   clock.ms += 99;
-  assert.equal(await textOf(await cache.open(path)), "kernel");
+  assert.equal(await sent(path), "kernel");
   clock.ms += 1;
   await assert.rejects(cache.open(path), { code: "ENOENT" });
   assert.equal(cache.counters().bytes, 0);
 });
 
 test("the least recently used makes room; what is being sent stays, and what finds no room is sent from the disk", async (t) => {
-  const { cache, file } = scene(t, { cacheBytes: 250 });
+  const { cache, file, sent } = scene(t, { cacheBytes: 250 });
   const [a, b, c] = ["a", "b", "c"].map((name) => file(name, name.repeat(100)));
   assert.ok(a !== undefined && b !== undefined && c !== undefined);
-  await textOf(await cache.open(a));
-  await textOf(await cache.open(b));
-  await textOf(await cache.open(a));
-  await textOf(await cache.open(c));
-  await textOf(await cache.open(a));
+  await sent(a);
+  await sent(b);
+  await sent(a);
+  await sent(c);
+  await sent(a);
   assert.deepEqual(cache.counters(), { hits: 2, misses: 3, streamed: 0, bytes: 200 }, "b went, a stayed");
   const [sentA, sentC] = [await cache.open(a), await cache.open(c)];
-  assert.equal(await textOf(await cache.open(b)), "b".repeat(100));
+  assert.equal(await sent(b), "b".repeat(100));
   assert.deepEqual(cache.counters().streamed, 1);
   sentA.close();
   sentA.close();
   sentC.close();
-  await textOf(await cache.open(b));
+  await sent(b);
   assert.deepEqual(cache.counters().misses, 4);
 });
 
 test("a file that makes room while its name is looked up is read again, and not sent from memory that is another's", async (t) => {
-  const { cache, clock, file } = scene(t, { cacheBytes: 500_000 });
+  const { clock, file, sent } = scene(t, { cacheBytes: 500_000 });
   const a = file("a", "a".repeat(300_000));
   const b = file("b", "b".repeat(300_000));
-  const sent = async (path: string): Promise<string> => textOf(await cache.open(path));
   for (let round = 0; round < 50; round += 1) {
     await sent(a);
     clock.ms += 100;
@@ -154,7 +172,7 @@ for (const [how, given] of [
       opened.close();
     }
     // The file is closed before its memory is given up.
-    while (cache.counters().bytes > 0) await new Promise((resolve) => setImmediate(resolve));
+    while (cache.counters().bytes > 0) await setImmediate();
   });
 
   test(`a file that is replaced while it is read ${how} is sent as it was`, async (t) => {
