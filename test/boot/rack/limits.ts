@@ -89,7 +89,9 @@ export function testLimits(rack: BootLab): void {
       await asBob(
         `${greedy.files("/dev/shm")}; for each in /tmp /var/tmp; do head -c 20M /dev/zero >$each/large; done`,
       );
-      assert.match((await mexec("sh", "-c", greedy.memory)).stderr, /^mexec: n001: out of memory/);
+      // Without a size, placement expects what the earlier jobs took, and could start this one after the files have been removed.
+      const killed = await mexec("--memory", "1M", "sh", "-c", greedy.memory);
+      assert.match(killed.stderr, /^mexec: n001: out of memory/);
       assert.equal(await services(), before);
       await on("n001", "rm -f /dev/shm/large* /tmp/large /var/tmp/large");
     },
