@@ -11,7 +11,8 @@ export function testLimits(rack: BootLab): void {
   const { lab, provision, on, nodeOf, why, paths } = rack;
   const jobs = labJobs(rack);
   const asBob = (script: string) => lab("ssh", "n001", "--user", "bob", "--", script);
-  const mexec = (...words: string[]) => jobs.run("mexec", ["-n", "n001", ...words]);
+  // Without a size, placement expects what the earlier jobs took, and a job could wait until a full file system has been emptied.
+  const mexec = (...words: string[]) => jobs.run("mexec", ["--memory", "1M", "-n", "n001", ...words]);
   const story = async (): Promise<string> => (await provision("why", "n001")).stdout;
   const waitFor = (what: string, holds: () => Promise<boolean>): Promise<true> =>
     eventually(what, 240, async () => (await holds()) || undefined, story);
@@ -89,9 +90,7 @@ export function testLimits(rack: BootLab): void {
       await asBob(
         `${greedy.files("/dev/shm")}; for each in /tmp /var/tmp; do head -c 20M /dev/zero >$each/large; done`,
       );
-      // Without a size, placement expects what the earlier jobs took, and could start this one after the files have been removed.
-      const killed = await mexec("--memory", "1M", "sh", "-c", greedy.memory);
-      assert.match(killed.stderr, /^mexec: n001: out of memory/);
+      assert.match((await mexec("sh", "-c", greedy.memory)).stderr, /^mexec: n001: out of memory/);
       assert.equal(await services(), before);
       await on("n001", "rm -f /dev/shm/large* /tmp/large /var/tmp/large");
     },
