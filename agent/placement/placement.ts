@@ -1,4 +1,4 @@
-import { architectureOfMember, canRun } from "../../common/architecture.ts";
+import { architectureOfMember } from "../../common/architecture.ts";
 import type { JobsReport, KnownLoad } from "../../common/contract.ts";
 import { messageOf } from "../../common/errors.ts";
 import type { LocalJobsReport, Placed, PlacementMember, PlacementDeps, PlaceOptions } from "./deps.ts";
@@ -8,14 +8,14 @@ import {
   type Choice,
   choose,
   guestLimit,
-  type NodeView,
   scoreOf,
   withoutBusyHome,
 } from "./choose.ts";
+import { ClusterView } from "./cluster-view.ts";
 import { CommandMemory } from "./command-memory.ts";
-import { type Estimate, fits, headroomMiB } from "./estimate.ts";
+import { type Estimate, fits } from "./estimate.ts";
 import { InFlight } from "./in-flight.ts";
-import type { JobNeeds, PlacementRequest } from "./request.ts";
+import { type JobNeeds, type PlacementRequest, unknownJobMiB } from "./request.ts";
 import { type Reply, type Host, type JobAsk, Reservations, type RunningJob } from "./reserve.ts";
 import { costOf } from "./score.ts";
 import {
@@ -27,71 +27,6 @@ import {
   type Outcome,
   whyTable,
 } from "./why.ts";
-
-/** So many others a choice looks at in a cluster that has more: it places as well as among all, and costs no more with 10,000 (test/bench, placement). */
-const lookedAt = 32;
-
-/** Nodes that a job is confined to are all looked at where they are a smaller share of the cluster: a draw from everybody has too few of them. */
-const drawnShare = 1 / 4;
-
-/** Limits the nodes that a job may run on. */
-type Scope = Pick<PlacementRequest, "nodes" | "architecture">;
-
-type ViewDeps = Pick<PlacementDeps, "own" | "members" | "member" | "load" | "some"> & {
-  /** What this node is like now, by what it has promised. */
-  estimate: (load: KnownLoad, nowMs: number) => Estimate;
-};
-
-/** The cluster as choices look at it. */
-class ClusterView {
-  readonly #parts: ViewDeps;
-
-  constructor(parts: ViewDeps) {
-    this.#parts = parts;
-  }
-
-  /** The own node and some others, chosen at random. None: there are so few, or so few in the scope, that all are looked at. */
-  some(nowMs: number, { nodes: names, architecture = "any" }: Scope): NodeView[] {
-    const { own, members, member, load, some } = this.#parts;
-    const size = members().length;
-    if (size <= lookedAt) return [];
-    if (names !== undefined && names.length <= Math.max(lookedAt, size * drawnShare)) return [];
-    const loads = [load(own, nowMs) ?? [], some(lookedAt, nowMs)].flat();
-    const views = loads.flatMap((known) => {
-      const of = member(known.id);
-      return of === undefined ? [] : this.#viewOf(of, known, nowMs);
-    });
-    return views.filter((view) => canRun(view, architecture)).length < views.length * drawnShare ? [] : views;
-  }
-
-  /** Everybody, or everybody of these names. */
-  *all(nowMs: number, names?: readonly string[]): Generator<NodeView> {
-    const { members, load } = this.#parts;
-    const named = names === undefined ? undefined : new Set(names);
-    for (const member of members())
-      if (named?.has(member.name) !== false) yield this.#viewOf(member, load(member.id, nowMs), nowMs);
-  }
-
-  /** What a node could give to a job at most, in MiB; `enoughMiB` where one has as much. */
-  largestRoomMiB(enoughMiB: number, nowMs: number, { nodes, architecture = "any" }: Scope): number {
-    let largestMiB = 0;
-    for (const view of this.all(nowMs, nodes)) {
-      const { load } = view;
-      if (load === undefined || !canRun(view, architecture)) continue;
-      largestMiB = Math.max(largestMiB, load.memoryTotalMiB - headroomMiB(load.memoryTotalMiB));
-      // Mostly the first: nobody else need be looked at.
-      if (largestMiB >= enoughMiB) return enoughMiB;
-    }
-    return largestMiB;
-  }
-
-  #viewOf(member: PlacementMember, load: KnownLoad | undefined, nowMs: number): NodeView {
-    if (load === undefined) return { ...member, state: "alive" };
-    const { state } = load;
-    if (member.id !== this.#parts.own) return { ...member, state, load };
-    return { ...member, state, load, now: this.#parts.estimate(load, nowMs) };
-  }
-}
 
 /** A job that nobody takes looks again soon, since others' questions hold places for moments; then as often as loads change. */
 const waitMs = { first: 20, most: 250 };
@@ -124,7 +59,7 @@ export class Placement {
   /** Waits for as long as somebody may take the job later; rejects only when the signal aborts. */
   async place(request: PlacementRequest, options: PlaceOptions): Promise<Placed> {
     const architecture = request.architecture ?? architectureOfMember(this.#parts.member(this.#parts.own));
-    const sized = this.#sized({ ...request, architecture }, options.command);
+    let sized = this.#sized({ ...request, architecture }, options.command);
     const untilMs = this.#parts.nowMs() + patienceMs;
     let patient = request.home === "avoid";
     let amongAll = false;
@@ -143,6 +78,8 @@ export class Placement {
       if (amongAll) continue;
       if (!couldFit || placed.passes === undefined) return placed;
       if (round === 0) options.waits?.(`waiting: ${placed.message}`);
+      if (request.memoryMiB === undefined && this.#parts.nowMs() >= untilMs)
+        sized = this.#lowered(sized, choice);
       await this.#parts.sleep(Math.min(waitMs.most, waitMs.first * 2 ** round), options.signal);
     }
   }
@@ -228,6 +165,14 @@ export class Placement {
     if (expected === undefined) return request;
     const largestMiB = this.#largestMiB(request, Math.ceil(expected / mostOfNode));
     return { ...request, memoryMiB: Math.min(expected, Math.floor(largestMiB * mostOfNode)) };
+  }
+
+  /** The system or files in RAM can leave an idle node less memory than a guess, and the job would then wait forever. */
+  #lowered(request: PlacementRequest, choice: Choice): PlacementRequest {
+    if (choice.needs.memoryMiB <= unknownJobMiB) return request;
+    const roomMiB = this.#view.roomWithoutJobsMiB(choice, this.#parts.nowMs());
+    if (roomMiB === undefined || roomMiB < unknownJobMiB) return request;
+    return { ...request, memoryMiB: Math.min(choice.needs.memoryMiB, roomMiB) };
   }
 
   #largestMiB(request: PlacementRequest, enoughMiB: number): number {

@@ -182,6 +182,23 @@ test("what jobs of a command took is expected of the next one, within what there
   assert.notEqual((await rack.place(1, {}, { command: "huge" })).kind, "nowhere");
 });
 
+test("a guess of a job's memory waits for the end of other jobs, but not for an idle node", async () => {
+  const rack = new Rack(3);
+  const small = { memoryTotalMiB: 464, memoryAvailableMiB: 351 };
+  rack.loads.set(2, small);
+  rack.loads.set(3, { ...small, memoryAvailableMiB: 100, jobsGuest: 1 });
+  rack.node(1).remember(1000, "sh", 268);
+  const where = { guessed: "", stated: "" };
+  const nodes = ["n2", "n3"];
+  void rack.place(1, { nodes }, { command: "sh" }).then((placed) => (where.guessed = whereOf(placed)));
+  void rack.place(1, { nodes, memoryMiB: 295 }).then((placed) => (where.stated = whereOf(placed)));
+  for (let round = 0; round < 4; round++) await rack.wake(1000);
+  assert.deepEqual(where, { guessed: "", stated: "" });
+  rack.loads.set(3, { ...small, memoryAvailableMiB: 300 });
+  for (let round = 0; round < 4; round++) await rack.wake(1000);
+  assert.deepEqual(where, { guessed: "n2", stated: "" });
+});
+
 test("the slots that are told are fewer by what runs, and by the owner's limit", () => {
   const rack = new Rack(2);
   assert.equal(rack.node(1).ownJobs().freeSlots, 2);
