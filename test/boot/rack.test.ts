@@ -303,8 +303,17 @@ test("list-nodes shows processor, memory, ports and the last heartbeat", async (
     );
     assert.deepEqual(hardware.disks, []);
   }
-  const table = (await provision("list-nodes")).stdout;
-  for (const { name } of nodes) assert.match(table, new RegExp(`^${name} +up +.*MiB.*s ago$`, "m"));
+  // Earlier tests have stopped the NFS server and the watchdog's feeder, so a node may be degraded until its agent's next check.
+  const table = async (): Promise<string> => (await provision("list-nodes")).stdout;
+  for (const { name } of nodes) {
+    const row = new RegExp(`^${name} +up +.*MiB.*s ago$`, "m");
+    await eventually(
+      `the table shows ${name} as up`,
+      120,
+      async () => row.test(await table()) || undefined,
+      table,
+    );
+  }
 });
 
 test("why says of a healthy node that it is up, with every step of its boot", async () => {
