@@ -5,21 +5,21 @@ import type { PlacementDeps, PlacementMember } from "./deps.ts";
 import { type Estimate, headroomMiB } from "./estimate.ts";
 import type { PlacementRequest } from "./request.ts";
 
-/** So many others a choice looks at in a cluster that has more: it places as well as among all, and costs no more with 10,000 (test/bench, placement). */
+/** In a larger cluster, a choice looks at this many other nodes. The sample places jobs as well as all nodes do, at a constant cost (test/bench, placement). */
 const lookedAt = 32;
 
-/** Nodes that a job is confined to are all looked at where they are a smaller share of the cluster: a draw from everybody has too few of them. */
+/** If a job is confined to a smaller share of the cluster than this, all its nodes are looked at, because a sample would contain too few of them. */
 const drawnShare = 1 / 4;
 
 /** Limits the nodes that a job may run on. */
 type Scope = Pick<PlacementRequest, "nodes" | "architecture">;
 
 type ViewDeps = Pick<PlacementDeps, "own" | "members" | "member" | "load" | "some"> & {
-  /** What this node is like now, by what it has promised. */
+  /** Returns this node's current load, including its reservations. */
   estimate: (load: KnownLoad, nowMs: number) => Estimate;
 };
 
-/** The cluster as choices look at it. */
+/** Provides the nodes and loads from which placement chooses. */
 export class ClusterView {
   readonly #parts: ViewDeps;
 
@@ -27,7 +27,7 @@ export class ClusterView {
     this.#parts = parts;
   }
 
-  /** The own node and some others, chosen at random. None: there are so few, or so few in the scope, that all are looked at. */
+  /** Returns this node and a random sample of others. The result is empty if the cluster or the scope is so small that all nodes should be looked at. */
   some(nowMs: number, { nodes: names, architecture = "any" }: Scope): NodeView[] {
     const { own, members, member, load, some } = this.#parts;
     const size = members().length;
@@ -41,7 +41,7 @@ export class ClusterView {
     return views.filter((view) => canRun(view, architecture)).length < views.length * drawnShare ? [] : views;
   }
 
-  /** Everybody, or everybody of these names. */
+  /** Yields all members, or those with these names. */
   *all(nowMs: number, names?: readonly string[]): Generator<NodeView> {
     const { members, load } = this.#parts;
     const named = names === undefined ? undefined : new Set(names);
@@ -49,14 +49,14 @@ export class ClusterView {
       if (named?.has(member.name) !== false) yield this.#viewOf(member, load(member.id, nowMs), nowMs);
   }
 
-  /** What a node could give to a job at most, in MiB; `enoughMiB` where one has as much. */
+  /** Returns the most memory that any node could give to a job, in MiB, up to `enoughMiB`. */
   largestRoomMiB(enoughMiB: number, nowMs: number, { nodes, architecture = "any" }: Scope): number {
     let largestMiB = 0;
     for (const view of this.all(nowMs, nodes)) {
       const { load } = view;
       if (load === undefined || !canRun(view, architecture)) continue;
       largestMiB = Math.max(largestMiB, load.memoryTotalMiB - headroomMiB(load.memoryTotalMiB));
-      // Mostly the first: nobody else need be looked at.
+      // The first node is usually large enough, so the others need not be looked at.
       if (largestMiB >= enoughMiB) return enoughMiB;
     }
     return largestMiB;
