@@ -64,11 +64,22 @@ export function newBootState(phaseSinceMs: number): BootState {
 
 /** Returns the machine's phase after an event, and whether the event starts a new boot. */
 export function stepOf(state: BootState, event: BootEvent): Step {
+  if (state.phase === "down" && isLateDownload(event, state.phaseSinceMs))
+    return { begins: false, phase: state.phase, phaseSinceMs: state.phaseSinceMs };
   const begins = beginsBoot(state.phase, event);
   const ownPhase = event.kind === "offered" && event.client === "system";
   const phase = ownPhase ? state.phase : nextPhase(begins ? "new" : state.phase, event.kind);
   const phaseSinceMs = phase === state.phase && !begins ? state.phaseSinceMs : event.atMs;
   return { begins, phase, phaseSinceMs };
+}
+
+/**
+ * Returns true for a download of the boot that ended at `downSinceMs`. The head can finish sending a file to a machine that has just lost
+ * its power. A new boot fetches its script before its kernel, so only a loader can be its first download.
+ */
+function isLateDownload(event: BootEvent, downSinceMs: number): boolean {
+  if (event.kind === "loader") return event.atMs - event.durationMs < downSinceMs;
+  return event.kind === "kernel" || event.kind === "initrd" || event.kind === "overlay";
 }
 
 /** Returns whether to store the event. Once a boot has too many events, those about lost and resumed heartbeats are dropped. */

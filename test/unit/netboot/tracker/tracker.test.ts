@@ -218,6 +218,23 @@ test("a node that reported its shutdown is down, not lost", async (t) => {
   assert.equal(r.tracker.stateOf(r.node()).phase, "down");
 });
 
+test("a download that ends after the power was cut leaves the node down", async (t) => {
+  const r = await rack(t);
+  t.after(r.close);
+  const phase = () => r.tracker.stateOf(r.node()).phase;
+  for (const kind of ["loader", "kernel", "initrd", "overlay"]) {
+    r.see(offered("firmware"));
+    const boot = r.tracker.lastBootOf(r.node());
+    r.see({ kind: "powered-off", by: "root" });
+    r.see({ kind, ...transfer, durationMs: 1500 });
+    assert.equal(phase(), "down", kind);
+    assert.equal(r.tracker.lastBootOf(r.node()), boot, kind);
+  }
+  // If another server answers DHCP, the loader is the first sign of the next boot.
+  r.see({ kind: "loader", ...transfer });
+  assert.equal(phase(), "loader");
+});
+
 test("phases, boots, hardware and unknown machines survive a restart, which also resets the silence timer", async (t) => {
   const r = await rack(t);
   r.see(offered("ipxe"));
