@@ -1,5 +1,7 @@
 import type { Counts, Outcome } from "./schedule.ts";
 
+const causeLines = 15;
+
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1).padStart(7)} s`;
 
 const durationMs = ({ startMs, endMs }: Outcome): number => endMs - startMs;
@@ -29,6 +31,13 @@ export function outcomeText(outcome: Outcome, verbose: boolean): string {
   return failed || verbose ? `${line}\n${outcome.output.trimEnd().replaceAll(/^(?=.)/gm, "    ")}` : line;
 }
 
+/** Returns the lines of a job's output that say why it failed. A long log is often read only from its end, so the summary repeats them. */
+function causeOf({ output }: Outcome): string[] {
+  const [, failures] = output.split("✖ failing tests:");
+  const lines = (failures ?? output).split("\n").filter((line) => !/^\s*(?:at |$)/.test(line));
+  return failures === undefined ? lines.slice(-causeLines) : lines.slice(0, causeLines);
+}
+
 /** Returns the time of each step, the ten slowest jobs, the failed jobs and, as the last line, the counts. */
 export function summaryText(outcomes: readonly Outcome[]): string {
   const steps = [...Map.groupBy(outcomes, ({ job }) => job.step)].map(
@@ -38,7 +47,9 @@ export function summaryText(outcomes: readonly Outcome[]): string {
     .toSorted((left, right) => durationMs(right) - durationMs(left))
     .slice(0, 10)
     .map((outcome) => `${seconds(durationMs(outcome))}  ${outcome.job.name}`);
-  const failures = outcomes.filter(({ failed }) => failed > 0).map(({ job }) => `  ${job.name}`);
+  const failures = outcomes
+    .filter(({ failed }) => failed > 0)
+    .flatMap((outcome) => [`  ${outcome.job.name}`].concat(causeOf(outcome).map((line) => `    ${line}`)));
   return [
     ["", "Steps (they overlap):", ...steps],
     ["", "Slowest:", ...slowest],

@@ -185,6 +185,15 @@ test("the summary lists the ten slowest jobs and ends with the counts", () => {
   assert.match(text, /Failed:\n {2}job0\n[^]*\n11 passed, 1 failed, 0 skipped$/);
 });
 
+test("the summary repeats why a file failed, without the stack", async (t) => {
+  const file = join(temporaryDirectory(t), "sample.test.ts");
+  const tests = 'test("good", () => {}); test("bad", () => { throw new Error("the cause"); });';
+  writeFileSync(file, `import { test } from "node:test";\n${tests}`);
+  const text = summaryText([await execute(job(file), {}, signal)]);
+  assert.match(text, /Failed:\n[^]*✖ bad[^]*Error: the cause\n/);
+  assert.doesNotMatch(text, /good|^\s+at /m);
+});
+
 test("the total of a continued run leaves out the pause", () => {
   const during = (startMs: number, endMs: number) => ({ ...outcome(job("a"), 0), startMs, endMs });
   assert.match(
