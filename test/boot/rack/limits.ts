@@ -21,33 +21,8 @@ export function testLimits(rack: BootLab): void {
   const services = (): Promise<string> =>
     on("n001", "systemctl show -p MainPID ssh systemd-networkd systemd-logind provision-agent");
 
-  test("a user fills /tmp and /var/tmp: the node gets updates, removes the files and runs the next job", async () => {
-    expectSuccess(await lab("add-user", "bob"), ["lab add-user"]);
-    const before = await services();
-    // The process in the background keeps the files from being removed until the update has been checked.
-    const filled = await asBob(
-      `${greedy.files("/tmp", "/var/tmp")}; sleep 3600 >/dev/null 2>&1 & cat /proc/self/cgroup`,
-    );
-    assert.equal(filled.stderr.match(/No space left on device/g)?.length, 2, filled.stderr);
-    assert.equal(filled.stdout, "0::/user.slice/provision-logins.service/user-bob");
-
-    expectSuccess(await provision("set-node", "n001", "--setting", "files./etc/full.content=new"), [
-      "set-node",
-    ]);
-    await waitFor("the update arrives", async () => (await on("n001", "cat /etc/full || true")) === "new");
-    expectSuccess(await provision("set-node", "n001", "--unset", "files./etc/full"), ["set-node"]);
-    await waitForFinding(/\/var\/tmp.*full/);
-
-    await on("n001", "echo 1 >/sys/fs/cgroup/user.slice/provision-logins.service/user-bob/cgroup.kill");
-    await waitForFinding(/ \/tmp was full; removed [\d.]+ MiB that user bob had left/);
-    await waitForFinding(/\/var\/tmp was full; removed/);
-    const next = ["sh", "-c", "head -c 8M /dev/zero >/var/tmp/next && rm /var/tmp/next"];
-    await waitFor("a job runs", async () => (await mexec(...next)).exitCode === 0);
-    assert.equal((await nodeOf("n001")).phase, "up");
-    assert.equal(await services(), before);
-  });
-
   test("a job of cron is limited like a login", async () => {
+    expectSuccess(await lab("add-user", "bob"), ["lab add-user"]);
     // The image has no cron, so a unit of that name calls the script as its PAM rule would.
     const job = "/usr/lib/provision/limits login; cat /proc/self/cgroup";
     assert.equal(
@@ -56,12 +31,42 @@ export function testLimits(rack: BootLab): void {
     );
   });
 
+  longTest(
+    "a user fills /tmp and /var/tmp: the node gets updates, removes the files and runs the next job",
+    {},
+    async () => {
+      const before = await services();
+      // The process in the background keeps the files from being removed until the update has been checked.
+      const filled = await asBob(
+        `${greedy.files("/tmp", "/var/tmp")}; sleep 3600 >/dev/null 2>&1 & cat /proc/self/cgroup`,
+      );
+      assert.equal(filled.stderr.match(/No space left on device/g)?.length, 2, filled.stderr);
+      assert.equal(filled.stdout, "0::/user.slice/provision-logins.service/user-bob");
+
+      expectSuccess(await provision("set-node", "n001", "--setting", "files./etc/full.content=new"), [
+        "set-node",
+      ]);
+      await waitFor("the update arrives", async () => (await on("n001", "cat /etc/full || true")) === "new");
+      expectSuccess(await provision("set-node", "n001", "--unset", "files./etc/full"), ["set-node"]);
+      await waitForFinding(/\/var\/tmp.*full/);
+
+      await on("n001", "echo 1 >/sys/fs/cgroup/user.slice/provision-logins.service/user-bob/cgroup.kill");
+      await waitForFinding(/ \/tmp was full; removed [\d.]+ MiB that user bob had left/);
+      await waitForFinding(/\/var\/tmp was full; removed/);
+      const next = ["sh", "-c", "head -c 8M /dev/zero >/var/tmp/next && rm /var/tmp/next"];
+      await waitFor("a job runs", async () => (await mexec(...next)).exitCode === 0);
+      assert.equal((await nodeOf("n001")).phase, "up");
+      assert.equal(await services(), before);
+    },
+  );
+
   test("terminals, whose memory counts for no user, cannot use up the reserve", async () => {
     const most = Number(await on("n001", "cat /proc/sys/kernel/pty/max"));
     assert.ok(most > 500 && most < 1000, `${most} terminals`);
   });
 
   test("a job that allocates without end is killed alone, and says where and why", async () => {
+    await waitFor("a job runs", async () => (await mexec("true")).exitCode === 0);
     const before = await services();
     const killed = await mexec("sh", "-c", greedy.memory);
     assert.equal(killed.signal, "SIGKILL");
