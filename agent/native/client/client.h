@@ -8,9 +8,11 @@
 #define STATUS_FAILED 255
 #define STATUS_USAGE 2
 
-/* Records that a command did not finish because a node or an agent failed. */
+/* Records where a command ran, and that it did not finish because a node or an agent failed. */
 struct run_loss {
   bool lost;
+  char node[128];   /* the node on which the last attempt started; empty if it did not start */
+  bool declined;    /* the agent chose no other node for a recipe line, which therefore has not run */
   char nodes[4096]; /* comma-separated names of the nodes that failed; a retry excludes them */
 };
 

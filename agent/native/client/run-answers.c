@@ -12,6 +12,7 @@ static void take_started(struct run *run, const char *payload, size_t length) {
   const size_t job = strnlen(payload, length);
   snprintf(run->job, sizeof run->job, "%s", payload);
   snprintf(run->node, sizeof run->node, "%s", job + 1 < length ? payload + job + 1 : "?");
+  snprintf(run->loss->node, sizeof run->loss->node, "%s", run->node);
   run->started = true;
   run_begin_outputs(run);
   if (run->options->verbose) say("running on %s as job %s", run->node, run->job);

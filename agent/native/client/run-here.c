@@ -11,11 +11,9 @@
 extern char **environ;
 
 static int become_command(const struct run_options *options) {
-  if (!options->recipe) run_watch_memory();
+  run_watch_memory();
   if (options->environment != NULL) environ = options->environment;
-  /* A make recipe is run by this same program. Use /proc/self/exe, because arguments[0] is the program's path on the nodes and may not
-   * exist on this machine. */
-  execvp(options->recipe ? "/proc/self/exe" : options->arguments[0], options->arguments);
+  execvp(options->arguments[0], options->arguments);
   const int status = errno == ENOENT ? 127 : 126;
   say("cannot run %s: %s", options->arguments[0], strerror(errno));
   return status;
@@ -53,6 +51,9 @@ static int detach_command(const struct run_options *options) {
 
 int run_at_home(const struct run *run) {
   const struct run_options *options = run->options;
+  /* The caller of a recipe line first obtains one of mpmake's local slots. */
+  run->loss->declined = options->recipe;
+  if (options->recipe) return STATUS_FAILED;
   if (options->directory != NULL && chdir(options->directory) != 0) {
     say("cannot change directory to %s: %s", options->directory, strerror(errno));
     return STATUS_FAILED;

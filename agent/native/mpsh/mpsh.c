@@ -312,6 +312,7 @@ static void run_away(const struct line *line, const struct recipe *recipe, const
   const struct run_options options = {.arguments = words, .architecture = architecture, .target = line->target, .command = recipe->command, .loss = loss, .recipe = true, .no_stdin = true};
   for (int tries = 0; tries < TRIES_AWAY; tries++) {
     status = run_and_wait(NULL, &options);
+    if (loss->declined) break;
     coherence_after_here(line->target, line->script);
     if (!loss->lost && !(WIFEXITED(status) && WEXITSTATUS(status) == STATUS_NOT_FOUND)) end_as(status);
     if (!undo(line->target, was_there, &seen)) end_as(status);
