@@ -61,5 +61,8 @@ chroot "$root" env TMPDIR=/tmp bash /usr/lib/provision/build-initrd
 install -D -m 0755 "$NODE_BINARY" "$root/usr/local/bin/node"
 chroot "$root" env PATH=/usr/local/bin:/usr/sbin:/usr/bin bash <"$COMMON_DIRECTORY/list-programs" >"$root/usr/lib/provision/lendable-programs"
 
+# Nodes get their NTP servers from the head or by DHCP. They usually cannot reach Debian's pool, and a whole cluster should not query it.
+[[ ! -e $root/etc/chrony/chrony.conf ]] || sed -i 's/^pool /#&/' "$root/etc/chrony/chrony.conf"
+
 # These files differ from one build to the next.
 rm -f "$root"/var/lib/systemd/catalog/database "$root"/etc/udev/hwdb.bin

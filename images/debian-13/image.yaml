@@ -12,7 +12,7 @@ variant: essential
 packages:
   - systemd
   - systemd-sysv
-  - systemd-timesyncd # uses the NTP servers from DHCP; the initrd has already set the clock from the head
+  - chrony # follows the head's clock closely enough for make; a head without chronyd also runs this one
   - udev
   - dbus
   - kmod

@@ -6,7 +6,7 @@ packages:
   - linux-firmware
   - systemd # includes systemd-networkd
   - systemd-sysv
-  - systemd-timesyncd
+  - chrony
   - libpam-systemd # sessions and limits for SSH logins
   - udev
   - dbus

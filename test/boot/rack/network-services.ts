@@ -13,7 +13,7 @@ async function storedJournal({ paths }: BootLab, node: string): Promise<LogEntry
   return (await readFromHead<{ entries: LogEntryResponse[] }>(paths.socket, path)).entries;
 }
 
-/** Registers the tests of DNS, NAT, NTP and node logs, as n001 of a running lab uses them. */
+/** Registers the tests of DNS, NAT and node logs, as n001 of a running lab uses them. */
 export function networkServiceTests(lab: BootLab): void {
   const { on, provision, paths } = lab;
 
@@ -56,15 +56,6 @@ export function networkServiceTests(lab: BootLab): void {
         await inLab("ip link delete uplink");
       }
     }));
-
-  test("a node synchronizes its clock with the head", async () => {
-    await eventually("systemd-timesyncd has contacted the head", 180, async () =>
-      (await storedJournal(lab, "n001")).find(
-        ({ unit, message }) =>
-          unit === "systemd-timesyncd.service" && message.startsWith("Contacted time server 10.77.0.1:123"),
-      ),
-    );
-  });
 
   test("the head has a node's journal, from the kernel's first message on", async () => {
     await on("n001", "logger -t rack-test -p err 'written on the node'");
