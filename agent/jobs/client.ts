@@ -6,6 +6,7 @@ import type { PlacementRequest } from "../placement/request.ts";
 import { isForJob } from "./host.ts";
 import type { RunRequest } from "./run-request.ts";
 import type { JobListener, JobPort, Place } from "./sending.ts";
+import type { Ties } from "./ties.ts";
 
 /** `signal` aborts when the connection closes. */
 export type Asker = { connection: LocalConnection; signal: AbortSignal };
@@ -58,9 +59,10 @@ export function placementRequest(
   request: RunRequest,
   names: readonly string[] | null,
   uid: number,
-): PlacementRequest {
-  const { cores, memoryMiB, best, architecture } = request;
+): PlacementRequest & { ties?: Ties } {
+  const { cores, memoryMiB, best, architecture, ties } = request;
   return {
+    ...(ties === undefined ? {} : { ties }),
     cores,
     ...(memoryMiB === undefined ? {} : { memoryMiB }),
     ...(names === null ? {} : { nodes: names }),

@@ -27,10 +27,11 @@ import {
 } from "./sending.ts";
 import { type Selection, selectMembers } from "./selection.ts";
 import { parseRunRequest, type RunRequest } from "./run-request.ts";
+import { parseTies, type Ties } from "./ties.ts";
 
 /** Rejects when the signal aborts. */
 export type Placer = (
-  request: PlacementRequest,
+  request: PlacementRequest & { ties?: Ties },
   options: {
     signal: AbortSignal;
     command?: string;
@@ -76,14 +77,17 @@ export class JobHome {
     all: (request: RunRequest, names: readonly string[], job: JobWords) => void,
   ): void {
     const parsed = parseRunRequest(words);
-    if ("faults" in parsed) {
-      refuse(connection, `invalid request: ${parsed.faults.join("; ")}`);
+    const ties = parseTies(words, connection.caller);
+    if ("faults" in parsed || "faults" in ties) {
+      const faults = [parsed, ties].flatMap((each) => ("faults" in each ? each.faults : []));
+      refuse(connection, `invalid request: ${faults.join("; ")}`);
       return;
     }
     const selection = this.#select(connection, parsed);
     if (selection === undefined) return;
     const { names, architecture, note } = selection;
-    const request = { ...parsed, architecture };
+    const isTied = selection.runsAtHome && parsed.nodes === undefined && !parsed.all && !parsed.recipe;
+    const request = { ...parsed, architecture, ...(isTied && { ties }) };
     if (note !== undefined) connection.send(frame.note, `mexec: ${note}\n`);
     if (request.only) {
       void this.#why(connection, request, names);
@@ -197,7 +201,7 @@ export class JobHome {
       }
       if (place.kind === "home") {
         this.#deps.watchProcess(connection.caller.pid, place.place);
-        goHome(connection, `${node} is the best node for this job`);
+        goHome(connection, place.reason ?? `${node} is the best node for this job`);
         return;
       }
       const followed: FollowedJob = {

@@ -1,5 +1,6 @@
 import { type JobArchitecture, parseJobArchitecture } from "../../common/architecture.ts";
 import type { LocalRequest } from "../local/server.ts";
+import type { Ties } from "./ties.ts";
 
 /** What mexec asks for, besides the process. */
 export type RunRequest = {
@@ -23,6 +24,8 @@ export type RunRequest = {
   target?: string;
   /** What it is that costs: whose memory is learned. */
   command?: string;
+  /** Absent if the user has chosen other machines, or for a recipe. */
+  ties?: Ties;
 };
 
 const coresMost = 4095;

@@ -4,9 +4,9 @@ import type { HeldPlace, Owner } from "./host.ts";
 import { encodeJobHello } from "./job-hello.ts";
 import type { ProcessSpec } from "./process-spec.ts";
 
-/** Where a job is to run, as placement decided. `why`: lines of a table for people. */
+/** Where a job is to run, as placement decided. `why`: lines of a table for people. `reason`: what ties the job to home. */
 export type Place =
-  | { kind: "home"; place: HeldPlace; why: () => string[] }
+  | { kind: "home"; place: HeldPlace; reason?: string; why: () => string[] }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: () => string[] }
   | { kind: "nowhere"; message: string; why: () => string[] };
 

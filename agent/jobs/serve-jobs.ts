@@ -2,12 +2,14 @@ import type { LocalServer } from "../local/server.ts";
 import type { Member } from "../../common/membership.ts";
 import type { Peers } from "../peers/channel.ts";
 import type { ExportedDirectory } from "../shared/mount-table.ts";
+import { PathComparison } from "../shared/path-comparison.ts";
 import { SharedDirectories } from "../shared/shared-directories.ts";
 import { runEverywhere } from "./everywhere.ts";
 import { JobHome, type Placer } from "./home.ts";
 import { type HeldPlace, JobHost } from "./host.ts";
 import { JobListing } from "./listing.ts";
 import type { LazyMigration, Sharing } from "./migration.ts";
+import { comparePaths, listShared } from "./path-requests.ts";
 import { inSharedDirectory } from "./shared-placement.ts";
 
 export type ServeJobsDeps = {
@@ -41,7 +43,8 @@ export type ServeJobsDeps = {
 export function serveJobs(deps: ServeJobsDeps): JobHost {
   const { node, local, peers, members, allMembers, learn, say, nowMs, sleep } = deps;
   const shared = new SharedDirectories({ peers, exported: deps.shared, say });
-  const place = inSharedDirectory(deps.place, { node, shared, allMembers });
+  const comparison = new PathComparison({ peers, shared });
+  const place = inSharedDirectory(deps.place, { node, shared, comparison, allMembers });
   const host = new JobHost({
     node,
     native: () => local.native,
@@ -74,6 +77,10 @@ export function serveJobs(deps: ServeJobsDeps): JobHost {
     home.run(connection, words, (request, names, job) => {
       void runEverywhere(home, place, connection, { request, names, job });
     }),
+  );
+  local.handle("shared", (connection) => listShared(connection, shared));
+  local.handle("compare", (connection, request) =>
+    comparePaths(connection, request, { comparison, allMembers }),
   );
   local.handle("jobs", (connection, request) => listing.list(connection, request));
   local.handle("kill", (connection, request) => listing.kill(connection, request));

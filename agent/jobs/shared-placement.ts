@@ -1,33 +1,114 @@
+import { posix } from "node:path";
+import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
+import type { Meaning, PathComparison } from "../shared/path-comparison.ts";
 import type { SharedDirectories } from "../shared/shared-directories.ts";
 import type { Placer } from "./home.ts";
+import type { Place } from "./sending.ts";
+import type { Tie, Ties } from "./ties.ts";
 
-/** After this many selected nodes without the job's directory, the search ends. */
+type Deps = {
+  node: string;
+  shared: SharedDirectories;
+  comparison: PathComparison;
+  allMembers: () => readonly Member[];
+};
+
+type Node = { member: number; name: string };
+
+/** Returns why the job cannot run on a node, or undefined if it can. */
+type NodeCheck = (node: Node) => Promise<string | undefined>;
+
+/** After this many selected nodes that cannot run the job, the search ends. */
 const maxMisses = 32;
 
+/** `--why` lists at most this many of them. */
+const shownMisses = 8;
+
 /**
- * Restricts placement to the nodes that share the job's working directory. If the user has selected the nodes and none
- * of them shares it, the job runs on one of them anyway.
+ * Restricts placement to the nodes that share the job's working directory and on which its paths mean the same. If the
+ * user has selected the nodes and none of them shares the directory, the job runs on one of them anyway.
  */
-export function inSharedDirectory(
-  place: Placer,
-  deps: { node: string; shared: SharedDirectories; allMembers: () => readonly Member[] },
-): Placer {
+export function inSharedDirectory(place: Placer, deps: Deps): Placer {
   const { node, shared, allMembers } = deps;
-  return async (request, options) => {
-    const { directory } = options;
-    if (directory === undefined || !shared.isShared(directory.path)) return await place(request, options);
-    const without = shared.knownWithout(directory.path);
+  return async ({ ties, ...request }, options) => {
+    const directory =
+      options.directory && shared.isShared(options.directory.path) ? options.directory : undefined;
+    const atHome = { ...request, nodes: [node] };
+    const checkTies = ties === undefined ? undefined : await tieCheck(ties, deps);
+    if (typeof checkTies === "string") return explained(await place(atHome, options), [checkTies], true);
+    const check: NodeCheck = async (other) => {
+      const [isShared, difference] = await Promise.all([
+        directory === undefined || shared.isSharedWith(other.member, directory.path),
+        checkTies?.(other),
+      ]);
+      return isShared ? difference : `${directory?.path} is not shared with ${other.name}`;
+    };
+    const without = directory === undefined ? new Set<number>() : shared.knownWithout(directory.path);
+    const reasons =
+      without.size === 0
+        ? []
+        : [`${directory?.path} is not shared with ${without.size} of the other machines`];
     for (let misses = 0; misses < maxMisses; misses += 1) {
       const nodes = without.size === 0 ? request.nodes : namesExcept(without, request.nodes, allMembers());
       if (nodes?.length === 0) break;
       const placed = await place(nodes === undefined ? request : { ...request, nodes }, options);
-      if (placed.kind !== "node" || (await shared.isSharedWith(placed.member, directory.path))) return placed;
+      if (placed.kind !== "node") return explained(placed, reasons, false);
+      const reason = await check(placed);
+      if (reason === undefined) return explained(placed, reasons, false);
       placed.end();
       without.add(placed.member);
+      reasons.push(reason);
     }
-    return await place(directory.required ? { ...request, nodes: [node] } : request, options);
+    const mustStay = ties !== undefined || directory?.required === true;
+    return mustStay ? explained(await place(atHome, options), reasons, true) : await place(request, options);
   };
+}
+
+/** Returns the check for other nodes, or the reason why no other node can run the job. */
+async function tieCheck({ user, paths, stay }: Ties, { comparison }: Deps): Promise<NodeCheck | string> {
+  if (stay !== undefined) return stay;
+  const compared = paths.filter(({ kind }) => kind !== "utility");
+  const utilities = paths.flatMap(({ kind, path }) => (kind === "utility" ? [path] : []));
+  const meanings = await comparison.meanings(
+    compared.map(({ path }) => path),
+    user,
+  );
+  const named = (meaning: Meaning): string => describe(compared[meanings.indexOf(meaning)] as Tie);
+  const local = meanings.find(
+    ({ end }, index) => end === "private" || (end === "local" && compared[index]?.kind === "shared"),
+  );
+  if (local !== undefined) return `${named(local)} is not shared with other nodes`;
+  return async ({ member, name }) => {
+    try {
+      const [[different], programs] = await Promise.all([
+        comparison.differing(member, meanings),
+        comparison.programsOn(member, utilities),
+      ]);
+      if (different !== undefined) return `${named(different)} is not the same on ${name}`;
+      const found = new Set([...programs].map((path) => posix.basename(path)));
+      const missing = utilities.map((path) => posix.basename(path)).find((each) => !found.has(each));
+      return missing === undefined ? undefined : `${missing} is not installed on ${name}`;
+    } catch (error) {
+      return `cannot compare files with ${name}: ${messageOf(error)}`;
+    }
+  };
+}
+
+function describe({ path, source }: Tie): string {
+  return source === undefined ? path : `${path} (${source})`;
+}
+
+/** Adds the reasons for which nodes were left out. `stays`: they apply to all other nodes. */
+function explained(placed: Place, reasons: readonly string[], stays: boolean): Place {
+  const reason = reasons.at(-1);
+  if (reason === undefined) return placed;
+  const lines = stays
+    ? [`must run on the home node: ${reason}`]
+    : reasons.slice(-shownMisses).map((each) => `excluded: ${each}`);
+  const why = (): string[] => [...lines, ...placed.why()];
+  if (placed.kind === "nowhere") return { ...placed, why, message: `${placed.message}; ${reason}` };
+  return placed.kind === "home" ? { ...placed, why, reason } : { ...placed, why };
 }
 
 function namesExcept(

@@ -75,7 +75,11 @@ export function sharedPart(table: MountTable): MountTable {
   return table.filter(({ path }) => shared.some((each) => isWithin(each.path, path)));
 }
 
-function innermost<T extends { path: string }>(mounts: readonly T[], directory: string): T | undefined {
+/** Returns the mount that holds a path without symbolic links. */
+export function innermost<T extends { path: string }>(
+  mounts: readonly T[],
+  directory: string,
+): T | undefined {
   let found: T | undefined;
   for (const mount of mounts)
     if (isWithin(mount.path, directory) && mount.path.length >= (found?.path.length ?? 0)) found = mount;

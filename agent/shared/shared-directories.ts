@@ -9,6 +9,7 @@ import type { Channel, Peers } from "../peers/channel.ts";
 import { bindHeadPath } from "./head-paths.ts";
 import {
   type ExportedDirectory,
+  innermost,
   isSameDirectory,
   locationOf,
   type MountPoint,
@@ -46,7 +47,7 @@ export class SharedDirectories {
   readonly #nowMs: () => number;
   readonly #peerTables = new Map<number, PeerTable>();
   readonly #repeats = new RepeatFilter(Infinity);
-  #own: { atMs: number; table: MountTable } | undefined;
+  #own: { atMs: number; table: MountTable; all: MountTable } | undefined;
   readonly #serially = serial();
   /** The exports that the head has asked this node to provide under the head's paths. */
   #headPaths: MountTable = [];
@@ -62,8 +63,29 @@ export class SharedDirectories {
     return locationOf(this.#table(), posix.resolve("/", directory)) !== undefined;
   }
 
+  /** Like `isShared` for a normalized path, but also true for an automount that is not mounted yet. */
+  mayBeShared(path: string): boolean {
+    const mount = innermost(this.#table(), path);
+    return mount !== undefined && isSharedMount(mount);
+  }
+
+  /** Returns the shared mount points and the local ones below them, each with whether it is shared. */
+  mountPoints(): Map<string, boolean> {
+    return new Map(this.#table().map((mount) => [mount.path, isSharedMount(mount)]));
+  }
+
+  /** Returns the mount point, shared or not, of the file system that holds a path. */
+  mountOf(path: string): string {
+    return innermost(this.#own?.all ?? [], path)?.path ?? "/";
+  }
+
   /** Returns true if the member has the same directory at this path. Never rejects. */
   async isSharedWith(member: number, directory: string): Promise<boolean> {
+    return (await this.sharingWith(member, directory))(directory);
+  }
+
+  /** Returns `isSharedWith` for any number of paths, of which `directory` is the first. */
+  async sharingWith(member: number, directory: string): Promise<(path: string) => boolean> {
     this.#dropExpired();
     let entry = this.#peerTables.get(member);
     if (entry === undefined) {
@@ -75,7 +97,8 @@ export class SharedDirectories {
       };
       this.#peerTables.set(member, (entry = created));
     }
-    return this.#matches(await entry.received, directory);
+    const table = await entry.received;
+    return (path) => this.#matches(table, path);
   }
 
   /** Returns the members that have recently been found not to have this directory. */
@@ -104,7 +127,8 @@ export class SharedDirectories {
 
   #readTable(): MountTable {
     const mountinfo = this.#deps.mountinfo?.() ?? readText("/proc/self/mountinfo") ?? "";
-    this.#own = { atMs: this.#nowMs(), table: sharedPart(mountTable(mountinfo, this.#deps.exported)) };
+    const all = mountTable(mountinfo, this.#deps.exported);
+    this.#own = { atMs: this.#nowMs(), table: sharedPart(all), all };
     return this.#own.table;
   }
 
@@ -160,6 +184,10 @@ export class SharedDirectories {
       }
     }
   }
+}
+
+function isSharedMount({ location, automount }: MountPoint): boolean {
+  return location !== null || automount === true;
 }
 
 function parseMountPoints(bytes: Uint8Array): MountTable {

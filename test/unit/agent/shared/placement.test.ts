@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { Placer } from "../../../../agent/jobs/home.ts";
 import { inSharedDirectory } from "../../../../agent/jobs/shared-placement.ts";
 import type { Peers } from "../../../../agent/peers/channel.ts";
+import { PathComparison } from "../../../../agent/shared/path-comparison.ts";
 import { SharedDirectories } from "../../../../agent/shared/shared-directories.ts";
 import { peerPair, testMember } from "../../../support/peer-pair.ts";
 
@@ -43,7 +44,8 @@ function cluster(others: (string[] | "old agent")[]) {
         };
   };
   const shared = directoriesOf(peers, ["/shared", "/home"]);
-  const place = inSharedDirectory(first, { node: "n001", shared, allMembers: () => members });
+  const comparison = new PathComparison({ peers, shared });
+  const place = inSharedDirectory(first, { node: "n001", shared, comparison, allMembers: () => members });
   const nodeFor = async (path: string, nodes?: string[]): Promise<string> => {
     const placed = await place(
       { cores: 1, best: false, uid: 1000, home: "avoid", ...(nodes === undefined ? {} : { nodes }) },

@@ -1,0 +1,90 @@
+import { createHash } from "node:crypto";
+import { constants, type Stats } from "node:fs";
+import { type FileHandle, open, opendir, readlink } from "node:fs/promises";
+
+/** A larger ELF file is identified by its build ID, so that a node does not read a whole compiler over the network. */
+const maxHashedElfBytes = 1 << 20;
+const maxHashedBytes = 8 << 20;
+const maxNames = 10_000;
+
+const chunkBytes = 128 << 10;
+/** Linkers put the program headers and the notes at the start of the file. */
+const elfStartBytes = 16 << 10;
+
+/** O_PATH, which Node does not export, has this value on amd64 and arm64. */
+const pathOnly = 0o10000000;
+
+/** Returns how many bytes `contentDigest` reads at most. */
+export function digestCost({ size }: Stats): number {
+  return size > maxHashedBytes ? elfStartBytes : size;
+}
+
+/**
+ * Returns a digest of a regular file's content or of a directory's names, or undefined if it is too large or has been
+ * replaced since `status` was read. `path` must be free of symbolic links.
+ */
+export async function contentDigest(path: string, status: Stats): Promise<string | undefined> {
+  // An O_PATH descriptor opens no device or FIFO, even if a user has just put one at this path.
+  await using pinned = await open(path, pathOnly | constants.O_NOFOLLOW);
+  const link = `/proc/self/fd/${pinned.fd}`;
+  if (identityOf(await pinned.stat()) !== identityOf(status) || (await readlink(link)) !== path)
+    return undefined;
+  if (status.isDirectory()) return await namesDigest(link);
+  // Files of the kernel have size 0 too, and reading them can block or have effects.
+  if (status.size === 0) return "empty";
+  // O_NONBLOCK avoids waiting for the holder of a lease.
+  await using file = await open(link, constants.O_RDONLY | constants.O_NONBLOCK);
+  if (status.size > maxHashedElfBytes) {
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(elfStartBytes), 0, elfStartBytes, 0);
+    const id = buildId(buffer.subarray(0, bytesRead));
+    if (id !== undefined) return `build-id:${id}`;
+  }
+  return status.size > maxHashedBytes ? undefined : await bytesDigest(file, status.size);
+}
+
+/** Returns a text that changes whenever the file does. */
+export function identityOf({ dev, ino, mode, size, mtimeMs, ctimeMs }: Stats): string {
+  return `${dev} ${ino} ${mode} ${size} ${mtimeMs} ${ctimeMs}`;
+}
+
+async function bytesDigest(file: FileHandle, size: number): Promise<string | undefined> {
+  const hash = createHash("sha256");
+  const chunk = Buffer.allocUnsafe(Math.min(size, chunkBytes));
+  for (let offset = 0; offset < size;) {
+    const { bytesRead } = await file.read(chunk, 0, Math.min(chunk.length, size - offset), offset);
+    if (bytesRead === 0) return undefined;
+    hash.update(chunk.subarray(0, bytesRead));
+    offset += bytesRead;
+  }
+  return hash.digest("base64");
+}
+
+async function namesDigest(directory: string): Promise<string | undefined> {
+  const names: string[] = [];
+  for await (const { name } of await opendir(directory, { encoding: "latin1", bufferSize: 512 }))
+    if (names.push(name) > maxNames) return undefined;
+  return createHash("sha256").update(names.toSorted().join("/")).digest("base64");
+}
+
+/** Returns the NT_GNU_BUILD_ID note in the start of a 64-bit little-endian ELF file (elf(5)). */
+function buildId(start: Buffer): string | undefined {
+  if (start.length < 64 || start.toString("latin1", 0, 6) !== "\u007FELF\u0002\u0001") return undefined;
+  const [noteSegment, buildIdNote, headerBytes] = [4, 3, 56];
+  const wide = (offset: number): number => Number(start.readBigUInt64LE(offset));
+  const last = Math.min(start.length, wide(32) + start.readUInt16LE(56) * headerBytes) - headerBytes;
+  for (let header = wide(32); header <= last; header += headerBytes) {
+    if (start.readUInt32LE(header) !== noteSegment) continue;
+    const alignment = wide(header + 48) === 8 ? 8 : 4;
+    const aligned = (offset: number): number => Math.ceil(offset / alignment) * alignment;
+    const end = Math.min(start.length, wide(header + 8) + wide(header + 32));
+    for (let note = wide(header + 8); note + 16 <= end;) {
+      const value = aligned(note + 12 + start.readUInt32LE(note));
+      const valueEnd = value + start.readUInt32LE(note + 4);
+      const isGnu = start.toString("latin1", note + 12, note + 16) === "GNU\0";
+      if (isGnu && start.readUInt32LE(note + 8) === buildIdNote && valueEnd <= end && valueEnd - value >= 8)
+        return start.toString("hex", value, valueEnd);
+      note = aligned(valueEnd);
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,225 @@
+import type { Stats } from "node:fs";
+import { lstat, readlink } from "node:fs/promises";
+import { posix } from "node:path";
+import { isWithin } from "../../common/paths.ts";
+import { contentDigest, digestCost, identityOf } from "./content-digest.ts";
+import { ExpiringMap } from "./expiring-map.ts";
+import { FileQueue } from "./file-queue.ts";
+
+/**
+ * What a path is on one machine, as far as every user may know it. Two machines compare these texts, so their form is
+ * part of the protocol:
+ *
+ *     absent
+ *     directory [DIGEST]      with the digest of its names if the path ends in a slash
+ *     file SIZE DIGEST        or `program`, if every user may execute it
+ *     device NUMBER           only those that work alike everywhere, such as /dev/null
+ *     closed UID              below a directory that only this user may search
+ *     shared PATH             the path enters a shared directory; PATH is not resolved beyond that point
+ *     unknown                 equal to nothing, not even to itself
+ */
+export type Fingerprint = string;
+
+export const unknown: Fingerprint = "unknown";
+
+export type User = { uid: number; gid: number; groups: readonly number[] };
+
+export type FingerprintsDeps = {
+  /** Returns true if a path without symbolic links is in a shared or automounted directory. */
+  isShared: (path: string) => boolean;
+  mountOf: (path: string) => string;
+  nowMs: () => number;
+};
+
+/** `status` is undefined if the name does not exist. */
+type Entry = { status: Stats | undefined; target?: string; isRootOnly: boolean };
+
+/** The state of one request, whose paths have most of their directories in common. */
+export type Batch = { entries: Map<string, Entry>; bytesRead: number };
+
+export function newBatch(): Batch {
+  return { entries: new Map(), bytesRead: 0 };
+}
+
+/** The part of a path's resolution that takes place in shared directories. */
+export type SharedWalk = {
+  /** The paths that must be shared: each symbolic link, and the last name. */
+  visited: string[];
+  /** The rest of the path, if it leads out of the shared directories. */
+  leaves?: string;
+};
+
+/** The kernel's limit (path_resolution(7)). */
+export const maxLinks = 40;
+
+const maxBatchBytes = 64 << 20;
+
+/** A build looks up the same system files many times a second, and only root can change them. */
+const rootOnlyValidMs = 1000;
+
+/** A file can change twice within the resolution of its timestamps, so a digest is final only if it is made this much later. */
+const settleMs = 1000;
+
+/** The device numbers of /dev/null, zero, full, random and urandom. */
+const neutralDevices = new Set([3, 5, 7, 8, 9].map((minor) => 256 + minor));
+
+/** Resolves paths on this machine and computes their fingerprints. */
+export class Fingerprints {
+  readonly #deps: FingerprintsDeps;
+  readonly #queue: FileQueue;
+  readonly #rootOnly: ExpiringMap<Entry>;
+  readonly #digests: ExpiringMap<{ digest: Promise<string | undefined>; finalFromMs?: number }>;
+
+  constructor(deps: FingerprintsDeps) {
+    this.#deps = deps;
+    this.#queue = new FileQueue(deps);
+    this.#rootOnly = new ExpiringMap(rootOnlyValidMs, deps.nowMs);
+    this.#digests = new ExpiringMap(Infinity, deps.nowMs);
+  }
+
+  /** Never rejects, and never accesses a shared directory. */
+  async of(path: string, batch: Batch): Promise<Fingerprint> {
+    try {
+      return await this.#resolve(path, batch);
+    } catch {
+      return unknown;
+    }
+  }
+
+  /** Continues the resolution of the PATH in a `shared` fingerprint. Rejects if a mount is not responding. */
+  async walkShared(path: string, user: User, batch: Batch): Promise<SharedWalk> {
+    const visited: string[] = [];
+    const names = namesOf(path);
+    let current = "/";
+    let entered = false;
+    // Names below a directory that is missing, or closed to this user, are taken literally.
+    let hidden: string | undefined;
+    for (let name = names.pop(); name !== undefined; name = names.pop()) {
+      const next = step(current, name);
+      if (!this.#deps.isShared(next)) {
+        if (entered) return { visited: [...visited, current], leaves: joined(next, names, path) };
+        current = next;
+        continue;
+      }
+      entered = true;
+      if (hidden === undefined || !isWithin(hidden, next)) {
+        const { status, target } = await this.#entry(next, false, batch).catch(ignoreDenied);
+        if (target !== undefined) {
+          visited.push(next);
+          const rest = joined(target.startsWith("/") ? target : `${current}/${target}`, names, path);
+          return { visited, leaves: rest };
+        }
+        hidden = status?.isDirectory() === true && maySearch(status, user) ? undefined : next;
+      }
+      current = next;
+    }
+    return { visited: [...visited, current] };
+  }
+
+  async #resolve(path: string, batch: Batch): Promise<Fingerprint> {
+    const names = namesOf(path);
+    let current = "/";
+    let entry = await this.#entry(current, true, batch);
+    let links = 0;
+    for (let name = names.pop(); name !== undefined; name = names.pop()) {
+      const { status } = entry;
+      if (status?.isDirectory() !== true) return "absent";
+      // With an access control list, the group's bits are the upper limit for all other users.
+      if ((status.mode & 0o001) === 0) return (status.mode & 0o010) === 0 ? `closed ${status.uid}` : unknown;
+      const next = step(current, name);
+      if (this.#deps.isShared(next)) return `shared ${joined(next, names, path)}`;
+      // These describe the machine or the agent itself. U+FFFD stands for bytes that are not UTF-8.
+      if (next === "/proc" || next === "/sys" || name.includes("\uFFFD")) return unknown;
+      const found = await this.#entry(next, entry.isRootOnly, batch);
+      if (found.target === undefined) {
+        [current, entry] = [next, found];
+        continue;
+      }
+      links += 1;
+      if (links > maxLinks) return unknown;
+      names.push(...namesOf(found.target));
+      if (found.target.startsWith("/")) [current, entry] = ["/", await this.#entry("/", true, batch)];
+    }
+    return await this.#describe(current, entry, path.endsWith("/"), batch);
+  }
+
+  async #describe(path: string, entry: Entry, withNames: boolean, batch: Batch): Promise<Fingerprint> {
+    const { status } = entry;
+    if (status === undefined || (withNames && !status.isDirectory())) return "absent";
+    if (status.isCharacterDevice() && neutralDevices.has(status.rdev)) return `device ${status.rdev}`;
+    if (status.isDirectory() && !withNames) return "directory";
+    if (!(status.isFile() || status.isDirectory()) || (status.mode & 0o444) !== 0o444) return unknown;
+    const digest = await this.#digest(path, status, entry.isRootOnly, batch);
+    if (digest === undefined) return unknown;
+    if (status.isDirectory()) return `directory ${digest}`;
+    const executable = status.mode & 0o111;
+    if (executable !== 0 && executable !== 0o111) return `file ${status.size} ${digest} ${executable}`;
+    return `${executable === 0 ? "file" : "program"} ${status.size} ${digest}`;
+  }
+
+  #digest(path: string, status: Stats, isRootOnly: boolean, batch: Batch): Promise<string | undefined> {
+    const key = `${identityOf(status)} ${path}`;
+    const known = this.#digests.get(key);
+    const nowMs = this.#deps.nowMs();
+    if (known !== undefined && known.finalFromMs === undefined) return known.digest;
+    batch.bytesRead += digestCost(status);
+    if (batch.bytesRead > maxBatchBytes) return Promise.resolve(undefined);
+    const digest = this.#queue.run(path, () => contentDigest(path, status));
+    const finalFromMs = known?.finalFromMs ?? nowMs + settleMs;
+    this.#digests.set(key, isRootOnly || nowMs >= finalFromMs ? { digest } : { digest, finalFromMs });
+    digest.catch(() => this.#digests.delete(key));
+    return digest;
+  }
+
+  /** `inRootOnly`: only root can change the directories above this path. */
+  async #entry(path: string, inRootOnly: boolean, batch: Batch): Promise<Entry> {
+    let entry = batch.entries.get(path) ?? this.#rootOnly.get(path);
+    if (entry === undefined) {
+      entry = await this.#queue.run(path, () => readEntry(path, inRootOnly));
+      if (entry.isRootOnly) this.#rootOnly.set(path, entry);
+    }
+    batch.entries.set(path, entry);
+    return entry;
+  }
+}
+
+async function readEntry(path: string, inRootOnly: boolean): Promise<Entry> {
+  const status = await lstat(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT" && error.code !== "ENAMETOOLONG") throw error;
+    return undefined;
+  });
+  if (status === undefined) return { status, isRootOnly: inRootOnly };
+  if (status.isSymbolicLink()) return { status, target: await readlink(path), isRootOnly: inRootOnly };
+  return { status, isRootOnly: inRootOnly && status.uid === 0 && (status.mode & 0o022) === 0 };
+}
+
+/** A file server that squashes root denies the agent what it allows the user. */
+function ignoreDenied(error: NodeJS.ErrnoException): Entry {
+  if (error.code !== "EACCES") throw error;
+  return { status: undefined, isRootOnly: false };
+}
+
+function maySearch({ uid, gid, mode }: Stats, user: User): boolean {
+  if (user.uid === 0 || user.uid === uid) return true;
+  return (mode & (user.gid === gid || user.groups.includes(gid) ? 0o010 : 0o001)) !== 0;
+}
+
+/** Returns the names in a path, last first. */
+function namesOf(path: string): string[] {
+  return path
+    .split("/")
+    .filter((name) => name !== "")
+    .toReversed();
+}
+
+function step(directory: string, name: string): string {
+  if (name === ".") return directory;
+  if (name === "..") return posix.dirname(directory);
+  return directory === "/" ? `/${name}` : `${directory}/${name}`;
+}
+
+/** Appends the remaining names, and keeps the final slash of the original path. */
+function joined(start: string, names: readonly string[], original: string): string {
+  const path = [start, ...names.toReversed()].join("/").replace(/(?<=.)\/+$/, "");
+  return original.endsWith("/") ? `${path}/` : path;
+}
