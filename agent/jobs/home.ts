@@ -27,7 +27,7 @@ import {
 } from "./sending.ts";
 import { type Selection, selectMembers } from "./selection.ts";
 import { parseRunRequest, type RunRequest } from "./run-request.ts";
-import { parseTies, type Ties } from "./ties.ts";
+import { type Ties, tiesOf } from "./ties.ts";
 
 /** Rejects when the signal aborts. */
 export type Placer = (
@@ -77,17 +77,19 @@ export class JobHome {
     all: (request: RunRequest, names: readonly string[], job: JobWords) => void,
   ): void {
     const parsed = parseRunRequest(words);
-    const ties = parseTies(words, connection.caller);
-    if ("faults" in parsed || "faults" in ties) {
-      const faults = [parsed, ties].flatMap((each) => ("faults" in each ? each.faults : []));
-      refuse(connection, `invalid request: ${faults.join("; ")}`);
+    if ("faults" in parsed) {
+      refuse(connection, `invalid request: ${parsed.faults.join("; ")}`);
       return;
     }
     const selection = this.#select(connection, parsed);
     if (selection === undefined) return;
     const { names, architecture, note } = selection;
-    const isTied = selection.runsAtHome && parsed.nodes === undefined && !parsed.all && !parsed.recipe;
-    const request = { ...parsed, architecture, ...(isTied && { ties }) };
+    const tied = tiesOf(words, parsed, selection, { user: connection.caller, home: this.#deps.node });
+    if ("refusal" in tied) {
+      refuse(connection, tied.refusal);
+      return;
+    }
+    const request = { ...parsed, architecture, ...tied };
     if (note !== undefined) connection.send(frame.note, `mexec: ${note}\n`);
     if (request.only) {
       void this.#why(connection, request, names);

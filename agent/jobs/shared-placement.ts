@@ -1,11 +1,9 @@
-import { posix } from "node:path";
-import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
-import type { Meaning, PathComparison } from "../shared/path-comparison.ts";
+import type { PathComparison } from "../shared/path-comparison.ts";
 import type { SharedDirectories } from "../shared/shared-directories.ts";
 import type { Placer } from "./home.ts";
 import type { Place } from "./sending.ts";
-import type { Tie, Ties } from "./ties.ts";
+import { type NodeCheck, tieCheck } from "./tie-check.ts";
 
 type Deps = {
   node: string;
@@ -13,11 +11,6 @@ type Deps = {
   comparison: PathComparison;
   allMembers: () => readonly Member[];
 };
-
-type Node = { member: number; name: string };
-
-/** Returns why the job cannot run on a node, or undefined if it can. */
-type NodeCheck = (node: Node) => Promise<string | undefined>;
 
 /** After this many selected nodes that cannot run the job, the search ends. */
 const maxMisses = 32;
@@ -35,7 +28,7 @@ export function inSharedDirectory(place: Placer, deps: Deps): Placer {
     const directory =
       options.directory && shared.isShared(options.directory.path) ? options.directory : undefined;
     const atHome = { ...request, nodes: [node] };
-    const checkTies = ties === undefined ? undefined : await tieCheck(ties, deps);
+    const checkTies = ties === undefined ? undefined : await tieCheck(ties, deps.comparison);
     if (typeof checkTies === "string") return explained(await place(atHome, options), [checkTies], true);
     const check: NodeCheck = async (other) => {
       const [isShared, difference] = await Promise.all([
@@ -63,40 +56,6 @@ export function inSharedDirectory(place: Placer, deps: Deps): Placer {
     const mustStay = ties !== undefined || directory?.required === true;
     return mustStay ? explained(await place(atHome, options), reasons, true) : await place(request, options);
   };
-}
-
-/** Returns the check for other nodes, or the reason why no other node can run the job. */
-async function tieCheck({ user, paths, stay }: Ties, { comparison }: Deps): Promise<NodeCheck | string> {
-  if (stay !== undefined) return stay;
-  const compared = paths.filter(({ kind }) => kind !== "utility");
-  const utilities = paths.flatMap(({ kind, path }) => (kind === "utility" ? [path] : []));
-  const meanings = await comparison.meanings(
-    compared.map(({ path }) => path),
-    user,
-  );
-  const named = (meaning: Meaning): string => describe(compared[meanings.indexOf(meaning)] as Tie);
-  const local = meanings.find(
-    ({ end }, index) => end === "private" || (end === "local" && compared[index]?.kind === "shared"),
-  );
-  if (local !== undefined) return `${named(local)} is not shared with other nodes`;
-  return async ({ member, name }) => {
-    try {
-      const [[different], programs] = await Promise.all([
-        comparison.differing(member, meanings),
-        comparison.programsOn(member, utilities),
-      ]);
-      if (different !== undefined) return `${named(different)} is not the same on ${name}`;
-      const found = new Set([...programs].map((path) => posix.basename(path)));
-      const missing = utilities.map((path) => posix.basename(path)).find((each) => !found.has(each));
-      return missing === undefined ? undefined : `${missing} is not installed on ${name}`;
-    } catch (error) {
-      return `cannot compare files with ${name}: ${messageOf(error)}`;
-    }
-  };
-}
-
-function describe({ path, source }: Tie): string {
-  return source === undefined ? path : `${path} (${source})`;
 }
 
 /** Adds the reasons for which nodes were left out. `stays`: they apply to all other nodes. */

@@ -2,13 +2,24 @@
 import type { LocalRequest } from "../local/server.ts";
 import type { User } from "../shared/fingerprints.ts";
 import { isComparablePath } from "../shared/path-comparison.ts";
+import type { RunRequest } from "./run-request.ts";
+import type { Selection } from "./selection.ts";
+
+const kinds = [
+  // The path must mean the same on the node.
+  "same",
+  // It must also be in a shared directory, because the command may write there.
+  "shared",
+  // All that is below the directory must be the same.
+  "tree",
+  // The node must have a program, of any content, at one of the paths with this file name.
+  "utility",
+  // The node must have no program there, which would hide the one that the home node finds later in PATH.
+  "no-program",
+] as const;
 
 export type Tie = {
-  /**
-   * `same`: the path must mean the same on the node. `shared`: it must also be in a shared directory. `utility`: the
-   * node must have a program, of any content, at one of the paths with this file name.
-   */
-  kind: "same" | "shared" | "utility";
+  kind: (typeof kinds)[number];
   path: string;
   /** The variable or option that the path comes from, if it is not in the command itself. */
   source?: string;
@@ -23,16 +34,32 @@ export type Ties = {
 
 const maxTies = 4096;
 
-/** Reads the fields `ties` and `stay` of a run request. */
-export function parseTies({ ties = [], stay }: LocalRequest, user: User): Ties | { faults: string[] } {
+/**
+ * Reads the fields `ties`, `stay` and `descriptor` of a run request. There are no ties if the user has chosen other
+ * machines, or for a recipe.
+ */
+export function tiesOf(
+  { ties = [], stay, descriptor }: LocalRequest,
+  { nodes, all, migratable, recipe }: RunRequest,
+  { names, runsAtHome }: Selection,
+  { user, home }: { user: User; home: string },
+): { ties?: Ties } | { refusal: string } {
   if (!Array.isArray(ties) || ties.length > maxTies || !ties.every(isTie))
-    return { faults: [`ties: expected at most ${maxTies} absolute paths, each with its kind`] };
-  if (stay !== undefined && typeof stay !== "string") return { faults: ["stay: expected a string"] };
-  return { user, paths: ties, ...(stay === undefined ? {} : { stay }) };
+    return {
+      refusal: `invalid request: ties: expected at most ${maxTies} absolute paths, each with its kind`,
+    };
+  if (typeof descriptor === "number") {
+    const reason = `an argument refers to descriptor ${descriptor}, which is open only in this process`;
+    // Only a job that mexec itself executes inherits its descriptors.
+    const inherits = runsAtHome && (names?.includes(home) ?? true) && !all && !migratable;
+    if (inherits) return { ties: { user, paths: [], stay: reason } };
+    return { refusal: `${reason}; use standard input or a file in a shared directory` };
+  }
+  if (!runsAtHome || nodes !== undefined || all || recipe) return {};
+  return { ties: { user, paths: ties, ...(typeof stay === "string" && { stay }) } };
 }
 
 function isTie(value: unknown): value is Tie {
   const { kind, path, source = "" } = Object(value) as Record<string, unknown>;
-  const isKind = kind === "same" || kind === "shared" || kind === "utility";
-  return isKind && isComparablePath(path) && typeof source === "string";
+  return kinds.some((each) => each === kind) && isComparablePath(path) && typeof source === "string";
 }

@@ -6,6 +6,7 @@ import { type FileHandle, open, opendir, readlink } from "node:fs/promises";
 const maxHashedElfBytes = 1 << 20;
 const maxHashedBytes = 8 << 20;
 const maxNames = 10_000;
+export const maxListedNames = 512;
 
 const chunkBytes = 128 << 10;
 /** Linkers put the program headers and the notes at the start of the file. */
@@ -21,7 +22,8 @@ export function digestCost({ size }: Stats): number {
 
 /**
  * Returns a digest of a regular file's content or of a directory's names, or undefined if it is too large or has been
- * replaced since `status` was read. `path` must be free of symbolic links.
+ * replaced since `status` was read. For a small directory, the digest is the names themselves, each after a slash.
+ * `path` must be free of symbolic links.
  */
 export async function contentDigest(path: string, status: Stats): Promise<string | undefined> {
   // An O_PATH descriptor opens no device or FIFO, even if a user has just put one at this path.
@@ -47,6 +49,10 @@ export function identityOf({ dev, ino, mode, size, mtimeMs, ctimeMs }: Stats): s
   return `${dev} ${ino} ${mode} ${size} ${mtimeMs} ${ctimeMs}`;
 }
 
+export function textDigest(text: string): string {
+  return createHash("sha256").update(text).digest("base64");
+}
+
 async function bytesDigest(file: FileHandle, size: number): Promise<string | undefined> {
   const hash = createHash("sha256");
   const chunk = Buffer.allocUnsafe(Math.min(size, chunkBytes));
@@ -61,9 +67,10 @@ async function bytesDigest(file: FileHandle, size: number): Promise<string | und
 
 async function namesDigest(directory: string): Promise<string | undefined> {
   const names: string[] = [];
-  for await (const { name } of await opendir(directory, { encoding: "latin1", bufferSize: 512 }))
+  for await (const { name } of await opendir(directory, { bufferSize: 512 }))
     if (names.push(name) > maxNames) return undefined;
-  return createHash("sha256").update(names.toSorted().join("/")).digest("base64");
+  const text = names.toSorted().join("/");
+  return names.length <= maxListedNames ? `/${text}` : textDigest(text);
 }
 
 /** Returns the NT_GNU_BUILD_ID note in the start of a 64-bit little-endian ELF file (elf(5)). */

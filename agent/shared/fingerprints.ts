@@ -2,7 +2,7 @@ import type { Stats } from "node:fs";
 import { lstat, readlink } from "node:fs/promises";
 import { posix } from "node:path";
 import { isWithin } from "../../common/paths.ts";
-import { contentDigest, digestCost, identityOf } from "./content-digest.ts";
+import { contentDigest, digestCost, identityOf, maxListedNames, textDigest } from "./content-digest.ts";
 import { ExpiringMap } from "./expiring-map.ts";
 import { FileQueue } from "./file-queue.ts";
 
@@ -12,15 +12,18 @@ import { FileQueue } from "./file-queue.ts";
  *
  *     absent
  *     directory [DIGEST]      with the digest of its names if the path ends in a slash
+ *     tree DIGEST             of all that is below a small directory, if the path ends in `treeSuffix`
  *     file SIZE DIGEST        or `program`, if every user may execute it
  *     device NUMBER           only those that work alike everywhere, such as /dev/null
- *     closed UID              below a directory that only this user may search
+ *     closed [UID]            below a directory that only this user may search, or without UID, only some users
  *     shared PATH             the path enters a shared directory; PATH is not resolved beyond that point
  *     unknown                 equal to nothing, not even to itself
  */
 export type Fingerprint = string;
 
 export const unknown: Fingerprint = "unknown";
+
+export const treeSuffix = "/**";
 
 export type User = { uid: number; gid: number; groups: readonly number[] };
 
@@ -52,6 +55,9 @@ export type SharedWalk = {
 /** The kernel's limit (path_resolution(7)). */
 export const maxLinks = 40;
 
+/** Inside this file, the fingerprint of a small directory continues with its names. */
+const listed = "directory /";
+
 const maxBatchBytes = 64 << 20;
 
 /** A build looks up the same system files many times a second, and only root can change them. */
@@ -80,7 +86,10 @@ export class Fingerprints {
   /** Never rejects, and never accesses a shared directory. */
   async of(path: string, batch: Batch): Promise<Fingerprint> {
     try {
-      return await this.#resolve(path, batch);
+      if (path.endsWith(treeSuffix))
+        return await this.#tree(path.slice(0, -2), batch, { left: maxListedNames });
+      const fingerprint = await this.#resolve(path, batch);
+      return fingerprint.startsWith(listed) ? `directory ${textDigest(fingerprint)}` : fingerprint;
     } catch {
       return unknown;
     }
@@ -116,6 +125,23 @@ export class Fingerprints {
     return { visited: [...visited, current] };
   }
 
+  /** `directory` ends in a slash. */
+  async #tree(directory: string, batch: Batch, names: { left: number }): Promise<Fingerprint> {
+    const own = await this.#resolve(directory, batch);
+    if (own.startsWith("shared ")) return `${own}**`;
+    if (!own.startsWith(listed)) return own.startsWith("directory ") ? unknown : own;
+    const parts = [own];
+    for (const name of namesOf(own.slice(listed.length))) {
+      names.left -= 1;
+      if (names.left < 0) return unknown;
+      let part = await this.#resolve(directory + name, batch);
+      if (part === "directory") part = await this.#tree(`${directory}${name}/`, batch, names);
+      if (!/^(?:absent|file|program|tree|device)\b/.test(part)) return unknown;
+      parts.push(part);
+    }
+    return `tree ${textDigest(parts.join("\0"))}`;
+  }
+
   async #resolve(path: string, batch: Batch): Promise<Fingerprint> {
     const names = namesOf(path);
     let current = "/";
@@ -125,7 +151,7 @@ export class Fingerprints {
       const { status } = entry;
       if (status?.isDirectory() !== true) return "absent";
       // With an access control list, the group's bits are the upper limit for all other users.
-      if ((status.mode & 0o001) === 0) return (status.mode & 0o010) === 0 ? `closed ${status.uid}` : unknown;
+      if ((status.mode & 0o001) === 0) return (status.mode & 0o010) === 0 ? `closed ${status.uid}` : "closed";
       const next = step(current, name);
       if (this.#deps.isShared(next)) return `shared ${joined(next, names, path)}`;
       // These describe the machine or the agent itself. U+FFFD stands for bytes that are not UTF-8.

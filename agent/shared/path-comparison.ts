@@ -34,7 +34,7 @@ const maxPathLength = 4096;
 const peerValidMs = 5000;
 
 /** Stands for every fingerprint of a member whose release lacks the channel. */
-const notCompared = "not compared";
+export const notCompared = "not compared";
 
 export function isComparablePath(path: unknown): path is string {
   return typeof path === "string" && path.startsWith("/") && path.length <= maxPathLength;
@@ -64,7 +64,7 @@ export class PathComparison {
     });
   }
 
-  /** Resolves paths on this machine for a user. A final slash includes the names in the directory. Never rejects. */
+  /** Resolves paths on this machine for a user. A final `/` includes the names in a directory, and `/**` all below it. Never rejects. */
   async meanings(paths: readonly string[], user: User): Promise<Meaning[]> {
     const batch = newBatch();
     const meanings: Meaning[] = [];
@@ -76,7 +76,7 @@ export class PathComparison {
   async differing(member: number, meanings: readonly Meaning[]): Promise<Meaning[]> {
     const local = meanings.flatMap((each) => (each.end === "private" ? each.local.slice(0, 1) : each.local));
     const [theirs, isShared] = await Promise.all([
-      this.#fingerprints(
+      this.fingerprintsOn(
         member,
         local.map(({ path }) => path),
       ),
@@ -91,14 +91,28 @@ export class PathComparison {
     });
   }
 
-  /** Returns those of the paths at which the member has a program, whatever its content. Rejects if it cannot be reached. */
-  async programsOn(member: number, paths: readonly string[]): Promise<Set<string>> {
-    const theirs = [...(await this.#fingerprints(member, paths))];
-    return new Set(
-      theirs.flatMap(([path, other]) =>
-        other === notCompared || other.startsWith("program ") ? [path] : [],
-      ),
-    );
+  /** Returns the fingerprints that paths have on the member. Rejects if it cannot be reached. */
+  async fingerprintsOn(member: number, paths: readonly string[]): Promise<Map<string, Fingerprint>> {
+    const pending = new Map<string, Promise<Fingerprint>>();
+    const missing: string[] = [];
+    for (const path of new Set(paths)) {
+      const known = this.#ofPeers.get(`${member}${path}`);
+      if (known === undefined) missing.push(path);
+      else pending.set(path, known);
+    }
+    if (missing.length > 0) {
+      const response = this.#request(member, missing);
+      response.catch(() => {
+        for (const path of missing) this.#ofPeers.delete(`${member}${path}`);
+      });
+      for (const [index, path] of missing.entries()) {
+        const fingerprint = response.then((list) => list[index] ?? unknown);
+        this.#ofPeers.set(`${member}${path}`, fingerprint);
+        pending.set(path, fingerprint);
+      }
+    }
+    const received = await Promise.all(pending.values());
+    return new Map([...pending.keys()].map((path, index) => [path, received[index] ?? unknown]));
   }
 
   async #meaning(path: string, user: User, batch: Batch): Promise<Meaning> {
@@ -123,29 +137,6 @@ export class PathComparison {
   async #sharing(member: number, meanings: readonly Meaning[]): Promise<(path: string) => boolean> {
     const first = meanings.find(({ shared }) => shared.length > 0)?.shared[0];
     return first === undefined ? () => false : await this.#deps.shared.sharingWith(member, first);
-  }
-
-  async #fingerprints(member: number, paths: readonly string[]): Promise<Map<string, Fingerprint>> {
-    const pending = new Map<string, Promise<Fingerprint>>();
-    const missing: string[] = [];
-    for (const path of new Set(paths)) {
-      const known = this.#ofPeers.get(`${member}${path}`);
-      if (known === undefined) missing.push(path);
-      else pending.set(path, known);
-    }
-    if (missing.length > 0) {
-      const response = this.#request(member, missing);
-      response.catch(() => {
-        for (const path of missing) this.#ofPeers.delete(`${member}${path}`);
-      });
-      for (const [index, path] of missing.entries()) {
-        const fingerprint = response.then((list) => list[index] ?? unknown);
-        this.#ofPeers.set(`${member}${path}`, fingerprint);
-        pending.set(path, fingerprint);
-      }
-    }
-    const received = await Promise.all(pending.values());
-    return new Map([...pending.keys()].map((path, index) => [path, received[index] ?? unknown]));
   }
 
   async #request(member: number, paths: readonly string[]): Promise<Fingerprint[]> {
@@ -184,5 +175,5 @@ export class PathComparison {
 /** A lookup below another user's closed directory fails alike on both machines, whatever the directory holds. */
 function isPrivate(fingerprint: Fingerprint, { uid }: User): boolean {
   if (fingerprint.startsWith("closed ")) return uid === 0 || fingerprint === `closed ${uid}`;
-  return fingerprint === unknown;
+  return fingerprint === unknown || fingerprint === "closed";
 }

@@ -8,6 +8,7 @@
 
 #include "run.h"
 #include "terminal.h"
+#include "ties.h"
 
 extern char **environ;
 
@@ -82,6 +83,7 @@ void run_add_request(const struct run *run, struct buffer *request) {
   if (options->target != NULL) json_text(request, "target", options->target);
   if (options->command != NULL) json_text(request, "command", options->command);
   if (run->loss->nodes[0] != '\0') json_text(request, "exclude", run->loss->nodes);
+  ties_add(options, request);
   json_flag(request, "best", options->best);
   json_flag(request, "all", options->all);
   json_flag(request, "why", options->why);

@@ -1,0 +1,89 @@
+/* Collects a command's ties and adds them to the request. docs/design/jobs.md explains the rules. */
+#define _GNU_SOURCE
+#include "ties.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "architecture.h"
+
+/* The agent accepts no more (agent/jobs/ties.ts). */
+#define MAX_TIES 4096
+
+bool is_listed(const char *list, const char *word) {
+  const size_t length = strlen(word);
+  while (*list != '\0') {
+    const size_t size = strcspn(list, " ");
+    if (size == length && memcmp(list, word, size) == 0) return true;
+    if (list[size - 1] == '*' && strncmp(list, word, size - 1) == 0) return true;
+    if (list[0] == '*' && length >= size - 1 && memcmp(list + 1, word + length - (size - 1), size - 1) == 0) return true;
+    list += size + (list[size] == ' ');
+  }
+  return false;
+}
+
+void tie_stay(struct ties *ties, const char *format, ...) {
+  if (ties->stay[0] != '\0') return;
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(ties->stay, sizeof ties->stay, format, arguments);
+  va_end(arguments);
+  const size_t used = strlen(ties->stay);
+  if (ties->source != NULL) snprintf(ties->stay + used, sizeof ties->stay - used, " (%s)", ties->source);
+}
+
+void tie_add(struct ties *ties, enum tie_kind kind, const char *path) {
+  static const char *const kinds[] = {"same", "shared", "tree", "utility", "no-program"};
+  struct buffer tie = {0};
+  json_text(&tie, "kind", kinds[kind]);
+  json_text(&tie, "path", path);
+  if (ties->source != NULL) json_text(&tie, "source", ties->source);
+  buffer_add(&tie, "},", 2);
+  if (ties->count == 0 || memmem(buffer_bytes(&ties->list), ties->list.length, buffer_bytes(&tie), tie.length) == NULL) {
+    buffer_add(&ties->list, buffer_bytes(&tie), tie.length);
+    if (++ties->count > MAX_TIES) tie_stay(ties, "the command names more than %d paths to compare", MAX_TIES);
+  }
+  free(tie.data);
+}
+
+static void find_ties(struct ties *ties) {
+  const struct run_options *options = ties->options;
+  char here[PATH_MAX], directory[PATH_MAX];
+  if (getcwd(here, sizeof here) == NULL || !tie_absolute(here, options->directory != NULL ? options->directory : "", directory)) {
+    tie_stay(ties, "the working directory has no usable path");
+    return;
+  }
+  ties->directories[ties->directory_count++] = must(strdup(directory));
+  if (options->arguments[0] != NULL) {
+    /* Without these options, the agent's own check of the working directory suffices. */
+    if (options->directory != NULL || options->best) tie_resolved(ties, TIE_SHARED, directory);
+    tie_command(ties, options->arguments);
+  }
+  ties->source = "--output";
+  if (options->detach) tie_path(ties, options->output != NULL ? options->output : "mexec.out");
+  tie_environment(ties);
+  tie_descriptors(ties);
+}
+
+void ties_add(const struct run_options *options, struct buffer *request) {
+  if (options->recipe) return;
+  for (char **each = options->arguments; *each != NULL; each++) {
+    const int descriptor = descriptor_in_path(*each);
+    if (descriptor < 0) continue;
+    json_number(request, "descriptor", (uint64_t)descriptor);
+    return;
+  }
+  if (options->nodes != NULL || options->all || architecture_is_foreign(options->architecture)) return;
+  struct ties ties = {.options = options, .environment = options->environment != NULL ? options->environment : environ};
+  find_ties(&ties);
+  if (ties.stay[0] != '\0') json_text(request, "stay", ties.stay);
+  else if (ties.count > 0) {
+    buffer_add(request, ",\"ties\":[", 9);
+    buffer_add(request, buffer_bytes(&ties.list), ties.list.length - 1);
+    buffer_add8(request, ']');
+  }
+  for (unsigned i = 0; i < ties.directory_count; i++) free(ties.directories[i]);
+  free(ties.list.data);
+}

@@ -1,0 +1,86 @@
+/* Finds what ties a command to this machine, so that the agent places it only where it gives the same result. */
+#ifndef PROVISION_TIES_H
+#define PROVISION_TIES_H
+
+#include <limits.h>
+
+#include "client.h"
+
+/* Adds the fields that agent/jobs/ties.ts reads to a run request. */
+void ties_add(const struct run_options *options, struct buffer *request);
+
+/* The rest is shared by ties.c and the tie-*.c files. */
+
+/* What another node must have at a path. agent/jobs/ties.ts describes the kinds. */
+enum tie_kind { TIE_SAME, TIE_SHARED, TIE_TREE, TIE_UTILITY, TIE_NO_PROGRAM };
+
+/* What a program does with its arguments. */
+enum program_kind {
+  PROGRAM_NONE,     /* this machine has no such program */
+  PROGRAM_PLAIN,    /* a standard utility that starts no other program */
+  PROGRAM_LAUNCHER, /* a standard utility whose arguments end with a command, such as env */
+  PROGRAM_SHELL,
+  PROGRAM_OTHER,    /* any argument may be a program */
+};
+
+#define MAX_DIRECTORIES 4
+
+struct ties {
+  const struct run_options *options;
+  char **environment;
+  /* The working directory, and those to which the command changes. Relative paths are looked up in each. */
+  char *directories[MAX_DIRECTORIES];
+  unsigned directory_count;
+  const char *source;      /* the variable or option that is being examined, or NULL for the command */
+  bool in_variable;
+  bool runs_other;         /* a program may start others that the command does not name */
+  bool uses_jobserver;
+  unsigned depth;          /* of nested scripts and interpreters */
+  unsigned guesses;        /* arguments that have been looked up in PATH because they may be programs */
+  char shared_parent[PATH_MAX]; /* the directory of the last file that must be shared */
+  struct buffer list;      /* JSON objects, each followed by a comma */
+  unsigned count;
+  char stay[512];          /* why the command cannot leave; empty if it may */
+};
+
+/* ties.c */
+void tie_add(struct ties *ties, enum tie_kind kind, const char *path);
+/* Keeps the command on this machine. The first reason is reported. */
+void tie_stay(struct ties *ties, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Returns whether a word is in a list that is separated by spaces. An entry that starts or ends with * matches a suffix or a prefix. */
+bool is_listed(const char *list, const char *word);
+
+/* tie-paths.c */
+/* Examines a text that may be the path of a file that the command reads, writes or creates. */
+void tie_path(struct ties *ties, const char *text);
+/* Examines the paths inside a word, such as those in -I/a, --out=/b and /c:/d. */
+void tie_paths_inside(struct ties *ties, const char *word);
+/* Adds a tie, and another for the resolved path if that differs. */
+void tie_resolved(struct ties *ties, enum tie_kind kind, const char *path);
+/* Makes a path absolute. Returns false if it is too long. */
+bool tie_absolute(const char *directory, const char *text, char path[PATH_MAX]);
+
+/* tie-programs.c */
+enum program_kind tie_program(struct ties *ties, const char *name);
+/* Examines the directories in PATH that can replace the system's programs. */
+void tie_search_path(struct ties *ties);
+
+/* tie-words.c */
+void tie_command(struct ties *ties, char **words);
+void tie_script(struct ties *ties, const char *script);
+/* Looks for compiler options that select this machine's CPU. */
+void tie_native_options(struct ties *ties, const char *text);
+
+/* tie-environment.c */
+/* Returns the value of one of the command's variables, or NULL. */
+const char *tie_variable(const struct ties *ties, const char *name);
+void tie_environment(struct ties *ties);
+
+/* tie-descriptors.c */
+/* Returns N if an argument contains a path such as /dev/fd/N of an inherited descriptor above 2, and otherwise -1. */
+int descriptor_in_path(const char *text);
+/* Examines a text that may be the number of an inherited descriptor. */
+void tie_descriptor_number(struct ties *ties, const char *text);
+void tie_descriptors(struct ties *ties);
+
+#endif
