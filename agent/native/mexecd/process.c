@@ -184,6 +184,8 @@ static void leave_privileges(void) {
 static void take_limits(const struct process *process) {
   for (uint32_t i = 0; i < process->limit_count; i++) {
     const __rlimit_resource_t resource = (__rlimit_resource_t)process->limits[i].resource;
+    /* A job keeps this node's limit on locked memory. RDMA needs far more than the 8 MiB that a login on the head usually has. */
+    if (resource == RLIMIT_MEMLOCK) continue;
     struct rlimit limit = {process->limits[i].soft, process->limits[i].hard}, now;
     if (getrlimit(resource, &now) != 0 || setrlimit(resource, &limit) == 0) continue;
     if (limit.rlim_max > now.rlim_max) limit.rlim_max = now.rlim_max;

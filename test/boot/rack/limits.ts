@@ -65,6 +65,13 @@ export function testLimits(rack: BootLab): void {
     assert.ok(most > 500 && most < 1000, `${most} terminals`);
   });
 
+  test("logins and jobs can lock as much memory as RDMA needs", async () => {
+    assert.equal(await on("n001", "ulimit -l"), "unlimited");
+    assert.equal((await asBob("ulimit -l")).stdout, "unlimited");
+    await waitFor("a job runs", async () => (await mexec("true")).exitCode === 0);
+    assert.equal((await mexec("sh", "-c", "ulimit -l")).stdout, "unlimited");
+  });
+
   test("a job that allocates without end is killed alone, and says where and why", async () => {
     await waitFor("a job runs", async () => (await mexec("true")).exitCode === 0);
     const before = await services();

@@ -8,6 +8,7 @@ import { type CpioEntry, newcArchive } from "../../../base/lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
 import { limitFiles } from "./limits.ts";
 import { withBothHostKeys } from "./known-hosts.ts";
+import { lockedMemoryFiles } from "./locked-memory.ts";
 import { nfsClientFiles } from "./nfs-client.ts";
 import { enablingLink, type OverlayFile, publicFile, symbolicLink, textFile } from "./overlay-file.ts";
 import { ownersList, ownFiles } from "./custom-files.ts";
@@ -134,6 +135,7 @@ export function overlayFiles(
     ...shutdownFiles,
     ...watchdogFiles,
     ...limitFiles(templates, input),
+    ...lockedMemoryFiles,
     ...healthCheckFiles(input.settings),
     ...rootDiskFiles(templates, input),
     ...headServerFiles(templates, input.headServers ?? {}, input.image?.system),

@@ -173,6 +173,8 @@ describe("files of a node", () => {
       "root 644 /usr/lib/systemd/system/provision-watchdog.service",
       "root 644 /usr/lib/systemd/system/sysinit.target.wants/provision-watchdog.service",
       "root 644 /usr/lib/systemd/system/systemd-.service.d/provision-watchdog.conf",
+      "root 644 /etc/security/limits.d/10-provision-memlock.conf",
+      "root 644 /usr/lib/systemd/system/provision-agent.service.d/10-provision-memlock.conf",
     ]);
   });
 
