@@ -1,4 +1,11 @@
-export type CpuFeatures = { architecture: string; flags: readonly string[] };
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+
+/** The sizes of the area in which an x86 CPU saves its registers: for the features that the kernel has enabled, and for all. */
+export type XsaveSizes = { enabledBytes: number; supportedBytes: number };
+
+/** `xsave` is absent on other architectures than x86, and in the offers of agents before release 0.5.0. */
+export type CpuFeatures = { architecture: string; flags: readonly string[]; xsave?: XsaveSizes };
 
 /** x86 flags that programs can use. The others describe the kernel, virtualization or mitigations, and may differ between nodes. */
 const instructionSets =
@@ -14,10 +21,34 @@ export function parseCpuFeatures(architecture: string, cpuinfo: string): CpuFeat
   };
 }
 
+/** Returns the features of this machine's CPU. /proc/cpuinfo lacks the XSAVE sizes, so the native `program` reads them with CPUID. */
+export function readCpuFeatures(program: string): CpuFeatures {
+  const features = parseCpuFeatures(process.arch, readFileSync("/proc/cpuinfo", "utf8"));
+  const { output } = spawnSync(program, ["--xsave-sizes"], { encoding: "utf8" });
+  const [, enabled, supported] = /^(\d+) (\d+)$/m.exec(output?.[1] ?? "") ?? [];
+  if (enabled === undefined) return features;
+  return { ...features, xsave: { enabledBytes: Number(enabled), supportedBytes: Number(supported) } };
+}
+
 /** Returns why a job cannot continue on the target. Libraries select their code at start-up, so the target needs every feature. */
 export function cpuMismatch(source: CpuFeatures, target: CpuFeatures): string | undefined {
   if (source.architecture !== target.architecture)
     return `its architecture is ${target.architecture}, not ${source.architecture}`;
   const missing = source.flags.filter((flag) => !target.flags.includes(flag));
-  return missing.length === 0 ? undefined : `its CPU lacks ${missing.join(", ")}`;
+  if (missing.length > 0) return `its CPU lacks ${missing.join(", ")}`;
+  return source.xsave && target.xsave && xsaveMismatch(source.xsave, target.xsave);
+}
+
+/** CRIU requires both sizes to be equal (criu/arch/x86/cpu.c), but checks that only at the restore, after all memory has been copied. */
+function xsaveMismatch(source: XsaveSizes, target: XsaveSizes): string | undefined {
+  if (source.enabledBytes !== target.enabledBytes)
+    return `its CPU has an XSAVE size of ${target.enabledBytes} bytes, not ${source.enabledBytes}`;
+  if (source.supportedBytes !== target.supportedBytes)
+    return `its CPU has a maximum XSAVE size of ${target.supportedBytes} bytes, not ${source.supportedBytes}`;
+  return undefined;
+}
+
+/** Returns true if a target's reason comes from `cpuMismatch`, or from CRIU's own comparison of the CPUs. */
+export function isCpuMismatch(reason: string): boolean {
+  return /^\S+ (?:its (?:CPU|architecture) |criu restore failed: cpu: )/.test(reason);
 }

@@ -15,6 +15,7 @@ import { ImageStore } from "./image-store.ts";
 import { identitiesOf } from "./job-group.ts";
 import { directReader } from "./proc-reader.ts";
 import { linkMessage, moveMessage, noBytes, notBetter, type Offer, textOf } from "./protocol.ts";
+import { watchRestore } from "./restore-progress.ts";
 import { stepTarget, type TargetEffect, type TargetEvent, targetStart } from "./target-machine.ts";
 
 /** Receives a job on this node: carries out the effects of target-machine.ts. */
@@ -30,6 +31,7 @@ export class IncomingMove {
   #job: HostedJob | undefined;
   #store: ImageStore | undefined;
   #pageServer: PageTransfer | undefined;
+  #stopWatching: (() => void) | undefined;
   #identities: readonly FileIdentity[] = [];
   /** The payload of the source's latest `snapshot` or `commit`. */
   #payload: Uint8Array = noBytes;
@@ -75,6 +77,7 @@ export class IncomingMove {
   #dispatch(event: TargetEvent): void {
     const { state, effects } = stepTarget(this.#state, event);
     this.#state = state;
+    if (state.stage !== "restoring") this.#stopWatching?.();
     for (const effect of effects) this.#perform(effect);
   }
 
@@ -200,7 +203,9 @@ export class IncomingMove {
     if (native === undefined) throw new Error("mexecd is not running");
     const head = Buffer.from(Uint32Array.of(job.owner.uid, job.owner.gid, command.length).buffer);
     const payload = Buffer.concat([head, Buffer.from(`${command.join("\0")}\0`), snapshot]);
-    this.#job?.start((listener) => native.create(frame.restore, payload, listener));
+    const copy = this.#job as HostedJob;
+    this.#stopWatching = watchRestore(copy, () => this.#channel.send(moveMessage.progress, noBytes));
+    copy.start((listener) => native.create(frame.restore, payload, listener));
   }
 
   async #verify({ group }: HostedJob): Promise<void> {

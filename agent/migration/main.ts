@@ -1,11 +1,10 @@
 /** Entry point of migration.mjs, which the agent loads when it first meets a migratable job. */
-import { readFileSync } from "node:fs";
 import type { Member } from "../../common/membership.ts";
 import type { JobRecord } from "../jobs/job-record.ts";
 import type { Migration } from "../jobs/migration.ts";
 import type { Channel } from "../peers/channel.ts";
 import type { Context, MigrationDeps } from "./context.ts";
-import { parseCpuFeatures } from "./cpu-features.ts";
+import { readCpuFeatures } from "./cpu-features.ts";
 import { Criu, usualCriuPaths } from "./criu.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import { IncomingMove } from "./incoming.ts";
@@ -26,7 +25,7 @@ export function startMigration(deps: MigrationDeps): Migration {
   const context: Context = {
     ...deps,
     criu: new Criu(deps.criuPaths ?? usualCriuPaths, deps.program),
-    cpu: parseCpuFeatures(process.arch, readFileSync("/proc/cpuinfo", "utf8")),
+    cpu: readCpuFeatures(deps.program),
     jobs,
     register: (job) => {
       jobs.set(job.description.id, job);

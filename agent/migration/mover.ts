@@ -10,6 +10,7 @@ import type { HostedJob } from "./hosted-job.ts";
 import type { JobGroup } from "./job-group.ts";
 import { OutgoingMove } from "./outgoing.ts";
 import { type MoveCause, notBetter } from "./protocol.ts";
+import { TargetHistory } from "./target-history.ts";
 
 /** As many nodes are considered as for a new job, and the best of them are asked in turn. */
 const consideredMost = 32;
@@ -60,8 +61,7 @@ export class Mover {
   readonly #context: Context;
   readonly #serially = serial();
   #pending = 0;
-  /** The node on which each job's last move failed. It is asked last. */
-  readonly #failedOn = new WeakMap<HostedJob, number>();
+  readonly #histories = new WeakMap<HostedJob, TargetHistory>();
 
   constructor(context: Context) {
     this.#context = context;
@@ -90,18 +90,21 @@ export class Mover {
       candidates(this.#context)
         .toSorted((left, right) => costOnTarget(left.estimate, needs) - costOnTarget(right.estimate, needs))
         .map(({ member }) => member);
-    const failed = ({ id }: Member): number => Number(this.#failedOn.get(job) === id);
+    const history = this.#histories.get(job) ?? new TargetHistory();
+    this.#histories.set(job, history);
     const reasons: string[] = [];
     let attempted = false;
-    for (const target of ranked.toSorted((left, right) => failed(left) - failed(right)).slice(0, askedMost)) {
-      if (job.isOver || signal?.aborted === true) break;
+    let asked = 0;
+    for (const target of history.sorted(ranked)) {
+      if (job.isOver || signal?.aborted === true || asked === askedMost) break;
+      asked += 1;
       const unshared = await this.#unshared(group, target);
       if (unshared !== undefined) {
         reasons.push(`${target.name}: it does not share ${unshared}`);
         continue;
       }
       // After a failure, a single full dump asks the least of CRIU and the kernel.
-      const plan = { job, group, target, cause, needs, dryRun, signal, precopy: !this.#failedOn.has(job) };
+      const plan = { job, group, target, cause, needs, dryRun, signal, precopy: !history.hasFailed };
       const move = new OutgoingMove(this.#context, maxCost === undefined ? plan : { ...plan, maxCost });
       const { outcome, accepted, downtimeMs, sentBytes } = await move.run();
       if (outcome.kind === "moved" || (dryRun && accepted)) {
@@ -109,16 +112,21 @@ export class Mover {
         return { moved: true, to: target.name, downtimeMs, sentBytes };
       }
       const reason = outcome.kind === "lost" ? `the job was lost: ${outcome.reason}` : outcome.reason;
+      const wasKnown = history.hasOtherCpu(target.id);
+      history.record(target.id, reason, accepted);
+      // Idle nodes with another CPU must not use up the attempt, or a busier node with the same CPU would never be asked.
+      if (!wasKnown && history.hasOtherCpu(target.id)) asked -= 1;
       if (accepted) {
         this.#log(job, `did not move to ${target.name}: ${reason}`);
-        this.#failedOn.set(job, target.id);
         reasons.splice(0, Infinity, reason);
         attempted = true;
         break;
       }
       if (!reason.endsWith(notBetter)) reasons.push(reason);
     }
-    const reason = reasons.join("; ") || (job.isOver ? "the job has ended" : "no other node accepts jobs");
+    const reason =
+      reasons.slice(-askedMost).join("; ") ||
+      (job.isOver ? "the job has ended" : "no other node accepts jobs");
     if (!dryRun && signal?.aborted !== true && (reasons.length > 0 || cause !== "balance"))
       job.failure = reason;
     return { moved: false, reason, attempted };

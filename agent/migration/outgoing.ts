@@ -54,7 +54,7 @@ export class OutgoingMove {
   readonly #plan: MovePlan;
   readonly #id = randomUUID();
   readonly #result = Promise.withResolvers<MoveResult>();
-  readonly #stall: NodeJS.Timeout;
+  #stall: NodeJS.Timeout | undefined;
   #state = sourceStart;
   #channel: Channel | undefined;
   #store: ImageStore | undefined;
@@ -71,8 +71,7 @@ export class OutgoingMove {
   constructor(context: Context, plan: MovePlan) {
     this.#context = context;
     this.#plan = plan;
-    const reason = `${plan.target.name} made no progress for ${stallLimitMs / 1000} s`;
-    this.#stall = setTimeout(() => this.#dispatch({ kind: "unresolved", reason }), stallLimitMs);
+    this.#restartStallTimer();
   }
 
   /** Never rejects. */
@@ -108,6 +107,13 @@ export class OutgoingMove {
     return this.#result.promise;
   }
 
+  #restartStallTimer(): void {
+    clearTimeout(this.#stall);
+    if (this.#state.stage === "done") return;
+    const reason = `${this.#plan.target.name} made no progress for ${stallLimitMs / 1000} s`;
+    this.#stall = setTimeout(() => this.#dispatch({ kind: "unresolved", reason }), stallLimitMs);
+  }
+
   #listen(channel: Channel): void {
     this.#channel = channel;
     if (this.#state.stage === "done") channel.destroy("the move has ended");
@@ -125,6 +131,7 @@ export class OutgoingMove {
     const { target, dryRun } = this.#plan;
     if (type === moveMessage.pages) this.#transfer?.receive(payload);
     else if (type === moveMessage.listening) this.#listening.resolve();
+    else if (type === moveMessage.progress) this.#restartStallTimer();
     else if (type === moveMessage.restored) this.#dispatch({ kind: "restored" });
     else if (type === moveMessage.started) this.#dispatch({ kind: "started" });
     else if (type === moveMessage.declined)
@@ -153,7 +160,7 @@ export class OutgoingMove {
     const before = this.#state;
     const { state, effects } = stepSource(before, event, !this.#plan.job.description.detached);
     this.#state = state;
-    if (state.stage !== before.stage) this.#stall.refresh();
+    if (state.stage !== before.stage) this.#restartStallTimer();
     for (const effect of effects) this.#perform(effect);
     if (state.stage === "done" && before.stage !== "done") void this.#finish(state.outcome);
   }
@@ -225,7 +232,7 @@ export class OutgoingMove {
 
   async #send(transfer: PageTransfer): Promise<number> {
     this.#transfer = transfer;
-    transfer.onProgress = () => void this.#stall.refresh();
+    transfer.onProgress = () => this.#restartStallTimer();
     const bytes = await transfer.done;
     this.#sentBytes += bytes;
     return bytes;
@@ -277,7 +284,6 @@ export class OutgoingMove {
   async #finish(outcome: Outcome): Promise<void> {
     const downtimeMs = Math.round(performance.now() - (this.#frozenAtMs ?? performance.now()));
     await this.#serially(() => Promise.resolve());
-    clearTimeout(this.#stall);
     this.#store?.close();
     this.#plan.job.move = undefined;
     this.#result.resolve({ outcome, accepted: this.#accepted, downtimeMs, sentBytes: this.#sentBytes });

@@ -67,6 +67,8 @@ export const moveMessage = {
   declined: 20,
   /** Target, in reply to a query: it does not know the move, as after a restart. */
   unknown: 21,
+  /** Target: the restore is still copying memory. Agents before release 0.5.0 do not send it, and ignore it. */
+  progress: 22,
 } as const;
 
 /** Messages between the home node and a node that has the job, besides the job's own frames (local/frames.ts). */

@@ -7,6 +7,7 @@
 #include "owner-access/owner-access.h"
 #include "mpsh/recipe.h"
 #include "watchdog/watchdog.h"
+#include "xsave/xsave.h"
 
 int main(int argc, char **argv) {
   static const struct { const char *name; int (*main)(int, char **); } commands[] = {
@@ -15,6 +16,7 @@ int main(int argc, char **argv) {
   if (argc > 1 && strcmp(argv[1], "--owner-access") == 0) return owner_access_main(argc, argv);
   if (argc > 1 && strcmp(argv[1], "--kexec") == 0) return kexec_main(argc, argv);
   if (argc > 1 && strcmp(argv[1], "--watchdog") == 0) return watchdog_main(argc, argv);
+  if (argc > 1 && strcmp(argv[1], "--xsave-sizes") == 0) return xsave_main();
   const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
   const char *name = argc < 1 ? "mexec" : slash == NULL ? argv[0] : slash + 1;
   for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)

@@ -5,6 +5,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { execa } from "execa";
+import { readCpuFeatures } from "../../agent/migration/cpu-features.ts";
 import { passingAgent } from "../support/passing-agent.ts";
 import { seededBytes } from "../support/seed.ts";
 import { until } from "../support/until.ts";
@@ -17,6 +18,14 @@ const run = (argv: readonly string[], options = {}) =>
   execa(mexec, argv, { env: environment, extendEnv: false, reject: false, cwd: place, ...options });
 
 const shell = (script: string, options = {}) => run(["--", "sh", "-c", script], options);
+
+it("reads the XSAVE sizes of an x86 CPU, and none on other architectures", () => {
+  const { xsave, flags } = readCpuFeatures(mexec);
+  if (process.arch !== "x64") return assert.equal(xsave, undefined);
+  // The legacy area and the header have 576 bytes, and AVX adds 256.
+  const least = flags.includes("avx") ? 832 : flags.includes("xsave") ? 576 : 0;
+  assert.ok(xsave.enabledBytes >= least && xsave.supportedBytes >= xsave.enabledBytes, JSON.stringify(xsave));
+});
 
 describe("a remote command", () => {
   it("keeps stdout and stderr separate and returns its exit status", async () => {
@@ -49,6 +58,13 @@ describe("a remote command", () => {
     const there = await execa("sh", [...wrapped, mexec, "sh", "-c", script], { ...as, extendEnv: false });
     const here = await execa("sh", [...wrapped, "sh", "-c", script], { ...as, extendEnv: false });
     assert.equal(there.stdout, here.stdout.replace(/\n(-?\d+)\n(?=PWD|ODD|PATH|PROV)/, "\n0\n"));
+  });
+
+  it("has the node's limit on locked memory instead of the caller's", async () => {
+    const script = "ulimit -Sl; ulimit -Hl";
+    const wrapped = ["-c", `ulimit -l 16; exec "$@"`, "sh", mexec, "sh", "-c", script];
+    const there = await execa("sh", wrapped, { env: environment, extendEnv: false, cwd: place });
+    assert.equal(there.stdout, (await execa("sh", ["-c", script])).stdout);
   });
 
   it("can reopen its standard streams", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Context } from "../../../../agent/migration/context.ts";
-import { parseCpuFeatures } from "../../../../agent/migration/cpu-features.ts";
+import { type CpuFeatures, parseCpuFeatures } from "../../../../agent/migration/cpu-features.ts";
 import { IncomingMove } from "../../../../agent/migration/incoming.ts";
 import { loopback } from "../../../../agent/migration/loopback.ts";
 import { isTooOld, moveMessage, type Offer, textOf } from "../../../../agent/migration/protocol.ts";
@@ -11,7 +11,10 @@ const cpu = (flags: string) =>
   parseCpuFeatures("x64", `processor\t: 0\nflags\t\t: fpu ${flags}\nbugs\t\t: spectre_v1\n`);
 
 /** Offers a job to a node with one busy core and 1,000 MiB to give. Returns its reply, and how many slots it then holds. */
-async function offer(fields: Partial<Offer>): Promise<[reply: string, slots: number]> {
+async function offer(
+  fields: Partial<Offer>,
+  own: Partial<CpuFeatures> = {},
+): Promise<[reply: string, slots: number]> {
   const estimate = {
     runnable: 1,
     cores: 1,
@@ -23,7 +26,7 @@ async function offer(fields: Partial<Offer>): Promise<[reply: string, slots: num
   };
   let slots = 0;
   const context: Partial<Context> = {
-    cpu: cpu("sse4_2 avx2 constant_tsc"),
+    cpu: { ...cpu("sse4_2 avx2 constant_tsc"), ...own },
     criu: { installed: true, tracksMemory: () => Promise.resolve(true) } as Context["criu"],
     jobs: new Map(),
     refusal: () => undefined,
@@ -63,6 +66,27 @@ test("a target declines a job for a missing CPU feature, too little memory or it
     0,
   ]);
   assert.deepEqual(await offer({ maxCost: 2 }), ["it is not clearly less loaded", 0]);
+});
+
+const xsave = (enabledBytes: number, supportedBytes = enabledBytes) => ({
+  xsave: { enabledBytes, supportedBytes },
+});
+const broadwell = { cpu: { ...cpu("avx2"), ...xsave(832) } };
+
+test("a target declines a job unless both XSAVE sizes are equal, as CRIU requires", async () => {
+  assert.deepEqual(await offer(broadwell, xsave(832)), ["accepted", 1]);
+  assert.deepEqual(await offer(broadwell, xsave(2696)), [
+    "its CPU has an XSAVE size of 2696 bytes, not 832",
+    0,
+  ]);
+  assert.deepEqual(await offer(broadwell, xsave(832, 896)), [
+    "its CPU has a maximum XSAVE size of 896 bytes, not 832",
+    0,
+  ]);
+});
+
+test("a target accepts the offer of a released agent, which has no XSAVE sizes", async () => {
+  assert.deepEqual(await offer({}, xsave(2696)), ["accepted", 1]);
 });
 
 test("the rejection by a released agent is recognised, so that the job is placed elsewhere", () => {
