@@ -1,6 +1,3 @@
-import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-
 /** The sizes of the area in which an x86 CPU saves its registers: for the features that the kernel has enabled, and for all. */
 export type XsaveSizes = { enabledBytes: number; supportedBytes: number };
 
@@ -19,15 +16,6 @@ export function parseCpuFeatures(architecture: string, cpuinfo: string): CpuFeat
     architecture,
     flags: key === "flags" ? flags.filter((flag) => instructionSets.test(flag)) : flags,
   };
-}
-
-/** Returns the features of this machine's CPU. /proc/cpuinfo lacks the XSAVE sizes, so the native `program` reads them with CPUID. */
-export function readCpuFeatures(program: string): CpuFeatures {
-  const features = parseCpuFeatures(process.arch, readFileSync("/proc/cpuinfo", "utf8"));
-  const { output } = spawnSync(program, ["--xsave-sizes"], { encoding: "utf8" });
-  const [, enabled, supported] = /^(\d+) (\d+)$/m.exec(output?.[1] ?? "") ?? [];
-  if (enabled === undefined) return features;
-  return { ...features, xsave: { enabledBytes: Number(enabled), supportedBytes: Number(supported) } };
 }
 
 /** Returns why a job cannot continue on the target. Libraries select their code at start-up, so the target needs every feature. */

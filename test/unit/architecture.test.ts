@@ -202,6 +202,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "job-group.ts",
     "main.ts",
     "outgoing.ts",
+    "own-cpu.ts",
     "proc-reader.ts",
     "requests.ts",
   ],
