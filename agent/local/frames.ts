@@ -36,6 +36,7 @@ export const frame = {
   restore: 133,
   hold: 134,
   resume: 135,
+  refresh: 136,
   connect: 160,
   disconnect: 161,
   written: 162,

@@ -33,7 +33,7 @@ export type NativeOptions = {
   program: string;
   /** Where users find the agent. */
   socket: string;
-  onConnection: (connection: LocalConnection) => void;
+  onConnection: (connection: Connection) => void;
   say: (line: string) => void;
 };
 
@@ -186,8 +186,13 @@ function killGroups(directory: string): void {
   }
 }
 
-class Connection implements LocalConnection {
+/** The frames with which a request ends, or which carry its result. */
+const resultFrames = new Set<number>([frame.exit, frame.lost, frame.error, frame.text, frame.done]);
+
+export class Connection implements LocalConnection {
   readonly caller: Caller;
+  /** Makes mexecd refresh the shared directories before it passes a result to the client. */
+  reportsJobs = false;
   onFrame: LocalConnection["onFrame"] = () => undefined;
   onClose: LocalConnection["onClose"] = () => undefined;
   readonly #send: (type: number, payload: Uint8Array) => void;
@@ -195,6 +200,7 @@ class Connection implements LocalConnection {
   #queue: { type: number; bytes: Uint8Array }[] = [];
   #waiting = 0;
   #closed = false;
+  #isRefreshed = false;
 
   constructor(caller: Caller, send: (type: number, payload: Uint8Array) => void) {
     this.caller = caller;
@@ -207,6 +213,7 @@ class Connection implements LocalConnection {
 
   send(type: number, payload: Uint8Array | string): void {
     if (this.#closed) return;
+    if (this.reportsJobs && resultFrames.has(type)) this.#refresh();
     const bytes = typeof payload === "string" ? Buffer.from(payload) : payload;
     for (let at = 0; at === 0 || at < bytes.length; at += frameBytes)
       this.#queue.push({ type, bytes: bytes.subarray(at, at + frameBytes) });
@@ -228,13 +235,21 @@ class Connection implements LocalConnection {
     this.onClose();
   }
 
+  /** Frames that are sent together share one refresh, because the agent learns of no other job's end between them. */
+  #refresh(): void {
+    if (this.#isRefreshed) return;
+    this.#isRefreshed = true;
+    queueMicrotask(() => (this.#isRefreshed = false));
+    this.#queue.push({ type: frame.refresh, bytes: nothing });
+  }
+
   /** An answer can be longer than what mexecd keeps for a reader that is slow, so it waits here. Output of jobs is only what was granted. */
   #flush(): void {
     for (let [next] = this.#queue; next !== undefined; [next] = this.#queue) {
       const { type, bytes } = next;
       if ((type === frame.text || type === frame.note) && this.#waiting > frameBytes) return;
       this.#queue.shift();
-      this.#waiting += bytes.length + 5;
+      if (type !== frame.refresh) this.#waiting += bytes.length + 5;
       this.#send(type, bytes);
     }
   }

@@ -1,7 +1,7 @@
 import { messageOf } from "../../common/errors.ts";
 import { parseJson } from "../../common/parse-json.ts";
 import { frame } from "./frames.ts";
-import { type LocalConnection, Native } from "./native.ts";
+import { type Connection, type LocalConnection, Native } from "./native.ts";
 
 /** A question as it came: JSON of the client, of which only `kind` is known. */
 export type LocalRequest = Readonly<Record<string, unknown>>;
@@ -22,6 +22,9 @@ export type LocalServerOptions = {
 const restartMs = 1000;
 const restartMostMs = 60_000;
 
+/** The reply to these requests can show that a job has ended, so the client must then see the job's files. */
+const kindsThatReportJobs = new Set<unknown>(["run", "jobs", "kill", "migrate"]);
+
 /** Serves the agent's local socket. Each connection carries one request from a program on this machine. */
 export class LocalServer {
   readonly #options: LocalServerOptions;
@@ -30,6 +33,11 @@ export class LocalServer {
 
   constructor(options: LocalServerOptions) {
     this.#options = options;
+    this.handle("refresh", (connection) => {
+      connection.send(frame.refresh, Uint8Array.of(1));
+      connection.send(frame.done, Uint8Array.of(0));
+      connection.hangUp();
+    });
   }
 
   /** What makes processes; undefined while it does not run. */
@@ -74,7 +82,7 @@ export class LocalServer {
     }
   }
 
-  #take(connection: LocalConnection): void {
+  #take(connection: Connection): void {
     connection.onFrame = (type, payload) => {
       // Until the handler has set its own.
       connection.onFrame = () => undefined;
@@ -85,6 +93,7 @@ export class LocalServer {
         refuse(connection, "unknown request; this program and the agent may be from different releases");
         return;
       }
+      connection.reportsJobs = kindsThatReportJobs.has(kind);
       void answer(handler, connection, request);
     };
   }

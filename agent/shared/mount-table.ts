@@ -28,9 +28,6 @@ const networkTypes = new Set(
   "lustre ceph gpfs beegfs cifs smb3 pvfs2 wekafs panfs afs fuse.glusterfs fuse.ceph-fuse".split(" "),
 );
 
-/** mpmake remembers changed directories for this long (agent/native/mpmake/news.c), so a longer cache could hide new files. */
-const longestCacheSeconds = 60;
-
 /** Builds the table from the text of /proc/self/mountinfo and from the directories that this machine exports. */
 export function mountTable(mountinfo: string, exported: readonly ExportedDirectory[]): MountTable {
   const mounts = parseMountinfo(mountinfo);
@@ -95,7 +92,6 @@ function networkLocation({ type, source, root, options }: KernelMount): string |
   const option = (name: string): string | undefined =>
     options.find((each) => each.startsWith(`${name}=`))?.slice(name.length + 1);
   if (type === "nfs" || type === "nfs4") {
-    if (options.includes("nocto") || Number(option("acdirmax") ?? 0) > longestCacheSeconds) return null;
     // Clients may know the server by different names.
     const split = source.indexOf(":/");
     return `${option("addr") ?? source.slice(0, split)}:${posix.join(source.slice(split + 1), root)}`;

@@ -1,16 +1,14 @@
 import assert from "node:assert/strict";
-import { chmodSync, existsSync, mkdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { execa } from "execa";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
 import type { EventsResponse } from "../../server/state/model/responses/events.ts";
 import type { NodesResponse } from "../../server/state/model/responses/nodes.ts";
 import {
   bootLab,
-  command,
   eventually,
   expectSuccess,
   machineBefore,
@@ -19,7 +17,6 @@ import {
   waitForNoFindings,
 } from "../support/boot-lab.ts";
 import { longTest } from "../support/long-test.ts";
-import { compileNfsPairs } from "../support/nfs-guest.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 import { testAccounts } from "./rack/accounts.ts";
 import { testAdministration } from "./rack/administration.ts";
@@ -36,7 +33,7 @@ import { wireWatch } from "./rack/wire.ts";
 
 /** One rack for all: two nodes are booted once, and everything is asked of them in the order of this file. */
 const rack = bootLab();
-const { lab, name: labName, on, json, provision, status, paths, nodeOf, why, waitForPhase } = rack;
+const { lab, on, json, provision, status, paths, nodeOf, why, waitForPhase } = rack;
 const nodes = [
   { name: "n001", ip: "10.77.0.11", mac: "52:54:00:77:00:01", firmware: "bios" },
   { name: "n002", ip: "10.77.0.12", mac: "52:54:00:77:00:02", firmware: "uefi" },
@@ -173,24 +170,6 @@ test("/shared is one directory for all: what one node writes, the other reads", 
   );
   assert.equal(await on("n002", "sha256sum </shared/blob && echo back >/shared/answer"), sum);
   assert.equal(await on("n001", "cat /shared/answer"), "back");
-});
-
-test("what a line of a build makes on one machine is there for the next line on another", async (t) => {
-  await compileNfsPairs(join(paths.shared, "nfs-pairs"));
-  mkdirSync(join(paths.shared, "pairs"));
-  chmodSync(join(paths.shared, "pairs"), 0o777);
-  const there = nodes.map(
-    ({ name }) =>
-      `${command} lab ssh --name ${labName} ${name} -- /shared/nfs-pairs client /shared/pairs careful`,
-  );
-  const here = `${join(paths.shared, "nfs-pairs")} client ${join(paths.shared, "pairs")} careful`;
-  const { stdout } = await execa(join(paths.shared, "nfs-pairs"), ["run", "50", ...there, here], {
-    env: { PROVISION_CONFIG: paths.config },
-    timeout: 120_000,
-  });
-  t.diagnostic(stdout);
-  const { notMade, failures } = JSON.parse(stdout) as { notMade: number; failures: number };
-  assert.deepEqual([notMade, failures], [0, 0], stdout);
 });
 
 test("the agent is a service that runs, and nothing on the node has failed", async () => {

@@ -37,15 +37,6 @@ ls | cpio --create --format=newc --quiet >> ../initrd
 const guest =
   "-M q35 -accel tcg,tb-size=128 -cpu max,-erms,-fsrm,-la57 -m 2400 -nographic -no-reboot -device virtio-rng-pci";
 
-const nativeSources = fileURLToPath(import.meta.resolve("../../agent/native/mpsh"));
-
-/** nfs-pairs.c for any machine of this one's architecture. */
-export async function compileNfsPairs(program: string): Promise<void> {
-  const sources = ["coherence.c", "recipe.c"].map((name) => path.join(nativeSources, name));
-  const own = fileURLToPath(import.meta.resolve("./nfs-pairs.c"));
-  await execa("cc", ["-std=c11", "-O2", "-static", "-s", "-o", program, own, ...sources]);
-}
-
 /** A TypeScript program with all that it imports, as one file that Node runs. */
 export async function bundleDriver(name: string, outfile: string): Promise<void> {
   await build({

@@ -46,6 +46,7 @@ enum frame {
   FRAME_RESTORE = 133,    /* u32 uid, u32 gid, u32 n, n NUL-terminated CRIU arguments, snapshot; answered by LOCATED and RESTORED */
   FRAME_HOLD = 134,       /* pause the streams of a frozen job; mexecd replies with SNAPSHOT */
   FRAME_RESUME = 135,     /* undo HOLD, or let a restored job run; in the second case mexecd replies with RUNNING */
+  FRAME_REFRESH = 136,    /* refresh the shared directories before the connection's next frame; u8 1: a failed flush is an error */
 
   /* mexecd to agent. */
   FRAME_CONNECT = 160,    /* the client's credentials from the kernel: u32 pid, u32 uid, u32 gid, u32 n, n × u32 groups */

@@ -12,6 +12,8 @@
 #include <unistd.h>
 
 #include "control.h"
+#include "file-sync.h"
+#include "process.h"
 
 #ifndef SO_PEERGROUPS
 #define SO_PEERGROUPS 59
@@ -41,6 +43,10 @@ struct connection {
   size_t unfinished;   /* bytes of `in` that are included in user->unfinished */
   uint32_t unreported; /* bytes written but not yet reported to the agent */
   uint64_t written;    /* bytes sent to the client that it has not yet acknowledged with a GRANT frame */
+  char *directory;     /* the working directory of the client's job */
+  struct sync_wait flush, refresh;
+  struct buffer held;  /* frames from the agent that wait for the refresh */
+  bool flushed, warned, must_flush;
   bool hanging_up, dirty, gone;
   struct connection *next, *next_dirty;
 };
@@ -86,6 +92,8 @@ static void drop_connection(struct connection *connection) {
   if (connection->gone) return;
   connection->gone = true;
   close_endpoint(&connection->socket);
+  sync_cancel(&connection->flush);
+  sync_cancel(&connection->refresh);
   tell(FRAME_DISCONNECT, connection->id, NULL, 0);
   mark_dirty(connection);
 }
@@ -119,6 +127,8 @@ static void free_connection(struct connection *connection) {
   *place = connection->next;
   connection->user->unfinished -= connection->unfinished;
   count_out(connection->user);
+  free(connection->directory);
+  free(connection->held.data);
   free(connection->in.data);
   free(connection->out.data);
   free(connection);
@@ -235,17 +245,45 @@ static bool has_too_much(struct connection *connection) {
   return user->uid != 0 && user->unfinished > UNFINISHED_OF_ONE_USER;
 }
 
-static void read_connection(struct connection *connection) {
-  buffer_reserve(&connection->in, CHUNK);
-  const ssize_t got = read(connection->socket.file, buffer_bytes(&connection->in) + connection->in.length, CHUNK);
-  if (got < 0 && (errno == EINTR || errno == EAGAIN)) return;
-  if (got <= 0) {
-    drop_connection(connection);
-    return;
+/* Passes the problems of a flush or a refresh to the client. With `must_flush`, data that could not be written fails the request. */
+static void pass_result(struct connection *connection, const struct sync_result *result, bool must_flush) {
+  char text[512];
+  if (result->warning != NULL && !connection->warned) {
+    connection->warned = true;
+    snprintf(text, sizeof text, "mexec: %.480s\n", result->warning);
+    add_frame(&connection->out, FRAME_NOTE, text, strlen(text));
   }
-  connection->in.length += (size_t)got;
-  while (connection->in.length >= HEADER_BYTES) {
-    const uint8_t *bytes = buffer_bytes(&connection->in);
+  if (result->failure != NULL && must_flush) {
+    snprintf(text, sizeof text, "a file that you have open is incomplete, because %s", result->failure);
+    add_frame(&connection->out, FRAME_ERROR, text, strlen(text));
+    connection->hanging_up = true;
+  }
+  mark_dirty(connection);
+}
+
+static void forward_input(struct connection *connection);
+
+static void files_flushed(void *owner, const struct sync_result *result) {
+  pass_result(owner, result, true);
+  forward_input(owner);
+}
+
+/* Starts the flush that must precede a job. Returns true if the PROCESS frame has to wait for it. */
+static bool flush_files(struct connection *connection, uint8_t *payload, size_t length) {
+  struct process process;
+  connection->flushed = true;
+  if (process_decode(&process, payload, length)) {
+    connection->directory = must(strdup(process.directory));
+    process_free(&process);
+  }
+  connection->flush =
+      (struct sync_wait){.done = files_flushed, .owner = connection, .directory = connection->directory, .uid = connection->user->uid};
+  return sync_begin(&connection->flush, SYNC_FLUSH);
+}
+
+static void forward_input(struct connection *connection) {
+  while (connection->in.length >= HEADER_BYTES && !connection->flush.waiting && !connection->hanging_up) {
+    uint8_t *bytes = buffer_bytes(&connection->in);
     const uint32_t length = read32(bytes);
     if (!is_client_frame(bytes[4], length)) {
       drop_connection(connection);
@@ -256,10 +294,25 @@ static void read_connection(struct connection *connection) {
       drop_connection(connection);
       return;
     }
+    if (bytes[4] == FRAME_PROCESS && !connection->flushed && flush_files(connection, bytes + HEADER_BYTES, length)) break;
+    /* A user who interrupts the command must not wait for a silent server. */
+    if (bytes[4] == FRAME_SIGNAL && length == 1 && is_request_to_end(bytes[HEADER_BYTES])) connection->refresh.directory = NULL;
     tell((enum frame)bytes[4], connection->id, bytes + HEADER_BYTES, length);
     buffer_take(&connection->in, HEADER_BYTES + length);
   }
   if (has_too_much(connection)) drop_connection(connection);
+}
+
+static void read_connection(struct connection *connection) {
+  buffer_reserve(&connection->in, CHUNK);
+  const ssize_t got = read(connection->socket.file, buffer_bytes(&connection->in) + connection->in.length, CHUNK);
+  if (got < 0 && (errno == EINTR || errno == EAGAIN)) return;
+  if (got <= 0) {
+    drop_connection(connection);
+    return;
+  }
+  connection->in.length += (size_t)got;
+  forward_input(connection);
 }
 
 void connection_serve(struct endpoint *endpoint, uint32_t events) {
@@ -268,10 +321,36 @@ void connection_serve(struct endpoint *endpoint, uint32_t events) {
   if (events & EPOLLOUT) mark_dirty(connection);
 }
 
-void connection_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t length) {
-  struct connection *connection = connection_of(id);
-  if (connection == NULL || connection->gone) return;
-  if (type == FRAME_HANG_UP) connection->hanging_up = true;
+static void take_agent_frame(struct connection *connection, enum frame type, const uint8_t *payload, size_t length);
+
+static void files_refreshed(void *owner, const struct sync_result *result) {
+  struct connection *connection = owner;
+  struct buffer held = connection->held;
+  connection->held = (struct buffer){0};
+  pass_result(connection, result, connection->must_flush);
+  while (held.length > 0) {
+    const uint8_t *bytes = buffer_bytes(&held);
+    const uint32_t length = read32(bytes);
+    take_agent_frame(connection, (enum frame)bytes[4], bytes + HEADER_BYTES, length);
+    buffer_take(&held, HEADER_BYTES + length);
+  }
+  free(held.data);
+}
+
+static void take_agent_frame(struct connection *connection, enum frame type, const uint8_t *payload, size_t length) {
+  if (connection->hanging_up) return;
+  if (connection->refresh.waiting) add_frame(&connection->held, type, payload, length);
+  else if (type == FRAME_REFRESH) {
+    connection->must_flush = length == 1 && payload[0] == 1;
+    connection->refresh =
+        (struct sync_wait){.done = files_refreshed, .owner = connection, .directory = connection->directory, .uid = connection->user->uid};
+    sync_begin(&connection->refresh, SYNC_REFRESH);
+  } else if (type == FRAME_HANG_UP) connection->hanging_up = true;
   else add_frame(&connection->out, type, payload, length);
   mark_dirty(connection);
+}
+
+void connection_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t length) {
+  struct connection *connection = connection_of(id);
+  if (connection != NULL && !connection->gone) take_agent_frame(connection, type, payload, length);
 }

@@ -11,7 +11,7 @@ bool connections_listen(const char *path);
 void connection_accept(void);
 /* Handles an epoll event on a connection, and forwards the client's frames to the agent. */
 void connection_serve(struct endpoint *endpoint, uint32_t events);
-/* Queues a frame from the agent for the client, or handles FRAME_HANG_UP. Does nothing if the client has disconnected. */
+/* Queues a frame from the agent for the client, or handles HANG_UP or REFRESH. Does nothing if the client has disconnected. */
 void connection_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t length);
 /* Sends queued output without blocking and frees closed connections. Call it only after all epoll events have been handled. */
 void connections_flush(void);

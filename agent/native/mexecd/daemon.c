@@ -18,6 +18,7 @@
 #include "connections.h"
 #include "control.h"
 #include "endpoint.h"
+#include "file-sync.h"
 #include "groups.h"
 #include "jobs.h"
 #include "../common/wire.h"
@@ -41,6 +42,7 @@ static void serve(const struct epoll_event *event) {
     case PLACE_STDIN:
     case PLACE_STDOUT:
     case PLACE_STDERR: job_serve(endpoint, event->events); return;
+    case PLACE_SYNC: sync_serve(endpoint); return;
     case PLACE_STATUS:
     case PLACE_SIGNALS:
     case PLACE_CONTROL: return;
@@ -57,7 +59,8 @@ static void bury_dead(void) {
  * epoll event still points to. */
 static bool round_once(void) {
   struct epoll_event events[128];
-  const int timeout = jobs_check_ending();
+  const int ending_ms = jobs_check_ending(), sync_ms = syncs_check();
+  const int timeout = ending_ms < 0 || (sync_ms >= 0 && sync_ms < ending_ms) ? sync_ms : ending_ms;
   /* Call this before control_flush, because it queues frames that control_flush must send to the agent. */
   connections_flush();
   if (!control_flush()) return false;

@@ -2,6 +2,7 @@
 #include "endpoint.h"
 
 #include <stddef.h>
+#include <time.h>
 #include <unistd.h>
 
 static int epoll;
@@ -27,3 +28,9 @@ void close_endpoint(struct endpoint *endpoint) {
 }
 
 int endpoints_wait(struct epoll_event *events, int most, int timeout) { return epoll_wait(epoll, events, most, timeout); }
+
+int64_t monotonic_ms(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}

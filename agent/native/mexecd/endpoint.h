@@ -6,13 +6,15 @@
 #include <stdint.h>
 #include <sys/epoll.h>
 
-enum place { PLACE_CONTROL, PLACE_LISTENER, PLACE_SIGNALS, PLACE_CONNECTION, PLACE_STDIN, PLACE_STDOUT, PLACE_STDERR, PLACE_STATUS };
+enum place {
+  PLACE_CONTROL, PLACE_LISTENER, PLACE_SIGNALS, PLACE_CONNECTION, PLACE_STDIN, PLACE_STDOUT, PLACE_STDERR, PLACE_STATUS, PLACE_SYNC
+};
 
 struct endpoint {
   enum place place;
   int file;         /* -1: closed */
   uint32_t watched; /* the epoll events that are currently watched */
-  void *owner;      /* the connection or the job */
+  void *owner;      /* the connection, the job or the file system */
 };
 
 /* Creates the epoll instance. Returns false with errno set on failure. */
@@ -24,5 +26,8 @@ void close_endpoint(struct endpoint *endpoint);
 
 /* Waits up to `timeout` ms (-1: no limit). Returns the number of events, or -1. Each event's data.ptr is its endpoint. */
 int endpoints_wait(struct epoll_event *events, int most, int timeout);
+
+/* Returns the time by which the event loop computes its timeouts. */
+int64_t monotonic_ms(void);
 
 #endif

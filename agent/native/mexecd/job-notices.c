@@ -1,4 +1,4 @@
-/* Tells the user of an ended job that it has reached a limit of the node. The kernel itself reports only "Killed" or a failed fork. */
+/* Sends notices to the user of a job, such as that it has reached a limit of the node. The kernel reports only "Killed" or a failed fork. */
 #define _GNU_SOURCE
 #include <limits.h>
 #include <stdlib.h>
@@ -31,7 +31,7 @@ static void append_to_output(const struct job *job, char *line) {
   process_become(&echo, &job->owner, streams);
 }
 
-static void notify(const struct job *job, const char *text) {
+void job_notify(const struct job *job, const char *text) {
   char host[HOST_NAME_MAX + 1] = "?", line[512];
   gethostname(host, sizeof host - 1);
   snprintf(line, sizeof line - 2, "mexec: %s: %s", host, text);
@@ -50,10 +50,10 @@ void job_report_limits(const struct job *job) {
     const int length = snprintf(text, sizeof text, "out of memory: the kernel killed a process of this job");
     if (reached.memory_limit > 0)
       snprintf(text + length, sizeof text - (size_t)length, "; jobs and their files in RAM may use %llu MiB", reached.memory_limit >> 20);
-    notify(job, text);
+    job_notify(job, text);
   }
   if (reached.processes) {
     snprintf(text, sizeof text, "too many processes: a job may have %llu processes and threads", reached.process_limit);
-    notify(job, text);
+    job_notify(job, text);
   }
 }

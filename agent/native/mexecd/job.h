@@ -6,9 +6,23 @@
 #include <sys/types.h>
 
 #include "endpoint.h"
+#include "file-sync.h"
 #include "groups.h"
 #include "process.h"
 #include "../common/wire.h"
+
+struct job;
+
+struct job_files {
+  char *directory; /* the working directory; NULL for a job that has moved here */
+  struct sync_wait refresh, flush;
+  int gate; /* write end of the pipe on which the new process waits for the refresh, or -1 */
+  void (*then)(struct job *job);
+  int64_t flush_began_ms;
+  uint64_t known_failure; /* number of the last refused write that is older than the job or has been reported */
+  bool warned;
+  bool failed; /* a server has refused a write that was probably the job's */
+};
 
 struct job {
   uint32_t id;
@@ -26,6 +40,8 @@ struct job {
   int64_t deadline;
   struct job *next, *next_ending;
   bool ending;
+  bool ended; /* only the flush remains before the exit is reported */
+  struct job_files files;
   char *output_file;  /* of a detached job; NULL for others */
   struct owner owner; /* set only together with `output_file` */
   struct migratable *migratable; /* state for moving the job to another node; NULL unless it was started with --migratable */
@@ -60,7 +76,18 @@ void job_resize(const struct job *job, const uint8_t *payload, size_t length);
 /* Keeps the output file of a detached job, so that job_report_limits can append to it. */
 void job_remember_output(struct job *job, const struct process *process, const struct owner *owner);
 void job_forget_output(struct job *job);
+/* Sends a line to the job's standard error, or appends it to its output file. */
+void job_notify(const struct job *job, const char *text);
 /* Tells the user if the ended job has run out of memory or processes. */
 void job_report_limits(const struct job *job);
+
+/* Starts the refresh for a new job. Sets `gate` to a descriptor for process_pass_gate, which the caller closes after the fork, or to 0 if
+ * there is nothing to wait for. Returns false with errno set on failure. */
+bool job_files_refresh(struct job *job, const char *directory, int *gate);
+/* Flushes the shared directories and calls `then`, possibly at once. It replaces an earlier call that still waits. */
+void job_files_flush(struct job *job, void (*then)(struct job *job));
+/* Keeps a job that its user wants to stop from waiting for a silent server. */
+void job_files_hurry(struct job *job);
+void job_files_free(struct job *job);
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <time.h>
+#include <unistd.h>
 
 #include "control.h"
 #include "job.h"
@@ -18,12 +18,6 @@
 #define LINGER_MS 1000
 
 static struct job *jobs[BUCKETS], *ending;
-
-static int64_t now_ms(void) {
-  struct timespec now;
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 static struct job *job_of(uint32_t id) {
   struct job *job = jobs[id % BUCKETS];
@@ -47,6 +41,14 @@ static void add_ending(struct job *job, int64_t deadline) {
   ending = job;
 }
 
+static void remove_ending(struct job *job) {
+  if (!job->ending) return;
+  job->ending = false;
+  struct job **place = &ending;
+  while (*place != job) place = &(*place)->next_ending;
+  *place = job->next_ending;
+}
+
 static void refuse(uint32_t id, const char *what) {
   char text[256];
   const int length = snprintf(text, sizeof text, "%s: %s", what, strerror(errno));
@@ -60,6 +62,7 @@ static void free_job(struct job *job) {
   if (job->rest >= 0) close(job->rest);
   if (job->migratable != NULL) migratable_free(job);
   job_forget_output(job);
+  job_files_free(job);
   free(job->input.data);
   free(job);
 }
@@ -67,7 +70,7 @@ static void free_job(struct job *job) {
 static struct job *new_job(uint32_t id) {
   struct job *job = must(calloc(1, sizeof *job));
   job->id = id;
-  job->rest = -1;
+  job->rest = job->files.gate = -1;
   job->in = (struct endpoint){.place = PLACE_STDIN, .file = -1, .owner = job};
   for (int i = 0; i < 2; i++) {
     job->out[i] = (struct endpoint){.place = i == 0 ? PLACE_STDOUT : PLACE_STDERR, .file = -1, .owner = job};
@@ -88,22 +91,19 @@ static void remove_job(struct job *job, uint64_t processor) {
   struct job **place = &jobs[job->id % BUCKETS];
   while (*place != job) place = &(*place)->next;
   *place = job->next;
-  for (place = &ending; *place != NULL; place = &(*place)->next_ending) {
-    if (*place != job) continue;
-    *place = job->next_ending;
-    break;
-  }
+  remove_ending(job);
   free_job(job);
 }
 
 void job_restore(uint32_t id, uint8_t *payload, size_t length) {
   struct job *job = new_job(id);
-  if (migratable_restore(job, payload, length)) {
-    add_job(job);
-    return;
+  int gate;
+  if (job_files_refresh(job, NULL, &gate) && migratable_restore(job, payload, length, gate)) add_job(job);
+  else {
+    refuse(id, "cannot restore the job");
+    free_job(job);
   }
-  refuse(id, "cannot restore the job");
-  free_job(job);
+  if (gate != 0) close(gate);
 }
 
 void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable) {
@@ -128,9 +128,11 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable) {
     return;
   }
   struct job *job = new_job(id);
-  const bool started = migratable ? migratable_start(job, &process, &owner) : job_start(job, &process, &owner);
+  const bool started = job_files_refresh(job, process.directory, &process.gate) &&
+                       (migratable ? migratable_start(job, &process, &owner) : job_start(job, &process, &owner));
   if (started) job_remember_output(job, &process, &owner);
   else refuse(id, "cannot start the job");
+  if (process.gate != 0) close(process.gate);
   process_free(&process);
   if (!started) {
     free_job(job);
@@ -142,8 +144,9 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable) {
   job_write_input(job);
 }
 
-static void end_job(struct job *job) {
+static void report_exit(struct job *job) {
   struct buffer words = {0};
+  if (job->status == 0 && job->files.failed) job->status = W_EXITCODE(255, 0);
   const bool signalled = WIFSIGNALED(job->status);
   const struct rusage *usage = &job->usage;
   const uint64_t processor = (uint64_t)(usage->ru_utime.tv_sec + usage->ru_stime.tv_sec) * 1000000u +
@@ -159,6 +162,15 @@ static void end_job(struct job *job) {
   remove_job(job, processor);
 }
 
+static void end_job(struct job *job) {
+  if (job->ended) return;
+  job->ended = true;
+  remove_ending(job);
+  close_endpoint(&job->out[0]);
+  close_endpoint(&job->out[1]);
+  job_files_flush(job, report_exit);
+}
+
 static bool is_drained(const struct job *job) { return job->out[0].file < 0 && job->out[1].file < 0; }
 
 static void finish(struct job *job) {
@@ -172,7 +184,7 @@ static void job_exited(struct job *job, int status, const struct rusage *usage) 
   job->usage = *usage;
   job_close_input(job);
   if (is_drained(job)) end_job(job);
-  else add_ending(job, now_ms() + LINGER_MS);
+  else add_ending(job, monotonic_ms() + LINGER_MS);
 }
 
 /* Reports the exit or the failed restore of a migratable job, which may free the job. Returns false if `end` names no job. */
@@ -208,7 +220,7 @@ static bool has_unread(const struct job *job) {
 
 int jobs_check_ending(void) {
   int64_t next = -1;
-  const int64_t now = ending == NULL ? 0 : now_ms();
+  const int64_t now = ending == NULL ? 0 : monotonic_ms();
   for (struct job *job = ending, *after = NULL; job != NULL; job = after) {
     after = job->next_ending;
     const bool waits_for_reader = (job->out[0].file >= 0 && job->credit[0] == 0) || (job->out[1].file >= 0 && job->credit[1] == 0);
@@ -228,8 +240,10 @@ int jobs_check_ending(void) {
   return (int)next;
 }
 
-static void signal_job(const struct job *job, const uint8_t *payload, size_t length) {
-  if (length != 1 || payload[0] < 1 || payload[0] > 64 || job->reaped) return;
+static void signal_job(struct job *job, const uint8_t *payload, size_t length) {
+  if (length != 1 || payload[0] < 1 || payload[0] > 64) return;
+  if (is_request_to_end(payload[0])) job_files_hurry(job);
+  if (job->reaped) return;
   /* Send SIGSTOP instead of SIGTSTP, which the kernel ignores for an orphaned process group such as the job's. */
   const int number = payload[0] == SIGTSTP ? SIGSTOP : payload[0];
   if (job->migratable != NULL) migratable_signal(job, number);
@@ -240,6 +254,7 @@ static void signal_job(const struct job *job, const uint8_t *payload, size_t len
 static void kill_job(struct job *job) {
   group_kill(job->group);
   job->killed = true;
+  job_files_hurry(job);
   /* Close the output pipes, because no client reads the output of a killed job. */
   close_endpoint(&job->out[0]);
   close_endpoint(&job->out[1]);

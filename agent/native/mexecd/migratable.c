@@ -105,7 +105,7 @@ static int open_init_program(void) {
 
 /* Renumbers `files` as descriptors first, first + 1 and so on, and closes all higher descriptors. */
 static void arrange_files(const int *files, int count, int first) {
-  int copies[8];
+  int copies[9];
   for (int i = 0; i < count; i++) copies[i] = fcntl(files[i], F_DUPFD, first + count);
   for (int i = 0; i < count; i++)
     if (dup2(copies[i], first + i) < 0) _exit(255);
@@ -163,21 +163,22 @@ static size_t take_arguments(uint8_t *payload, size_t length, char **arguments) 
 
 /* Execs CRIU with the job's four pipes as descriptors 3 to 6. `release` becomes descriptor 0 and `gate` becomes descriptor 7. CRIU's
  * action script writes init's PID to `gate`, then waits for a line from `release`. */
-static _Noreturn void become_criu(char **arguments, int release, int gate, const int files[4]) {
-  const int all_files[] = {release, job_null_file(), job_null_file(), files[0], files[1], files[2], files[3], gate};
+static _Noreturn void become_criu(char **arguments, int release, int gate, const int files[4], int files_gate) {
+  const int all_files[] = {release, job_null_file(), job_null_file(), files[0], files[1], files[2], files[3], gate, files_gate};
   char *environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
   sigset_t none;
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, NULL);
   setsid();
-  arrange_files(all_files, 8, 0);
+  arrange_files(all_files, files_gate != 0 ? 9 : 8, 0);
+  if (files_gate != 0) process_pass_gate(8);
   /* Leave the agent's kernel keyring first. CRIU does not restore keyrings, so the restored job would inherit this one. */
   process_leave_keyring();
   execve(arguments[0], arguments, environment);
   _exit(127);
 }
 
-bool migratable_restore(struct job *job, uint8_t *payload, size_t length) {
+bool migratable_restore(struct job *job, uint8_t *payload, size_t length, int files_gate) {
   struct migratable *migratable = attach(job);
   migratable->restoring = migratable->held = true;
   char *arguments[RESTORE_ARGUMENTS_MOST + 1] = {NULL};
@@ -194,7 +195,7 @@ bool migratable_restore(struct job *job, uint8_t *payload, size_t length) {
   if (job_make_pipe(release, 0, &root)) {
     migratable->release = release[1];
     job->pid = job_fork(job->group, 0);
-    if (job->pid == 0) become_criu(arguments, release[0], gate[1], files);
+    if (job->pid == 0) become_criu(arguments, release[0], gate[1], files, files_gate);
     close(release[0]);
   }
   close(gate[1]);
@@ -202,11 +203,12 @@ bool migratable_restore(struct job *job, uint8_t *payload, size_t length) {
   return finish_start(job, files, job->pid > 0);
 }
 
-void migratable_hold(struct job *job) {
+static void hold_streams(struct job *job) {
   struct buffer snapshot = {0};
   struct pollfd report = {.fd = job->migratable->status.file, .events = POLLIN};
-  /* Pause the streams and save them. If that fails or the command has exited, send an empty snapshot to report the failure. */
-  if (!job->reaped && poll(&report, 1, 0) == 0 && snapshot_take(job, &snapshot)) {
+  /* An empty snapshot reports a failure. A job with a refused write stays, because its exit status must show that. */
+  const bool movable = !job->reaped && job->files.gate < 0 && !job->files.failed;
+  if (movable && poll(&report, 1, 0) == 0 && snapshot_take(job, &snapshot)) {
     job->migratable->held = true;
     watch(&job->in, 0);
     watch(&job->out[0], 0);
@@ -216,8 +218,15 @@ void migratable_hold(struct job *job) {
   free(snapshot.data);
 }
 
+void migratable_hold(struct job *job) {
+  if (job->reaped) hold_streams(job);
+  else job_files_flush(job, hold_streams);
+}
+
 void migratable_resume(struct job *job) {
   struct migratable *migratable = job->migratable;
+  /* The move can end during the flush for a HOLD frame. */
+  if (!job->ended) sync_cancel(&job->files.flush);
   if (!migratable->held) return;
   migratable->held = false;
   /* Let CRIU continue. A write error is ignored because it means that CRIU has exited, which is reported separately. */

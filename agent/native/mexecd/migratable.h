@@ -24,11 +24,12 @@ struct command_end {
 
 /* Like job_start, but under an init process in new PID and time namespaces. */
 bool migratable_start(struct job *job, const struct process *process, const struct owner *owner);
-/* Runs CRIU to restore a moved job, which stays paused until the RESUME frame. Returns false with errno set on failure. */
-bool migratable_restore(struct job *job, uint8_t *payload, size_t length);
+/* Runs CRIU to restore a moved job, which stays paused until the RESUME frame. `files_gate` is from job_files_refresh. Returns false with
+ * errno set on failure. */
+bool migratable_restore(struct job *job, uint8_t *payload, size_t length, int files_gate);
 void migratable_free(struct job *job);
 
-/* Stops reading and writing the job's pipes, and sends their state to the agent. */
+/* Flushes the job's files. Then it stops reading and writing the job's pipes, and sends their state to the agent. */
 void migratable_hold(struct job *job);
 void migratable_resume(struct job *job);
 void migratable_signal(const struct job *job, int number);

@@ -166,7 +166,14 @@ static void take_streams(const struct process *process, const int streams[3]) {
   for (int i = 0; i < 3; i++)
     if (dup2(streams[i], i) < 0) _exit(255);
   if (process->flags & PROCESS_TTY) ioctl(STDIN_FILENO, TIOCSCTTY, 0);
-  process_close_files(3);
+  if (process->gate != 0 && dup2(process->gate, 3) < 0) _exit(255);
+  process_close_files(process->gate != 0 ? 4 : 3);
+}
+
+void process_pass_gate(int gate) {
+  char go;
+  if (read(gate, &go, 1) != 1) _exit(255);
+  close(gate);
 }
 
 /* Gives the job a new session keyring, so that it cannot read the keys in the agent's keyring. The keyring is created as root, because a
@@ -261,6 +268,7 @@ static void open_output(const struct process *process) {
 _Noreturn void process_become(const struct process *process, const struct owner *owner, const int streams[3]) {
   setsid();
   take_streams(process, streams);
+  if (process->gate != 0) process_pass_gate(3);
   leave_privileges();
   take_identity(owner);
   /* Links the user's keyring into the session keyring, as a login does, so that the job can use the user's keys. */

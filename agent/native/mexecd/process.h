@@ -2,6 +2,7 @@
 #ifndef PROVISION_PROCESS_H
 #define PROVISION_PROCESS_H
 
+#include <signal.h>
 #include <sys/types.h>
 
 #include "../common/wire.h"
@@ -21,6 +22,7 @@ struct process {
   uint32_t control_count;
   const uint8_t *controls;
   const char *directory, *output;
+  int gate; /* set by mexecd: a descriptor for process_pass_gate, or 0 */
   /* NULL-terminated arrays that process_free releases. The strings point into the payload. */
   char **arguments, **environment;
 };
@@ -40,6 +42,14 @@ void process_free(struct process *process);
  * caused by the command.
  */
 _Noreturn void process_become(const struct process *process, const struct owner *owner, const int streams[3]);
+
+/* Waits for a byte on `gate`, and closes it. Exits if none comes. The caller must have closed mexecd's other descriptors. */
+void process_pass_gate(int gate);
+
+/* Returns true for the signals with which a user ends a command. */
+static inline bool is_request_to_end(int number) {
+  return number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGKILL || number == SIGTERM;
+}
 
 /* Replaces the session keyring with a new, empty one. */
 void process_leave_keyring(void);

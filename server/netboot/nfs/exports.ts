@@ -133,14 +133,14 @@ export function rootFileMount(exports: NfsExports, file: string): Mount {
 }
 
 /**
- * For how many seconds a node believes what it knows of a directory: in a build, what other nodes have made since is to be found. mpmake asks about
- * anything younger (agent/native/mpsh/coherence.c); the price is a call a second for each directory in use.
+ * A node sees names that another machine has changed within a second, also without a job between them. The price is one request a second
+ * for each directory in use.
  */
-const believedDirectories = "acdirmin=1,acdirmax=1";
+const directoryCache = "acdirmin=1,acdirmax=1";
 
 /** How a node mounts /shared. Files of other nodes are data: no set-user-id programs, no devices. */
 export function sharedMount(exports: NfsExports): Mount {
-  return mountOf(exports, exports.shared.path, `rw,nosuid,nodev,${believedDirectories}`);
+  return mountOf(exports, exports.shared.path, `rw,nosuid,nodev,${directoryCache}`);
 }
 
 /**

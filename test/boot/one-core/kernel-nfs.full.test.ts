@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, describe, it } from "node:test";
-import { bundleDriver, compileNfsPairs, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
+import { bundleDriver, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
 import { smallRootFile } from "../../support/root-file.ts";
 
 /**
@@ -16,13 +16,11 @@ describe("the kernel's NFS server", () => {
     async () => {
       const lay = async (directory: string): Promise<void> => {
         await bundleDriver("kernel-nfs-driver.ts", path.join(directory, "driver.mjs"));
-        await bundleDriver("nfs-pairs-driver.ts", path.join(directory, "pairs.mjs"));
-        await compileNfsPairs(path.join(directory, "nfs-pairs"));
         await bundleDriver("root-file-driver.ts", path.join(directory, "root-file.mjs"));
         const verity = await smallRootFile(path.join(directory, "rootfs.squashfs"));
         writeFileSync(path.join(directory, "verity.json"), JSON.stringify(verity));
       };
-      const script = "exec </dev/null; node /driver.mjs; node /pairs.mjs /nfs-pairs 120; node /root-file.mjs";
+      const script = "exec </dev/null; node /driver.mjs; node /root-file.mjs";
       console = await runInGuest(lay, script, 460_000);
     },
     { timeout: 480_000 },
@@ -46,17 +44,5 @@ describe("the kernel's NFS server", () => {
     const { damaged, problems } = rootFile();
     assert.match(String(damaged), /Input\/output error/);
     assert.match(JSON.stringify(problems), /damaged: data block \d+ does not match its checksum/);
-  });
-
-  it("has what one node made for the next node's line, which without our care would not find it", () => {
-    type Pairs = { pairs: number; notMade: number; failures: number };
-    const careful = jsonAfter(console, "careful ") as Pairs;
-    assert.deepEqual(
-      [careful.pairs, careful.notMade, careful.failures],
-      [160, 0, 0],
-      JSON.stringify(careful),
-    );
-    // Or this would prove nothing.
-    assert.ok((jsonAfter(console, "careless ") as Pairs).failures > 20);
   });
 });

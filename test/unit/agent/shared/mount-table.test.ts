@@ -42,11 +42,11 @@ test("mount points with spaces and other network file systems are recognised", (
   assert.deepEqual(shared, [true, true, false]);
 });
 
-test("an NFS mount whose caches can hide a recipe's files is not shared", () => {
+test("an NFS mount is shared however long it caches, because mexecd refreshes it", () => {
   const locations = [",nocto", ",acdirmax=600", ",acdirmax=60"].map((options) =>
     locationOf(node(nfs("/data", "10.0.1.1:/data", options)), "/data"),
   );
-  assert.deepEqual(locations, [undefined, undefined, "10.0.1.1:/data"]);
+  assert.deepEqual(locations, Array(3).fill("10.0.1.1:/data"));
 });
 
 test("a directory that the other machine mounts on first access is shared", () => {
