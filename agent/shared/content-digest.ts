@@ -29,8 +29,9 @@ export async function contentDigest(path: string, status: Stats): Promise<string
   // An O_PATH descriptor opens no device or FIFO, even if a user has just put one at this path.
   await using pinned = await open(path, pathOnly | constants.O_NOFOLLOW);
   const link = `/proc/self/fd/${pinned.fd}`;
-  if (identityOf(await pinned.stat()) !== identityOf(status) || (await readlink(link)) !== path)
-    return undefined;
+  const { dev, ino, mode } = await pinned.stat();
+  if (dev !== status.dev || ino !== status.ino || mode !== status.mode) return undefined;
+  if ((await readlink(link)) !== path) return undefined;
   if (status.isDirectory()) return await namesDigest(link);
   // Files of the kernel have size 0 too, and reading them can block or have effects.
   if (status.size === 0) return "empty";
@@ -42,11 +43,6 @@ export async function contentDigest(path: string, status: Stats): Promise<string
     if (id !== undefined) return `build-id:${id}`;
   }
   return status.size > maxHashedBytes ? undefined : await bytesDigest(file, status.size);
-}
-
-/** Returns a text that changes whenever the file does. */
-export function identityOf({ dev, ino, mode, size, mtimeMs, ctimeMs }: Stats): string {
-  return `${dev} ${ino} ${mode} ${size} ${mtimeMs} ${ctimeMs}`;
 }
 
 export function textDigest(text: string): string {

@@ -2,7 +2,7 @@ import type { Stats } from "node:fs";
 import { lstat, readlink } from "node:fs/promises";
 import { posix } from "node:path";
 import { isWithin } from "../../common/paths.ts";
-import { contentDigest, digestCost, identityOf, maxListedNames, textDigest } from "./content-digest.ts";
+import { contentDigest, digestCost, maxListedNames, textDigest } from "./content-digest.ts";
 import { ExpiringMap } from "./expiring-map.ts";
 import { FileQueue } from "./file-queue.ts";
 
@@ -184,7 +184,8 @@ export class Fingerprints {
   }
 
   #digest(path: string, status: Stats, isRootOnly: boolean, batch: Batch): Promise<string | undefined> {
-    const key = `${identityOf(status)} ${path}`;
+    const { dev, ino, size, mtimeMs, ctimeMs } = status;
+    const key = `${dev} ${ino} ${size} ${mtimeMs} ${ctimeMs}`;
     const known = this.#digests.get(key);
     const nowMs = this.#deps.nowMs();
     if (known !== undefined && known.finalFromMs === undefined) return known.digest;

@@ -12,6 +12,8 @@
 /* A POSIX shell can redirect no higher descriptor, so a program cannot expect one unless it is given its number. */
 #define MAX_REDIRECTED 9
 
+#define PROC_BYTES 512
+
 static const char *const jobserver_variables[] = {"MAKEFLAGS", "CARGO_MAKEFLAGS"};
 
 /* The descriptors that mexec has opened itself are closed on exec. */
@@ -47,15 +49,27 @@ static bool is_of_jobserver(const struct ties *ties, int file) {
   return false;
 }
 
+/* Reads the start of a file in /proc. The text is empty if that fails. */
+static void read_proc(const char *format, int number, char text[PROC_BYTES]) {
+  char path[64];
+  snprintf(path, sizeof path, format, number);
+  const int file = open(path, O_RDONLY | O_CLOEXEC);
+  const ssize_t length = file < 0 ? 0 : read(file, text, PROC_BYTES - 1);
+  if (file >= 0) close(file);
+  text[length > 0 ? length : 0] = '\0';
+}
+
+/* Scripts that run under flock(1) inherit its descriptor. mexec keeps that open until the job ends. */
+static bool holds_lock(int file) {
+  char text[PROC_BYTES];
+  read_proc("/proc/self/fdinfo/%d", file, text);
+  return strstr(text, "FLOCK") != NULL;
+}
+
 /* Returns whether the descriptor comes from the program that started this session, such as a terminal emulator. */
 static bool is_leaked(int file, const struct stat *status) {
-  char path[64], text[512];
-  snprintf(path, sizeof path, "/proc/%d/stat", (int)getsid(0));
-  const int leader = open(path, O_RDONLY | O_CLOEXEC);
-  if (leader < 0) return false;
-  const ssize_t length = read(leader, text, sizeof text - 1);
-  close(leader);
-  text[length > 0 ? length : 0] = '\0';
+  char path[64], text[PROC_BYTES];
+  read_proc("/proc/%d/stat", (int)getsid(0), text);
   int parent;
   struct stat theirs;
   if (strrchr(text, ')') == NULL || sscanf(strrchr(text, ')'), ") %*c %d", &parent) != 1 || getsid(0) == getpid()) return false;
@@ -76,9 +90,10 @@ void tie_descriptor_number(struct ties *ties, const char *text) {
 void tie_descriptors(struct ties *ties) {
   struct stat status;
   /* Terminals and desktops leak devices and sockets, which therefore count only if the command names them. */
-  for (int file = STDERR_FILENO + 1; file <= MAX_REDIRECTED; file++)
-    if (is_inherited(file) && fstat(file, &status) == 0 && (S_ISREG(status.st_mode) || S_ISFIFO(status.st_mode)) && !is_leaked(file, &status))
-      tie_descriptor(ties, file);
+  for (int file = STDERR_FILENO + 1; file <= MAX_REDIRECTED; file++) {
+    if (!is_inherited(file) || fstat(file, &status) != 0 || !(S_ISREG(status.st_mode) || S_ISFIFO(status.st_mode))) continue;
+    if (!is_leaked(file, &status) && !holds_lock(file)) tie_descriptor(ties, file);
+  }
   /* Compilers inherit a jobserver too, but work alike without it. */
   for (size_t i = 0; ties->uses_jobserver && i < sizeof jobserver_variables / sizeof *jobserver_variables; i++) {
     const char *value = jobserver_in(ties, jobserver_variables[i]);

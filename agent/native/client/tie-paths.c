@@ -131,12 +131,13 @@ void tie_paths_inside(struct ties *ties, const char *word) {
     const size_t slashes = strspn(at, "/"), skipped = slashes > 1 ? slashes - 1 : 0;
     snprintf(piece, sizeof piece, "%.*s", (int)(length - skipped), at + skipped);
     at += length;
-    if (is_url || (slashes == length && *at == ' ')) continue;
+    if (is_url || (slashes == length && (*at == ' ' || ties->in_guess))) continue;
     if (piece[0] == '-') tie_option(ties, piece);
     else if (!is_whole && (!ties->in_variable || piece[0] == '/' || piece[0] == '.')) tie_path(ties, piece);
   }
   /* The word itself can be a path that contains separators, but /a:/b is a list, and not a new file in the root directory. */
   const bool is_one_piece = word[strcspn(word, separators)] == '\0';
+  if (ties->in_guess && word[strspn(word, "/")] == '\0') return;
   if (word[0] == '-' || (ties->in_variable && word[0] != '/' && word[0] != '.')) return;
   if (is_one_piece || word[0] != '/' || strchr(word, ' ') != NULL || access(word, F_OK) == 0) tie_path(ties, word);
 }

@@ -58,8 +58,11 @@ static void guess_programs(struct ties *ties, const char *word) {
   const char *equals = word + strcspn(word, "= ");
   const char *value = *equals == '=' ? equals + 1 : word;
   if (value[0] == '-' || ties->guesses++ >= MAX_GUESSES) return;
+  const bool was_guess = ties->in_guess;
+  ties->in_guess = true;
   if (strpbrk(value, " \n;|$") != NULL) tie_script(ties, value);
   else tie_program(ties, value);
+  ties->in_guess = was_guess;
 }
 
 /* bash passes exported functions in the environment, and GNU parallel relies on that. */

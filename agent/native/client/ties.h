@@ -33,6 +33,7 @@ struct ties {
   unsigned directory_count;
   const char *source;      /* the variable or option that is being examined, or NULL for the command */
   bool in_variable;
+  bool in_guess;           /* the text may be in another language than the shell's */
   bool runs_other;         /* a program may start others that the command does not name */
   bool uses_jobserver;
   unsigned depth;          /* of nested scripts and interpreters */
