@@ -1,10 +1,10 @@
 #!/bin/sh
 # inside.sh ROOT SHARED COMMAND…: runs COMMAND with ROOT as its whole world. Call it in mount and process namespaces of its own
-# (unshare --mount --pid --fork). SHARED appears read-only at /run/provision-shared. What is in a tree that somebody else has made can
-# neither reach this machine's files by its links nor its devices, and has no rights to make any.
+# (unshare --mount --pid --fork). SHARED, unless it is empty, appears read-only at /run/provision-shared. A program in the tree
+# can reach neither this machine's files through links nor its devices, and has no right to create devices.
 #
 # For a service, INSIDE_HOSTNAME is its host name and INSIDE_MOUNTS has pairs of lines: a directory of this machine, and its mount point
-# in the tree. The tree itself is then read-only.
+# in the tree. The tree itself is then read-only. With INSIDE_PRIVILEGED_PORTS, the service may bind ports below 1024.
 #
 # INSIDE_MIRRORS has pairs of lines too: a name below /run/provision-mirrors, and the directory that appears there read-only.
 set -eu
@@ -13,7 +13,7 @@ shift 2
 
 mount --make-rprivate /
 mount --bind "$root" "$root"
-[ -z "${INSIDE_MOUNTS:-}" ] || mount -o remount,bind,ro "$root"
+[ -z "${INSIDE_HOSTNAME:-}" ] || mount -o remount,bind,ro "$root"
 cd "$root"
 for directory in proc sys dev run tmp; do
     if [ -L "$directory" ] || [ ! -d "$directory" ]; then
@@ -39,10 +39,12 @@ ln -s /proc/self/fd/1 dev/stdout
 ln -s /proc/self/fd/2 dev/stderr
 mount -t tmpfs -o mode=0755,nosuid,nodev run run
 mount -t tmpfs -o mode=1777,nosuid,nodev tmp tmp
-mkdir run/provision-shared
-mount --bind "$shared" run/provision-shared
-mount -o remount,bind,ro run/provision-shared
-if [ -n "${INSIDE_MOUNTS:-}" ]; then
+if [ -n "$shared" ]; then
+    mkdir run/provision-shared
+    mount --bind "$shared" run/provision-shared
+    mount -o remount,bind,ro run/provision-shared
+fi
+if [ -n "${INSIDE_HOSTNAME:-}" ]; then
     hostname "$INSIDE_HOSTNAME"
     printf '%s\n' "$INSIDE_MOUNTS" | while IFS= read -r source && IFS= read -r target; do
         [ ! -L ".$target" ]
@@ -57,7 +59,7 @@ printf '%s\n' "${INSIDE_MIRRORS:-}" | while IFS= read -r name && IFS= read -r so
 done
 unset INSIDE_MIRRORS
 if [ -n "${RESOLV_CONF:-}" ]; then
-    cat /etc/resolv.conf >run/resolv.conf
+    [ ! -e /etc/resolv.conf ] || cat /etc/resolv.conf >run/resolv.conf
     [ ! -e /etc/hosts ] || cat /etc/hosts >run/hosts
 fi
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -75,6 +77,7 @@ exec ${INSIDE_TERMINAL:+setsid --ctty} perl -e '
     syscall($umount2, $here, 2) == 0 or die "umount: $!\n"; # MNT_DETACH
     chdir $top or die "chdir: $!\n";
     my %kept = map { $_ => 1 } 0, 1, 3, 4, 5, 6, 7, 8, 18, 29, 31;
+    $kept{10} = 1 if $ENV{INSIDE_PRIVILEGED_PORTS}; # net_bind_service
     for my $capability (grep { !$kept{$_} } 0 .. 63) {
         last if syscall($prctl, 24, $capability, 0, 0, 0) != 0; # PR_CAPBSET_DROP; there are no more of them
     }

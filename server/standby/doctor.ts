@@ -3,6 +3,8 @@ import type { Config } from "../state/config/config.ts";
 import type { HeadsResponse } from "../state/model/responses/heads.ts";
 import { readOrEmpty } from "../base/os/files.ts";
 import { installHint } from "../base/os/system-packages.ts";
+import { createImageCatalog } from "../nodes/image/versions.ts";
+import { findChronyd, noChronyd } from "../nodes/time/chronyd.ts";
 import { findServerProgram, serverPrograms } from "../state/host/server-programs.ts";
 import { type Check, fail, ok, warn } from "../state/model/check.ts";
 
@@ -39,9 +41,10 @@ export function failoverChecks({ members, active, canFailOver, problems }: Heads
 
 /** Checks what only this machine knows about its fitness as one of two heads. */
 function memberChecks(config: Config, ownAddress: string, searchPath: string): Check[] {
-  const missing = (["nat", "ntp"] as const)
-    .filter((server) => config.networkServices[server] && findServerProgram(server, searchPath) === undefined)
-    .map((server) => serverPrograms[server]);
+  const { nat, ntp } = config.networkServices;
+  const lacksNft = nat && findServerProgram("nat", searchPath) === undefined;
+  const lacksChronyd =
+    ntp && findChronyd(searchPath, createImageCatalog(config.imageStore).list()) === undefined;
   return [
     ...globSync(networkFiles)
       .filter((file) => assignsAddress(readOrEmpty(file), config.address))
@@ -52,9 +55,10 @@ function memberChecks(config: Config, ownAddress: string, searchPath: string): C
           `replace it there with ${ownAddress}`,
         ),
       ),
-    ...missing.map(({ program, debianPackage }) =>
-      fail("failover", `${program} is not installed on this head`, installHint(debianPackage)),
-    ),
+    ...(lacksNft
+      ? [fail("failover", "nft is not installed on this head", installHint(serverPrograms.nat.debianPackage))]
+      : []),
+    ...(lacksChronyd ? [fail("failover", noChronyd.message, `${noChronyd.hint} on the active head`)] : []),
   ];
 }
 

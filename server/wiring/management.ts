@@ -13,15 +13,13 @@ import {
   removeFirewall,
   renderFirewall,
 } from "../site/management/firewall.ts";
-import { chronyProgram } from "../site/ntp/chrony.ts";
-import { ntpPort } from "../site/ntp/probe.ts";
+import { timeComponent } from "../nodes/time/component.ts";
 import type { Config, ManagementNetwork } from "../state/config/config.ts";
 import type { Component } from "../state/host/components.ts";
 import { boundToInterface } from "../state/host/interface-binding.ts";
 import { InterfaceMonitor } from "../state/host/interface-monitor.ts";
 import { optionalComponent } from "../state/host/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../state/host/server-programs.ts";
-import { supervisedComponent } from "../state/host/supervised-component.ts";
 import type { Lease } from "../state/model/node.ts";
 import { dhcpComponent } from "./boot-servers.ts";
 import type { Core } from "./core.ts";
@@ -71,15 +69,13 @@ export function createManagement(
   const { interface: device, address, networks } = dhcpConfig;
   const own: Config = { ...withoutIpv6, interface: device, address, subnet: management.subnet, networks };
   const link = new InterfaceMonitor(own, log);
-  const time = chronyProgram(address, [formatSubnet(management.subnet)], searchPath, "-management");
+  const time = { address, clients: [formatSubnet(management.subnet)], suffix: "-management" };
   const servers = [
     optionalComponent({ ...dhcpComponent(own, dhcp, log), name: "management-dhcp" }, log),
     ...(config.networkServices.dns
       ? [dnsComponent({ config: own, directory }, dhcp, log, "management-dns")]
       : []),
-    ...(config.networkServices.ntp
-      ? [supervisedComponent("management-ntp", time, `chronyd at ${address}:${ntpPort}`, log)]
-      : []),
+    ...(config.networkServices.ntp ? [timeComponent("management-ntp", time, core, log)] : []),
   ];
   return {
     nodeStore: stores.nodes,

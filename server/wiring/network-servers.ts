@@ -18,12 +18,10 @@ import { subnetsText } from "../state/model/network.ts";
 import { NatGateway } from "../site/nat/gateway.ts";
 import { readTable, removeNat } from "../site/nat/kernel.ts";
 import { natTable } from "../site/nat/ruleset.ts";
-import { chronyProgram } from "../site/ntp/chrony.ts";
-import { ntpPort } from "../site/ntp/probe.ts";
+import { timeComponent } from "../nodes/time/component.ts";
 import type { Component } from "../state/host/components.ts";
 import { optionalComponent } from "../state/host/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../state/host/server-programs.ts";
-import { supervisedComponent } from "../state/host/supervised-component.ts";
 import type { Core } from "./core.ts";
 import { dnsListeners, dnsPort, headAddresses, logListener } from "./listeners.ts";
 
@@ -42,7 +40,7 @@ export function serverComponents(
   const { dns, ntp, logs } = core.config.networkServices;
   return [
     ...(logs ? [logsComponent(core, log)] : []),
-    ...(ntp ? [ntpComponent(core.config, searchPath, log)] : []),
+    ...(ntp ? [ntpComponent(core, searchPath, log)] : []),
     ...(dns ? [dnsComponent(core, dhcp, log)] : []),
   ];
 }
@@ -156,9 +154,9 @@ async function removeLeftoverNat(device: string, searchPath: string, log: Log): 
   );
 }
 
-function ntpComponent(config: Config, searchPath: string, log: Log): Component {
-  const program = chronyProgram(config.address, servedSubnets(config).map(formatSubnet), searchPath);
-  return supervisedComponent("ntp", program, `chronyd at ${config.address}:${ntpPort}`, log);
+function ntpComponent({ config, catalog }: Core, searchPath: string, log: Log): Component {
+  const server = { address: config.address, clients: servedSubnets(config).map(formatSubnet) };
+  return timeComponent("ntp", server, { catalog, searchPath }, log);
 }
 
 /** Receives the nodes' journals. */

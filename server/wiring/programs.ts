@@ -69,7 +69,7 @@ export function agentComponent(
     clock,
     log,
   });
-  const component = supervisedComponent("agent", program, agentSocket(config), log);
+  const component = supervisedComponent("agent", program, () => agentSocket(config), log);
   // The first start compiles mexec, and the head does not wait for that.
   return { ...component, start: async () => void component.start() };
 }

@@ -15,6 +15,8 @@ import { networkOf, poolOf } from "../state/model/network.ts";
 import type { PairProblem } from "../state/model/responses/heads.ts";
 import { deviceTcpListener, deviceUdpDescriptor, everyDevice } from "../base/net/device-socket.ts";
 import { checkNfsTakeover } from "../netboot/nfs/standby.ts";
+import { createImageCatalog } from "../nodes/image/versions.ts";
+import { requireChronyd, tryChronyd } from "../nodes/time/chronyd.ts";
 import { readOrEmpty } from "../base/os/files.ts";
 import { requireProgram, run } from "../base/os/processes.ts";
 import { stateFiles } from "../state/store/head-files.ts";
@@ -51,9 +53,7 @@ export async function rehearse(config: Config, stage: Stage): Promise<PairProble
     port,
   }));
   const programs = [
-    ...(["nat", "ntp"] as const).flatMap((server) =>
-      networkServices[server] ? { ...serverPrograms[server], versionFlag: "--version", use: server } : [],
-    ),
+    ...(networkServices.nat ? [{ ...serverPrograms.nat, versionFlag: "--version", use: "nat" }] : []),
     ...(needs?.programs ?? []),
   ];
   const sockets: number[] = [];
@@ -72,6 +72,7 @@ export async function rehearse(config: Config, stage: Stage): Promise<PairProble
       use,
       () => run([requireProgram(program, debianPackage, searchPath), versionFlag]),
     ]),
+    ["ntp", () => networkServices.ntp && checkChronyd(config, searchPath)],
     ["loaders", () => checkLoaders(config, needs?.loaders ?? [])],
     ["images", () => checkImages(config, needs?.imageFiles ?? {})],
     ["slurm", () => checkQueue(needs?.sharedQueue)],
@@ -131,6 +132,10 @@ function checkWritable(directory: string): void {
   if (!status.isDirectory())
     throw new AppError("environment", `${directory} is not a directory`, { hint: "remove that file" });
   accessSync(directory, constants.W_OK);
+}
+
+function checkChronyd({ imageStore }: Config, searchPath: string): Promise<unknown> {
+  return tryChronyd(requireChronyd(searchPath, createImageCatalog(imageStore).list()), searchPath);
 }
 
 function checkLoaders(config: Config, loaders: readonly string[]): void {

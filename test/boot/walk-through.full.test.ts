@@ -32,7 +32,7 @@ let cleanSystem: Record<string, string>;
 
 /** Logs, the state of other programs, and what the administrator's own commands change. */
 const notCompared =
-  /^\/(?:var\/log|var\/lib\/(?:dpkg|apt|chrony|nfs\/nfsdcld)|var\/cache\/apt|home\/ada|root\/(?:delivery|returns)\.csv|etc\/network\/interfaces\.d\/eth1|etc\/(?:passwd|g?shadow|group|sub[ug]id)-?)$/;
+  /^\/(?:var\/log|var\/lib\/(?:dpkg|apt|nfs\/nfsdcld)|var\/cache\/apt|home\/ada|root\/(?:delivery|returns)\.csv|etc\/network\/interfaces\.d\/eth1|etc\/(?:passwd|g?shadow|group|sub[ug]id)-?)$/;
 
 const head = (script: string): Promise<string> => vm.run(headAddress, script);
 const soon = (script: string): Promise<string> => vm.waitFor(headAddress, script);
@@ -43,7 +43,7 @@ before(async () => {
   const version = readlinkSync(join(images.store, "debian-13/current"));
   const { stdout: deb } = await execa(join(checkout, "scripts/package"), ["--fast", "--out", images.files]);
   const packages = `nfs-kernel-server ipxe libatomic1 libstdc++6 nftables
-    ifupdown adduser chrony haproxy curl make`.split(/\s+/);
+    ifupdown adduser haproxy curl make`.split(/\s+/);
   const files = [
     { path: "/root/dist/provision_1_amd64.deb", source: deb },
     { path: `/opt/debian-13/${version}`, source: join(images.store, "debian-13", version) },
@@ -110,7 +110,8 @@ test("DNS, NAT, time and logs work under the unit", limit, async () => {
   const echo = `net.createServer((socket) => socket.end(socket.remoteAddress)).listen(8000, "${siteAddress}")`;
   vm.spawnOnSite([pinnedNode, "-e", echo]);
   assert.equal(await soon(onNode(`bash -c 'cat </dev/tcp/${siteAddress}/8000'`)), headAddress);
-  await soon("provision logs n001 --limit 5000 | grep 'Contacted time server 10.0.1.1:123'");
+  await soon("provision logs n001 --limit 5000 | grep 'Selected source 10.0.1.1'");
+  assert.match(await head("provision status"), /chronyd at 10\.0\.1\.1:123, from the image debian-13@/);
   assert.doesNotMatch(await head("provision status"), /failed/);
 });
 

@@ -20,6 +20,7 @@ import { createProbe } from "../../server/netboot/nfs/probe.ts";
 import { nfsProgram } from "../../server/netboot/nfs/program.ts";
 import { bundlePrograms } from "../../server/nodes/overlay/files/agent-bundle.ts";
 import { nativeProgram } from "../../server/nodes/overlay/files/native-program.ts";
+import { launchChronyd, requireChronyd } from "../../server/nodes/time/chronyd.ts";
 import { chronyProgram } from "../../server/site/ntp/chrony.ts";
 import type { Program } from "../../server/base/os/program.ts";
 import { machine, Supervisor } from "../../server/base/os/supervisor.ts";
@@ -106,7 +107,12 @@ const declarations: Record<DriverSettings["name"], () => Promise<void>> = {
     });
   },
   chronyd: () =>
-    supervise(chronyProgram(address, [isBroken ? "10.77.9.0/x" : "10.77.9.0/24"], searchPath), undefined),
+    supervise(
+      chronyProgram({ address, clients: [isBroken ? "10.77.9.0/x" : "10.77.9.0/24"] }, (args) =>
+        launchChronyd(requireChronyd(searchPath, []), args, searchPath),
+      ),
+      undefined,
+    ),
   slurm: () => {
     const layout = slurmLayout(config);
     const image = {

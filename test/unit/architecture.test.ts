@@ -45,6 +45,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   site: ["dns", "nat", "ntp", "logs", "management"],
   nodes: [
     "image",
+    "time",
     "accounts",
     "trust",
     "tpm",

@@ -93,6 +93,8 @@ build_images() {
 }
 
 configure_head() {
+  # The NTP server runs from an image. A box with only busybox, or from an earlier release, has none with chronyd.
+  compgen -G '/var/lib/provision/images/*/*/rootfs/usr/sbin/chronyd' >/dev/null || config=${config/ntp: true/ntp: false}
   is_applied config "$config" && return
   echo "Configuring Provision on $interface ($address)..."
   mkdir -p /etc/provision

@@ -3,6 +3,7 @@ import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { switchChecks } from "../../nodes/discovery/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
 import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
+import { nodeClockChecks } from "../../nodes/time/doctor.ts";
 import { identityChecks } from "../../nodes/tpm/doctor.ts";
 import { managementChecks } from "../../site/management/doctor.ts";
 import { standbyChecks, type StandbyFacts } from "../../standby/doctor.ts";
@@ -52,6 +53,7 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   recoveryChecks,
   ({ config }) => nfsLeaseWarnings(config),
   healthWarnings,
+  nodeClockChecks,
   ({ config, plainNodes }) => (plainNodes ? tlsChecks(config, plainNodes) : []),
   ({ config }) => timeZoneChecks(config, new Date().getTimezoneOffset()),
   ({ config, status }) => apiChecks(config.api, status?.api, Date.now()),

@@ -3,6 +3,8 @@ import { systemResolvers } from "../../site/dns/system-resolvers.ts";
 import { formatSubnet } from "../../base/lib/ipv4.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { droppingChains } from "../../site/nat/kernel.ts";
+import { createImageCatalog } from "../../nodes/image/versions.ts";
+import { findChronyd, noChronyd, originOf } from "../../nodes/time/chronyd.ts";
 import { findServerProgram } from "../../state/host/server-programs.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 import { type ServerName, serverNames, startObstacle } from "./server-obstacles.ts";
@@ -28,11 +30,18 @@ export function serverChecks(
     const obstacle = component === undefined ? await startObstacle(name, config, searchPath) : undefined;
     if (obstacle !== undefined)
       return fail(name, obstacle.message, `${obstacle.hint}; or set networkServices.${name} to false`);
+    if (name === "ntp" && component === undefined) return chronydCheck(config, searchPath);
     const warning =
       name === "dns" ? dnsWarning(config) : name === "nat" ? await natWarning(config, searchPath) : undefined;
     return warning ?? ok(name, component?.detail ?? "ready to start");
   };
   return Promise.all(serverNames.map(check)).then((checks) => checks.filter((each) => each !== undefined));
+}
+
+function chronydCheck({ imageStore }: Config, searchPath: string): Check {
+  const chronyd = findChronyd(searchPath, createImageCatalog(imageStore).list());
+  if (chronyd === undefined) return warn("ntp", noChronyd.message, noChronyd.hint);
+  return ok("ntp", `ready to start${originOf(chronyd)}`);
 }
 
 function dnsWarning({ networkServices, address, ipv6, networks }: Config): Check | undefined {

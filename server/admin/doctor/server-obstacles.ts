@@ -10,13 +10,16 @@ export const serverNames = ["dns", "nat", "ntp", "logs"] as const;
 
 export type ServerName = (typeof serverNames)[number];
 
-/** Returns the missing program or the occupied port that keeps a server from starting. Binds its ports briefly. */
+/**
+ * Returns the missing program or the occupied port that keeps a server from starting. Binds its ports briefly. A missing chronyd
+ * does not count, because the NTP server starts as soon as an image has one.
+ */
 export async function startObstacle(
   server: ServerName,
   config: Config,
   searchPath: string,
 ): Promise<Required<Problem> | undefined> {
-  if ((server === "nat" || server === "ntp") && findServerProgram(server, searchPath) === undefined) {
+  if (server === "nat" && findServerProgram(server, searchPath) === undefined) {
     const { program, debianPackage } = serverPrograms[server];
     return { message: `${program} is not installed`, hint: installHint(debianPackage) };
   }

@@ -52,7 +52,7 @@ export type InsideRun = {
   /** Its whole world. */
   root: string;
   /** Seen read-only at `sharedPlace`. */
-  shared: string;
+  shared: string | undefined;
   command: readonly string[];
   /** False: none but a loopback interface that is down. */
   network: boolean;
@@ -60,7 +60,7 @@ export type InsideRun = {
   terminal: boolean;
   environment: Readonly<Record<string, string>>;
   /** Makes the tree read-only. `mounts` has a writable directory of this machine for each mount point in the tree. */
-  service?: { hostname: string; mounts: Readonly<Record<string, string>> };
+  service?: { hostname: string; mounts: Readonly<Record<string, string>>; privilegedPorts?: boolean };
   /** Directories of this machine by name. They are seen read-only below `mirrorsPlace`. */
   mirrors?: Readonly<Record<string, string>>;
   /** This machine's PATH. */
@@ -89,7 +89,7 @@ export function insideCommand(run: InsideRun): Command & { env: Record<string, s
     "sh",
     insideImageScript,
     root,
-    shared,
+    shared ?? "",
     ...command,
   ];
   const line = `exec ${words.map(shellQuoted).join(" ")}`;
@@ -106,6 +106,7 @@ export function insideCommand(run: InsideRun): Command & { env: Record<string, s
       ...(network ? { RESOLV_CONF: "1" } : {}),
       ...(run.mirrors === undefined ? {} : { INSIDE_MIRRORS: Object.entries(run.mirrors).flat().join("\n") }),
       ...(terminal ? { INSIDE_TERMINAL: "1" } : {}),
+      ...(service?.privilegedPorts === true ? { INSIDE_PRIVILEGED_PORTS: "1" } : {}),
       ...(service === undefined
         ? {}
         : {

@@ -318,6 +318,7 @@ export class NodeFiles {
       ntpServers.length > 0 &&
       system !== undefined &&
       (system.networkRenderer !== "networkd" || system.timeService === "chrony");
+    const isHead = servers.ntp && ntpServers.length === 1 && ntpServers[0] === address;
     const overTls = hasTlsInitrd(own.image);
     return {
       ...own,
@@ -337,7 +338,7 @@ export class NodeFiles {
       exports: this.#config.exports,
       ...resolverOf(node, this.#config, directory),
       headServers: {
-        ...(servers.ntp || needsNtpServers ? { ntpServers } : {}),
+        ...(servers.ntp || needsNtpServers ? { time: { servers: ntpServers, isHead } } : {}),
         ...(servers.logs
           ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken, overTls } }
           : {}),

@@ -1,17 +1,22 @@
-import { requireProgram } from "../../base/os/processes.ts";
-import type { Program } from "../../base/os/program.ts";
+import type { Launch, Program } from "../../base/os/program.ts";
 import { ntpPort, servesTime } from "./probe.ts";
 
+export type TimeServer = {
+  address: string;
+  /** The subnets that are served. */
+  clients: readonly string[];
+  /** Distinguishes the files of a second instance. */
+  suffix?: string;
+};
+
 /**
- * Declares an instance of chronyd that serves the system clock to the subnets `clients`. It never adjusts the clock (-x) and
- * reads no configuration file, so it runs beside the program that synchronizes the head, including another chronyd.
- * `suffix` distinguishes the files of a second instance.
+ * Declares an instance of chronyd that serves the system clock, whether that is synchronized or not. It never adjusts the clock (-x)
+ * and reads no configuration file, so it runs beside the program that synchronizes the head, including another chronyd.
+ * `launch` returns how to start chronyd with the given arguments.
  */
 export function chronyProgram(
-  address: string,
-  clients: readonly string[],
-  searchPath: string,
-  suffix = "",
+  { address, clients, suffix = "" }: TimeServer,
+  launch: (args: readonly string[]) => Launch,
 ): Program {
   // Debian's AppArmor profile allows these files only here. chronyd creates the directory of its socket.
   const files = `/run/chrony/provision-${process.pid}${suffix}`;
@@ -25,10 +30,7 @@ export function chronyProgram(
   ];
   return {
     name: "chronyd",
-    command: () => ({
-      file: requireProgram("chronyd", "chrony", searchPath),
-      args: ["-4", "-d", "-x", ...directives],
-    }),
+    command: () => launch(["-4", "-d", "-x", ...directives]),
     // chronyd keeps running if it cannot open its port.
     checkHealth: async () => {
       if (!(await servesTime(address, 2000)))

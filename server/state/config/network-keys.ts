@@ -94,7 +94,10 @@ const networkServices = section({
     "More names in `domain`, such as `login: { cname: n001 }`. Each has `addresses`, `cname` or `srv`.",
   ),
   nat: toggle(false, "Let nodes reach the head's other networks through NAT. Needs the package nftables."),
-  ntp: toggle(false, "Serve the head's time to the nodes. Needs the package chrony."),
+  ntp: toggle(
+    false,
+    "Serve the head's time to the nodes. Without the package chrony, the head runs the chronyd of a node image.",
+  ),
   logs: toggle(false, "Collect the nodes' journals for `provision logs`."),
   logMebibytes: described(
     mebibytes(1).default(1024),

@@ -2,7 +2,7 @@ import { closeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
-import type { StatusResponse } from "../model/responses/head.ts";
+import type { ComponentStatus, StatusResponse } from "../model/responses/head.ts";
 import { deviceTcpListener } from "../../base/net/device-socket.ts";
 import { provisionCommand } from "../../paths.ts";
 import { inNamespace } from "./namespace.ts";
@@ -71,8 +71,10 @@ export async function waitForHead(
     }
     try {
       const { parts } = await status();
-      // Slurm's controller can stay unavailable in a head that serves.
-      if (parts.every((part) => part.state === "running" || part.name === "slurm")) return;
+      // A head can serve without Slurm's controller, and without an image that has chronyd.
+      const isSettled = ({ name, state }: ComponentStatus): boolean =>
+        state === "running" || name === "slurm" || (name === "ntp" && state === "failed");
+      if (parts.every(isSettled)) return;
     } catch (error) {
       last = error; // it does not listen yet
     }

@@ -3,7 +3,6 @@ import { findProgram, requireProgram } from "../../base/os/processes.ts";
 /** The programs that the head's optional network servers run. */
 export const serverPrograms = {
   nat: { program: "nft", debianPackage: "nftables" },
-  ntp: { program: "chronyd", debianPackage: "chrony" },
 } as const;
 
 type Server = keyof typeof serverPrograms;

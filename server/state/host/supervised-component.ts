@@ -4,7 +4,12 @@ import { Supervisor } from "../../base/os/supervisor.ts";
 import type { Component } from "./components.ts";
 
 /** Returns a component that runs a program. Its status shows `detail` or the program's problem, which never stops the head. */
-export function supervisedComponent(name: string, program: Program, detail: string, log: Log): Component {
+export function supervisedComponent(
+  name: string,
+  program: Program,
+  detail: () => string,
+  log: Log,
+): Component {
   const supervisor = new Supervisor(program, log);
   return {
     name,
@@ -12,7 +17,7 @@ export function supervisedComponent(name: string, program: Program, detail: stri
     stop: () => supervisor.stop(),
     status: () => {
       const { state, message, restarts } = supervisor.status();
-      return { state, detail: message ?? detail, counters: { restarts } };
+      return { state, detail: message ?? detail(), counters: { restarts } };
     },
   };
 }

@@ -94,7 +94,7 @@ export async function prepareSite(paths: LabPaths, options: HeadSettings): Promi
       dns: true,
       dnsForwarders: [],
       nat: findServerProgram("nat", "") !== undefined,
-      ntp: findServerProgram("ntp", "") !== undefined,
+      ntp: true,
       logs: true,
       logMebibytes: 64,
     },

@@ -97,6 +97,7 @@ export function vagrantMachines(
         kernelArguments: labKernelArguments(accelerator),
         // `vagrant ssh` logs in to a node as root.
         rootJobs: true,
+        networkServices: { ntp: true },
       }),
       images: imagesOf(cluster.description, new Set(lab.machines.map(({ name }) => name))),
       packages: headPackages,

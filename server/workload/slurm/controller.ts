@@ -3,6 +3,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Accounts, mergeAccounts, nothingAdded } from "../../../common/accounts.ts";
 import { resolveInside } from "../../nodes/image/foreign-tree.ts";
+import { sandboxedDaemon } from "../../nodes/image/sandbox.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { readOrEmpty, replaceFile } from "../../base/os/files.ts";
 import type { Program } from "../../base/os/program.ts";
@@ -14,7 +15,6 @@ import { furtherFiles, type LastGood } from "./last-good.ts";
 import type { SlurmLayout } from "./layout.ts";
 import { checkMunged } from "./probes.ts";
 import { prepareQueue } from "./queue.ts";
-import { sandboxedDaemon } from "./sandbox.ts";
 import { contentOf } from "./site.ts";
 import { controllerState } from "./slurm-conf.ts";
 
@@ -66,11 +66,12 @@ export function controllerProgram({
       const sandbox = {
         root: input.image.root,
         hostname: input.head.name,
+        shared: layout.runtime,
         mounts: { "/etc": layout.etc, [controllerState]: layout.queue, "/run/munge": layout.sockets },
         network: true,
       };
       const onLine = (line: string): void => log.info({ program: "slurmctld" }, line);
-      return { ...sandboxedDaemon({ layout, searchPath }, sandbox, startScript), onStart, onLine };
+      return { ...sandboxedDaemon(searchPath, sandbox, startScript), onStart, onLine };
     },
     // A controller with a long queue can be slow to start and to respond, and a restart would not help it.
     checkStart: () =>

@@ -3,10 +3,11 @@ import type { Ipv4 } from "../../../base/lib/ipv4.ts";
 import type { ImageSystem } from "../../../state/model/image-system.ts";
 import type { Templates } from "../../../base/template/engine.ts";
 import { type OverlayFile, symbolicLink, textFile } from "./overlay-file.ts";
+import { timeFiles, type TimeSource } from "./time.ts";
 
 /** How a node reaches the head's network servers. A server that is off is absent. */
 export type HeadServers = {
-  ntpServers?: readonly Ipv4[];
+  time?: TimeSource;
   logs?: { address: Ipv4; port: number; nodeId: number; token: string; overTls?: boolean };
 };
 
@@ -15,19 +16,10 @@ const logUnit = "provision-logs.service";
 /** Returns the files that make a node with systemd use the head's NTP and log servers. */
 export function headServerFiles(
   templates: Templates,
-  { ntpServers, logs }: HeadServers,
+  { time, logs }: HeadServers,
   system?: ImageSystem,
 ): OverlayFile[] {
-  const files: OverlayFile[] = [];
-  if (ntpServers !== undefined && system?.timeService === "chrony") {
-    // The image's chrony.conf includes this directory (server/nodes/image/adapt/system.ts).
-    const text = ntpServers.map((server) => `server ${server} iburst\n`).join("");
-    files.push(textFile("/etc/chrony/provision.d/head.conf", text));
-  } else if (ntpServers !== undefined) {
-    // Replaces the image's file of this name.
-    const text = `[Time]\n# For nodes that do not receive NTP servers by DHCP.\nFallbackNTP=\nFallbackNTP=${ntpServers.join(" ")}\n`;
-    files.push(textFile("/etc/systemd/timesyncd.conf.d/provision.conf", text));
-  }
+  const files = timeFiles(time, system);
   if (logs !== undefined) {
     const tls = logs.overTls === true ? `AUTHORITY=${authorityOnRoot}\nTLS_NAME=${headTlsName}\n` : "";
     const environment = `HEAD=${logs.address}\nPORT=${logs.port}\nNODE_ID=${logs.nodeId}\nTOKEN=${logs.token}\n${tls}`;

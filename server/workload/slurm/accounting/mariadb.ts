@@ -10,9 +10,12 @@ import type { Log } from "../../../base/lib/log.ts";
 import { execa } from "../../../base/os/execa.ts";
 import { replaceWithAsync } from "../../../base/os/files.ts";
 import type { Program } from "../../../base/os/program.ts";
+import { sandboxed, sandboxedDaemon } from "../../../nodes/image/sandbox.ts";
 import { makeDirectory } from "../files.ts";
+import type { SlurmLayout } from "../layout.ts";
 import { prepareDatabase } from "../queue.ts";
-import { type SandboxDeps, sandboxed, sandboxedDaemon } from "../sandbox.ts";
+
+type SandboxDeps = { layout: SlurmLayout; searchPath: string };
 
 export type MariadbDeps = SandboxDeps & { hasTwoHeads: boolean; log: Log };
 
@@ -97,9 +100,9 @@ export function mariadbProgram(deps: MariadbDeps): Program<string> {
       makeDirectory(layout.runtime, 0o755);
       makeDirectory(sockets, 0o700);
       const mounts = { "/run/database": database, "/run/dumps": dumps, [socketDirectory]: sockets };
-      const sandbox = { root, hostname: "localhost", mounts, network: false };
+      const sandbox = { root, hostname: "localhost", shared: layout.runtime, mounts, network: false };
       const onLine = (line: string): void => log.info({ program: "mariadbd" }, line);
-      return { ...sandboxedDaemon(deps, sandbox, startScript(basename(dump))), onLine };
+      return { ...sandboxedDaemon(deps.searchPath, sandbox, startScript(basename(dump))), onLine };
     },
     checkHealth: async () => {
       const connection = connect(join(sockets, basename(socket)));
@@ -123,9 +126,15 @@ export function mariadbProgram(deps: MariadbDeps): Program<string> {
 /** Replaces the dump with the present content of the running database. slurmdbd goes on writing meanwhile. */
 export async function writeDump(deps: SandboxDeps, root: string, signal: AbortSignal): Promise<void> {
   const { dump, sockets } = deps.layout.accounting;
-  const sandbox = { root, hostname: "localhost", mounts: { [socketDirectory]: sockets }, network: false };
+  const sandbox = {
+    root,
+    hostname: "localhost",
+    shared: deps.layout.runtime,
+    mounts: { [socketDirectory]: sockets },
+    network: false,
+  };
   const script = `exec mariadb-dump --no-defaults --socket=${socket} --user=${user} --single-transaction --max-allowed-packet=1G ${name}`;
-  const { file, args, env } = sandboxed(deps, sandbox, script);
+  const { file, args, env } = sandboxed(deps.searchPath, sandbox, script);
   const write = async (draft: string): Promise<void> => {
     const child = execa(file, args, {
       env,

@@ -5,9 +5,10 @@ import { replaceFile } from "../../../base/os/files.ts";
 import type { Program } from "../../../base/os/program.ts";
 import { isYes, parseConf } from "../conf-syntax.ts";
 import { fatalError } from "../daemon-errors.ts";
+import { sandboxedDaemon } from "../../../nodes/image/sandbox.ts";
 import { makeDirectory } from "../files.ts";
 import { checkMunged, exchange } from "../probes.ts";
-import { type SandboxDeps, sandboxedDaemon } from "../sandbox.ts";
+import type { SlurmLayout } from "../layout.ts";
 import { databaseAccess } from "./mariadb.ts";
 
 /** `root` is that of the image, `mungeKey` is in base64, and `site` is the text of the site's own slurmdbd.conf. */
@@ -58,7 +59,12 @@ export function slurmdbdConf(site: string): string {
 }
 
 /** Declares slurmdbd for the supervisor. Call `writeAccounts` first, because it shares the controller's users. */
-export function slurmdbdProgram(deps: SandboxDeps & { address: string; log: Log }): Program<SlurmdbdInput> {
+export function slurmdbdProgram(deps: {
+  layout: SlurmLayout;
+  searchPath: string;
+  address: string;
+  log: Log;
+}): Program<SlurmdbdInput> {
   const { layout, address, log } = deps;
   const { settings, sockets, mungeSockets, siteConf } = layout.accounting;
   return {
@@ -72,6 +78,7 @@ export function slurmdbdProgram(deps: SandboxDeps & { address: string; log: Log 
       const sandbox = {
         root,
         hostname: address,
+        shared: layout.runtime,
         mounts: {
           "/etc": layout.etc,
           "/run/munge": mungeSockets,
@@ -86,7 +93,7 @@ export function slurmdbdProgram(deps: SandboxDeps & { address: string; log: Log 
         },
       };
       const onLine = (line: string): void => log.info({ program: "slurmdbd" }, line);
-      return { ...sandboxedDaemon(deps, sandbox, startScript), onLine };
+      return { ...sandboxedDaemon(deps.searchPath, sandbox, startScript), onLine };
     },
     checkHealth: async () => {
       // The kernel accepts connections for a frozen process too, but only slurmdbd itself can close one.

@@ -42,6 +42,7 @@ describe("provision vagrant machines", () => {
     assert.equal(clusterFile, readFileSync(defaultFile, "utf8"));
     assert.deepEqual([head.address, head.images], ["10.77.0.1/24", ["debian-13"]]);
     assert.ok(parseConfig(head.config, "provision.yaml").kernelArguments.includes("mitigations=off"));
+    assert.equal(parseConfig(head.config, "provision.yaml").networkServices.ntp, true);
     assert.match(emulation?.cpu ?? "", /^max,/);
   });
 

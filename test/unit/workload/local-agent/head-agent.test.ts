@@ -34,7 +34,7 @@ test("without a C compiler, the agent's status and the log show what to do", asy
     clock: { nowMs: () => 1 },
     log,
   });
-  const agent = supervisedComponent("agent", program, "", log);
+  const agent = supervisedComponent("agent", program, () => "", log);
   await agent.start();
   assert.deepEqual(agent.status?.(), { state: "failed", detail: fault, counters: { restarts: 0 } });
   assert.match(logged.join(""), /cannot start the head's agent/);

@@ -1,37 +1,39 @@
-import { insideCommand } from "../../nodes/image/inside.ts";
 import type { Launch } from "../../base/os/program.ts";
-import type { SlurmLayout } from "./layout.ts";
+import { insideCommand } from "./inside.ts";
 
+/** Describes how the head runs a service from a node image, so that the head needs no package for it. */
 export type Sandbox = {
   /** The root of the image that has the programs. */
   root: string;
   hostname: string;
+  /** The head's directory that is seen read-only at `sharedPlace`. */
+  shared?: string;
   /** The head's directory for each mount point. */
   mounts: Readonly<Record<string, string>>;
   /** True to share the head's network. */
   network: boolean;
+  /** True to allow ports below 1024. */
+  privilegedPorts?: boolean;
   environment?: Readonly<Record<string, string>>;
 };
 
-export type SandboxDeps = { layout: SlurmLayout; searchPath: string };
-
 /** Returns the command that runs a shell script in a read-only image, which sees none of the head's other files. */
-export function sandboxed({ layout, searchPath }: SandboxDeps, sandbox: Sandbox, script: string) {
-  const { root, hostname, mounts, network, environment = {} } = sandbox;
+export function sandboxed(searchPath: string, sandbox: Sandbox, script: string) {
+  const { root, shared, network, environment = {}, ...service } = sandbox;
   return insideCommand({
     root,
-    shared: layout.runtime,
+    shared,
     command: ["/bin/sh", "-ec", script],
     network,
     terminal: false,
     path: searchPath,
     environment,
-    service: { hostname, mounts },
+    service,
   });
 }
 
 /** Like `sandboxed`, for a script that ends with `exec DAEMON`. The daemon gets SIGTERM when standard input closes. */
-export function sandboxedDaemon(deps: SandboxDeps, sandbox: Sandbox, script: string): Launch {
+export function sandboxedDaemon(searchPath: string, sandbox: Sandbox, script: string): Launch {
   const wrapped = `exec 3<&0
 {
 ${script}
@@ -39,5 +41,5 @@ ${script}
 daemon=$!
 { cat <&3; kill $daemon; } >/dev/null 2>&1 &
 wait $daemon`;
-  return { ...sandboxed(deps, sandbox, wrapped), extendEnv: false, exitsAtEndOfInput: true };
+  return { ...sandboxed(searchPath, sandbox, wrapped), extendEnv: false, exitsAtEndOfInput: true };
 }
