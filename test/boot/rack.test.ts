@@ -20,6 +20,7 @@ import { longTest } from "../support/long-test.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 import { testAccounts } from "./rack/accounts.ts";
 import { testAdministration } from "./rack/administration.ts";
+import { testClock } from "./rack/clock.ts";
 import { testHealth } from "./rack/health.ts";
 import { heartbeatTests } from "./rack/heartbeats.ts";
 import { testLimits } from "./rack/limits.ts";
@@ -218,6 +219,7 @@ test("two nodes are one machine: each hears of the other, and runs a user's comm
 });
 
 networkServiceTests(rack);
+testClock(rack);
 wire.declareTest();
 
 test("a node whose clock jumps loses no job, and stays a member", async () => {
