@@ -4,9 +4,11 @@ import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { after, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { frame } from "../../agent/local/frames.ts";
 import { Native } from "../../agent/local/native.ts";
+import { LocalServer } from "../../agent/local/server.ts";
 import { passingAgent } from "../support/passing-agent.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 import { root, startJob } from "../support/mexecd-job.ts";
@@ -54,6 +56,27 @@ it("mexecd's exit is reported with the signal and the number of lost jobs", asyn
     process.kill(Number(readFileSync(join(place, "pid"), "utf8")), "SIGTERM");
     assert.deepEqual(await agent.ended, { reason: "mexecd exited (SIGTERM)", lostJobs });
   }
+});
+
+it("answers the request for a refresh with the status 0 and nothing else", async (test) => {
+  const path = join(place, "refresh.sock");
+  const server = new LocalServer({
+    program: mexec,
+    socket: path,
+    say: console.error,
+    sleep: () => sleep(10),
+  });
+  const stopping = new AbortController();
+  const running = server.run(stopping.signal);
+  test.after(async () => {
+    stopping.abort();
+    await running;
+  });
+  while (server.native === undefined) await sleep(10);
+  const request = Buffer.from('{"kind":"refresh"}');
+  const client = connect(path);
+  client.write(Buffer.concat([Buffer.of(request.length, 0, 0, 0, frame.request), request]));
+  assert.deepEqual([...Buffer.concat(await client.toArray())], [1, 0, 0, 0, frame.done, 0]);
 });
 
 it("a job has its own session keyring and can read its user's keys", { timeout: 60_000 }, async (test) => {

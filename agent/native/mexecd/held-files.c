@@ -12,6 +12,7 @@
 #include <sys/fsuid.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "../common/wire.h"
@@ -23,6 +24,7 @@
 struct holder {
   int directory; /* /proc/PID */
   bool known;    /* the credentials have been read */
+  bool holds;    /* it has a file of this file system */
   uid_t uid;
   gid_t gid;
   struct buffer groups;
@@ -42,6 +44,14 @@ struct scan {
   void (*visit)(const struct held_file *file, void *context);
   void *context;
 };
+
+static int compare_texts(const void *left, const void *right) { return strcmp(left, right); }
+static bool set_has(void *const *set, const char *text) { return tfind(text, set, compare_texts) != NULL; }
+
+/* Returns false if the set had the text already. */
+static bool set_add(void **set, const char *text) {
+  return !set_has(set, text) && must(tsearch(must(strdup(text)), set, compare_texts)) != NULL;
+}
 
 static bool read_text(int directory, const char *name, struct buffer *text) {
   const int file = openat(directory, name, O_RDONLY | O_CLOEXEC);
@@ -92,6 +102,7 @@ static void visit_link(const struct scan *scan, struct holder *holder, bool acti
   struct statx status;
   struct stat mode;
   if (!is_on(scan->device, holder->directory, link, &status)) return;
+  holder->holds = true;
   struct held_file file = {.handle = openat(holder->directory, link, O_PATH | O_CLOEXEC)};
   if (file.handle < 0) return;
   /* The process can have reused the descriptor, so the handle is checked again. */
@@ -148,18 +159,39 @@ static void visit_process(const struct scan *scan, struct holder *holder) {
   if (!readable) act_as_root();
 }
 
+/* Writes a text that stays the same until the process runs again. Returns false if the process has exited. */
+static bool describe_progress(pid_t pid, char *text, size_t size) {
+  clockid_t clock;
+  struct timespec used;
+  if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &used) != 0) return false;
+  snprintf(text, size, "%d %lld.%ld", pid, (long long)used.tv_sec, used.tv_nsec);
+  return true;
+}
+
+/* Skips the processes that held nothing in the previous scan and have not run since. On most machines these are nearly all. */
 static void visit_all(const struct scan *scan) {
+  static void *earlier_uninvolved;
+  void *uninvolved = NULL;
+  const pid_t self = getpid();
   DIR *processes = opendir("/proc");
   if (processes == NULL) return;
   for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
-    if (atoi(entry->d_name) <= 0) continue;
-    struct holder holder = {.directory = openat(dirfd(processes), entry->d_name, O_PATH | O_DIRECTORY | O_CLOEXEC)};
-    if (holder.directory < 0) continue;
-    visit_process(scan, &holder);
-    close(holder.directory);
-    free(holder.groups.data);
+    const pid_t pid = atoi(entry->d_name);
+    char progress[64];
+    struct holder holder = {0};
+    if (pid <= 0 || pid == self || !describe_progress(pid, progress, sizeof progress)) continue;
+    if (!set_has(&earlier_uninvolved, progress)) {
+      holder.directory = openat(dirfd(processes), entry->d_name, O_PATH | O_DIRECTORY | O_CLOEXEC);
+      if (holder.directory < 0) continue;
+      visit_process(scan, &holder);
+      close(holder.directory);
+      free(holder.groups.data);
+    }
+    if (!holder.holds) set_add(&uninvolved, progress);
   }
   closedir(processes);
+  tdestroy(earlier_uninvolved, free);
+  earlier_uninvolved = uninvolved;
 }
 
 static int reopen(const struct held_file *file) {
@@ -167,14 +199,6 @@ static int reopen(const struct held_file *file) {
   snprintf(link, sizeof link, "/proc/self/fd/%d", file->handle);
   const int readable = open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
   return readable >= 0 || errno != EACCES ? readable : open(link, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
-}
-
-static int compare_texts(const void *left, const void *right) { return strcmp(left, right); }
-static bool set_has(void *const *set, const char *text) { return tfind(text, set, compare_texts) != NULL; }
-
-/* Returns false if the set had the text already. */
-static bool set_add(void **set, const char *text) {
-  return !set_has(set, text) && must(tsearch(must(strdup(text)), set, compare_texts)) != NULL;
 }
 
 struct revalidation {

@@ -33,7 +33,9 @@ static unsigned long flags_of(char *options) {
 }
 
 /* The images mount the root, or the directory of the root file, read-only below /run. It never changes while the node runs. */
-static bool is_node_root(const struct mount_point *point) { return (point->flags & MS_RDONLY) && strncmp(point->path, "/run/", 5) == 0; }
+static bool is_node_root(const struct mount_point *point) {
+  return strcmp(point->path, "/") == 0 || ((point->flags & MS_RDONLY) && strncmp(point->path, "/run/", 5) == 0);
+}
 
 /* Parses a line of mountinfo: ID PARENT MAJOR:MINOR ROOT PATH OPTIONS [TAGS...] - TYPE SOURCE OPTIONS. */
 static bool parse_mount(char *line, struct mount_point *point) {
