@@ -84,7 +84,7 @@ export class JobHome {
     const selection = this.#select(connection, parsed);
     if (selection === undefined) return;
     const { names, architecture, note } = selection;
-    const tied = tiesOf(words, parsed, selection, { user: connection.caller, home: this.#deps.node });
+    const tied = tiesOf(words, parsed, selection, { connection, home: this.#deps.node });
     if ("refusal" in tied) {
       refuse(connection, tied.refusal);
       return;

@@ -27,9 +27,14 @@ export function inSharedDirectory(place: Placer, deps: Deps): Placer {
   return async ({ ties, ...request }, options) => {
     const directory =
       options.directory && shared.isShared(options.directory.path) ? options.directory : undefined;
+    const finish = (placed: Place, reasons: readonly string[], stays: boolean): Place => {
+      const result = explained(placed, reasons, stays);
+      if (result.kind === "home" && result.reason !== undefined) ties?.onStay?.(result.reason);
+      return result;
+    };
     const atHome = { ...request, nodes: [node] };
     const checkTies = ties === undefined ? undefined : await tieCheck(ties, deps.comparison);
-    if (typeof checkTies === "string") return explained(await place(atHome, options), [checkTies], true);
+    if (typeof checkTies === "string") return finish(await place(atHome, options), [checkTies], true);
     const check: NodeCheck = async (other) => {
       const [isShared, difference] = await Promise.all([
         directory === undefined || shared.isSharedWith(other.member, directory.path),
@@ -46,15 +51,15 @@ export function inSharedDirectory(place: Placer, deps: Deps): Placer {
       const nodes = without.size === 0 ? request.nodes : namesExcept(without, request.nodes, allMembers());
       if (nodes?.length === 0) break;
       const placed = await place(nodes === undefined ? request : { ...request, nodes }, options);
-      if (placed.kind !== "node") return explained(placed, reasons, false);
+      if (placed.kind !== "node") return finish(placed, reasons, false);
       const reason = await check(placed);
-      if (reason === undefined) return explained(placed, reasons, false);
+      if (reason === undefined) return finish(placed, reasons, false);
       placed.end();
       without.add(placed.member);
       reasons.push(reason);
     }
     const mustStay = ties !== undefined || directory?.required === true;
-    return mustStay ? explained(await place(atHome, options), reasons, true) : await place(request, options);
+    return mustStay ? finish(await place(atHome, options), reasons, true) : await place(request, options);
   };
 }
 

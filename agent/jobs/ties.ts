@@ -1,4 +1,6 @@
 /** What ties a command to its home node, as mexec reports it (agent/native/client/ties.c). */
+import { frame } from "../local/frames.ts";
+import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";
 import type { User } from "../shared/fingerprints.ts";
 import { isComparablePath } from "../shared/path-comparison.ts";
@@ -30,6 +32,8 @@ export type Ties = {
   paths: readonly Tie[];
   /** Why the command cannot leave, whatever the nodes have. */
   stay?: string;
+  /** Called with the reason when the ties have kept the job at home. */
+  onStay?: (reason: string) => void;
 };
 
 const maxTies = 4096;
@@ -40,14 +44,15 @@ const maxTies = 4096;
  */
 export function tiesOf(
   { ties = [], stay, descriptor }: LocalRequest,
-  { nodes, all, migratable, recipe }: RunRequest,
+  { nodes, all, migratable, recipe, verbose }: RunRequest,
   { names, runsAtHome }: Selection,
-  { user, home }: { user: User; home: string },
+  { connection, home }: { connection: LocalConnection; home: string },
 ): { ties?: Ties } | { refusal: string } {
   if (!Array.isArray(ties) || ties.length > maxTies || !ties.every(isTie))
     return {
       refusal: `invalid request: ties: expected at most ${maxTies} absolute paths, each with its kind`,
     };
+  const user = connection.caller;
   if (typeof descriptor === "number") {
     const reason = `an argument refers to descriptor ${descriptor}, which is open only in this process`;
     // Only a job that mexec itself executes inherits its descriptors.
@@ -56,7 +61,11 @@ export function tiesOf(
     return { refusal: `${reason}; use standard input or a file in a shared directory` };
   }
   if (!runsAtHome || nodes !== undefined || all || recipe) return {};
-  return { ties: { user, paths: ties, ...(typeof stay === "string" && { stay }) } };
+  // Other jobs get the reason with the instruction to run locally.
+  const onStay = (reason: string): void => {
+    if (verbose && migratable) connection.send(frame.note, `mexec: starting on ${home}: ${reason}\n`);
+  };
+  return { ties: { user, paths: ties, onStay, ...(typeof stay === "string" && { stay }) } };
 }
 
 function isTie(value: unknown): value is Tie {

@@ -1,4 +1,7 @@
-/** A cache whose entries expire. When it is full, it drops the oldest. */
+const maxEntries = 16_384;
+const maxKeyLength = 512;
+
+/** A cache whose entries expire. It drops the oldest when it is full, and stores nothing under a very long key. */
 export class ExpiringMap<T> {
   readonly #entries = new Map<string, { value: T; atMs: number }>();
   readonly #validMs: number;
@@ -15,6 +18,7 @@ export class ExpiringMap<T> {
   }
 
   set(key: string, value: T): void {
+    if (key.length > maxKeyLength) return;
     const nowMs = this.#nowMs();
     this.#entries.delete(key);
     for (const [oldest, { atMs }] of this.#entries) {
@@ -28,5 +32,3 @@ export class ExpiringMap<T> {
     this.#entries.delete(key);
   }
 }
-
-const maxEntries = 16_384;

@@ -1,6 +1,7 @@
 import type { Stats } from "node:fs";
 import { lstat, readlink } from "node:fs/promises";
 import { posix } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { isWithin } from "../../common/paths.ts";
 import { contentDigest, digestCost, maxListedNames, textDigest } from "./content-digest.ts";
 import { ExpiringMap } from "./expiring-map.ts";
@@ -38,10 +39,10 @@ export type FingerprintsDeps = {
 type Entry = { status: Stats | undefined; target?: string; isRootOnly: boolean };
 
 /** The state of one request, whose paths have most of their directories in common. */
-export type Batch = { entries: Map<string, Entry>; bytesRead: number };
+export type Batch = { entries: Map<string, Entry>; bytesRead: number; names: number };
 
 export function newBatch(): Batch {
-  return { entries: new Map(), bytesRead: 0 };
+  return { entries: new Map(), bytesRead: 0, names: 0 };
 }
 
 /** The part of a path's resolution that takes place in shared directories. */
@@ -59,6 +60,7 @@ export const maxLinks = 40;
 const listed = "directory /";
 
 const maxBatchBytes = 64 << 20;
+const maxBatchNames = 1 << 18;
 
 /** A build looks up the same system files many times a second, and only root can change them. */
 const rootOnlyValidMs = 1000;
@@ -83,7 +85,7 @@ export class Fingerprints {
     this.#digests = new ExpiringMap(Infinity, deps.nowMs);
   }
 
-  /** Never rejects, and never accesses a shared directory. */
+  /** Never rejects. It accesses a shared directory only on the way to a local mount. */
   async of(path: string, batch: Batch): Promise<Fingerprint> {
     try {
       if (path.endsWith(treeSuffix))
@@ -104,6 +106,7 @@ export class Fingerprints {
     // Names below a directory that is missing, or closed to this user, are taken literally.
     let hidden: string | undefined;
     for (let name = names.pop(); name !== undefined; name = names.pop()) {
+      if (isPauseDue(batch)) await setImmediate();
       const next = step(current, name);
       if (!this.#deps.isShared(next)) {
         if (entered) return { visited: [...visited, current], leaves: joined(next, names, path) };
@@ -148,12 +151,14 @@ export class Fingerprints {
     let entry = await this.#entry(current, true, batch);
     let links = 0;
     for (let name = names.pop(); name !== undefined; name = names.pop()) {
+      if (isPauseDue(batch)) await setImmediate();
       const { status } = entry;
       if (status?.isDirectory() !== true) return "absent";
       // With an access control list, the group's bits are the upper limit for all other users.
       if ((status.mode & 0o001) === 0) return (status.mode & 0o010) === 0 ? `closed ${status.uid}` : "closed";
       const next = step(current, name);
-      if (this.#deps.isShared(next)) return `shared ${joined(next, names, path)}`;
+      if (this.#deps.isShared(next) && !this.#leadsToLocalMount(next, names))
+        return `shared ${joined(next, names, path)}`;
       // These describe the machine or the agent itself. U+FFFD stands for bytes that are not UTF-8.
       if (next === "/proc" || next === "/sys" || name.includes("\uFFFD")) return unknown;
       const found = await this.#entry(next, entry.isRootOnly, batch);
@@ -167,6 +172,12 @@ export class Fingerprints {
       if (found.target.startsWith("/")) [current, entry] = ["/", await this.#entry("/", true, batch)];
     }
     return await this.#describe(current, entry, path.endsWith("/"), batch);
+  }
+
+  /** Returns true if the remaining names lead straight from a shared directory to a local mount below it. */
+  #leadsToLocalMount(directory: string, names: readonly string[]): boolean {
+    const straight = names.slice(names.findLastIndex((name) => name === "." || name === "..") + 1);
+    return !this.#deps.isShared(joined(directory, straight, ""));
   }
 
   async #describe(path: string, entry: Entry, withNames: boolean, batch: Batch): Promise<Fingerprint> {
@@ -192,6 +203,8 @@ export class Fingerprints {
     batch.bytesRead += digestCost(status);
     if (batch.bytesRead > maxBatchBytes) return Promise.resolve(undefined);
     const digest = this.#queue.run(path, () => contentDigest(path, status));
+    // Users could fill the cache with the names in their directories.
+    if (status.isDirectory() && !isRootOnly) return digest;
     const finalFromMs = known?.finalFromMs ?? nowMs + settleMs;
     this.#digests.set(key, isRootOnly || nowMs >= finalFromMs ? { digest } : { digest, finalFromMs });
     digest.catch(() => this.#digests.delete(key));
@@ -208,6 +221,13 @@ export class Fingerprints {
     batch.entries.set(path, entry);
     return entry;
   }
+}
+
+/** Counts a name. Cached lookups never wait, so a large batch has to yield to the event loop by itself. */
+function isPauseDue(batch: Batch): boolean {
+  batch.names += 1;
+  if (batch.names > maxBatchNames) throw new Error("too many names to resolve");
+  return batch.names % 512 === 0;
 }
 
 async function readEntry(path: string, inRootOnly: boolean): Promise<Entry> {

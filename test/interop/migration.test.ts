@@ -40,6 +40,13 @@ describe("a migratable job", { timeout: 180_000 }, () => {
     }
     const missing = await rack.cluster.run(1, "mexec", ["--migratable", "./no-such-program"], jobUser);
     assert.equal(missing.exitCode, 127);
+    const tied = await rack.cluster.run(
+      1,
+      "mexec",
+      ["-v", "--best", "--migratable", "test", "-d", "/tmp"],
+      jobUser,
+    );
+    assert.match(tied.stderr, /starting on n001: \/tmp is not shared with other nodes\n.*running on n001/s);
   });
 
   it("dies of a signal from mexec or mkill, and with its mexec", async () => {

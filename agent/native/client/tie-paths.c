@@ -8,6 +8,8 @@
 
 #include "ties.h"
 
+#define MAX_RESOLVE_DEPTH 16
+
 /* These mean the job's own process and streams on any machine. tie-descriptors.c examines the descriptors above 2. */
 static const char own_paths[] = "/dev/null /dev/stdin /dev/stdout /dev/stderr /dev/fd /dev/fd/* /proc/self /proc/self/* /proc/thread-self/*";
 
@@ -39,12 +41,26 @@ static bool stays_inside(const struct ties *ties, const char *path) {
   return true;
 }
 
+/* Like realpath, but also for a path whose last names, or the target of whose link, do not exist yet. */
+static bool resolve(const char *path, char resolved[PATH_MAX], unsigned depth) {
+  char text[PATH_MAX], parent[PATH_MAX];
+  if (realpath(path, resolved) != NULL) return true;
+  const char *name = strrchr(path, '/') + 1;
+  snprintf(text, sizeof text, "%.*s", name == path + 1 ? 1 : (int)(name - 1 - path), path);
+  if (depth >= MAX_RESOLVE_DEPTH || !resolve(text, parent, depth + 1) || !tie_absolute(parent, name, resolved)) return false;
+  const ssize_t length = readlink(resolved, text, sizeof text - 1);
+  if (length < 0) return true;
+  text[length] = '\0';
+  char target[PATH_MAX];
+  return tie_absolute(parent, text, target) && resolve(target, resolved, depth + 1);
+}
+
 void tie_resolved(struct ties *ties, enum tie_kind kind, const char *path) {
   char resolved[PATH_MAX];
   if (strcmp(path, ties->directories[0]) != 0 && stays_inside(ties, path)) return;
   tie_add(ties, kind, path);
-  /* A file server that squashes root can hide a link from the agent. */
-  if (kind == TIE_SHARED && realpath(path, resolved) != NULL) tie_add(ties, kind, resolved);
+  /* A file server that squashes root hides the links in a private directory from the agent. */
+  if (!is_of_distribution(path) && resolve(path, resolved, 0)) tie_add(ties, kind, resolved);
 }
 
 /* A command can name thousands of files in one directory, and one of them stands for all. */
@@ -71,7 +87,7 @@ static void tie_missing(struct ties *ties, const char *path) {
   } while (parent[0] != '\0' && stat(parent, &status) != 0);
   const bool is_pattern = parent[0] != '\0' && strpbrk(path + strlen(parent), "*?[{") != NULL;
   if (is_link || is_pattern || access(parent[0] == '\0' ? "/" : parent, W_OK) == 0) tie_shared_file(ties, path);
-  else tie_add(ties, TIE_SAME, path);
+  else tie_resolved(ties, TIE_SAME, path);
 }
 
 static void tie_directory(struct ties *ties, const char *path) {
@@ -90,7 +106,7 @@ static void tie_absolute_path(struct ties *ties, char *path) {
   else if (S_ISREG(status.st_mode)) {
     /* Root can write every file, but the programs and libraries that variables select are only read. */
     const bool is_read_only = access(path, W_OK) != 0 || (ties->in_variable && is_of_distribution(path));
-    if (is_read_only) tie_add(ties, TIE_SAME, path);
+    if (is_read_only) tie_resolved(ties, TIE_SAME, path);
     else tie_shared_file(ties, path);
   } else if (ties->in_variable && !S_ISFIFO(status.st_mode)) return; /* These are the sockets and the terminal of a login session. */
   else if (S_ISCHR(status.st_mode)) tie_add(ties, TIE_SAME, path);

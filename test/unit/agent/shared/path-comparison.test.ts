@@ -4,6 +4,7 @@ import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import type { Peers } from "../../../../agent/peers/channel.ts";
 import { FileQueue } from "../../../../agent/shared/file-queue.ts";
 import { PathComparison } from "../../../../agent/shared/path-comparison.ts";
@@ -24,12 +25,14 @@ function machines(t: TestContext, { old = false, sharesDirectory = true } = {}) 
   for (const name of ["home", "node", "shared"]) mkdirSync(join(root, name), { mode: 0o755 });
   const clock = { ms: 0 };
   const requests: string[] = [];
+  const mountinfo = `9 1 0:5 / ${root}/shared rw - nfs4 h:/shared rw,addr=10.0.0.1
+10 9 0:6 / ${root}/shared/a/scratch rw - tmpfs none rw`;
   const directories = (peers: Peers, shares: boolean): SharedDirectories =>
     new SharedDirectories({
       peers,
       exported: [],
       say: assert.fail,
-      mountinfo: () => (shares ? `9 1 0:5 / ${root}/shared rw - nfs4 h:/shared rw,addr=10.0.0.1` : ""),
+      mountinfo: () => (shares ? mountinfo : ""),
     });
   const { first, second } = peerPair(testMember(1), testMember(2));
   const ofNode = directories(second, sharesDirectory);
@@ -96,6 +99,13 @@ test("a path that leaves a shared directory is compared where it ends", async (t
   assert.deepEqual(await differing([...same.map((name) => `shared/${name}`), ...different]), different);
 });
 
+test("a local mount below a shared directory is compared by content", async (t) => {
+  const { sh, differing, requests } = machines(t);
+  sh("mkdir -p a/scratch; echo a >a/scratch/file; ln -s a link", "shared");
+  assert.deepEqual(await differing(["shared/link/scratch/file"]), []);
+  assert.match(requests.join(), /shared\/a\/scratch\/file/);
+});
+
 test("a shared path differs on a node that does not mount it", async (t) => {
   const { differing } = machines(t, { sharesDirectory: false });
   assert.deepEqual(await differing(["shared", "shared/absent"]), ["shared", "shared/absent"]);
@@ -135,6 +145,23 @@ test("a large program is identified by its build ID, and another large file diff
   ]);
 });
 
+test("a tree is the same if all below it is, and if it is small", async (t) => {
+  const { sh, differing } = machines(t);
+  sh("mkdir -p equal/sub edited/sub large; echo a | tee equal/sub/file >edited/sub/file", "home", "node");
+  sh("cd large; seq 600 | xargs touch", "home", "node");
+  sh("echo b >edited/sub/file", "node");
+  const different = ["home/edited/**", "home/large/**"];
+  assert.deepEqual(await differing(["home/equal/**", "home/large/", "shared/**", ...different]), different);
+});
+
+test("a long request lets other work run", async (t) => {
+  const { differing } = machines(t);
+  await differing(["/dev/null"]);
+  const compared = differing([`/dev${"/.".repeat(2000)}/null`]);
+  assert.equal(await Promise.race([compared, setImmediate("other work")]), "other work");
+  assert.deepEqual(await compared, []);
+});
+
 test("a node's fingerprints are cached for a few seconds", async (t) => {
   const { sh, differing, clock, requests } = machines(t);
   sh("echo a >file", "home", "node");
@@ -168,6 +195,6 @@ test("a dead mount fails its own operations and delays no others for long", asyn
     ["rejected", "rejected", "fulfilled"],
   );
   dead.resolve("late");
-  await new Promise(setImmediate);
+  await setImmediate();
   assert.equal(await queue.run("/dead/b", () => Promise.resolve("b")), "b");
 });
