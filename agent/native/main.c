@@ -5,7 +5,8 @@
 #include "kexec/kexec.h"
 #include "mexec-init/job-init.h"
 #include "owner-access/owner-access.h"
-#include "mpsh/recipe.h"
+#include "mpmake/mpmake.h"
+#include "mpsh/line.h"
 #include "watchdog/watchdog.h"
 #include "xsave/xsave.h"
 

@@ -104,26 +104,11 @@ describe("mpmake on several nodes", { timeout: 180_000 }, () => {
     assert.equal(whereSeen().machines, 1);
   });
 
-  it("runs a recipe at home, with one warning, if the nodes lack its program", async () => {
-    // The tools are reachable through this PATH only for processes that inherit descriptor 9 on the home node.
-    const tools = join(nodes.place, "home-tools");
-    mkdirSync(tools);
-    writeFileSync(join(tools, "generate"), '#!/bin/sh\nsleep 0.2\necho "$1"\n', { mode: 0o755 });
-    const targets = ["a", "b", "c", "d"].flatMap((name) => [`${name}.piped`, `${name}.nested`]);
-    const rules = "%.piped:\n\tgenerate $@ | cat >$@\n%.nested:\n\tsh -c 'generate $@ 2>/dev/null' >$@\n";
-    writeFileSync(join(seen, "Makefile"), `all: ${targets.join(" ")}\n${rules}`);
-    const script = `exec 9<${tools}; PATH=/proc/self/fd/9:$PATH exec ${mpmakeCommand().file} -s -C ${seen}`;
-    const { exitCode, stderr } = await build("sh", ["-c", script]);
-    assert.equal(exitCode, 0, stderr);
-    for (const target of targets) assert.equal(readFileSync(join(seen, target), "utf8"), `${target}\n`);
-    assert.match(stderr, /^mpmake: warning: a node lacks a program [^\n]*\nmpmake: \d recipes here[^\n]*$/);
-  });
-
   it("builds the same files as make, uses all nodes and keeps local-only recipes local", async () => {
     const result = await mpmake();
     assert.equal(result.exitCode, 0, result.stderr);
     assert.deepEqual(digestsBelow(tree), expected);
-    assert.deepEqual(whereSeen(), { machines: 3, runs: parts + 3 });
+    assert.deepEqual(whereSeen(), { machines: 3, runs: parts + 3 }, result.stderr);
     assert.match(result.stderr, /mpmake: \d+ recipes here, \d+ on other nodes/);
   });
 

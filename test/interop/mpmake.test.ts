@@ -20,7 +20,7 @@ import { cachedNativeProgram } from "../support/cached-compiler.ts";
 
 /**
  * Tests mpmake with the installed make and a fake agent that runs "remote" jobs on this machine. A recipe line detects from its
- * environment where it ran. Needs root, cgroup v2, make and a C compiler.
+ * control group where it ran. Needs root, cgroup v2, make and a C compiler.
  */
 const place = mkdtempSync(join(tmpdir(), "mpmake-"));
 const work = join(place, "work");
@@ -36,7 +36,15 @@ let sentHome = 0;
 function pass(connection: LocalConnection): void {
   let job: NativeJob | undefined;
   connection.onFrame = (type, payload) => {
-    if (type === frame.request) return;
+    if (type === frame.request) {
+      const { kind } = JSON.parse(payload.toString());
+      if (kind === "run") return;
+      // Both machines are this one, so no path differs.
+      if (kind === "shared") connection.send(frame.text, `+${work}\0`);
+      connection.send(frame.done, Uint8Array.of(0));
+      connection.hangUp();
+      return;
+    }
     if (type !== frame.process) {
       job?.send(type, payload);
       return;
@@ -102,15 +110,34 @@ function make(
     MPMAKE_NODE_SHELL: join(place, "native/mpmake/sh"),
     ...more,
   };
-  const options = { env, extendEnv: false, reject: false, cwd: work, timeout: 30_000 } as const;
-  return execa("taskset", ["-c", "0", ...command, ...argv], options);
+  const options = { env, extendEnv: false, reject: false, cwd: work, timeout: 60_000 } as const;
+  // bash reads .bashrc if its input is a socket.
+  return execa("taskset", ["-c", "0", ...command, ...argv], { ...options, stdin: "ignore" });
 }
 
-/** A recipe that writes where it ran to its target. `MPMAKE_SOCKET` is not passed to remote jobs. */
-const told = `awk -v target=$@ 'BEGIN { system("sleep 0.2"); print (ENVIRON["MPMAKE_SOCKET"] == "" ? "away" : "here") > target }'`;
+/** This recipe writes where it ran to its target. */
+const told = `sleep 0.2; if grep -q '/mexec\\.' /proc/self/cgroup; then echo away; else echo here; fi >$@`;
 const where = (target: string): string => readFileSync(join(work, target), "utf8").trim();
 
-describe("mpmake", { timeout: 120_000 }, () => {
+const likeMake = {
+  "$(SHELL) in a recipe":
+    "SHELL = /bin/bash\nexport SHELL\na:\n\t@$(SHELL) helper.sh\n\t@echo '#!$(SHELL)' $$SHELL $(.SHELLFLAGS)\n",
+  "a target's SHELL": "a: SHELL := /bin/bash\na:\n\t@echo {1..3}\n",
+  "a pattern's SHELL": "a: b.txt\n%.txt: SHELL := /bin/bash\n%.txt:\n\t@echo {1..3}\n",
+  "an inherited SHELL": "a: SHELL := /bin/bash\na: b\nb:\n\t@echo {1..3}\n",
+  "a target's .SHELLFLAGS":
+    "SHELL := /bin/bash\na: .SHELLFLAGS := -o pipefail -c\na:\n\t@echo {1..3}; false | true || echo failed\n",
+  ".ONESHELL with another language":
+    '.ONESHELL:\nSHELL := perl\n.SHELLFLAGS := -e\na:\n\t@print "one\n\t  @two";\n\t-1;\n',
+  ".POSIX": ".POSIX:\na:\n\t-@false; echo continued\n\t@echo done\n",
+  "a rule that matches anything": "all: a\n%: force\n\t@echo made $@\nforce: ;\n",
+  "the environment and make's variables":
+    "a:\n\t@env | sort\n\t@echo [$(MAKEFILES)] [$(MAKEFILE_LIST)] [$(LD_PRELOAD)] $(filter MPMAKE_B%,$(.VARIABLES))\n" +
+    "\t@echo $(shell env | grep -c -e PRELOAD -e MAKEFILES -e MPMAKE_[BT])\n",
+  "a makefile that is remade": "include made.mk\na:\n\t@echo $(MADE)\nmade.mk:\n\t@echo MADE=yes >$@\n",
+};
+
+describe("mpmake", { timeout: 300_000 }, () => {
   it("runs the first line, or a single line, locally and the others remotely", async () => {
     const result = await make(`all: a b c d\na b c d:\n\t@${told}\n`);
     assert.equal(result.exitCode, 0, result.stderr);
@@ -149,17 +176,97 @@ describe("mpmake", { timeout: 120_000 }, () => {
     for (const target of ["a", "b", "c"]) assert.equal(where(target), `/bin/bash ${target}`);
   });
 
+  for (const [subject, makefile] of Object.entries(likeMake))
+    it(`gives make's output for ${subject}`, async () => {
+      writeFileSync(join(work, "helper.sh"), 'words=(one two); echo "${words[1]}"\n');
+      const theirs = await make(makefile, [], {}, ["make"]);
+      assert.equal(theirs.exitCode, 0, theirs.stderr);
+      rmSync(join(work, "made.mk"), { force: true });
+      const ours = await make(makefile, ["--force-remote"]);
+      assert.deepEqual([ours.exitCode, ours.stdout, ours.stderr], [0, theirs.stdout, theirs.stderr]);
+      assert.ok(jobs.length > 0);
+    });
+
+  it("keeps the user's LD_PRELOAD and MAKEFILES, also in a sub-make", async () => {
+    writeFileSync(join(work, "first.mk"), "FIRST = read\n");
+    const show = "@echo $(FIRST) $(MAKEFILES) $$MAKEFILES $(LD_PRELOAD) $$LD_PRELOAD $(MAKEFILE_LIST)";
+    const makefile = `all:\n\t${show}\n\t@$(MAKE) -s sub\nsub:\n\t${show}\n`;
+    const result = await make(makefile, ["--force-remote"], {
+      MAKEFILES: "first.mk",
+      LD_PRELOAD: "libm.so.6",
+    });
+    const line = "read first.mk first.mk libm.so.6 libm.so.6 first.mk Makefile";
+    assert.equal(result.stdout, `${line}\n${line}`, result.stderr);
+    assert.equal(jobs.length, 2);
+  });
+
+  it("obeys -j in MAKEFLAGS, and the user's -j before the makefile's", async () => {
+    const rules = `all: a b c d\na b c d:\n\t@touch $@.on; sleep 0.3; ls *.on | wc -l; rm $@.on\n`;
+    for (const { stdout, stderr } of [
+      await make(rules, [], { MAKEFLAGS: "-j2" }),
+      await make(`MAKEFLAGS += -j8\n${rules}`, ["-j2"]),
+    ])
+      assert.match(stdout, /^[12]\n[12]\n[12]\n[12]$/, stderr);
+  });
+
+  it("gives a program other than make only the tokens for the local CPUs", async () => {
+    const pipe = "/dev/fd/$(lastword $(subst $(comma), ,$(filter --jobserver-auth=%,$(MAKEFLAGS))))";
+    const count = `comma = ,\nall:\n\t+@dd if=${pipe} iflag=nonblock status=none 2>/dev/null | wc -c\n`;
+    assert.equal((await make(count)).stdout, "0");
+  });
+
+  it("lends the slot of a + line to a make that the line starts", async () => {
+    writeFileSync(join(work, "build"), "#!/bin/sh\nexec make -s inner\n", { mode: 0o755 });
+    const result = await make(`all:\n\t+@./build\ninner:\n\t@${told}\n`, [], { MPMAKE_HOME: "inner" });
+    assert.equal(result.exitCode, 0, result.stderr);
+    assert.equal(where("inner"), "here");
+  });
+
+  it("runs a failing line's effects once, and prints its output once", async () => {
+    const result = await make(`a:\n\t@echo out; echo x >>log; exit 127\n`, ["--force-remote"]);
+    assert.deepEqual([result.exitCode, result.stdout, where("log")], [2, "out", "x"]);
+  });
+
+  it("does not lose the earlier lines of a recipe when a node fails", async () => {
+    writeFileSync(join(work, "first"), "1");
+    writeFileSync(join(work, "second"), "2");
+    assert.equal((await make("a.tar:\n\t@tar cf $@ first\n", ["--force-remote"])).exitCode, 0);
+    for (const line of ["tar rf $@ second", "touch $@"]) {
+      dying = 1;
+      const result = await make(`a.tar:\n\t@${line}\n`, ["--force-remote", "-B"]);
+      assert.match(result.stderr, /mpmake: retrying a\.tar/);
+      assert.equal((await execa("tar", ["tf", "a.tar"], { cwd: work })).stdout, "first\nsecond");
+    }
+  });
+
+  it("removes the other files of a lost line before it retries", async () => {
+    dying = 1;
+    const result = await make("a:\n\t@ln -s nowhere link && mkdir $@ && touch $@/file\n", ["--force-remote"]);
+    assert.equal(result.exitCode, 0, result.stderr);
+    assert.equal(jobs.length, 2);
+  });
+
+  it("runs the lines that a home node of an earlier release sends", async () => {
+    const send = (script: string, MPMAKE_PROGRAMS: string) => {
+      const words = ["--mpmake-node", "a", "", "-c", "--mpmake-shell", "/bin/sh", "--", script];
+      return execa(join(place, "native/mpmake/sh"), words, { env: { MPMAKE_PROGRAMS }, reject: false });
+    };
+    assert.equal((await send("echo 'a\\tb'", "cat\n")).stdout, "a\\tb");
+    assert.equal((await send("echo one | cat", "cat\n")).stdout, "one");
+    assert.equal((await send("echo one | missing", "missing\n")).exitCode, 127);
+  });
+
   it("runs sub-makes, + lines and local-only lines locally, but distributes a sub-make's recipes", async () => {
     const result = await make(
-      `all: sub plus temporary mine\nsub:\n\t@$(MAKE) --no-print-directory -f sub.mk\nplus:\n\t+@${told}\n` +
-        `temporary:\n\t@test ! -e /tmp/of-nobody; ${told}\nmine:\n\t@${told}\nsub.mk:\n\t@echo "all: x y; x y: ; @awk 1" > $@\n`,
+      `all: sub plus appends mine\nsub:\n\t@$(MAKE) --no-print-directory -f sub.mk\nplus:\n\t+@${told}\n` +
+        `appends:\n\t@echo >>log; ${told}\nmine:\n\t@${told}\nsub.mk:\n\t@echo "all: x y; x y: ; @awk 1" > $@\n`,
       ["sub.mk"],
     );
     assert.equal(result.exitCode, 0, result.stderr);
     writeFileSync(join(work, "sub.mk"), `all: x y z\nx y z:\n\t@${told}\n`);
     const whole = await make(readFileSync(join(work, "Makefile"), "utf8"), [], { MPMAKE_HOME: "m*e other" });
     assert.equal(whole.exitCode, 0, whole.stderr);
-    for (const target of ["plus", "temporary", "mine"]) assert.equal(where(target), "here", target);
+    for (const target of ["plus", "appends", "mine"]) assert.equal(where(target), "here", target);
     assert.ok(["x", "y", "z"].map(where).includes("away"));
   });
 
@@ -228,11 +335,8 @@ describe("mpmake", { timeout: 120_000 }, () => {
   });
 
   it("does not consume the standard input of the calling script", async () => {
-    // make gives stdin to the first target. Its second line must run remotely, because the other target occupies the local CPU.
-    const makefile =
-      `all: a b\na:\n\t+@until [ -e b ]; do sleep 0.05; done\n\t@awk 'BEGIN { system("sleep 0.2"); print "made" > "$@" }'\n` +
-      `b:\n\t@echo begun > $@; until [ -e a ]; do sleep 0.05; done\n`;
-    const script = `seq 3 | while read number; do "$0"; rm a b; echo $number; done`;
+    const makefile = "a:\n\t@touch a\n";
+    const script = `seq 3 | while read number; do "$0" --force-remote; rm a; echo $number; done`;
     const result = await make(makefile, [], {}, ["sh", "-c", script, mpmake]);
     assert.equal(result.stdout, "1\n2\n3", result.stderr);
     assert.equal(jobs.length, 3);
@@ -286,7 +390,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
   });
 
   it("runs plain make without remote slots and for --version", async () => {
-    const result = await make(`all:\n\t@echo $(MAKELEVEL) [$$MPMAKE_SOCKET]\n`, [], {
+    const result = await make(`all:\n\t+@echo $(MAKELEVEL) [$$LD_PRELOAD]\n`, [], {
       MPMAKE_SLOTS: "0",
     });
     assert.equal(result.stdout, "0 []");

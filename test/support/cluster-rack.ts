@@ -42,8 +42,8 @@ export type ClusterRack = {
   place: string;
   shared: string;
   membership: Membership;
-  /** `processes`: see ClusterFile. */
-  start: (id: number, processes?: string) => void;
+  /** `processes`: see ClusterFile. `mounts` is a script that gives the member files of its own, in a new mount namespace. */
+  start: (id: number, processes?: string, mounts?: string) => void;
   /** With SIGKILL, unless told otherwise. */
   end: (id: number, signal?: NodeJS.Signals) => Promise<void>;
   /** Every agent hears from its head of a member that is another now. */
@@ -106,7 +106,7 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
   const criuOf = (id: number): string => join(place, `criu-${id}`);
   let boot = 0;
 
-  const start = (id: number, processes?: string): void => {
+  const start = (id: number, processes?: string, mounts?: string): void => {
     const { name } = memberOf(id);
     boot += 1;
     const file = join(place, `${name}.json`);
@@ -127,6 +127,7 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
     // Not by `ip netns exec`, which hides the control groups.
     const argv = [
       networkOf(id),
+      ...(mounts === undefined ? [] : ["unshare", "--mount", "sh", "-ec", `${mounts}; exec "$@"`, "sh"]),
       process.execPath,
       "--disable-warning=ExperimentalWarning",
       agentProgram,

@@ -8,7 +8,7 @@ const sourceOf = (index: number): string =>
 
 /**
  * A C program of `parts` files with all that makes of real projects do: a generated header, an archive, a make of a subdirectory, a line
- * with +, $(shell …) in a recipe, a line that names /tmp, and the program run at the end. `CC` is `./cc` unless told otherwise.
+ * with +, $(shell …) in a recipe, and the program run at the end. `CC` is `./cc` unless told otherwise.
  */
 export function writeSmallProject(directory: string, parts: number): void {
   mkdirSync(join(directory, "sub"), { recursive: true });
@@ -42,7 +42,6 @@ sub/sub.o: FORCE
 	$(MAKE) -C sub sub.o
 home.txt: FORCE
 	+readlink /proc/self/ns/net | cmp -s - home
-	readlink /proc/self/ns/net | cmp -s - home && test ! -e /tmp/of-nobody
 	awk 'BEGIN { print "$(shell readlink /proc/self/ns/net)" }' | cmp -s - home
 	echo $(words $(parts)) > $@
 clean:

@@ -79,11 +79,9 @@ test("only the listed files calculate with the wall clock; a duration needs mono
   );
 });
 
-test("C programs read the wall clock only to compare it with the time of a file", () => {
+test("C programs never read the wall clock", () => {
   const pattern = /CLOCK_REALTIME|\bgettimeofday\(|\btime\((?:NULL|0|&)|_timed(?:wait|lock)\(/;
-  assert.deepEqual(filesWith(pattern, "{agent,images,templates}/**/*.{c,h}"), [
-    "agent/native/mpsh/coherence.c",
-  ]);
+  assert.deepEqual(filesWith(pattern, "{agent,images,templates}/**/*.{c,h}"), []);
 });
 
 test("scripts on nodes read the wall clock only to set it; a duration needs /proc/uptime", () => {

@@ -101,12 +101,16 @@ const char mkill_help[] =
     "255 failure.\n";
 
 const char mpmake_help[] =
-    "Usage: mpmake [--architecture ARCH] [MAKE-ARGUMENT...]\n"
+    "Usage: mpmake [--architecture ARCH] [--summary] [--force-remote] [MAKE-ARGUMENT...]\n"
     "\n"
     "Runs GNU make and spreads the recipes over the nodes that have this machine's architecture. The working\n"
-    "directory must be shared with the nodes. All other arguments are passed to make.\n"
+    "directory must be shared with the nodes. All other arguments are passed to make. A recipe runs on this\n"
+    "machine if a node could give another result.\n"
     "\n"
     "Options:\n"
     "      --architecture ARCH  amd64 or arm64: build on the nodes of this architecture. If this machine has\n"
     "                        another, make itself runs on one of those nodes. any: use all nodes, for recipes\n"
-    "                        whose results do not depend on the architecture\n";
+    "                        whose results do not depend on the architecture\n"
+    "      --summary         at the end, print how many recipe lines ran on this machine, and why\n"
+    "      --force-remote    send every recipe line that can leave to a node, even if it is short or a local CPU\n"
+    "                        is free. Without -j, the lines run one at a time\n";

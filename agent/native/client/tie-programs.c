@@ -9,14 +9,6 @@
 #include "ties.h"
 
 /* Standard utilities behave alike in every release, so a node may have another build of them. */
-static const char shells[] = "sh bash dash ash ksh zsh";
-static const char launchers[] = "env nice nohup timeout time xargs stdbuf setsid flock ionice taskset chrt prlimit setpriv busybox";
-static const char plain_utilities[] =
-    "[ arch awk base32 base64 basename bzip2 cat chgrp chmod chown cksum cmp comm cp csplit cut date dd df diff dirname du echo egrep expand "
-    "expr factor false fgrep fmt fold getconf grep groups gunzip gzip head hostname id install join kill link ln logname ls md5sum mkdir "
-    "mkfifo mktemp mv nl nproc od paste pr printenv printf pwd readlink realpath rm rmdir sed seq sha1sum sha256sum sha512sum shuf sleep sort "
-    "split stat stty sync tac tail tar tee test touch tr true truncate tsort tty uname unexpand uniq unlink uptime wc which whoami xz yes zcat";
-
 /* The head and the nodes install these in different directories. */
 static const char own_commands[] = "mexec mpmake mps mkill";
 
@@ -25,13 +17,6 @@ static const char system_directories[] = "/usr/bin /bin /usr/sbin /sbin";
 #define MAX_INTERPRETERS 8
 
 static bool is_program(const char *path, struct stat *status) { return stat(path, status) == 0 && S_ISREG(status->st_mode) && access(path, X_OK) == 0; }
-
-static enum program_kind standard_kind(const char *name) {
-  if (is_listed(plain_utilities, name)) return PROGRAM_PLAIN;
-  if (is_listed(launchers, name)) return PROGRAM_LAUNCHER;
-  if (is_listed(shells, name)) return PROGRAM_SHELL;
-  return strcmp(name, "find") == 0 ? PROGRAM_OTHER : PROGRAM_NONE;
-}
 
 /* Copies the next entry of PATH as an absolute path. `rest` starts as NULL. */
 static bool next_directory(const struct ties *ties, const char **rest, char directory[PATH_MAX]) {

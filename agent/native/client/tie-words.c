@@ -22,14 +22,11 @@ struct command {
 };
 
 void tie_native_options(struct ties *ties, const char *text) {
-  static const char *const options[] = {"arch=native", "tune=native", "cpu=native", "target=native", "-tp=native", "-xHost", "-xHOST", "-xhost"};
-  for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
-    const char *start = strstr(text, options[i]);
-    if (start == NULL) continue;
-    const char *end = start + strlen(options[i]);
-    while (start > text && (isalpha((unsigned char)start[-1]) || start[-1] == '-')) start--;
-    tie_stay(ties, "%.*s selects the CPU of this machine", (int)(end - start), start);
-  }
+  const char *option = native_option_in(text);
+  if (option == NULL) return;
+  const char *start = strstr(text, option), *end = start + strlen(option);
+  while (start > text && (isalpha((unsigned char)start[-1]) || start[-1] == '-')) start--;
+  tie_stay(ties, "%.*s selects the CPU of this machine", (int)(end - start), start);
 }
 
 static size_t name_length(const char *text) {

@@ -12,18 +12,6 @@
 /* The agent accepts no more (agent/jobs/ties.ts). */
 #define MAX_TIES 4096
 
-bool is_listed(const char *list, const char *word) {
-  const size_t length = strlen(word);
-  while (*list != '\0') {
-    const size_t size = strcspn(list, " ");
-    if (size == length && memcmp(list, word, size) == 0) return true;
-    if (list[size - 1] == '*' && strncmp(list, word, size - 1) == 0) return true;
-    if (list[0] == '*' && length >= size - 1 && memcmp(list + 1, word + length - (size - 1), size - 1) == 0) return true;
-    list += size + (list[size] == ' ');
-  }
-  return false;
-}
-
 void tie_stay(struct ties *ties, const char *format, ...) {
   if (ties->stay[0] != '\0') return;
   va_list arguments;

@@ -4,6 +4,7 @@
 
 #include <limits.h>
 
+#include "../common/words.h"
 #include "client.h"
 
 /* Adds the fields that agent/jobs/ties.ts reads to a run request. */
@@ -13,15 +14,6 @@ void ties_add(const struct run_options *options, struct buffer *request);
 
 /* What another node must have at a path. agent/jobs/ties.ts describes the kinds. */
 enum tie_kind { TIE_SAME, TIE_SHARED, TIE_TREE, TIE_UTILITY, TIE_NO_PROGRAM };
-
-/* What a program does with its arguments. */
-enum program_kind {
-  PROGRAM_NONE,     /* this machine has no such program */
-  PROGRAM_PLAIN,    /* a standard utility that starts no other program */
-  PROGRAM_LAUNCHER, /* a standard utility whose arguments end with a command, such as env */
-  PROGRAM_SHELL,
-  PROGRAM_OTHER,    /* any argument may be a program */
-};
 
 #define MAX_DIRECTORIES 4
 
@@ -48,8 +40,6 @@ struct ties {
 void tie_add(struct ties *ties, enum tie_kind kind, const char *path);
 /* Keeps the command on this machine. The first reason is reported. */
 void tie_stay(struct ties *ties, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Returns whether a word is in a list that is separated by spaces. An entry that starts or ends with * matches a suffix or a prefix. */
-bool is_listed(const char *list, const char *word);
 
 /* tie-paths.c */
 /* Examines a text that may be the path of a file that the command reads, writes or creates. */

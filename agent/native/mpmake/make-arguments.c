@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../common/wire.h"
+
 /* Short options of GNU make 4.4 that take an argument. The argument of -l is optional and must be a number. */
 static const char with_argument[] = "CEfIloW";
 
@@ -40,6 +42,7 @@ static bool read_short(struct make_arguments *found, const char *word, const cha
   for (const char *c = word + 1; *c != '\0'; c++) {
     if (*c == 'j') {
       const size_t digits = strspn(c + 1, "0123456789");
+      found->has_jobs = true;
       found->jobs = digits > 0 ? number(c + 1) : 0;
       if (digits == 0 && c[1] == '\0' && is_number(next)) *takes_number = true;
       c += digits;
@@ -71,6 +74,7 @@ struct make_arguments make_arguments_read(int argc, char **argv) {
     }
     if (is_long(word, "--jobs") && strncmp(word, "--jo", 4) == 0) {
       const char *equals = strchr(word, '=');
+      found.has_jobs = true;
       found.jobs = equals != NULL ? number(equals + 1) : is_number(next) ? number(argv[++i]) : 0;
       continue;
     }
@@ -87,4 +91,14 @@ struct make_arguments make_arguments_read(int argc, char **argv) {
     if (takes_next && next != NULL) found.words[found.count++] = argv[++i];
   }
   return found;
+}
+
+unsigned make_flags_jobs(const char *flags) {
+  if (flags == NULL || strstr(flags, "--jobserver-") != NULL) return 0;
+  /* make lets the first word go without its dash. */
+  char *copy = must(calloc(1, strlen(flags) + 2)), **words = must(calloc(strlen(flags) + 2, sizeof *words));
+  int count = 1;
+  strcpy(stpcpy(copy, flags[0] == '-' || flags[0] == ' ' || strcspn(flags, "=") < strcspn(flags, " ") ? "" : "-"), flags);
+  for (char *word = strtok(copy, " "); word != NULL; word = strtok(NULL, " ")) words[count++] = word;
+  return make_arguments_read(count, words).jobs;
 }

@@ -12,11 +12,14 @@
 /* Maximum number of recipes that run on other nodes at once, because each keeps a waiting process on this machine. */
 #define PLACES_MOST 2048
 
-int view_begin(bool any_architecture) {
+int view_begin(bool any_architecture, char **argv) {
   struct buffer request = {0}, words = {0};
+  char command[1024] = "mpmake";
   const int file = connect_agent();
   if (file < 0) return -1;
   json_text(&request, "kind", "load");
+  for (char **each = argv + 1; *each != NULL; each++) snprintf(command + strlen(command), sizeof command - strlen(command), " %s", *each);
+  json_text(&request, "build", command);
   json_flag(&request, "ownArchitecture", !any_architecture);
   buffer_add8(&request, '}');
   add_frame(&words, FRAME_REQUEST, buffer_bytes(&request), request.length);
@@ -55,7 +58,7 @@ void view_read(struct driver *driver) {
     const uint8_t *bytes = buffer_bytes(view);
     const size_t length = read32(bytes);
     if (view->length < HEADER_BYTES + length) return;
-    if (bytes[4] == FRAME_TEXT) driver->slots.away = slots_away_in((const char *)bytes + HEADER_BYTES, length, driver->slots.away_busy);
+    if (bytes[4] == FRAME_TEXT) driver->slots.away = slots_away_in((const char *)bytes + HEADER_BYTES, length, driver->slots.busy[CHOICE_AWAY]);
     if (bytes[4] == FRAME_TEXT) warn_of_architecture(driver, (const char *)bytes + HEADER_BYTES, length);
     if (driver->slots.away > PLACES_MOST) driver->slots.away = PLACES_MOST;
     buffer_take(view, HEADER_BYTES + length);

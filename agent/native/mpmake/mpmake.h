@@ -1,50 +1,53 @@
-/* mpmake's state while make runs, shared by mpmake.c and mpmake-view.c. */
+/* mpmake's state while make runs. */
 #ifndef PROVISION_MPMAKE_H
 #define PROVISION_MPMAKE_H
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <sys/resource.h>
 #include <sys/types.h>
 
-#include "news.h"
-#include "../mpsh/recipe.h"
-#include "slots.h"
 #include "../common/wire.h"
+#include "../mpsh/question.h"
+#include "build-state.h"
+#include "jobserver.h"
+#include "slots.h"
+#include "summary.h"
 
 #define RUNNING_MOST 4096
 
 struct running {
-  int connection; /* socket to the recipe line's shell; -1 after mpmake has replied */
-  int process;    /* pidfd of the shell; -1 if the kernel does not support pidfds */
-  enum recipe_place place;
-  bool held;
+  int connection; /* socket to the line's mpsh; -1 after mpmake has replied */
+  int process;    /* pidfd of mpsh; -1 if the kernel does not support pidfds */
   pid_t pid;
-  char command[32];
+  struct question *question;
   enum slots_choice choice;
   double since;
-  char *touched; /* directories that the recipe line may change */
-  size_t touched_length;
 };
 
 struct driver {
   struct slots slots;
   struct running running[RUNNING_MOST];
-  unsigned running_count, limit; /* `limit` is the value of -j; 0: use all slots */
-  unsigned tokens;               /* jobserver tokens in the pipe or held by make processes */
-  int token_pipe[2], listener, signals, agent;
+  unsigned running_count;
+  struct jobserver jobserver;
+  int listener, signals, agent;
   pid_t make;
   struct buffer view; /* incomplete message from the agent */
-  unsigned done_here, done_away;
-  struct news news;
-  double began, busy_seconds, shown;
-  bool progress, warned_of_program, warned_of_architecture;
-  struct rlimit files_before;
+  struct summary summary;
+  bool has_jobserver, has_used_nodes, warned_of_architecture;
 };
 
-/* Subscribes to the agent's load reports. Returns the socket, or -1 if there is no agent. */
-int view_begin(bool any_architecture);
+/* Subscribes to the agent's load reports, and has the build listed as a job. Returns the socket, or -1 if there is no agent. */
+int view_begin(bool any_architecture, char **argv);
 /* Reads load reports and updates the number of remote slots. Sets it to 0 if the agent has disconnected. */
 void view_read(struct driver *driver);
+
+/* Handles one message from the mpsh of a recipe line. Returns false if there is none. */
+bool line_accept(struct driver *driver);
+/* Assigns free slots to the waiting lines, oldest first. */
+void lines_answer(struct driver *driver);
+/* Releases the slot of a line whose mpsh has exited, and counts the line. */
+void line_end(struct driver *driver, unsigned index);
+
+int mpmake_main(int argc, char **argv);
 
 #endif

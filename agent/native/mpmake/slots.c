@@ -11,32 +11,79 @@
 /* Two slots per remote CPU: one for the running recipe, and one for the next, so that the CPU does not idle. */
 #define PLACES_PER_PROCESSOR 2
 
-static int find(const struct slots *slots, const char *command) {
-  for (unsigned i = 0; i < slots->known_count; i++)
-    if (strcmp(slots->known[i].name, command) == 0) return (int)i;
-  return -1;
+/* Brief lines have a limit too, because one that sorts or copies a large file looks like the others. */
+#define BRIEF_PER_PROCESSOR 4
+
+/* A command avoids a node after this many failures there, and all nodes after four times as many, unless it succeeds more often. */
+#define FAILURES_TOLERATED 2
+
+/* Returns NULL if the table is full. */
+static struct known_command *command_named(struct slots *slots, const char *name) {
+  for (struct known_command *command = slots->known; command < slots->known + slots->known_count; command++)
+    if (strcmp(command->name, name) == 0) return command;
+  if (slots->known_count == COMMANDS_KNOWN) return NULL;
+  struct known_command *command = &slots->known[slots->known_count++];
+  snprintf(command->name, sizeof command->name, "%.31s", name);
+  command->seconds = -1;
+  return command;
 }
 
-/* Prefers local slots, so that the first job and builds without parallelism always run locally. */
-enum slots_choice slots_choose(const struct slots *slots, enum recipe_place place, const char *command, bool held) {
-  const int known = find(slots, command);
-  if (held) return CHOICE_HERE_FREE;
-  if (known >= 0 && slots->known[known].seconds < WORTH_THE_WAY_SECONDS) return CHOICE_HERE_FREE;
-  if (slots->here_busy < slots->here) return CHOICE_HERE;
-  if (place == RECIPE_ANYWHERE && slots->away_busy < slots->away) return CHOICE_AWAY;
-  return CHOICE_WAIT;
+static bool mostly_fails(struct outcomes outcomes, unsigned tolerated) { return outcomes.failures >= tolerated && outcomes.failures > outcomes.successes; }
+
+unsigned slots_total(const struct slots *slots) {
+  const unsigned total = slots->here + slots->away;
+  return slots->limit > 0 && slots->limit < total ? slots->limit : total;
 }
 
-void slots_learn(struct slots *slots, const char *command, double seconds) {
-  int at = find(slots, command);
-  if (at < 0) {
-    if (slots->known_count == COMMANDS_KNOWN) return;
-    at = (int)slots->known_count++;
-    snprintf(slots->known[at].name, sizeof slots->known[at].name, "%.31s", command);
-    slots->known[at].seconds = (float)seconds;
-    return;
+/* Prefers local slots, so that the first job and builds without parallelism run locally. */
+enum slots_choice slots_choose(struct slots *slots, struct question *question) {
+  const unsigned *busy = slots->busy;
+  const struct known_command *command = command_named(slots, question->command);
+  /* A makefile can give make a jobserver with more tokens than the user's -j allows. */
+  if (slots->limit > 0 && busy[CHOICE_HERE] + busy[CHOICE_BRIEF] + busy[CHOICE_AWAY] >= slots->limit) return CHOICE_WAIT;
+  if (question->stay == STAY_NONE && command != NULL && !slots->force_remote && command->seconds >= 0 && command->seconds < WORTH_THE_WAY_SECONDS) question->stay = STAY_SHORT;
+  if (question->stay == STAY_SHORT) return busy[CHOICE_BRIEF] < BRIEF_PER_PROCESSOR * slots->here ? CHOICE_BRIEF : CHOICE_WAIT;
+  const bool is_avoided = command != NULL && command->outcomes.failures > 0 && question->stay == STAY_NO_NODE;
+  if (is_avoided || (question->stay == STAY_NONE && command != NULL && !slots->force_remote && mostly_fails(command->outcomes, 4 * FAILURES_TOLERATED))) {
+    question->stay = command->last_failure.stay;
+    strcpy(question->node, command->last_failure.node);
+    strcpy(question->detail, command->last_failure.detail);
   }
-  slots->known[at].seconds += (float)(seconds - slots->known[at].seconds) / 4;
+  const bool may_leave = question->stay == STAY_NONE && slots->away > 0;
+  if (busy[CHOICE_HERE] < slots->here && !(may_leave && slots->force_remote)) return CHOICE_HERE;
+  return may_leave && busy[CHOICE_AWAY] < slots->away ? CHOICE_AWAY : CHOICE_WAIT;
+}
+
+void slots_learn_time(struct slots *slots, const char *name, double seconds) {
+  struct known_command *command = command_named(slots, name);
+  if (command != NULL) command->seconds = command->seconds < 0 ? (float)seconds : command->seconds + (float)(seconds - command->seconds) / 4;
+}
+
+static void learn_outcome(struct slots *slots, const struct question *question, bool has_failed) {
+  struct known_command *command = command_named(slots, question->command);
+  unsigned at = 0;
+  if (command == NULL) return;
+  if (has_failed) command->last_failure = *question;
+  ++*(has_failed ? &command->outcomes.failures : &command->outcomes.successes);
+  while (at < slots->on_nodes_count && (slots->on_nodes[at].command != command || strcmp(slots->on_nodes[at].node, question->node) != 0)) at++;
+  if (at == OUTCOMES_KNOWN || question->node[0] == '\0') return;
+  if (at == slots->on_nodes_count) slots->on_nodes_count++;
+  slots->on_nodes[at].command = command;
+  strcpy(slots->on_nodes[at].node, question->node);
+  ++*(has_failed ? &slots->on_nodes[at].outcomes.failures : &slots->on_nodes[at].outcomes.successes);
+}
+
+void slots_learn_success(struct slots *slots, const struct question *question) { learn_outcome(slots, question, false); }
+
+void slots_learn_failure(struct slots *slots, const struct question *question) { learn_outcome(slots, question, true); }
+
+void slots_excluded(const struct slots *slots, const char *command, char *names, size_t size) {
+  size_t length = 0;
+  for (unsigned at = 0; at < slots->on_nodes_count && !slots->force_remote; at++) {
+    const char *node = slots->on_nodes[at].node;
+    if (!mostly_fails(slots->on_nodes[at].outcomes, FAILURES_TOLERATED) || strcmp(slots->on_nodes[at].command->name, command) != 0 || length + strlen(node) + 2 > size) continue;
+    length += (size_t)sprintf(names + length, "%s%s", length == 0 ? "" : ",", node);
+  }
 }
 
 /* Returns the position after `"key":` in the text, or NULL. */

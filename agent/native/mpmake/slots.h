@@ -5,22 +5,51 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "../mpsh/recipe.h"
+#include "../mpsh/question.h"
 
 #define COMMANDS_KNOWN 256
+#define OUTCOMES_KNOWN 1024
 
-struct slots {
-  unsigned here, away;            /* number of local and remote slots */
-  unsigned here_busy, away_busy;  /* number of slots in use */
-  struct { char name[32]; float seconds; } known[COMMANDS_KNOWN]; /* moving average of each command's run time */
-  unsigned known_count;
+enum slots_choice {
+  CHOICE_WAIT,
+  CHOICE_HERE,
+  CHOICE_BRIEF, /* locally, beside the lines that occupy the CPUs, because the line needs almost no CPU time */
+  CHOICE_AWAY,
+  CHOICE_NONE, /* the line runs make, and has given up its slot */
+  CHOICES,
 };
 
-enum slots_choice { CHOICE_WAIT, CHOICE_HERE, CHOICE_HERE_FREE /* run locally without taking a slot */, CHOICE_AWAY };
+/* Counts how the lines of one command have ended on one node, or on all nodes. */
+struct outcomes {
+  unsigned successes, failures;
+};
 
-/* Chooses where a recipe line runs. `held` is true if the line is part of another recipe line that already has a job slot. */
-enum slots_choice slots_choose(const struct slots *slots, enum recipe_place place, const char *command, bool held);
-void slots_learn(struct slots *slots, const char *command, double seconds);
+struct slots {
+  unsigned here, away;    /* number of local and remote slots */
+  unsigned limit;         /* the value of -j, or 0 */
+  bool force_remote;
+  unsigned busy[CHOICES]; /* number of lines in each state */
+  struct known_command {
+    char name[32];
+    float seconds; /* moving average of the run time, or negative */
+    struct outcomes outcomes;
+    struct question last_failure;
+  } known[COMMANDS_KNOWN];
+  struct { const struct known_command *command; char node[128]; struct outcomes outcomes; } on_nodes[OUTCOMES_KNOWN];
+  unsigned known_count, on_nodes_count;
+};
+
+/* Chooses where a recipe line runs. If it stays because of its command's earlier lines, sets the reason in `question`. */
+enum slots_choice slots_choose(struct slots *slots, struct question *question);
+/* Returns how many lines make may run at once. */
+unsigned slots_total(const struct slots *slots);
+
+void slots_learn_time(struct slots *slots, const char *command, double seconds);
+void slots_learn_success(struct slots *slots, const struct question *question);
+/* Records that a line has wasted its time on a node. */
+void slots_learn_failure(struct slots *slots, const struct question *question);
+/* Lists the nodes on which the command mostly fails, separated by commas. */
+void slots_excluded(const struct slots *slots, const char *command, char *names, size_t size);
 
 /* Returns how many recipes this build may run on other nodes. This is the sum of the free slots in the agent's load report and the
  * `busy` slots that the build already uses. The result is limited to two per remote CPU, because an outdated report may still show the

@@ -62,25 +62,3 @@ char **plain_words(const char *script) {
   free(words);
   return NULL;
 }
-
-static const char *behind(const char *at, const char *text) { return strncmp(at, text, strlen(text)) == 0 ? at + strlen(text) : NULL; }
-
-/* Returns the end of a command that affects only the rest of its own line, or NULL. A trap on EXIT is not one, because it always runs. */
-static const char *behind_preparation(const char *at) {
-  static const char *const commands[] = {":", "set -e", "exec >/dev/null"}, *const signals[] = {"' HUP", "' INT", "' QUIT", "' TERM", "' PIPE"};
-  const char *end = NULL, *action = behind(at, "trap '");
-  for (size_t i = 0; end == NULL && i < sizeof commands / sizeof *commands; i++) end = behind(at, commands[i]);
-  for (size_t i = 0; end == NULL && action != NULL && i < sizeof signals / sizeof *signals; i++) end = behind(action + strcspn(action, "'"), signals[i]);
-  return end;
-}
-
-bool does_nothing(const char *script) {
-  for (const char *at = behind_blanks(script); *at != '\0'; at = behind_blanks(at)) {
-    at = behind_preparation(at);
-    if (at == NULL) return false;
-    at = behind_blanks(at);
-    if (*at == ';') at++;
-    else if (*at != '\0') return false;
-  }
-  return true;
-}

@@ -1,80 +1,33 @@
-/* Decides from the text of a recipe line whether it must run locally, because make provides no such information. */
 #define _GNU_SOURCE
+#include "recipe.h"
+
 #include <ctype.h>
 #include <fnmatch.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "recipe.h"
+#include "../common/words.h"
 
-#define COUNT(list) (sizeof(list) / sizeof *(list))
+#define SEPARATORS " \t\n;&|<>()`"
 
-static bool listed(const char *word, const char *const *list, size_t count) {
-  for (size_t i = 0; i < count; i++)
-    if (strcmp(word, list[i]) == 0) return true;
-  return false;
-}
+/* These commands finish faster than a remote job could start. */
+static const char trivial[] =
+    ": [ basename break case cat cd chmod cmp continue cp cut dirname done echo esac exit expr export false fi for grep head in install ln ls mkdir mv "
+    "printf pwd read rm rmdir sed set shift sort tail test touch tr trap true umask uname unset wc }";
 
-/* Commands that finish faster than a remote job could start. */
-static const char *const cheap[] = {
-    ":", "[", "basename", "break", "case", "cat", "cd", "chmod", "cmp", "cp", "cut", "dirname", "do", "done", "echo", "elif", "else", "env", "esac",
-    "eval", "exit", "expr", "export", "false", "fi", "for", "grep", "head", "if", "in", "install", "ln", "ls", "mkdir", "mv", "printf", "pwd", "read",
-    "rm", "rmdir", "sed", "set", "sort", "tail", "test", "then", "touch", "tr", "trap", "true", "umask", "uname", "unset", "until", "wc", "while", "{", "}", "!"};
+/* The word after one of these is a command again. */
+static const char opening[] = "if then else elif do while until ! { env exec time nice eval";
 
-/* Programs that modify an existing file. They run locally, because a retry after a node failure could apply the change twice. */
-static const char *const in_place[] = {"ar", "patch", "ranlib", "strip", "truncate", "dd", "git", "ed", "objcopy"};
-
-/* Programs that must run locally, because they act on this machine or interact with its user. */
-static const char *const of_here[] = {"sudo", "su", "mount", "umount", "systemctl", "service", "docker", "podman", "ldconfig", "depmod", "mknod", "chown", "ssh", "gdb", "vi", "less"};
-
-static const char *last_part(const char *path) {
-  const char *slash = strrchr(path, '/');
-  return slash == NULL ? path : slash + 1;
-}
-
-/* Returns true if the program is in the list, ignoring a prefix and a version: x86_64-linux-gnu-ar and gcc-ar-12 both match "ar". */
-static bool is_tool(const char *word, const char *const *list, size_t count) {
-  char name[64];
-  snprintf(name, sizeof name, "%s", last_part(word));
-  for (char *dash; (dash = strrchr(name, '-')) != NULL && isdigit((unsigned char)dash[1]);) *dash = '\0';
-  const char *dash = strrchr(name, '-');
-  return listed(name, list, count) || (dash != NULL && listed(dash + 1, list, count));
-}
-
-static bool is_make(const char *word) {
-  const char *name = last_part(word);
-  return strcmp(name, "make") == 0 || strcmp(name, "gmake") == 0 || strcmp(name, "mpmake") == 0 || strcmp(name, "ninja") == 0 || strcmp(name, "cargo") == 0;
-}
-
-static bool is_assignment(const char *word) {
-  const char *c = word;
-  while (isalnum((unsigned char)*c) || *c == '_') c++;
-  return c > word && *c == '=';
-}
-
-/* Returns true if the word is a path whose contents differ between machines, such as /tmp. /usr, /bin and /etc count as identical. */
-static bool of_one_machine(const char *word, const char *top) {
-  static const char *const roots[] = {"/tmp/", "/var/", "/run/", "/dev/", "/proc/", "/sys/", "/root/", "/mnt/", "/media/"};
-  const char *path = strchr(word, '/');
-  if (path == NULL || (path != word && path[-1] != '=' && path[-1] != 'I' && path[-1] != 'L')) return false;
-  if (strcmp(path, "/dev/null") == 0) return false;
-  /* The build tree is shared with the nodes, even if it lies below one of these directories. */
-  const size_t length = top == NULL ? 0 : strlen(top);
-  if (length > 1 && strncmp(path, top, length) == 0 && (path[length] == '/' || path[length] == '\0')) return false;
-  for (size_t i = 0; i < COUNT(roots); i++)
-    if (strncmp(path, roots[i], strlen(roots[i])) == 0) return true;
-  return strcmp(path, "/tmp") == 0;
-}
-
-const char *recipe_word(const char *script, char *word, unsigned size) {
-  unsigned length = 0;
-  const char *c = script;
-  while (*c != '\0' && strchr(" \t\n;&|<>()`", *c) != NULL) c++;
+/* Copies the script's next word, unquoted, into `word`. Returns the position after it, or NULL at the end of the script. */
+static const char *next_word(const char *script, char *word, size_t size) {
+  size_t length = 0;
+  const char *c = script + strspn(script, SEPARATORS);
   if (*c == '\0') return NULL;
-  char quote = 0;
-  for (; *c != '\0' && (quote != 0 || strchr(" \t\n;&|<>()`", *c) == NULL); c++) {
+  for (char quote = 0; *c != '\0' && (quote != 0 || strchr(SEPARATORS, *c) == NULL); c++) {
     if (*c == quote) quote = 0;
     else if (quote == 0 && (*c == '\'' || *c == '"')) quote = *c;
+    else if (*c == '\\' && quote != '\'' && c[1] == '\n') c++;
     else {
       if (*c == '\\' && quote != '\'' && c[1] != '\0') c++;
       if (length + 1 < size) word[length++] = *c;
@@ -84,68 +37,90 @@ const char *recipe_word(const char *script, char *word, unsigned size) {
   return c;
 }
 
-static bool matches(const char *target, const char *patterns) {
-  char each[256];
-  for (const char *at = patterns; at != NULL && (at = recipe_word(at, each, sizeof each)) != NULL;)
-    if (fnmatch(each, target, 0) == 0) return true;
+bool matches_any(const char *text, const char *patterns) {
+  char pattern[PATH_MAX];
+  for (const char *at = patterns; at != NULL && (at = next_word(at, pattern, sizeof pattern)) != NULL;)
+    if (fnmatch(pattern, text, 0) == 0) return true;
   return false;
 }
 
-static struct recipe stay(enum recipe_place place, const char *reason) { return (struct recipe){.place = place, .reason = reason, .command = "(here)"}; }
+static bool is_assignment(const char *word) {
+  const char *c = word;
+  while (isalnum((unsigned char)*c) || *c == '_') c++;
+  return c > word && *c == '=';
+}
 
-/* Returns whether the script starts a background process with `&`. On a node, that process would be killed when the job exits. */
-static bool leaves_something(const char *script) {
-  for (const char *c = script; (c = strchr(c, '&')) != NULL; c++) {
-    if (c[1] == '&') c++;
-    else if (c[1] != '>' && (c == script || (c[-1] != '>' && c[-1] != '<' && c[-1] != '\\'))) return true;
+/* Returns true if the separators at the start of the text begin a new command. */
+static bool begins_command(const char *text) {
+  for (const char *c = text; *c != '\0' && strchr(SEPARATORS, *c) != NULL; c++) {
+    if (*c == '<' || *c == '>') return false;
+    if (*c != ' ' && *c != '\t' && *c != ')') return true;
   }
   return false;
 }
 
-/* Returns whether the separator characters between `from` and `to` start a new command. */
-static bool begins(const char *from, const char *to) {
-  for (const char *c = from; c < to; c++) {
-    if (strchr(";&|\n(`", *c) != NULL) return true;
-    if (strchr("<>", *c) != NULL) return false;
-  }
-  return false;
+static const char *behind(const char *at, const char *text) { return strncmp(at, text, strlen(text)) == 0 ? at + strlen(text) : NULL; }
+
+/* Returns the end of a command that affects only the rest of its own line, or NULL. A trap on EXIT is not one, because it always runs. */
+static const char *behind_preparation(const char *at) {
+  static const char *const commands[] = {":", "set -e", "exec >/dev/null"}, *const signals[] = {"' HUP", "' INT", "' QUIT", "' TERM", "' PIPE"};
+  const char *end = NULL, *action = behind(at, "trap '");
+  for (size_t i = 0; end == NULL && i < sizeof commands / sizeof *commands; i++) end = behind(at, commands[i]);
+  for (size_t i = 0; end == NULL && action != NULL && i < sizeof signals / sizeof *signals; i++) end = behind(action + strcspn(action, "'"), signals[i]);
+  return end;
 }
 
-struct recipe recipe_judge(const char *script, const char *target, const char *home_patterns, const char *top) {
-  static const char *const opening[] = {"if", "then", "else", "elif", "do", "while", "until", "!", "{", "env", "exec", "time", "nice", "eval", "@"};
-  struct recipe judged = {.place = RECIPE_AT_ONCE, .reason = "cheap", .command = ""};
+/* Linux's makefiles run six such lines (`set -e; trap '…' INT;`) for each object file, all on make's machine. */
+static bool does_nothing(const char *script) {
+  for (const char *at = script + strspn(script, " \t"); *at != '\0'; at += strspn(at, " \t")) {
+    at = behind_preparation(at);
+    if (at == NULL) return false;
+    at += strspn(at, " \t");
+    if (*at == ';') at++;
+    else if (*at != '\0') return false;
+  }
+  return true;
+}
+
+struct reading {
+  struct recipe recipe;
+  const char *make;
+  bool expects_command, has_compile_option, has_source;
+};
+
+static void read_word(struct reading *reading, const char *word) {
+  struct recipe *recipe = &reading->recipe;
+  const char *name = last_part(word), *suffix = strrchr(name, '.');
+  const bool is_make = strcmp(name, reading->make) == 0 || is_listed("make gmake mpmake $MAKE ${MAKE}", name);
+  recipe->names_make |= is_make;
+  reading->has_compile_option |= is_listed("-c -S -E", word);
+  reading->has_source |= suffix != NULL && is_listed("c C cc cpp cxx c++ m mm s S f F f90 F90 f95 cu", suffix + 1);
+  if (native_option_in(word) != NULL) snprintf(recipe->native, sizeof recipe->native, "%.63s", word);
+  if (!reading->expects_command || *word == '\0' || is_assignment(word) || is_listed(opening, word)) return;
+  reading->expects_command = false;
+  recipe->runs_make |= is_make;
+  if (recipe->command[0] == '\0' && !is_listed(trivial, name)) snprintf(recipe->command, sizeof recipe->command, "%.31s", name);
+}
+
+/* Returns the script if the command is a POSIX shell with the option -c, or NULL. */
+static const char *script_of(char **arguments) {
+  size_t count = 0;
+  while (arguments[count] != NULL) count++;
+  if (count < 3 || standard_kind(last_part(arguments[0])) != PROGRAM_SHELL) return NULL;
+  const char *flags = arguments[count - 2];
+  return flags[0] == '-' && flags[1] != '-' && strchr(flags, 'c') != NULL ? arguments[count - 1] : NULL;
+}
+
+struct recipe recipe_read(char **arguments, const char *make) {
+  struct reading reading = {.make = make, .expects_command = true};
+  const char *script = script_of(arguments);
   char word[512];
-  bool first = true;
-  if (strstr(script, "$MAKE") != NULL || strstr(script, "${MAKE") != NULL || strstr(script, "--jobserver") != NULL) return stay(RECIPE_AT_ONCE, "runs make");
-  if (matches(target, home_patterns)) return stay(RECIPE_HERE, "MPMAKE_HOME");
-  const char *after = script;
-  for (const char *at = script, *next; (next = recipe_word(at, word, sizeof word)) != NULL; at = next) {
-    const char *start = at;
-    while (*start != '\0' && strchr(" \t\n;&|<>()`", *start) != NULL) start++;
-    if (begins(after, start)) first = true;
-    after = next;
-    if (of_one_machine(word, top)) judged = stay(RECIPE_HERE, "names a directory of this machine");
-    if (!first) continue;
-    if (is_make(word)) return stay(RECIPE_AT_ONCE, "runs make");
-    if (is_assignment(word) || listed(word, opening, COUNT(opening))) continue;
-    first = false;
-    if (judged.place == RECIPE_HERE || listed(last_part(word), cheap, COUNT(cheap))) {
-      if (strcmp(word, "read") == 0) judged = stay(RECIPE_HERE, "reads what is typed");
-      continue;
-    }
-    if (is_tool(word, in_place, COUNT(in_place))) judged = stay(RECIPE_HERE, "changes a file in place");
-    else if (is_tool(word, of_here, COUNT(of_here))) judged = stay(RECIPE_HERE, "is about this machine");
-    else {
-      judged.place = RECIPE_ANYWHERE;
-      if (judged.command[0] == '\0') snprintf(judged.command, sizeof judged.command, "%.31s", last_part(word));
-      if (strlen(judged.programs) + strlen(word) + 1 < sizeof judged.programs) strcat(strcat(judged.programs, word), "\n");
-    }
+  for (char **each = arguments; script == NULL && *each != NULL; each++) read_word(&reading, *each);
+  for (const char *at = script, *next; at != NULL && (next = next_word(at, word, sizeof word)) != NULL; at = next) {
+    reading.expects_command |= begins_command(at);
+    read_word(&reading, word);
   }
-  if (judged.place == RECIPE_ANYWHERE) {
-    judged.reason = "";
-    if (strncmp(target, "install", 7) == 0 || strncmp(target, "uninstall", 9) == 0) return stay(RECIPE_HERE, "installs");
-    if (strstr(script, ">>") != NULL || strstr(script, "sed -i") != NULL) return stay(RECIPE_HERE, "changes a file in place");
-    if (leaves_something(script)) return stay(RECIPE_HERE, "leaves something running");
-  }
-  return judged;
+  reading.recipe.compiles = reading.has_compile_option && reading.has_source;
+  reading.recipe.is_idle = script != NULL && arguments[2] == script && strcmp(arguments[0], "/bin/sh") == 0 && is_listed("-c -ec", arguments[1]) && does_nothing(script);
+  return reading.recipe;
 }

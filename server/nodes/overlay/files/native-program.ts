@@ -14,8 +14,9 @@ import { crossCompiler, missingCrossPackages } from "../../../state/host/cross-c
 /** The program is static, because nodes have other libraries than the head. */
 const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
 
-/** The program embeds this library (agent/native/owner-access/owner-access.h). */
-const librarySource = "owner-access/preload.c";
+/** The program embeds the libraries that it preloads into CRIU and make. Each is built from `preload.c` in the folder of its name. */
+const libraries = ["owner-access", "make-hook"];
+const librarySource = "preload.c";
 const libraryOptions = [
   "-std=c11",
   "-O2",
@@ -88,11 +89,13 @@ async function compile(
   const compiler = architecture === hostArchitecture ? "cc" : crossCompiler(architecture);
   await using scratch = await mkdtempDisposable(join(tmpdir(), "provision-native-"));
   try {
-    const library = ["-o", join(scratch.path, "owner-access.so"), librarySource];
-    await execa(compiler, [...libraryOptions, ...library], { cwd: nativeSources });
+    for (const name of libraries) {
+      const library = ["-o", join(scratch.path, `${name}.so`), join(name, librarySource)];
+      await execa(compiler, [...libraryOptions, ...library], { cwd: nativeSources });
+    }
     const files = sources
       .map((file) => relative(nativeSources, file))
-      .filter((file) => file.endsWith(".c") && file !== librarySource);
+      .filter((file) => file.endsWith(".c") && basename(file) !== librarySource);
     await execa(compiler, [...options, `-Wa,-I${scratch.path}`, "-o", output, ...files], {
       cwd: nativeSources,
     });
@@ -104,7 +107,7 @@ async function compile(
   }
 }
 
-/** These are the commands for users. The recipe shell is linked separately as `mpmake/sh`, because make must see the name `sh`. */
+/** These are the commands for users. `mpmake/sh` is linked separately, because it only runs the recipe lines that other machines send. */
 const userNames = ["mexec", "mps", "mkill", "mpmake"];
 
 async function link(directory: string, path: string, program: string): Promise<void> {

@@ -1,0 +1,47 @@
+#define _GNU_SOURCE
+#include "query.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "client.h"
+
+static bool send_request(int file, const struct buffer *request) {
+  struct buffer out = {0};
+  add_frame(&out, FRAME_REQUEST, buffer_bytes(request), request->length);
+  for (ssize_t sent; out.length > 0 && ((sent = send(file, buffer_bytes(&out), out.length, MSG_NOSIGNAL)) > 0 || errno == EINTR);)
+    if (sent > 0) buffer_take(&out, (size_t)sent);
+  free(out.data);
+  return out.length == 0;
+}
+
+static bool receive_text(int file, struct buffer *in, struct buffer *text) {
+  for (;;) {
+    while (in->length >= HEADER_BYTES && in->length >= HEADER_BYTES + read32(buffer_bytes(in))) {
+      const uint8_t *frame = buffer_bytes(in);
+      if (frame[4] == FRAME_DONE) return read32(frame) == 0 || frame[HEADER_BYTES] == 0;
+      if (frame[4] == FRAME_ERROR) return false;
+      if (frame[4] == FRAME_TEXT) buffer_add(text, frame + HEADER_BYTES, read32(frame));
+      buffer_take(in, HEADER_BYTES + read32(frame));
+    }
+    buffer_reserve(in, CHUNK);
+    const ssize_t got = read(file, buffer_bytes(in) + in->length, CHUNK);
+    if (got > 0) in->length += (size_t)got;
+    else if (got == 0 || errno != EINTR) return false;
+  }
+}
+
+bool query_agent(struct buffer *request, struct buffer *text) {
+  struct buffer in = {0};
+  const int file = connect_agent();
+  buffer_add8(request, '}');
+  const bool is_done = file >= 0 && send_request(file, request) && receive_text(file, &in, text);
+  if (file >= 0) close(file);
+  free(request->data);
+  free(in.data);
+  buffer_add8(text, '\0');
+  text->length--;
+  return is_done;
+}

@@ -1,0 +1,10 @@
+#ifndef PROVISION_QUERY_H
+#define PROVISION_QUERY_H
+
+#include "../common/wire.h"
+
+/* Closes the JSON object in `request`, sends it to the agent and frees it. Returns true if the agent has completed the request; `text`
+ * then holds the response, followed by a NUL that its length does not count. Prints nothing. */
+bool query_agent(struct buffer *request, struct buffer *text);
+
+#endif

@@ -1,0 +1,43 @@
+#include "words.h"
+
+#include <string.h>
+
+static const char shells[] = "sh bash dash ash ksh zsh";
+static const char launchers[] = "env nice nohup timeout time xargs stdbuf setsid flock ionice taskset chrt prlimit setpriv busybox";
+/* tar and the compressors are not listed, because their output changes between versions. */
+static const char plain_utilities[] =
+    "[ arch awk base32 base64 basename cat chgrp chmod chown cksum cmp comm cp csplit cut date dd df diff dirname du echo egrep expand "
+    "expr factor false fgrep fmt fold getconf grep groups gunzip head hostname id install join kill link ln logname ls md5sum mkdir "
+    "mkfifo mktemp mv nl nproc od paste pr printenv printf pwd readlink realpath rm rmdir sed seq sha1sum sha256sum sha512sum shuf sleep sort "
+    "split stat stty sync tac tail tee test touch tr true truncate tsort tty uname unexpand uniq unlink uptime wc which whoami yes zcat";
+
+bool is_listed(const char *list, const char *word) {
+  const size_t length = strlen(word);
+  while (*list != '\0') {
+    const size_t size = strcspn(list, " ");
+    if (size == length && memcmp(list, word, size) == 0) return true;
+    if (list[size - 1] == '*' && strncmp(list, word, size - 1) == 0) return true;
+    if (list[0] == '*' && length >= size - 1 && memcmp(list + 1, word + length - (size - 1), size - 1) == 0) return true;
+    list += size + (list[size] == ' ');
+  }
+  return false;
+}
+
+const char *last_part(const char *path) {
+  const char *slash = strrchr(path, '/');
+  return slash == NULL ? path : slash + 1;
+}
+
+enum program_kind standard_kind(const char *name) {
+  if (is_listed(plain_utilities, name)) return PROGRAM_PLAIN;
+  if (is_listed(launchers, name)) return PROGRAM_LAUNCHER;
+  if (is_listed(shells, name)) return PROGRAM_SHELL;
+  return strcmp(name, "find") == 0 ? PROGRAM_OTHER : PROGRAM_NONE;
+}
+
+const char *native_option_in(const char *text) {
+  static const char *const options[] = {"arch=native", "tune=native", "cpu=native", "target=native", "-tp=native", "-xHost", "-xHOST", "-xhost"};
+  for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+    if (strstr(text, options[i]) != NULL) return options[i];
+  return NULL;
+}

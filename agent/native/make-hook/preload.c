@@ -1,0 +1,119 @@
+/*
+ * Preloaded into GNU make. It hands each program that make starts to mpsh/mpsh.c, which decides where it runs. make has chosen the shell,
+ * its flags and the arguments by then, so SHELL, .SHELLFLAGS, .ONESHELL and .POSIX work as they always do. make 4.2.1 to 4.4.1 start
+ * programs only with posix_spawn and execvp.
+ *
+ * The programs between two makes, such as a shell, load this library too. It does nothing in them. It is linked without the C library,
+ * so that it loads with any version of it.
+ */
+#undef _FORTIFY_SOURCE
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "../mpsh/line.h"
+#include "swap-jobserver.h"
+
+#pragma weak dlsym
+
+/* GNU make exports this function, unless it was built without the `load` directive. */
+extern void gmk_eval(void) __attribute__((weak));
+
+static struct build_setup setup;
+static char build[PROC_PATH_BYTES + 16];
+/* The PID of make; 0 in any other program. */
+static pid_t make_pid;
+
+/* AddressSanitizer otherwise refuses to start a program in which another library is preloaded. */
+const char *__asan_default_options(void) { return "verify_asan_link_order=0"; }
+
+static char **variable(const char *name) {
+  const size_t length = strlen(name);
+  for (char **entry = environ; *entry != NULL; entry++)
+    if (strncmp(*entry, name, length) == 0 && (*entry)[length] == '=') return entry;
+  return NULL;
+}
+
+static void remove_variable(char **entry) {
+  for (; *entry != NULL; entry++) entry[0] = entry[1];
+}
+
+static bool read_setup(const char *value) {
+  if (strlen(value) >= sizeof build) return false;
+  char path[sizeof build];
+  strcpy(build, value);
+  *strchrnul(strcpy(path, value), ':') = '\0';
+  const int file = open(path, O_RDONLY | O_CLOEXEC);
+  if (file < 0) return false;
+  const bool complete = read(file, &setup, sizeof setup) == sizeof setup;
+  close(file);
+  return complete;
+}
+
+static void hide_library(void) {
+  char **entry = variable("LD_PRELOAD");
+  char *own = entry == NULL ? NULL : strstr(*entry, setup.library);
+  if (own == NULL) return;
+  const char *rest = own + strlen(setup.library);
+  if (own[-1] == '=' && *rest == '\0') remove_variable(entry);
+  else memmove(own - (own[-1] == ':'), rest, strlen(rest) + 1);
+}
+
+/* Puts mpmake's makefile first in MAKEFILES, and removes the variable at `own`. make reads the array that it was started with, so the
+ * entries are changed in place. */
+static void add_makefile(char **own) {
+  char **entry = variable("MAKEFILES");
+  const char *before = entry == NULL ? "" : strchr(*entry, '=') + 1;
+  char *text = malloc(sizeof "MAKEFILES= " + sizeof setup.makefile + strlen(before));
+  if (text == NULL) abort();
+  strcpy(stpcpy(stpcpy(stpcpy(text, "MAKEFILES="), setup.makefile), " "), before);
+  *(entry == NULL ? own : entry) = text;
+  if (entry != NULL) remove_variable(own);
+}
+
+__attribute__((constructor)) static void join_build(void) {
+  const char *name = program_invocation_short_name;
+  if (gmk_eval == NULL && strcmp(name, "make") != 0 && strcmp(name, "gmake") != 0) return;
+  char **own = variable(BUILD_VARIABLE);
+  if (own == NULL || !read_setup(strchr(*own, '=') + 1)) return;
+  add_makefile(own);
+  hide_library();
+  /* Without O_CLOEXEC, make 4.3 leaves an inherited jobserver open in every line until it has run a recursive one. */
+  swap_jobserver(&setup, &setup.local, &setup.cluster, O_CLOEXEC);
+  make_pid = getpid();
+}
+
+static size_t count_words(char *const *words) {
+  size_t count = 0;
+  while (words[count] != NULL) count++;
+  return count;
+}
+
+/* A make that a recipe has left in the background can outlive mpmake, and then continues by itself. */
+static bool is_in_build(void) { return make_pid != 0 && access(setup.program, X_OK) == 0; }
+
+static void wrap(char **words, const char *mode, const char *file, char *const *arguments) {
+  const char *const first[LINE_ARGUMENTS] = {"sh", mode, build, program_invocation_short_name, file};
+  memcpy(words, first, sizeof first);
+  memcpy(words + LINE_ARGUMENTS, arguments, (count_words(arguments) + 1) * sizeof *words);
+}
+
+int posix_spawn(pid_t *pid, const char *file, const posix_spawn_file_actions_t *actions, const posix_spawnattr_t *attributes, char *const arguments[], char *const environment[]) {
+  /* Before glibc 2.34, only programs that link libdl have dlsym. posix_spawnp does the same for a path with a slash. */
+  __typeof__(posix_spawn) *spawn = dlsym != NULL ? (__typeof__(posix_spawn) *)dlsym(RTLD_NEXT, "posix_spawn") : posix_spawnp;
+  if (!is_in_build()) return spawn(pid, file, actions, attributes, arguments, environment);
+  char *words[LINE_ARGUMENTS + count_words(arguments) + 1];
+  wrap(words, LINE_MODE, file, arguments);
+  return spawn(pid, setup.program, actions, attributes, words, environment);
+}
+
+/* make calls this after vfork, so it must not allocate memory. It also calls it without a fork, to restart after remaking a makefile. */
+int execvp(const char *file, char *const arguments[]) {
+  if (!is_in_build()) return execvpe(file, arguments, environ);
+  char *words[LINE_ARGUMENTS + count_words(arguments) + 1];
+  wrap(words, getpid() == make_pid ? RESTART_MODE : LINE_MODE, file, arguments);
+  return execve(setup.program, words, environ);
+}

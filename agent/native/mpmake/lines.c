@@ -1,0 +1,108 @@
+/* Assigns slots to recipe lines. A line holds its slot until a pidfd reports that its mpsh has exited. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "mpmake.h"
+
+#define TERMINATE(text) ((text)[sizeof(text) - 1] = '\0')
+
+/* Returns false if the message is missing or malformed. Blocking briefly is safe, because mpsh sends it immediately. */
+static bool read_question(int connection, struct question *question) {
+  struct pollfd ready = {.fd = connection, .events = POLLIN};
+  if (poll(&ready, 1, 10000) != 1 || recv(connection, question, sizeof *question, MSG_DONTWAIT) != sizeof *question) return false;
+  TERMINATE(question->command);
+  TERMINATE(question->target);
+  TERMINATE(question->node);
+  TERMINATE(question->detail);
+  return question->stay < STAY_REASONS;
+}
+
+static struct running *line_of(struct driver *driver, pid_t pid) {
+  for (struct running *line = driver->running; line < driver->running + driver->running_count; line++)
+    if (line->pid == pid) return line;
+  return NULL;
+}
+
+static void set_choice(struct driver *driver, struct running *line, enum slots_choice choice) {
+  driver->slots.busy[line->choice]--;
+  driver->slots.busy[line->choice = choice]++;
+}
+
+/* Returns NULL if the line cannot be tracked, usually because its process has already exited. */
+static struct running *add_line(struct driver *driver, pid_t pid) {
+  const int process = driver->running_count == RUNNING_MOST ? -1 : (int)syscall(SYS_pidfd_open, pid, 0);
+  if (driver->running_count == RUNNING_MOST || (process < 0 && errno != ENOSYS)) return NULL;
+  struct running *line = &driver->running[driver->running_count++];
+  *line = (struct running){.connection = -1, .process = process, .pid = pid, .question = must(malloc(sizeof *line->question)), .choice = CHOICE_WAIT};
+  driver->slots.busy[CHOICE_WAIT]++;
+  return line;
+}
+
+/* Returns true if the line now waits for a reply on the connection. A line that has returned from a node requests a second slot. */
+static bool take_request(struct driver *driver, pid_t pid, int connection, const struct question *question) {
+  struct running *holder = question->holder == 0 ? NULL : line_of(driver, question->holder), *line = line_of(driver, pid);
+  /* The enclosing line has started make, whose lines could otherwise wait for its slot for ever. */
+  if (holder != NULL && holder->connection < 0) set_choice(driver, holder, CHOICE_NONE);
+  if (line == NULL) line = add_line(driver, pid);
+  if (line == NULL || line->connection >= 0) return false;
+  set_choice(driver, line, CHOICE_WAIT);
+  line->connection = connection;
+  *line->question = *question;
+  if (question->stay == STAY_DIFFERENT || question->stay == STAY_UNWATCHED || question->stay == STAY_BACKGROUND) slots_learn_failure(&driver->slots, question);
+  summary_warn(&driver->summary, question);
+  return true;
+}
+
+bool line_accept(struct driver *driver) {
+  struct ucred peer;
+  struct question question;
+  socklen_t size = sizeof peer;
+  const int connection = accept4(driver->listener, NULL, NULL, SOCK_CLOEXEC);
+  if (connection < 0) return false;
+  if (getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && (peer.uid == geteuid() || peer.uid == 0) && read_question(connection, &question)) {
+    if (question.kind == QUESTION_SLOT && take_request(driver, peer.pid, connection, &question)) return true;
+    if (question.kind == QUESTION_SUCCEEDED) slots_learn_success(&driver->slots, &question);
+    if (question.kind == QUESTION_ONLY_HERE) {
+      slots_learn_failure(&driver->slots, &question);
+      summary_warn(&driver->summary, &question);
+    }
+  }
+  /* When the connection closes without a reply, mpsh runs the line locally. */
+  close(connection);
+  return true;
+}
+
+void lines_answer(struct driver *driver) {
+  for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
+    if (line->connection < 0) continue;
+    set_choice(driver, line, slots_choose(&driver->slots, line->question));
+    if (line->choice == CHOICE_WAIT) continue;
+    struct answer answer = {.is_remote = line->choice == CHOICE_AWAY};
+    if (answer.is_remote) slots_excluded(&driver->slots, line->question->command, answer.excluded, sizeof answer.excluded);
+    send(line->connection, &answer, offsetof(struct answer, excluded) + strlen(answer.excluded), MSG_NOSIGNAL | MSG_DONTWAIT);
+    close(line->connection);
+    line->connection = -1;
+    line->since = now_seconds();
+    driver->has_used_nodes |= answer.is_remote;
+  }
+}
+
+void line_end(struct driver *driver, unsigned index) {
+  struct running *line = &driver->running[index];
+  if (line->connection >= 0) close(line->connection);
+  else if (line->choice != CHOICE_NONE) {
+    const double seconds = now_seconds() - line->since;
+    slots_learn_time(&driver->slots, line->question->command, seconds);
+    summary_count(&driver->summary, line->question, line->choice == CHOICE_AWAY, seconds);
+  }
+  driver->slots.busy[line->choice]--;
+  if (line->process >= 0) close(line->process);
+  free(line->question);
+  memmove(line, line + 1, (--driver->running_count - index) * sizeof *line);
+}

@@ -1,0 +1,92 @@
+#define _GNU_SOURCE
+#include "summary.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#define PROGRESS_SECONDS 0.25
+#define FAILURE_WARNINGS_MOST 10
+
+static const char *const reasons[STAY_REASONS] = {
+    [STAY_NONE] = "a local CPU was free",
+    [STAY_SHORT] = "too short to gain from a node",
+    [STAY_REQUESTED] = "listed in MPMAKE_HOME",
+    [STAY_UNSHARED] = "the directory is not shared with the nodes",
+    [STAY_JOBSERVER] = "may start jobs of its own",
+    [STAY_PROCESSOR] = "depends on this machine's processor",
+    [STAY_DIFFERENT] = "uses a file that differs on a node",
+    [STAY_LOCAL_WRITE] = "writes outside the shared directories",
+    [STAY_IN_PLACE] = "changes a file in a way that cannot be repeated",
+    [STAY_DESCRIPTOR] = "uses make's input or another inherited descriptor",
+    [STAY_MACHINE] = "uses a device, service, process or privilege of this machine",
+    [STAY_BACKGROUND] = "leaves a process running",
+    [STAY_FAILED] = "failed on a node",
+    [STAY_UNWATCHED] = "a node could not check the recipe",
+    [STAY_NO_NODE] = "no node accepted it",
+};
+
+double now_seconds(void) {
+  struct timespec time;
+  clock_gettime(CLOCK_MONOTONIC, &time);
+  return (double)time.tv_sec + (double)time.tv_nsec / 1e9;
+}
+
+/* File names can contain control characters, which must not reach the terminal. */
+static void print_line(char *text) {
+  for (char *c = text; *c != '\0'; c++)
+    if ((unsigned char)*c < ' ' || *c == '\x7f') *c = '?';
+  fprintf(stderr, "mpmake: %s\n", text);
+}
+
+void summary_count(struct summary *summary, const struct question *question, bool is_remote, double seconds) {
+  summary->busy_seconds += seconds;
+  if (is_remote) summary->remote++;
+  else if (summary->local[question->stay].count++ == 0) summary->local[question->stay].first = *question;
+}
+
+void summary_warn(struct summary *summary, const struct question *question) {
+  char text[1024] = "";
+  const char *target = question->target, *node = question->node[0] == '\0' ? "a node" : question->node;
+  if (summary->warnings[question->stay] >= (question->stay == STAY_FAILED ? FAILURE_WARNINGS_MOST : 1)) return;
+  if (question->kind == QUESTION_ONLY_HERE) snprintf(text, sizeof text, "warning: the recipe for %s failed on %s, but succeeded on this machine", target, node);
+  else if (question->stay == STAY_UNSHARED) snprintf(text, sizeof text, "warning: %s is not shared with the nodes; recipes that work there run on this machine", question->detail);
+  else if (question->stay == STAY_DIFFERENT)
+    snprintf(text, sizeof text, "warning: %s differs between %s and this machine; recipes that use it, such as that for %s, run on this machine", question->detail, node, target);
+  else if (question->stay == STAY_UNWATCHED)
+    snprintf(text, sizeof text, "warning: %s could not check the recipe for %s, which runs on this machine; the node may need a reboot after an upgrade", node, target);
+  if (text[0] == '\0') return;
+  summary->warnings[question->stay]++;
+  if (summary->shows_progress) fputs("\r\033[K", stderr);
+  print_line(text);
+}
+
+static unsigned local_count(const struct summary *summary) {
+  unsigned count = 0;
+  for (int stay = 0; stay < STAY_REASONS; stay++) count += summary->local[stay].count;
+  return count;
+}
+
+void summary_show_progress(struct summary *summary, const struct slots *slots) {
+  const double now = now_seconds();
+  if (!summary->shows_progress || now - summary->shown < PROGRESS_SECONDS) return;
+  summary->shown = now;
+  fprintf(stderr, "\r\033[K%u done, running: %u local, %u remote, average parallelism %.1f\r", local_count(summary) + summary->remote, slots->busy[CHOICE_HERE], slots->busy[CHOICE_AWAY],
+          summary->busy_seconds / (now - summary->began + 1e-9));
+}
+
+void summary_end(const struct summary *summary, bool wanted) {
+  const double seconds = now_seconds() - summary->began;
+  if (summary->shows_progress) fputs("\r\033[K", stderr);
+  if (!wanted) return;
+  fprintf(stderr, "mpmake: %u recipes here, %u on other nodes, in %.2f s; average parallelism %.2f\n", local_count(summary), summary->remote, seconds, summary->busy_seconds / (seconds + 1e-9));
+  for (int stay = 0; stay < STAY_REASONS; stay++) {
+    const struct question *first = &summary->local[stay].first;
+    char text[1024];
+    if (summary->local[stay].count == 0) continue;
+    const int length = snprintf(text, sizeof text, "%5u here: %s", summary->local[stay].count, reasons[stay]);
+    if (stay > STAY_SHORT)
+      snprintf(text + length, sizeof text - (size_t)length, " (first: %s%s%s%s%s)", first->target, first->node[0] == '\0' ? "" : " on ", first->node, first->detail[0] == '\0' ? "" : ": ", first->detail);
+    print_line(text);
+  }
+}

@@ -1,0 +1,28 @@
+/* Prints what the user learns about a build: progress, warnings and the summary. */
+#ifndef PROVISION_SUMMARY_H
+#define PROVISION_SUMMARY_H
+
+#include <stdbool.h>
+
+#include "../mpsh/question.h"
+#include "slots.h"
+
+struct summary {
+  bool shows_progress;
+  unsigned remote;
+  struct { unsigned count; struct question first; } local[STAY_REASONS];
+  unsigned warnings[STAY_REASONS];
+  double began, busy_seconds, shown;
+};
+
+/* Returns the time of a monotonic clock. */
+double now_seconds(void);
+
+void summary_count(struct summary *summary, const struct question *question, bool is_remote, double seconds);
+/* Prints a warning if the line stays for a reason that the user or the administrator can remove. */
+void summary_warn(struct summary *summary, const struct question *question);
+void summary_show_progress(struct summary *summary, const struct slots *slots);
+/* Clears the progress line, and prints the summary if it is `wanted`. */
+void summary_end(const struct summary *summary, bool wanted);
+
+#endif

@@ -1,0 +1,169 @@
+#define _GNU_SOURCE
+#include "attempt.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "../mpwatch/report.h"
+#include "child.h"
+
+/* The user sets these variables. */
+#define NODE_SHELL_VARIABLE "MPMAKE_NODE_SHELL"
+#define IGNORE_VARIABLE "MPMAKE_IGNORE"
+
+struct job {
+  const struct line *line;
+  const struct recipe *recipe;
+  const char *inherited;
+  struct run_loss *loss;
+  char marker[MARKER_BYTES + 1];
+  int output, errors;
+};
+
+/* Removes -j from a variable, because a make on another node has no jobserver to limit its jobs. */
+static void remove_jobserver_flags(const char *name) {
+  const char *flags = getenv(name);
+  if (flags == NULL) return;
+  char *kept = must(calloc(1, strlen(flags) + 1)), *to = kept;
+  const char *variables = strstr(flags, " -- ");
+  for (const char *at = flags; *at != '\0';) {
+    const char *word = *at == ' ' ? at + 1 : at == flags ? at : "";
+    const bool is_option = variables == NULL || at < variables;
+    if (is_option && (strncmp(word, "-j", 2) == 0 || strncmp(word, "--jobserver-auth=", 17) == 0)) at = word + strcspn(word, " ");
+    else *to++ = *at++;
+  }
+  setenv(name, kept, 1);
+}
+
+static void set_watch_variable(const struct job *job) {
+  const struct build_state *build = job->line->build;
+  char *ignored = must(strdup(getenv(IGNORE_VARIABLE) == NULL ? "" : getenv(IGNORE_VARIABLE))), *text;
+  for (char *newline = ignored; (newline = strchr(newline, '\n')) != NULL;) *newline = ' ';
+  if (asprintf(&text, "%s\n%c%c\n%s\n%s\n%s", job->marker, job->recipe->compiles ? WATCH_COMPILES : '-', build->any_architecture ? WATCH_ANY_ARCHITECTURE : '-', job->inherited, ignored, build->shared) < 0) abort();
+  setenv(WATCH_VARIABLE, text, 1);
+}
+
+static int run_job(const void *context) {
+  const struct job *job = context;
+  const struct line *line = job->line;
+  const char *shell = getenv(NODE_SHELL_VARIABLE);
+  const char *const first[] = {shell == NULL ? "/usr/lib/provision/mpmake/sh" : shell, WATCH_MODE, line->target, line->file};
+  size_t count = 0;
+  while (line->arguments[count] != NULL) count++;
+  char **words = must(calloc(count + 5, sizeof *words));
+  memcpy(mempcpy(words, first, sizeof first), line->arguments, count * sizeof *words);
+  remove_jobserver_flags("MAKEFLAGS");
+  remove_jobserver_flags("MFLAGS");
+  set_watch_variable(job);
+  dup2(job->output >= 0 ? job->output : job->errors, STDOUT_FILENO);
+  dup2(job->errors, STDERR_FILENO);
+  /* The job gets no input, because mexec reads ahead and would take what is meant for another recipe. */
+  return run_command(&(struct run_options){.arguments = words, .architecture = line->build->any_architecture ? "any" : NULL, .target = line->target[0] == '\0' ? NULL : line->target,
+                                           .command = job->recipe->command[0] == '\0' ? "sh" : job->recipe->command, .loss = job->loss, .recipe = true, .no_stdin = true});
+}
+
+/* The marker's first byte does not occur in UTF-8 text. */
+static bool create_marker(char *marker) {
+  if (getrandom(marker, MARKER_BYTES, 0) != MARKER_BYTES) return false;
+  for (int i = 0; i < MARKER_BYTES; i++) marker[i] = (char)('0' + (marker[i] & 63));
+  marker[0] = '\xfe';
+  return true;
+}
+
+static bool is_same_file(int one, int other) {
+  struct stat a, b;
+  return fstat(one, &a) == 0 && fstat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+/* Returns the content of a file in memory, or NULL if it is empty. */
+static const char *map_file(int file, size_t *length) {
+  const off_t size = file < 0 ? 0 : lseek(file, 0, SEEK_END);
+  *length = size > 0 ? (size_t)size : 0;
+  const char *bytes = *length == 0 ? NULL : mmap(NULL, *length, PROT_READ, MAP_PRIVATE, file, 0);
+  return bytes == MAP_FAILED ? must(NULL) : bytes;
+}
+
+static void separate_records(struct attempt *attempt, const struct job *job) {
+  size_t length;
+  const char *at = map_file(job->errors, &length), *end = at == NULL ? NULL : at + length;
+  while (at != end) {
+    const char *marker = memmem(at, (size_t)(end - at), job->marker, MARKER_BYTES);
+    const char *record = marker == NULL ? end : marker + MARKER_BYTES, *last = memchr(record, '\0', (size_t)(end - record));
+    buffer_add(&attempt->errors, at, (size_t)((last == NULL ? end : marker) - at));
+    if (last == NULL) break;
+    buffer_add(&attempt->records, record, (size_t)(last + 1 - record));
+    attempt->is_complete |= record[0] == RECORD_END;
+    at = last + 1;
+  }
+}
+
+/* The descriptor is above 2 even if make's own standard descriptors are closed. */
+static int create_file(const char *name) {
+  const int file = memfd_create(name, MFD_CLOEXEC), moved = fcntl(file, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+  close(file);
+  return moved;
+}
+
+struct attempt attempt_run(const struct line *line, const struct recipe *recipe, const char *inherited, struct run_loss *loss) {
+  const bool is_merged = is_same_file(STDOUT_FILENO, STDERR_FILENO);
+  struct job job = {.line = line, .recipe = recipe, .inherited = inherited, .loss = loss, .output = is_merged ? -1 : create_file("output"), .errors = create_file("errors")};
+  struct attempt attempt = {.loss = loss, .output = job.output};
+  attempt.had_target = lstat(line->target, &attempt.target_before) == 0;
+  /* The child clears this when it has reached the agent. */
+  loss->declined = true;
+  if (job.errors < 0 || (!is_merged && job.output < 0) || !create_marker(job.marker)) return attempt;
+  attempt.status = child_run(run_job, &job);
+  separate_records(&attempt, &job);
+  close(job.errors);
+  return attempt;
+}
+
+static bool write_all(int file, const void *bytes, size_t length) {
+  for (const char *at = bytes; length > 0;) {
+    const ssize_t wrote = write(file, at, length);
+    if (wrote < 0 && errno == EAGAIN) poll(&(struct pollfd){.fd = file, .events = POLLOUT}, 1, -1);
+    else if (wrote < 0 && errno != EINTR) return false;
+    if (wrote <= 0) continue;
+    at += wrote;
+    length -= (size_t)wrote;
+  }
+  return true;
+}
+
+bool attempt_print(const struct attempt *attempt) {
+  size_t length;
+  const char *output = map_file(attempt->output, &length);
+  const bool has_written = write_all(STDOUT_FILENO, output, length);
+  return write_all(STDERR_FILENO, attempt->errors.data, attempt->errors.length) && has_written;
+}
+
+/* An overwritten file keeps its mode and its links, and is older than any prerequisite until it is written again. */
+static void outdate(const char *path) { utimensat(AT_FDCWD, path, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = 1}}, 0); }
+
+/* The records of a node that has failed may be missing. A target that an earlier line of the recipe has written must not be lost. */
+static void undo_target(const char *target, const struct attempt *attempt) {
+  struct stat now;
+  const struct stat *before = &attempt->target_before;
+  if (lstat(target, &now) != 0 || S_ISDIR(now.st_mode)) return;
+  if (!attempt->had_target || now.st_ino != before->st_ino) unlink(target);
+  else if (now.st_mtim.tv_sec != before->st_mtim.tv_sec || now.st_mtim.tv_nsec != before->st_mtim.tv_nsec) outdate(target);
+}
+
+void attempt_undo(const struct line *line, const struct attempt *attempt) {
+  const char *records = (const char *)attempt->records.data;
+  /* The records are taken from the last to the first, so that a directory is empty when its turn comes. */
+  for (size_t end = attempt->records.length; end > 0;) {
+    const char *before = memrchr(records, '\0', end - 1), *record = before == NULL ? records : before + 1;
+    if (record[0] == RECORD_CREATED) remove(record + 1);
+    if (record[0] == RECORD_TRUNCATED && truncate(record + 1, 0) == 0) outdate(record + 1);
+    end = (size_t)(record - records);
+  }
+  if (!attempt->is_complete && attempt->loss->node[0] != '\0') undo_target(line->target, attempt);
+}

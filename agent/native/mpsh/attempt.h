@@ -1,0 +1,38 @@
+/* One run of a recipe line on a node. Its output is held back until the result is known to be valid. */
+#ifndef PROVISION_ATTEMPT_H
+#define PROVISION_ATTEMPT_H
+
+#include <sys/stat.h>
+
+#include "../client/client.h"
+#include "line.h"
+#include "question.h"
+#include "recipe.h"
+
+struct attempt {
+  int status;            /* a wait status */
+  struct run_loss *loss; /* the node, and whether it has failed */
+  int output;            /* a file with the standard output, or -1 if that is part of `errors` */
+  struct buffer errors;  /* the error output without mpwatch's records */
+  struct buffer records; /* each is a letter of enum record_type, a text and a NUL */
+  bool is_complete;      /* mpwatch has sent its last record */
+  bool had_target;
+  struct stat target_before;
+};
+
+#define FOR_EACH_RECORD(record, attempt) \
+  for (const char *record = (const char *)(attempt)->records.data; record != NULL && record < (const char *)(attempt)->records.data + (attempt)->records.length; record += strlen(record) + 1)
+
+/* Runs the line as a job. `loss` is shared memory that lists the nodes to avoid. `inherited` lists the descriptors that the line could use at home. */
+struct attempt attempt_run(const struct line *line, const struct recipe *recipe, const char *inherited, struct run_loss *loss);
+
+/* Writes the line's output. Returns false if that fails. */
+bool attempt_print(const struct attempt *attempt);
+
+/* Removes what the attempt has written to the shared directories, so that the line can run again. */
+void attempt_undo(const struct line *line, const struct attempt *attempt);
+
+/* Returns why the attempt may not have given the result that it would give here, or STAY_NONE. Sets the question's `detail`. */
+enum stay attempt_verify(const struct line *line, const struct attempt *attempt, struct question *question);
+
+#endif

@@ -1,0 +1,34 @@
+/* The messages from mpsh to mpmake, one for each connection of a SOCK_SEQPACKET socket. */
+#ifndef PROVISION_QUESTION_H
+#define PROVISION_QUESTION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "stay.h"
+
+enum question_kind {
+  QUESTION_SLOT,      /* requests a slot, which the sender holds until it exits or requests another */
+  QUESTION_SUCCEEDED, /* reports that the line has succeeded on `node`; has no reply */
+  QUESTION_ONLY_HERE, /* reports that the line has succeeded here after it failed on `node`; has no reply */
+};
+
+struct question {
+  uint8_t kind;
+  uint8_t stay;
+  int holder;       /* the PID of an enclosing line that no longer needs its slot, or 0 */
+  char command[32]; /* mpmake records run times and failures under this name */
+  char target[128];
+  char node[128];   /* the node from which the line has returned, or empty */
+  char detail[256]; /* the file or option to which `stay` refers */
+};
+
+struct answer {
+  bool is_remote;
+  char excluded[2048]; /* comma-separated names of the nodes on which this command has kept failing */
+};
+
+/* Sends a message to mpmake, and waits for the reply to a request for a slot. If mpmake has exited, the reply is "local". */
+struct answer question_send(const char *socket_name, const struct question *question);
+
+#endif

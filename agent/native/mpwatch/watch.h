@@ -1,0 +1,33 @@
+/* The state of mpwatch while one recipe line runs on a node. */
+#ifndef PROVISION_WATCH_H
+#define PROVISION_WATCH_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <sys/stat.h>
+#include <sys/types.h>
+
+#include "../mpsh/stay.h"
+#include "path-table.h"
+#include "report.h"
+
+struct watch {
+  const char *marker, *ignored, *shared;
+  bool compiles, any_architecture, has_plain_locale;
+  char target[PATH_MAX]; /* resolved */
+  struct stat placeholder; /* the file that stands in for the descriptors that the line inherits at home */
+  struct path_table paths, processes;
+  char pending[PATH_MAX]; /* a path whose lookup has not been examined yet, or empty */
+  bool pending_is_read;
+  enum stay stopped;
+  char detail[256];
+};
+
+/* Queues a record for make's machine. */
+void report_add(const struct watch *watch, enum record_type type, const char *text);
+void report_flush(void);
+
+/* Records the first reason for which the line must run at home. The tracer then kills the line before its current call takes effect. */
+void watch_stop(struct watch *watch, enum stay reason, const char *detail);
+
+#endif

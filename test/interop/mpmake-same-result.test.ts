@@ -1,0 +1,253 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { after, before, beforeEach, describe, it } from "node:test";
+import { execa } from "execa";
+import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+
+/**
+ * Builds on n001 with recipes forced to n002. Both are full agents, and each has its own files in the directory `local`.
+ * Needs root, cgroup v2, make and a C compiler.
+ */
+const user = { uid: 64_002, gid: 64_002 };
+let nodes: ClusterRack;
+let work: string;
+let local: string;
+let ofNode: string;
+
+const localFiles = `
+  umask 022
+  script() { printf '#!/bin/sh\\n%s\\n' "$2" >"$1"; chmod +x "$1"; }
+  mkdir local; cd local; mkdir bin early include names; mkdir -m 1777 out tmp; mkdir -m 700 private; chown ${user.uid} private
+  echo home >data; echo equal >equal; echo 'int equal;' >include/equal.h; echo 'int home;' >include/site.h
+  script bin/tool 'echo home'; script bin/equal-tool 'echo equal'; ln -s equal choice; ln -s bin current
+  cp -a ../local ../node; cd ../node
+  echo node >data; echo 'int node;' >include/site.h; script bin/tool 'echo node'; ln -sf data choice; ln -sfn early current
+  cd ../local; touch names/only-home include/optional.h
+  script early/equal-tool 'echo early'; script bin/home-tool 'echo home'`;
+
+before(async () => {
+  nodes = await createClusterRack(2);
+  [work, local, ofNode] = ["shared/work", "local", "node"].map((name) => join(nodes.place, name));
+  await execa("sh", ["-ec", localFiles], { cwd: nodes.place });
+  nodes.start(1);
+  // On the node, `tmp` is full.
+  const full = `mount -t tmpfs -o size=4k none ${local}/tmp; echo >${local}/tmp/filler`;
+  nodes.start(2, undefined, `mount --bind ${ofNode} ${local}; ${full}`);
+  for (const id of [1, 2]) await nodes.knows(id, "1:alive 2:alive");
+});
+
+after(async () => await nodes.dispose());
+
+beforeEach(async () => {
+  rmSync(work, { recursive: true, force: true });
+  mkdirSync(work);
+  await execa("chown", [`${user.uid}:${user.gid}`, work]);
+});
+
+/** Runs a script of bash as a user on n001, with one CPU. `$L` is the local directory. */
+function bash(script: string) {
+  const network = `--net=/run/netns/${nodes.rack.client("n001").namespace}`;
+  const login = [network, `--setuid=${user.uid}`, `--setgid=${user.gid}`, "taskset", "-c", "0"];
+  const env = {
+    ...nodes.command(1, "mpmake").env,
+    PATH: `${nodes.place}:${local}/bin:/usr/bin:/bin`,
+    L: local,
+    MPMAKE_SLOTS: "3",
+    MPMAKE_NODE_SHELL: join(nodes.place, "native/mpmake/sh"),
+  };
+  const options = {
+    env,
+    extendEnv: false,
+    reject: false,
+    cwd: work,
+    stdin: "ignore",
+    timeout: 120_000,
+  } as const;
+  return execa("nsenter", [...login, "bash", "--norc", "-c", script], options);
+}
+
+/** Builds the target `out` with a recipe of one line. `command` is the script that starts mpmake, which it calls `build`. */
+async function build(recipe: string, command = "build") {
+  writeFileSync(join(work, "Makefile"), `out:\n\t@${recipe}\n`);
+  const result = await bash(`build() { mpmake -B --force-remote --summary "$@"; }; ${command}`);
+  assert.equal(result.exitCode, 0, `${recipe}\n${result.stderr}`);
+  return { stdout: result.stdout, stderr: result.stderr.replaceAll(local, "$L") };
+}
+
+async function assertRemote(recipe: string, command?: string): Promise<void> {
+  assert.match(
+    (await build(recipe, command)).stderr,
+    /^mpmake: 0 recipes here, 1 on other nodes[^\n]*$/,
+    recipe,
+  );
+}
+
+async function assertStays(recipe: string, reason: string, output: string, command?: string): Promise<void> {
+  const { stdout, stderr } = await build(recipe, command);
+  assert.equal(stdout, output, recipe);
+  assert.match(stderr, /^mpmake: 1 recipes here, 0 on other nodes/m, recipe);
+  assert.ok(stderr.includes(reason), `${recipe}\n${stderr}`);
+}
+
+const read = (name: string): string => readFileSync(join(work, name), "utf8");
+
+describe("a recipe's result on a node", { timeout: 600_000 }, () => {
+  it("counts if the programs and files are the same", async () => {
+    await bash("printf '#include <stdio.h>\\n#include <equal.h>\\n' >a.c");
+    await assertRemote("cc -I$(L)/include -MD -c a.c -o $@");
+    await assertRemote("equal-tool >t; cat $(L)/equal t >u && mv u $@ && rm t");
+    await assertRemote("t=$$(mktemp -d) && echo x >$$t/x && cp $$t/x $@ && rm -r $$t");
+    await assertRemote("equal-tool >$@; true", "PATH=$L/private:$PATH build");
+    await assertRemote("echo one >$@; echo two >>$@; sed -i s/one/1/ $@");
+    await assertRemote("bash -c 'cat <(echo a) >/dev/stdout; sleep 5 & kill $$!' >$@");
+    await assertRemote(
+      "cc -DDIRECTORY=$(L)/names -I$(L)/include -c a.c -o $@",
+      "sleep 0 | build 7</dev/zero",
+    );
+  });
+
+  it("is discarded if the node has another program, or lacks one", async () => {
+    await assertStays("tool", "$L/bin/tool differs between n002 and this machine", "home");
+    await assertStays("home-tool 2>/dev/null | cat", "$L/bin/home-tool differs", "home");
+    await assertStays(
+      "equal-tool; true",
+      "$L/early/equal-tool differs",
+      "early",
+      "PATH=$L/early:$PATH build",
+    );
+    await bash('printf \'#!/bin/sh\\nexec "$@"\\n\' >wrapper; echo "#!$L/bin/tool" >script; chmod +x *');
+    await assertStays("./wrapper tool", "$L/bin/tool differs", "home");
+    await assertStays("./script", "$L/bin/tool differs", "home");
+  });
+
+  it("is discarded if a file that it reads or looks for differs", async () => {
+    await bash("ln -s $L/data link; echo '#include <site.h>' >a.c");
+    await assertStays("cat link", "/link differs", "home");
+    await assertStays("cat $(L)/choice", "$L/choice differs", "equal");
+    await assertStays("cd $(L) && cat data", "$L/data differs", "home");
+    await assertStays("readlink $(L)/current", "$L/current differs", "bin");
+    await assertStays("ls $(L)/names", "$L/names/ differs", "only-home");
+    await assertStays("cc -E -P a.c", "$L/include/site.h differs", "int home;", "CPATH=$L/include build");
+    await bash("printf '#if __has_include(<optional.h>)\\nfound\\n#endif\\n' >b.c");
+    await assertStays("cc -I$(L)/include -E -P b.c", "$L/include/optional.h differs", "found");
+  });
+
+  it("counts if the user has declared that the difference does not matter", async () => {
+    await assertRemote("tool >$@", 'MPMAKE_IGNORE="/nowhere $L/bin/*" build');
+    assert.equal(read("out"), "node\n");
+  });
+
+  it("is compared again after the build has changed a local file", async () => {
+    const look = "\t@cat $(L)/out/later 2>/dev/null || echo absent\n";
+    writeFileSync(join(work, "Makefile"), `all:\n${look}\t@echo present >$(L)/out/later\n${look}`);
+    assert.equal((await bash("mpmake --force-remote")).stdout, "absent\npresent");
+  });
+
+  it("is not left in a local directory of the node", async () => {
+    await bash(
+      "ln -s $L/out link; printf '#!/bin/sh\\nmkdir $L/out/c; touch $L/out/c/d\\n' >script; chmod +x script",
+    );
+    for (const recipe of ["seq 3 >$(L)/out/a", "seq 3 >link/b", "./script"])
+      await assertStays(recipe, "writes outside the shared directories", "");
+    for (const name of ["a", "b", "c/d"]) assert.ok(existsSync(join(local, "out", name)), name);
+    assert.deepEqual(readdirSync(join(ofNode, "out")), []);
+  });
+
+  it("is not attempted for a target in a local directory", async () => {
+    writeFileSync(join(work, "Makefile"), "$(L)/out/new/target:\n\t@mkdir $(@D); seq 3 >$@\n");
+    const { stderr } = await bash("mpmake --force-remote");
+    assert.equal(
+      stderr,
+      `mpmake: warning: ${local}/out is not shared with the nodes; recipes that work there run on this machine`,
+    );
+    assert.ok(existsSync(join(local, "out/new/target")));
+  });
+
+  it("changes no existing file in place", async () => {
+    const reason = "changes a file in a way that cannot be repeated";
+    await bash("echo a >file; echo b >other; echo c >old");
+    await assertStays("sed -i s/a/aa/ file; cat file", reason, "aa");
+    await assertStays("sed s/a/aa/ file >t && cp t file; cat file", reason, "aaa");
+    await assertStays("echo more >>file; cat file", reason, "aaa\nmore");
+    await assertStays("touch new; mv other moved; rm old; cat moved", reason, "b");
+    await assertStays("mkdir directory", reason, "");
+    assert.deepEqual(readdirSync(work).toSorted(), ["Makefile", "directory", "file", "moved", "new", "t"]);
+  });
+
+  it("keeps the mode of a file that a discarded attempt has overwritten", async () => {
+    await bash("install -m 750 /dev/null program");
+    await assertStays("tool >program; stat -c %a program; cat program", "differs", "750\nhome");
+  });
+
+  it("does not depend on the node's processor", async () => {
+    await bash(
+      "echo 'int a;' >a.c; echo -O2 -march=native >flags; printf '#!/bin/sh\\nexec cc -mtune=native \"$@\"\\n' >cc; chmod +x cc",
+    );
+    for (const recipe of ["cc -march=native -c a.c", "cc @flags -c a.c", "./cc -c a.c"])
+      await assertStays(recipe, "depends on this machine's processor", "");
+    await assertStays("grep -c nothing /proc/cpuinfo; true", "/proc/cpuinfo", "0");
+  });
+
+  it("does not miss make's input or other descriptors", async () => {
+    const reason = "uses make's input or another inherited descriptor";
+    await assertStays("cat", reason, "typed", "echo typed | build");
+    await assertStays("cat /dev/stdin", reason, "typed", "echo typed | build");
+    await assertStays("echo line >&5; true", reason, "line", "build 5>&1");
+    await assertStays("cat $(F); true", reason, "piped", "build F=<(echo piped)");
+  });
+
+  it("does not miss the services and processes of the home node", async () => {
+    const reason = "uses a device, service, process or privilege";
+    const socket = join(work, "socket");
+    const server = createServer((peer) => peer.end("served\n")).listen({ path: socket, writableAll: true });
+    const client = `perl -MIO::Socket::UNIX -e 'print readline(IO::Socket::UNIX->new("socket"))'`;
+    await assertStays(client, reason, "served").finally(() => server.close());
+    await assertStays("kill -0 $(P) && echo alive", reason, "alive", "build P=$$");
+    await assertStays("exec 3<>fifo", reason, "", "mkfifo fifo; build");
+    await assertStays("su --version >/dev/null", reason, "");
+    await assertStays("sleep 4 >/dev/null 2>&1 &", "leaves a process running", "");
+  });
+
+  it("is repeated at home if it fails only on the node, which is named", async () => {
+    await bash("echo 'int a;' >a.c");
+    const { stderr } = await build("cc -c a.c -o $@", "TMPDIR=$L/tmp build");
+    assert.match(
+      stderr,
+      /^mpmake: warning: the recipe for out failed on n002, but succeeded on this machine\n/,
+    );
+    assert.doesNotMatch(stderr, /No space/);
+    assert.ok(existsSync(join(work, "out")));
+  });
+
+  it("is not attempted for ever on a node that keeps differing", async () => {
+    writeFileSync(join(work, "Makefile"), "all: $(shell seq 20)\n%:\n\t@sleep 0.1; tool >$@\nMakefile: ;\n");
+    const jobNumber = async () => {
+      const { stderr } = await nodes.run(1, "mexec", ["--verbose", "--nodes", "n002", "true"]);
+      return Number(/job n002:(\d+)/.exec(stderr)?.[1]);
+    };
+    const first = await jobNumber();
+    const { stderr } = await bash("mpmake");
+    for (let target = 1; target <= 20; target += 1) assert.equal(read(`${target}`), "home\n");
+    assert.equal(stderr.match(/warning/g)?.length, 1, stderr);
+    // The three remote slots are taken before the first failure is known, and once more before the second.
+    assert.ok((await jobNumber()) - first - 1 <= 6);
+  });
+});
+
+describe("a build outside the shared directories", { timeout: 120_000 }, () => {
+  it("runs one recipe for each local CPU, and counts none as remote", async () => {
+    const alone = "mkdir lock && sleep 0.1 && rmdir lock";
+    writeFileSync(join(work, "Makefile"), `all: a b c d\na b c d:\n\t@${alone}\n`);
+    const { stderr, exitCode } = await bash(
+      "mkdir $L/out/build; cp Makefile $L/out/build; mpmake -s --summary -C $L/out/build",
+    );
+    assert.equal(exitCode, 0, stderr);
+    assert.match(
+      stderr,
+      /^mpmake: warning: \S+\/build is not shared[^\n]*\nmpmake: 4 recipes here, 0 on other nodes/,
+    );
+    assert.match(stderr, /4 here: the directory is not shared with the nodes/);
+  });
+});
