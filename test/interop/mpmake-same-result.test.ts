@@ -23,7 +23,7 @@ const localFiles = `
   echo home >data; echo equal >equal; echo 'int equal;' >include/equal.h; echo 'int home;' >include/site.h
   script bin/tool 'echo home'; script bin/equal-tool 'echo equal'; ln -s equal choice; ln -s bin current
   cp -a ../local ../node; cd ../node
-  echo node >data; echo 'int node;' >include/site.h; script bin/tool 'echo node'; ln -sf data choice; ln -sfn early current
+  echo node >data; echo 'int node;' >include/site.h; script bin/tool 'echo node'; ln -sf data choice; ln -sfn early current; mkdir only-node
   cd ../local; touch names/only-home include/optional.h
   script early/equal-tool 'echo early'; script bin/home-tool 'echo home'`;
 
@@ -96,7 +96,7 @@ const read = (name: string): string => readFileSync(join(work, name), "utf8");
 describe("a recipe's result on a node", { timeout: 600_000 }, () => {
   it("counts if the programs and files are the same", async () => {
     await bash("printf '#include <stdio.h>\\n#include <equal.h>\\n' >a.c");
-    await assertRemote("cc -I$(L)/include -MD -c a.c -o $@");
+    await assertRemote("cc -I$(L)/only-node -I$(L)/include -MD -c a.c -o $@");
     await assertRemote("equal-tool >t; cat $(L)/equal t >u && mv u $@ && rm t");
     await assertRemote("t=$$(mktemp -d) && echo x >$$t/x && cp $$t/x $@ && rm -r $$t");
     await assertRemote("equal-tool >$@; true", "PATH=$L/private:$PATH build");

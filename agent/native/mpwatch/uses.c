@@ -12,7 +12,7 @@
 
 /* These differ between any two machines: caches, the accounts that nodes get from the head, and the translations of messages. */
 static const char *const always_ignored[] = {
-    "/etc/ld.so.cache", "/etc/nsswitch.conf", "/etc/passwd", "/etc/group", "/etc/selinux/*", "/etc/userdb*", "/*/nscd/*", "/run/*userdb*", "/usr/*lib/userdb*", "/var/lib/sss/*",
+    "/etc/ld.so.cache", "/etc/nsswitch.conf", "/etc/passwd", "/etc/group", "/etc/selinux/*", "*/userdb", "*/userdb/*", "/*/nscd/*", "/var/lib/sss/*",
     "/usr/share/locale*", "/usr/lib*/gconv/*", "*/__pycache__*", "*/.ccache", "*/.ccache/*", "*/.cache/ccache*", "*/ccache-tmp*", NULL};
 
 /* A process learns about itself and sizes its thread pools from these. */
@@ -59,7 +59,8 @@ void use_resolved(struct watch *watch, const char *path, const struct resolved *
     report_once(watch, RECORD_USED, text);
     if (!resolved->has_local_link) return;
   }
-  if (!is_compared(watch, path, resolved)) return;
+  /* A compiler only searches its directories, and what it finds or misses there is reported by itself. */
+  if (!is_compared(watch, path, resolved) || (watch->compiles && S_ISDIR(resolved->mode) && path[strlen(path) - 1] != '/')) return;
   if (strchr(path, '\n') != NULL) watch_stop(watch, STAY_UNWATCHED, "a path contains a newline");
   else if (S_ISREG(resolved->mode) && is_utility(resolved->path)) {
     snprintf(text, sizeof text, "%s\n%s", path, last_part(resolved->path));
