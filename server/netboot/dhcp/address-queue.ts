@@ -1,12 +1,12 @@
 type Entry = { atMs: number; ip: number };
 
 /**
- * Addresses by the time from which they may be free, the earliest first: a binary heap. The times are lower bounds; who
- * takes the first one checks, and defers it when it is not free yet, so a renewal costs the queue nothing.
+ * A binary heap of addresses, ordered by the earliest time at which each may be free. The times are lower bounds: the
+ * caller checks the first address and defers it if it is still in use. A renewal therefore needs no queue update.
  */
 export class AddressQueue {
   readonly #heap: Entry[] = [];
-  /** The time that counts for each address; an entry with another one is left over and skipped. */
+  /** The current time of each address. A heap entry with a different time is stale and is skipped. */
   readonly #atMs = new Map<number, number>();
 
   has(ip: number): boolean {
@@ -21,7 +21,7 @@ export class AddressQueue {
     return undefined;
   }
 
-  /** Adds an address, or brings one forward; a later time than the one it has is ignored. */
+  /** Adds an address, or moves it to an earlier time. A later time than its current one is ignored. */
   add(ip: number, atMs: number): void {
     const known = this.#atMs.get(ip);
     if (known !== undefined && known <= atMs) return;
@@ -81,7 +81,7 @@ export class AddressQueue {
     return true;
   }
 
-  /** Of the same time, the lower address first: the same history gives the same addresses. */
+  /** Breaks ties by the lower address, so that the same requests always get the same addresses. */
   #isBefore(left: number, right: number): boolean {
     const one = this.#heap[left];
     const other = this.#heap[right];

@@ -1,25 +1,28 @@
 import { headerBytes } from "./packet.ts";
 
-/** How much waits, as the server sees it when a datagram comes. */
+/** The server's backlog at the moment a datagram arrives. */
 export type Load = {
-  /** Bytes that the kernel keeps for the socket, and how many it can keep. */
+  /** Bytes in the socket's receive buffer. `queueBytes` is the size of that buffer. */
   queuedBytes: number;
   queueBytes: number;
-  /** Commits are larger than they should be: the disk is slower than the requests. */
+  /** True if requests arrive faster than the disk commits their leases. */
   commitsBehind: boolean;
   commitsFull: boolean;
 };
 
 /**
- * `finish`: an exchange that is under way is still finished, but none is begun. Work on a DISCOVER whose REQUEST is lost
- * later on in a full buffer is work for nothing, and that is how servers get slower the more is asked of them.
+ * Which requests the server accepts. With `finish`, it completes exchanges in progress but starts no new ones. An OFFER
+ * is wasted work if a full buffer later drops the REQUEST, and that waste makes throughput fall as load rises.
  */
 export type Admission = "all" | "finish" | "none";
 
-/** Of the receive buffer. The kernel gives room back in steps of up to a quarter of it (udp_rmem_release), so no less. */
+/**
+ * The share of the receive buffer above which the server counts as behind. It cannot be lower, because the kernel
+ * releases buffer space in steps of up to a quarter (udp_rmem_release).
+ */
 const behindShare = 1 / 2;
 
-/** What to take on under this load. */
+/** Decides which requests to accept under this load. */
 export function admissionFor(load: Load): Admission {
   if (load.commitsFull) return "none";
   if (load.commitsBehind || load.queuedBytes > load.queueBytes * behindShare) return "finish";
@@ -27,8 +30,8 @@ export function admissionFor(load: Load): Admission {
 }
 
 /**
- * True for a message that begins an exchange: DISCOVER (RFC 2131). Looked up without decoding, since those dropped have
- * to cost next to nothing; clients put option 53 first, and one that does not is merely not dropped.
+ * Returns true for a DISCOVER, which starts an exchange (RFC 2131). The packet is not decoded, because dropping must be
+ * cheap. Clients put option 53 first; a DISCOVER that has it elsewhere is simply not dropped.
  */
 export function beginsExchange(bytes: Uint8Array): boolean {
   return (

@@ -9,19 +9,22 @@ import type { BootSite } from "./site.ts";
 
 /** The boot instructions for a client. */
 export type BootOffer =
-  /** A running system, or a machine that is given an address only. */
+  /** The client is a running operating system, or a machine that gets only an address. */
   | { kind: "none" }
   | { kind: "no-loader"; architecture: Architecture }
   | { kind: "tftp"; file: string; pxe: boolean }
   | { kind: "http"; url: string }
   | { kind: "script"; url: string }
-  /** It knows the names of its files; all it needs is the server's address and its own name in option 43. */
+  /** A Raspberry Pi uses fixed file names. It needs only the server's address, and "Raspberry Pi Boot" in option 43. */
   | { kind: "raspberry-pi" };
 
-/** The part of a reply that boots. */
+/** The header fields and options of a reply that specify what to boot. */
 export type BootFields = Pick<DhcpPacket, "siaddr" | "file"> & { options: [number, Uint8Array][] };
 
-/** PXE 2.1 table 2-1, tag 6 with bit 3: take the boot file of this very packet, ask no boot server, show no menu. */
+/**
+ * Makes the client use this packet's boot file, without boot server discovery or a menu (PXE 2.1 table 2-1, tag 6, bit
+ * 3).
+ */
 const pxeUseThisFile = new Map([[6, Uint8Array.of(8)]]);
 /**
  * iPXE's `no-pxedhcp` (ipxe/dhcp.h, DHCP_EB_NO_PXEDHCP): do not wait for a proxyDHCP server. Without it iPXE sends a
@@ -29,7 +32,7 @@ const pxeUseThisFile = new Map([[6, Uint8Array.of(8)]]);
  */
 const ipxeNoProxy = new Map([[176, Uint8Array.of(1)]]);
 
-/** Loader for firmware, script for iPXE; an iPXE that cannot do HTTP gets one that can. */
+/** Chooses what a client boots: firmware gets a loader, and iPXE a script. An iPXE without HTTP gets one with HTTP. */
 export function bootOffer(
   request: Pick<DhcpRequest, "client" | "mac">,
   node: ClusterNode | undefined,
@@ -58,7 +61,7 @@ export function bootOffer(
   };
 }
 
-/** The name or address that is fetched, for events. */
+/** Returns the file name or URL that the client will fetch, for events. */
 export function bootFileOf(answer: BootOffer): string | undefined {
   switch (answer.kind) {
     case "none":
@@ -76,7 +79,7 @@ export function bootFileOf(answer: BootOffer): string | undefined {
   }
 }
 
-/** The answer as header fields and options. */
+/** Converts a boot offer to header fields and options. */
 export function bootFields(answer: BootOffer, site: BootSite): BootFields {
   switch (answer.kind) {
     case "none":
@@ -91,7 +94,7 @@ export function bootFields(answer: BootOffer, site: BootSite): BootFields {
       };
     }
     case "http": {
-      // EDK2's HTTP Boot takes only replies that say `HTTPClient` (UEFI 2.10 section 24.7.3).
+      // EDK2's HTTP Boot accepts only replies with the vendor class `HTTPClient` (UEFI 2.10 section 24.7.3).
       const httpClass: [number, Uint8Array] = [...optionOf(option.vendorClass, "HTTPClient")];
       return byUrl(answer.url, site, httpClass);
     }
@@ -113,8 +116,8 @@ export function bootFields(answer: BootOffer, site: BootSite): BootFields {
 }
 
 /**
- * The answer of a server that gives no address, beside one that does: on port 67, and on 4011 where that is asked. None
- * where there is nothing to boot: such a server has then nothing to say.
+ * Returns the boot fields of a proxyDHCP reply, for UDP ports 67 and 4011. Returns undefined if there is nothing to
+ * boot, because a proxyDHCP server then sends no reply.
  */
 export function proxyFields(
   answer: BootOffer,
@@ -127,8 +130,8 @@ export function proxyFields(
       return undefined;
     }
     case "tftp": {
-      // EDK2 drops a proxy's offer that has PXE's discovery options (PxeBcDhcp4.c, PxeBcCacheDhcp4Offer keeps such an
-      // offer only if it has one already). One with `PXEClient` alone sends it to port 4011 of `siaddr`.
+      // EDK2 drops a proxyDHCP offer with PXE discovery options (PxeBcDhcp4.c: PxeBcCacheDhcp4Offer keeps such an offer
+      // only if it already has one). An offer with only `PXEClient` makes it query UDP port 4011 of `siaddr`.
       const isInline = answer.pxe && architecture.family !== "uefi";
       return {
         siaddr: site.address,
@@ -137,7 +140,7 @@ export function proxyFields(
       };
     }
     case "script": {
-      // iPXE takes for a proxy's only what says `PXEClient` (dhcp.c, dhcp_discovery_rx).
+      // iPXE recognizes a proxyDHCP offer only by the vendor class `PXEClient` (dhcp.c, dhcp_discovery_rx).
       return byUrl(answer.url, site, pxeClass());
     }
     case "http":
@@ -150,13 +153,13 @@ export function proxyFields(
 function byTftp(file: string, site: BootSite): [number, Uint8Array][] {
   return [
     [...optionOf(option.tftpServer, site.address)],
-    // With a NUL at the end: PXE ROMs that ignore the option's length ask TFTP for `file\xff` otherwise (Intel and
-    // Lenovo firmware of the 2010s); the RFC has every receiver strip it (RFC 2132 section 2).
+    // The name ends with a NUL. Otherwise, PXE ROMs that ignore the option's length request `file\xff` by TFTP (Intel
+    // and Lenovo firmware of the 2010s). Receivers must strip a trailing NUL (RFC 2132 section 2).
     [...optionOf(option.bootFile, `${file}\0`)],
   ];
 }
 
-/** The URL in option 67, and in `file` too where it fits. */
+/** Puts the URL in option 67, and also in the `file` field if it fits. */
 function byUrl(url: string, site: BootSite, extra: [number, Uint8Array]): BootFields {
   return {
     siaddr: site.address,
@@ -166,8 +169,8 @@ function byUrl(url: string, site: BootSite, extra: [number, Uint8Array]): BootFi
 }
 
 /**
- * With `PXEClient` and tag 43 EDK2 takes the reply for a complete PXE offer and prefers it to all others; with
- * `PXEClient` alone it would go and ask port 4011 (PxeBcDhcp4.c, PxeBcParseDhcp4Packet).
+ * Returns `PXEClient` and option 43. With both, EDK2 treats the reply as a complete PXE offer and prefers it to all
+ * others. With `PXEClient` alone it would query UDP port 4011 (PxeBcDhcp4.c, PxeBcParseDhcp4Packet).
  */
 function pxeOptions(): [number, Uint8Array][] {
   return [pxeClass(), [...optionOf(option.vendorOptions, pxeUseThisFile)]];

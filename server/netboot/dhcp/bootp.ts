@@ -6,13 +6,17 @@ import { type Grant, replyHeader, setBootHeader } from "./reply.ts";
 
 type Options = (readonly [number, Uint8Array])[];
 
-/** RFC 951 section 3: what every client has room for; RFC 2131 section 2: what a client of DHCP's size has. */
+/**
+ * Size of the vendor field. Every client accepts 64 bytes (RFC 951 section 3), a DHCP client 312 (RFC 2131 section 2).
+ */
 const vendorBytes = { least: 64, most: 312 } as const;
 const endBytes = 1;
-/** Longer values go in pieces (RFC 3396), which is younger than BOOTP. */
+/** Longer values must be split (RFC 3396), which BOOTP clients do not support. */
 const longestValue = 255;
 
-/** What a client without a disk cannot do without, the first first; the rest follows as DHCP's options do. */
+/**
+ * The options that a diskless client needs most, in order of priority. The others follow in the same order as in DHCP.
+ */
 const urgent: readonly number[] = [
   option.subnetMask,
   option.routers,
@@ -22,13 +26,15 @@ const urgent: readonly number[] = [
   option.domain,
 ].map(({ code }) => code);
 
-/** Options that are about leases and DHCP's own messages (RFC 2132 section 9): no client of BOOTP knows them (RFC 1534 section 2). */
+/**
+ * Options for leases and the DHCP exchange (RFC 2132 section 9), which BOOTP clients do not know (RFC 1534 section 2).
+ */
 const dhcpOnly: ReadonlySet<number> = new Set([50, 51, 52, 53, 54, 55, 56, 57, 58, 59, 60, 61, 66, 67]);
 
 /**
- * The one reply of BOOTP (RFC 951): an address for as long as the machine has that port. The options are DHCP's, computed and
- * set, as many as the client shows room for: the request's own vendor field is as long as the reply's may be (RFC 1542
- * section 2.1). Where DHCP has options 66 and 67 it has fields. `leftOut`: what is set and did not fit.
+ * Builds a BOOTP reply (RFC 951), whose address does not expire. It has the same default and configured options as a
+ * DHCP reply, as far as they fit: its vendor field may be as long as the request's (RFC 1542 section 2.1). Header
+ * fields replace options 66 and 67. `leftOut` lists the configured options that did not fit.
  */
 export function bootpReply(
   request: DhcpRequest,
@@ -37,7 +43,7 @@ export function bootpReply(
 ): { packet: DhcpPacket; leftOut: readonly number[] } {
   const { packet, messageBytes } = request;
   const relayAgent = packet.options.get(option.relayAgent.code);
-  // The relay has put its own into the request, and takes it out before the client sees the reply (RFC 3046 section 2.1).
+  // Option 82 does not count: the relay adds it to the request and removes it from the reply (RFC 3046 section 2.1).
   const relayBytes = relayAgent === undefined ? 0 : relayAgent.length + 2;
   const shown = messageBytes - cookieAt - relayBytes;
   const room = Math.min(Math.max(shown, vendorBytes.least), vendorBytes.most) - cookieBytes - endBytes;
@@ -52,7 +58,7 @@ export function bootpReply(
   return { packet: reply, leftOut: leftOut.filter((code) => grant.settings.has(code)) };
 }
 
-/** The most urgent first. */
+/** Returns the reply's options, the most important first. */
 function optionsFor({ node, network, settings }: Grant): Options {
   const { router, dns, domain, subnet } = network;
   const options = new Map<number, Uint8Array>([
@@ -67,7 +73,7 @@ function optionsFor({ node, network, settings }: Grant): Options {
   return [...options].toSorted(([left], [right]) => urgency(left) - urgency(right) || wireOrder(left, right));
 }
 
-/** What is too long is passed over for what is less urgent and still fits. */
+/** Selects the options that fit. One that is too long is skipped, so a later, shorter one may still be included. */
 function thatFit(options: Options, roomBytes: number): { fitting: Options; leftOut: number[] } {
   let room = roomBytes;
   const leftOut: number[] = [];

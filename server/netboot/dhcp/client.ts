@@ -21,49 +21,52 @@ import type { MessageType } from "../../state/dhcp-options/option-values.ts";
 import { type DhcpPacket, bootRequest, broadcastFlag, noAddress } from "./packet.ts";
 import { isRaspberryPi } from "./raspberry-pi.ts";
 
-/** A client's message with all that decides the answer read out and checked. */
+/** A client's message, with every field that affects the reply parsed and validated. */
 export type DhcpRequest = {
   packet: DhcpPacket;
-  /** Without option 53 a message is BOOTP's (RFC 1534 section 2). */
+  /** A message without option 53 is a BOOTP request (RFC 1534 section 2). */
   type: MessageType | "BOOTP";
-  /** A substitute, if the client has none. */
+  /** The client's MAC address, or a substitute if it has none. */
   mac: Mac;
-  /** Option 61, else the MAC: as a lease records it. */
+  /** The client identity that a lease records: option 61 if present, otherwise the MAC address. */
   identity: string;
   client: DhcpClient;
-  /** Option 60, only what can be printed. */
+  /** The vendor class (option 60), with unprintable characters replaced. */
   vendorClass: string | undefined;
   requestedIp: Ipv4 | undefined;
   serverId: Ipv4 | undefined;
   maxMessageBytes: number | undefined;
-  /** The whole message's: a client of BOOTP has no other word for how long an answer may be. */
+  /** Length of the request. It is the only indication of how long a reply a BOOTP client accepts. */
   messageBytes: number;
-  /** Option 118: the subnet to give an address of (RFC 3011). */
+  /** The subnet from which the client wants an address (option 118, RFC 3011). */
   subnetSelection: Ipv4 | undefined;
   relay: RelayAgent;
-  /** Option 97. */
+  /** The machine's UUID (option 97). */
   uuid: Uuid | undefined;
-  /** A Raspberry Pi's EEPROM puts it together of model, MAC and serial number; the UEFI it loads has another. */
+  /**
+   * True if a Raspberry Pi's EEPROM built the UUID from model, MAC and serial number. The UEFI that it loads sends a
+   * different one.
+   */
   isOwnUuid: boolean;
-  /** Option 61. */
+  /** The client identifier (option 61). */
   clientId: ClientId | undefined;
-  /** Option 82, where the relay names the port; a relay that names no switch stands for it by its address. */
+  /** The client's switch port (option 82). If the relay sends no remote ID, its address identifies the switch. */
   relayPort: RelayPort | undefined;
   /** Option 12 when it is a plausible host name. */
   hostname: string | undefined;
 };
 
-/** Who is asking, and what it could boot. */
+/** The kind of client, and what it can boot. */
 export type DhcpClient =
   | { kind: "system" }
   | { kind: "firmware"; transport: "tftp" | "http"; architecture: Architecture }
-  /** Without its `http` feature an iPXE cannot fetch our script. */
+  /** An iPXE without the `http` feature cannot fetch the boot script. */
   | { kind: "ipxe"; http: boolean; architecture: Architecture };
 
-/** A client that boots. */
+/** A client that is booting from the network: firmware or iPXE. */
 export type BootingClient = Exclude<DhcpClient, { kind: "system" }>;
 
-/** Why a message is nothing for a DHCP server; these are counter names too. */
+/** The reasons why a message is not a usable request. They are also counter names. */
 export type NoRequest = "not-a-request" | "not-ethernet" | "bad-mac";
 
 export type ReadRequest = { kind: "request"; request: DhcpRequest } | { kind: "ignore"; reason: NoRequest };
@@ -74,10 +77,10 @@ const ipxeHttpFeature = 19;
 /** The architecture type of arm64 UEFI firmware in option 93. */
 const uefiArm64 = 11;
 
-/** RFC 951 section 3. */
+/** The minimum length of a BOOTP message (RFC 951 section 3). */
 const leastMessageBytes = 300;
 
-/** Reads who asks for what. Malformed options count as absent. @throws DecodeError for an unknown message type */
+/** Parses a packet as a request. Malformed options count as absent. @throws DecodeError for an unknown message type */
 export function readRequest(received: DhcpPacket, messageBytes = leastMessageBytes): ReadRequest {
   if (received.op !== bootRequest) return { kind: "ignore", reason: "not-a-request" };
   const { options } = received;
@@ -123,7 +126,10 @@ export function readRequest(received: DhcpPacket, messageBytes = leastMessageByt
   };
 }
 
-/** Of a board that has none (all zeros, all ones) and of an option that is malformed: none. It is no reason not to boot. */
+/**
+ * Returns undefined if the option is malformed or the board has no UUID (all zeros or all ones). The machine still
+ * boots.
+ */
 function readUuid({ options }: DhcpPacket): Uuid | undefined {
   const bytes = options.get(option.machineUuid.code);
   if (bytes?.length !== 17 || bytes[0] !== 0) return undefined;
@@ -139,7 +145,7 @@ function portOf(
   return relayPortOf(remoteId ?? Buffer.from(giaddr), circuitId);
 }
 
-/** The architecture's name, for events; a running system does not tell. */
+/** Returns the firmware's architecture name, for events. A running operating system does not report one. */
 export function firmwareOf(client: DhcpClient): string {
   return client.kind === "system" ? "unknown" : client.architecture.name;
 }
@@ -176,8 +182,8 @@ function readUboot(packet: DhcpPacket, vendorClass: string): Architecture | unde
 }
 
 /**
- * Option 93, which may list several (RFC 4578 section 2.1). ROMs older than the option have the number in their vendor
- * class (`PXEClient:Arch:00000:UNDI:002001`), or are BIOS.
+ * Returns the architecture types in option 93, which may list several (RFC 4578 section 2.1). Older ROMs have the
+ * number in their vendor class (`PXEClient:Arch:00000:UNDI:002001`). A client with neither counts as BIOS.
  */
 function readArchitectures(packet: DhcpPacket, vendorClass: string): readonly number[] {
   const wholeCodes = (packet.options.get(option.architectures.code)?.length ?? 0) & ~1;
@@ -188,7 +194,7 @@ function readArchitectures(packet: DhcpPacket, vendorClass: string): readonly nu
   );
 }
 
-/** The first that we have a loader for, else the first. */
+/** Returns the first architecture that has a loader, or the first one if none has. */
 function preferred(codes: readonly number[]): Architecture {
   const known = codes.map(architectureOf);
   return known.find((entry) => entry.loader !== undefined) ?? known[0] ?? architectureOf(0);

@@ -2,22 +2,24 @@ import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../base/lib/ipv4.ts"
 import type { Mac } from "../../base/lib/mac.ts";
 import type { AddressProbe, ProbeReply, ProbeMeans } from "../../base/net/address-probe.ts";
 
-/** How long an answer is waited for. On a wire it comes within a millisecond; a busy machine may need some more. */
+/**
+ * How long a probe waits for a reply. On a local segment it takes under a millisecond, but a busy host may be slower.
+ */
 const answerWithinMs = 150;
 const lookEveryMs = 10;
-/** More are not asked for at one time. */
+/** The maximum number of concurrent probes. */
 const maxInFlight = 32;
-/** With more exchanges than this in a second nobody is made to wait for a probe: a rack that starts has precedence. */
+/** Above this many exchanges per second, probes are skipped, so that they do not delay a rack that is powering on. */
 const busyPerSecond = 200;
 
-/** What is known of an address that was asked for: nobody answered, or this machine (by ARP) or somebody did. */
+/** The result of a probe. `mac` is set if the host that uses the address replied by ARP. */
 export type Verdict = { kind: "free" } | { kind: "taken"; mac?: Mac };
 
 type Question = { untilMs: number; done: (verdict: Verdict) => void };
 
 /**
- * Looks whether an address of the pool is in use before it is offered (RFC 2131 sections 2.2 and 3.1): somebody may have
- * typed it in by hand. Bounded in number and in time, and left out when the server is busy.
+ * Probes a pool address before it is offered (RFC 2131 sections 2.2 and 3.1), because a host may have it as a static
+ * address. Probes are limited in number and duration, and are skipped when the server is busy.
  */
 export class ConflictCheck {
   readonly #probe: AddressProbe;
@@ -44,7 +46,7 @@ export class ConflictCheck {
     this.#thisSecond += 1;
   }
 
-  /** Another question may be asked now. */
+  /** Returns whether another probe may start now. */
   get isReady(): boolean {
     return this.#asked.size < maxInFlight && Math.max(this.#thisSecond, this.#lastSecond) <= busyPerSecond;
   }
@@ -53,9 +55,10 @@ export class ConflictCheck {
     return this.#asked.has(ip);
   }
 
-  /** Tells `done` once, a moment later; never after `stop`. */
+  /** Probes an address. Calls `done` once, asynchronously, and never after `stop`. */
   ask(ip: Ipv4, by: ProbeMeans, done: (verdict: Verdict) => void): void {
-    // Everything said on the wire since the last question is in the sockets: old answers, and no room for new ones.
+    // Drain the sockets: they hold all traffic since the last probe, which is stale and leaves no space for new
+    // replies.
     if (this.#asked.size === 0) this.#probe.answers();
     this.#asked.set(ip, { untilMs: this.#nowMs() + answerWithinMs, done });
     this.#probe.ask(ipv4ToNumber(ip), by);

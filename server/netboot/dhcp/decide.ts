@@ -25,25 +25,25 @@ import {
   ownership,
 } from "./ownership.ts";
 
-/** Why a request gets no answer; these are counter names too. */
+/** The reasons why a request gets no reply. They are also counter names. */
 type IgnoreReason =
-  | "foreign-relay" // forwarded from a network that is not ours
-  | "foreign-network" // a client or a node that does not belong to the network it asks from
-  | "conflict" // what it says of itself points to more than one node
+  | "foreign-relay" // the relay is in a subnet that is not configured
+  | "foreign-network" // the client or node does not belong to the subnet of the request
+  | "conflict" // the identifiers in the request match more than one node
   | "unknown-machine" // not in the inventory, and the configuration says to ignore those
   | "pool-exhausted"
   | "pool-reserved" // half of the pool is in use, and the rest is for machines that boot
   | "other-server" // the client chose another server
-  | "no-address-asked" // a REQUEST, RELEASE or DECLINE that names none
-  | "no-record" // asks for its old address, of which we know nothing (RFC 2131 section 4.3.2)
-  | "not-ours" // asks for what may be another server's to refuse: we are not authoritative
-  | "not-holder" // gives back or declines what it does not have
-  | "server-message"; // OFFER, ACK, NAK: nothing a client sends
+  | "no-address-asked" // a REQUEST, RELEASE or DECLINE names no address
+  | "no-record" // the client requests an old address that has no lease (RFC 2131 section 4.3.2)
+  | "not-ours" // the address may belong to another server, and this one is not authoritative
+  | "not-holder" // the client releases or declines an address that it does not hold
+  | "server-message"; // OFFER, ACK and NAK are sent only by servers
 
-/** Something to remember, and nothing to answer. */
+/** A decision that records lease changes and events, but sends no reply. */
 export type Note = { kind: "note"; leases: readonly Lease[]; events: readonly BootEvent[] };
 
-/** What to do about a request. Lease changes are to be durable before a reply goes out. */
+/** The decision about a request. Its lease changes must be on disk before the reply is sent. */
 export type Decision =
   | {
       kind: "reply";
@@ -54,13 +54,13 @@ export type Decision =
       hold?: { ip: Ipv4; untilMs: number };
       events: readonly BootEvent[];
     }
-  /** RELEASE and DECLINE: noted, never answered. */
+  /** RELEASE and DECLINE are recorded and get no reply. */
   | Note
   | { kind: "ignore"; reason: IgnoreReason; events: readonly BootEvent[] };
 
-/** How long an offer stands. EDK2 asks for the address 3 to 4 s after the offer, iPXE up to 3 s. */
+/** How long an offered address stays reserved. EDK2 requests it 3 to 4 s after the offer, and iPXE within 3 s. */
 const holdMs = 10_000;
-/** How long nobody gets an address that a client found in use. */
+/** How long an address is withheld after a client found it in use. */
 export const quarantineMs = 3_600_000;
 
 /** Decides how to respond to one request. Has no side effects and never throws. */
@@ -138,7 +138,10 @@ function discover(context: Context): Decision {
   };
 }
 
-/** Silence, but for a client that asks whether it may help itself (RFC 2563 section 2.3): an offer of nothing, and no. */
+/**
+ * Handles an exhausted pool. Only a client that sent the auto-configure option gets a reply: an OFFER without an
+ * address, which forbids a link-local one (RFC 2563 section 2.3).
+ */
 function noneFree(context: Context): Decision {
   const { request, view, link } = context;
   const problem = link.some((network) => network.pools.length > 0)
@@ -169,8 +172,8 @@ function decideRequest(context: Context): Decision {
       return acknowledge(context, asked);
     }
     case "free": {
-      // Selecting after its offer ran out, or renewing a lease that we lost sight of: nobody is in the way. A client
-      // that merely remembers an address gets silence (RFC 2131 section 4.3.2) and starts over.
+      // The address is free, so a client whose offer expired, or which renews a lease that has no record, may have it.
+      // A client that only remembers the address gets no reply (RFC 2131 section 4.3.2) and starts again.
       return renewing || request.serverId !== undefined ? acknowledge(context, asked) : ignore("no-record");
     }
     case "taken": {
@@ -190,7 +193,7 @@ function decideRequest(context: Context): Decision {
   }
 }
 
-/** Why a REQUEST is refused, for the NAK's message and thereby the client's log. */
+/** Returns the reason for a NAK. It is sent in the message option, which the client logs. */
 function refusalOf(asked: Ipv4, { link, node }: Context): string {
   if (networkOf(asked, link) === undefined) return `${asked} is not in this subnet`;
   if (node !== undefined) return `${node.name} has the address ${node.ip}`;
@@ -223,13 +226,16 @@ function acknowledge(context: Context, ip: Ipv4): Decision {
   };
 }
 
-/** What is given: an address, of the network of the link that it is in. */
+/** Combines an address with the subnet that contains it and the options that are configured for the client. */
 function grantOf(ip: Ipv4, { node, link, view: { site, directory } }: Context): Grant {
   const network = networkOf(ip, link) ?? link[0];
   return { ip, node, network, settings: settingsOf(node, network, site, directory) };
 }
 
-/** What the machine leaves behind on this wire: its pool lease, or a node's address when it is not that node any more. */
+/**
+ * Returns, as released, the lease that the machine gives up on this segment by taking `ip`: its pool lease, or a node's
+ * address if the machine is no longer that node.
+ */
 function givenUp({ request, view, nowMs, link, node }: Context, ip: Ipv4): Lease[] {
   const own = node === undefined ? view.leases.ownLeaseOf(request.mac) : undefined;
   const isHere = own !== undefined && networkOf(own.ip, link) !== undefined;
@@ -249,8 +255,8 @@ function release(context: Context): Decision {
 }
 
 /**
- * A client found its address in use. A pool address rests; a node's own address is still the node's: somebody else uses
- * it without right, which an administrator has to see, and the node may find it free the next time it asks.
+ * Handles a DECLINE: the client found its address in use. A pool address is quarantined. A node keeps its reserved
+ * address, which may be free at its next attempt; an event reports the conflict to the administrator.
  */
 function decline(context: Context): Decision {
   const { request, view, nowMs, node } = context;
@@ -268,7 +274,7 @@ function decline(context: Context): Decision {
   return { kind: "note", leases: [quarantined(ip, request, nowMs)], events };
 }
 
-/** Nobody gets the address for a while. `finder`: who would have used it. */
+/** Returns the lease that quarantines an address. `finder` is the client that would have used it. */
 function quarantined(ip: Ipv4, finder: Finder, nowMs: number): Lease {
   return {
     ip,
@@ -282,7 +288,7 @@ function quarantined(ip: Ipv4, finder: Finder, nowMs: number): Lease {
 
 type Finder = Pick<DhcpRequest, "mac" | "identity">;
 
-/** An address that was about to be offered is in use: `owner` answered by ARP, or somebody else did from afar. */
+/** Quarantines an address that a probe found in use. `owner` is set for an ARP reply, but not for an ICMP reply. */
 export function foundTaken(ip: Ipv4, finder: Finder, owner: Mac | undefined, nowMs: number): Note {
   const by = owner === undefined ? "" : `: ${owner} answered the ARP probe`;
   const message = `pool address ${ip} is in use by a machine that has no lease for it${by}`;
@@ -299,7 +305,7 @@ function inform(context: Context): Decision {
     kind: "reply",
     type: "ACK",
     packet: informReply(request, grantOf(ciaddr, context), view.site),
-    // RFC 2131 section 4.3.5: straight to the client, also when a relay forwarded its request.
+    // The reply goes directly to the client, even if a relay forwarded the request (RFC 2131 section 4.3.5).
     to: { address: ciaddr, port: "client" },
     leases: [],
     events: [],

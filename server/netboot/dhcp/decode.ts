@@ -13,14 +13,14 @@ import {
   snameBytes,
 } from "./packet.ts";
 
-/** Values of options by code; those that came in several pieces once more, every piece in the order of arrival. */
+/** The option values found so far, by code. For a split option, `pieces` also holds every part in order of arrival. */
 type Found = {
   options: Map<number, Uint8Array>;
   pieces: Map<number, Uint8Array[]> | undefined;
   isLenient: boolean;
 };
 
-// RFC 2132 section 9.3.
+// The bits of option 52, option overload (RFC 2132 section 9.3).
 const overloadFile = 1;
 const overloadSname = 2;
 
@@ -30,9 +30,9 @@ const snameAt = chaddrAt + chaddrBytes;
 const fileAt = snameAt + snameBytes;
 
 /**
- * Reads a DHCP or BOOTP message; throws DecodeError and nothing else. What the options mean is checked when they are read.
- * A missing end option is forgiven when the packet stops between two options: some embedded stacks leave it out.
- * Fields and options are views of `bytes`, not copies.
+ * Decodes a DHCP or BOOTP message, and throws only DecodeError. Option values are validated later, when they are read.
+ * The end option may be missing if the packet ends between two options, because some embedded stacks omit it. Fields
+ * and options are views of `bytes`, not copies.
  */
 export function decode(bytes: Uint8Array): DhcpPacket {
   return decodePacket(bytes, false);
@@ -44,7 +44,7 @@ export function decodeLeniently(bytes: Uint8Array): DhcpPacket {
 }
 
 function decodePacket(bytes: Uint8Array, isLenient: boolean): DhcpPacket {
-  // A client of BOOTP that has nothing to say may leave out its vendor field (klibc's ipconfig does).
+  // A BOOTP client without options may omit the vendor field, as klibc's ipconfig does.
   if (bytes.length < cookieAt) {
     throw new DecodeError(
       "truncated",
@@ -56,10 +56,11 @@ function decodePacket(bytes: Uint8Array, isLenient: boolean): DhcpPacket {
   if (hlen > chaddrBytes)
     throw new DecodeError("bad-value", 2, `the hardware address is ${hlen} bytes long; the maximum is 16`);
   const found: Found = { options: new Map(), pieces: undefined, isLenient };
-  // Without the cookie it is BOOTP of before RFC 1048: the rest is in a vendor's own format, which is nobody's business.
+  // Without the magic cookie, this is BOOTP from before RFC 1048. Its vendor field has a proprietary format and is
+  // ignored.
   if (u32(bytes, cookieAt) === magicCookie) readOptions(bytes, headerBytes, bytes.length, found);
   const overload = readOverload(found);
-  // RFC 3396 section 5: the options field first, then `file`, then `sname`.
+  // Options are read from the options field first, then from `file`, then from `sname` (RFC 3396 section 5).
   if (overload & overloadFile) readOptions(bytes, fileAt, cookieAt, found);
   if (overload & overloadSname) readOptions(bytes, snameAt, fileAt, found);
   if (overload !== 0) found.options.delete(overloadCode);
@@ -120,7 +121,7 @@ function join(options: Map<number, Uint8Array>, pieces: ReadonlyMap<number, read
   for (const [code, parts] of pieces) if (options.has(code)) options.set(code, Buffer.concat(parts));
 }
 
-/** What option 52 says; 0 when there is none. */
+/** Returns the value of option 52, or 0 if it is absent. */
 function readOverload({ options, pieces, isLenient }: Found): number {
   const value = options.get(overloadCode);
   if (value === undefined) return 0;
@@ -132,7 +133,7 @@ function readOverload({ options, pieces, isLenient }: Found): number {
   return bits;
 }
 
-/** Empty nearly always: nothing is made of it then. The last byte is the NUL's, whatever stands there. */
+/** Reads a text field, without allocating in the usual case that it is empty. The last byte always counts as a NUL. */
 function text(bytes: Uint8Array, from: number, to: number): string {
   if (bytes[from] === 0) return "";
   const field = Buffer.from(bytes.buffer, bytes.byteOffset + from, to - from);

@@ -4,19 +4,22 @@ import type { DhcpRequest } from "./client.ts";
 import { broadcastFlag, noAddress } from "./packet.ts";
 
 /**
- * Where a reply goes; server.ts knows which ports these are. With a `mac`: the address is being given to the machine that has
- * this one, and it does not answer ARP for it yet.
+ * The destination of a reply; server.ts maps `port` to a UDP port. If `mac` is set, the frame is sent to that MAC
+ * address, because the client does not answer ARP for its new address yet.
  */
 export type Destination = { address: Ipv4; port: "server" | "client"; mac?: Mac };
 
-/** Who can be reached only together with everybody else. */
+/** The limited broadcast address, for clients that unicast cannot reach. */
 export const everybody = "255.255.255.255" as Ipv4;
 
 /**
- * Where a reply goes (RFC 2131 section 4.1): to the relay that forwarded the request; to the client's own address when it
- * has one; to the address that it is given at its hardware address, unless its broadcast flag says that it cannot
- * take that yet; to everybody otherwise. `given`: the address in `yiaddr`, if there is one. A client of BOOTP is given
- * none here: the flag is younger than some of them (RFC 1542 section 3.1.1).
+ * Chooses the destination of a reply (RFC 2131 section 4.1). The first that applies is used:
+ * - the relay that forwarded the request;
+ * - the client's current address;
+ * - the assigned address (`given`, from `yiaddr`) at the client's MAC address, unless the broadcast flag is set;
+ * - broadcast.
+ *
+ * Callers omit `given` for BOOTP clients, because some predate the broadcast flag (RFC 1542 section 3.1.1).
  */
 export function destinationOf(
   type: "OFFER" | "ACK" | "NAK",
@@ -24,7 +27,7 @@ export function destinationOf(
   given?: Ipv4,
 ): Destination {
   if (packet.giaddr !== noAddress) return { address: packet.giaddr, port: "server" };
-  // An OFFER goes to somebody who is looking for an address, whatever it wrote into `ciaddr`.
+  // An OFFER ignores `ciaddr`, because its client is still looking for an address.
   if (type === "ACK" && packet.ciaddr !== noAddress) return { address: packet.ciaddr, port: "client" };
   if (given === undefined || (packet.flags & broadcastFlag) !== 0)
     return { address: everybody, port: "client" };

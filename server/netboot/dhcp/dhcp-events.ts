@@ -13,7 +13,7 @@ import type { Context } from "./ownership.ts";
 /** The request that an event is about, with its node and time. */
 export type EventSubject = { request: DhcpRequest; node: ClusterNode | undefined; nowMs: number };
 
-/** What was offered; `ip` is left out by a server that gives out none. */
+/** Returns the event for an offer. A proxyDHCP server assigns no address, and omits `ip`. */
 export function offered(
   { request, node, nowMs }: EventSubject,
   given: { ip?: Ipv4; heldBy?: Mac; network?: string; server?: Ipv4; answer?: BootOffer },
@@ -37,7 +37,7 @@ export function offered(
   };
 }
 
-/** An address that was offered, and what is wrong with what is to be booted. */
+/** Returns the event for an offered address, and a refusal event if the client's firmware has no loader. */
 export function offerEvents(context: Context, ip: Ipv4): BootEvent[] {
   const { request, node, view, link } = context;
   const answer = bootOffer(request, node, view.site);
@@ -52,20 +52,23 @@ export function offerEvents(context: Context, ip: Ipv4): BootEvent[] {
   return [offered(context, given), ...loaderRefusals(context, answer)];
 }
 
-/** What is known of a node by its UUID or its switch port may be true of two machines, such as a computer and its BMC. */
+/**
+ * Returns another machine that holds the address. A node's UUID or switch port can match two, such as a server and its
+ * BMC.
+ */
 function otherHolder({ request: { mac }, node, view, nowMs }: Context, ip: Ipv4): Mac | undefined {
   if (node === undefined || node.macs.includes(mac)) return undefined;
   const holder = view.leases.holder(ip, nowMs);
   return holder?.kind === "machine" && holder.mac !== mac ? holder.mac : undefined;
 }
 
-/** That there is no loader for a machine's firmware, where that is so. */
+/** Returns a refusal event if there is no loader for the machine's firmware. */
 export function loaderRefusals(subject: EventSubject, answer: BootOffer): BootEvent[] {
   if (answer.kind !== "no-loader") return [];
   return [refused(subject, `no boot loader is available for ${answer.architecture.name} firmware`)];
 }
 
-/** Options that an administrator has set and a client of BOOTP has no room for. */
+/** Returns a refusal event that lists the configured options that did not fit in a BOOTP reply. */
 export function noRoomEvents(subject: EventSubject, codes: readonly number[]): BootEvent[] {
   if (codes.length === 0) return [];
   const names = codes.map((code) => rowOf(code)?.name ?? `option ${code}`).join(", ");

@@ -13,34 +13,36 @@ import {
   snameBytes,
 } from "./packet.ts";
 
-/** The message, and the options left out of it for want of room. */
+/** An encoded message, and the codes of the options that did not fit in it. */
 export type Encoded = { bytes: Uint8Array; dropped: readonly number[] };
 
-/** RFC 951 section 3: BOOTP messages are 300 bytes at least, and some relays and ROMs hold us to it. */
+/** A BOOTP message has at least 300 bytes (RFC 951 section 3), and some relays and ROMs enforce that. */
 const minBytes = 300;
-/** IPv4 and UDP headers, which option 57 counts in (RFC 2131 section 2: 576 is an IP datagram's size). */
+/**
+ * Size of the IPv4 and UDP headers, which option 57 includes (RFC 2131 section 2: 576 is the size of the IP datagram).
+ */
 const ipUdpBytes = 28;
 const smallestLimit = 576;
-/** Fragments are lost on firmware: nothing longer than one Ethernet frame, whatever the client says it takes. */
+/** A reply must fit in one Ethernet frame, whatever size the client announces, because firmware loses IP fragments. */
 const largestLimit = 1500;
-/** An end option in each field, and option 52 with its length and value. */
+/** Each field needs one byte for its end option. Option 52 needs three: code, length and value. */
 const endBytes = 1;
 const overloadBytes = 3;
-/** RFC 3396 section 6: what is longer goes in pieces, one after the other. */
+/** A longer value is split into consecutive options (RFC 3396 section 6). */
 const pieceBytes = 255;
 
 const nothing: readonly number[] = [];
 
-/** The longest message a client takes, by its option 57; EDK2 says 65280 in its REQUEST. */
+/** Returns the maximum length of a reply, from the client's option 57. EDK2 announces 65280 in its REQUEST. */
 export function replyLimit(maxMessageBytes: number | undefined): number {
   const asked = maxMessageBytes ?? smallestLimit;
   return Math.min(Math.max(asked, smallestLimit), largestLimit) - ipUdpBytes;
 }
 
 /**
- * Writes a message of at most `maxBytes`: options in table order, unknown ones by number, 82 last. What does not fit
- * goes into `file` and `sname` if they are empty (option 52), and what does not fit there either is left out.
- * `writer`: one to be used again, whose earlier message is overwritten.
+ * Encodes a message of at most `maxBytes`. Known options come in table order, unknown ones by code, and option 82 last.
+ * Options that do not fit go into `file` and `sname` if those are empty (option 52), and are otherwise omitted. A
+ * `writer` can be reused, which overwrites its previous message.
  */
 export function encode(
   packet: DhcpPacket,
@@ -62,12 +64,14 @@ export function encode(
   return finish(writer, nothing);
 }
 
-/** Options with their values beside them. */
+/** Option codes and their values, as parallel arrays. */
 type InOrder = { codes: readonly number[]; values: readonly Uint8Array[] };
 
 const noBytes = new Uint8Array();
 
-/** Insertion sort: there are a dozen, and those who put a reply together write them nearly in order. */
+/**
+ * Sorts options for encoding. Insertion sort suits them, because there are about a dozen and they are nearly in order.
+ */
 function inOrder(options: ReadonlyMap<number, Uint8Array>): InOrder {
   const codes: number[] = [];
   const values: Uint8Array[] = [];
@@ -87,7 +91,7 @@ function inOrder(options: ReadonlyMap<number, Uint8Array>): InOrder {
   return { codes, values };
 }
 
-/** With more options than the options field has room for. */
+/** Encodes a message whose options do not all fit in the options field. */
 function encodeCrowded(
   writer: ByteWriter,
   packet: DhcpPacket,
@@ -114,10 +118,10 @@ function finish(writer: ByteWriter, dropped: readonly number[]): Encoded {
 type Placed = { code: number; value: Uint8Array };
 type Layout = { main: Placed[]; file: Placed[]; sname: Placed[]; dropped: number[] };
 
-/** `room`: bytes for options in the options field. */
+/** Distributes the options over the three fields. `room` is the number of bytes available in the options field. */
 function place(options: readonly Placed[], packet: DhcpPacket, room: number): Layout {
   const layout: Layout = { main: [], file: [], sname: [], dropped: [] };
-  // The relay's own option comes back whole or the relay drops the reply (RFC 3046 section 2.1.1): its room is kept.
+  // Reserve space for option 82, because the relay drops a reply that does not echo all of it (RFC 3046 section 2.1.1).
   const relayAgent = packet.options.get(relayAgentCode);
   let mainRoom = room - overloadBytes - (relayAgent === undefined ? 0 : sizeOf(relayAgent));
   let fileRoom = packet.file === "" ? fileBytes - endBytes : 0;
@@ -155,7 +159,7 @@ function writeOption(writer: ByteWriter, code: number, value: Uint8Array): void 
   }
 }
 
-/** On the wire, with a code and a length before each piece. */
+/** Returns the encoded size of an option, including the code and length bytes of each part. */
 function sizeOf(value: Uint8Array): number {
   return value.length + 2 * Math.max(1, Math.ceil(value.length / pieceBytes));
 }
@@ -174,7 +178,7 @@ function writeAddress(writer: ByteWriter, address: DhcpPacket["ciaddr"]): void {
   writer.u32(address === noAddress ? 0 : ipv4ToNumber(address));
 }
 
-/** Cut to fit, with a NUL at the end as some firmware needs it. */
+/** Writes a text field, truncated so that it ends with a NUL, which some firmware needs. */
 function writeText(writer: ByteWriter, value: string, width: number): void {
   if (value === "") {
     writer.zeros(width);

@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import { type Mac, macFromBytes } from "../../base/lib/mac.ts";
 import { chaddrAt, type DhcpPacket, ethernet } from "./packet.ts";
 
-/** RFC 4390 section 2.1. */
+/** The hardware type of InfiniBand (RFC 4390 section 2.1). */
 const infiniband = 32;
 
 /** Lengths of the InfiniBand client identifiers that end in the port's GUID. A port's firmware and system use different ones. */

@@ -1,6 +1,6 @@
 /**
- * The same function, but what it makes of an object is made once and kept for as long as there is that object. For
- * values that follow from the object alone, which nobody changes: configuration and inventory are replaced, not edited.
+ * Memoizes a function for as long as its argument object exists. The result must depend only on that object, which must
+ * not change. This holds for the configuration and the inventory, which are replaced and never edited.
  */
 export function keptFor<Key extends object, Value>(make: (key: Key) => Value): (key: Key) => Value {
   const kept = new WeakMap<Key, Value>();

@@ -3,14 +3,17 @@ import { type Log } from "../../base/lib/log.ts";
 import type { Lease } from "../../state/model/node.ts";
 import type { LeaseTable } from "./leases.ts";
 
-/** Where leases are kept. */
+/** Persistent storage for leases. */
 export type LeaseStore = {
   loadLeases: () => Promise<readonly Lease[]>;
-  /** Resolves when they are on the disk, all or none of them; called one at a time. `all`: the whole table, as it is whenever it is read. */
+  /**
+   * Saves leases atomically, and resolves when they are on disk. Calls never overlap. `all` is a live view of the whole
+   * table.
+   */
   saveLeases: (leases: readonly Lease[], all: Iterable<Lease>) => Promise<void>;
 };
 
-/** More are dropped, not queued: the client asks again, and a late ACK helps nobody. */
+/** Requests beyond this backlog are dropped. The client retransmits, so a late ACK would be useless. */
 const maxWaiting = 4096;
 
 const correctedPerCommit = 500;
@@ -19,15 +22,15 @@ const correctedPerCommit = 500;
 type Waiting = { leases: readonly Lease[]; done: (saved: boolean) => void };
 
 /**
- * Makes leases durable. They are in the table at once, so that the next request sees them taken; what could not be saved
- * is taken back out. Commits are grouped: all that arrives in one turn of the event loop, and all that arrives while a
- * commit is under way, is one call of the store.
+ * Persists leases. A lease enters the table immediately, so that the next request sees its address as taken, and is
+ * rolled back if the save fails. Leases that arrive in one event-loop iteration, or during a commit, are saved together
+ * in one call to the store.
  */
 export class LeaseWriter {
   readonly #table: LeaseTable;
   readonly #store: LeaseStore;
   readonly #log: Log;
-  /** What is on disk, for addresses whose lease in the table is newer. */
+  /** The lease that is on disk, for each address that has a newer lease in the table. */
   readonly #durable = new Map<Ipv4, Lease | undefined>();
   #waiting: Waiting[] = [];
   #running: Promise<void> | undefined;
@@ -38,17 +41,17 @@ export class LeaseWriter {
     this.#log = log;
   }
 
-  /** Too many wait for a commit already: what comes now is to be dropped. */
+  /** Returns true if the commit backlog is full, so that new requests must be dropped. */
   get isFull(): boolean {
     return this.#waiting.length >= maxWaiting;
   }
 
-  /** The disk is behind: the next commit is a large one already. */
+  /** Returns true if the disk is falling behind, so that the next commit is already large. */
   get isBehind(): boolean {
     return this.#waiting.length >= maxWaiting / 4;
   }
 
-  /** Tells `done` true when the leases are durable, false when they could not be saved. Never throws. */
+  /** Saves leases, and calls `done` with true when they are on disk, or with false if the save failed. Never throws. */
   save(leases: readonly Lease[], done: (saved: boolean) => void): void {
     for (const lease of leases) {
       const earlier = this.#table.get(lease.ip);
@@ -61,7 +64,7 @@ export class LeaseWriter {
 
   /** Replaces leases whose times have changed. They stay in the table even if they cannot be saved. */
   correct(leases: readonly Lease[]): void {
-    // The table takes the lease that it gets last as the machine's current one.
+    // The table treats the lease that is set last as the machine's current one.
     const sorted = leases.toSorted((one, other) => one.expiresAtMs - other.expiresAtMs);
     for (const lease of sorted) this.#table.set(lease);
     this.#saveCorrected(sorted.map(({ ip }) => ip));
@@ -79,13 +82,13 @@ export class LeaseWriter {
     this.#running ??= this.#commitAll();
   }
 
-  /** Resolves when nothing waits any more. */
+  /** Resolves when no commit is pending. */
   async idle(): Promise<void> {
     await this.#running;
   }
 
   async #commitAll(): Promise<void> {
-    // After the packets that are in the socket's buffer now.
+    // Let the packets that are already in the socket's buffer join this commit.
     await new Promise((resolve) => setImmediate(resolve));
     while (this.#waiting.length > 0) {
       const batch = this.#waiting;
@@ -97,7 +100,7 @@ export class LeaseWriter {
   }
 
   async #commit(batch: readonly Waiting[]): Promise<boolean> {
-    // The last of each address, in the order of arrival.
+    // Only the latest lease of each address is saved, in order of arrival.
     const latest = new Map<Ipv4, Lease>();
     for (const { leases } of batch) for (const lease of leases) latest.set(lease.ip, lease);
     try {
@@ -117,7 +120,7 @@ export class LeaseWriter {
     return true;
   }
 
-  /** A newer lease of the address, which waits for its own commit, stays. */
+  /** Rolls back a lease that was not saved, unless the address has a newer lease that is waiting for its own commit. */
   #takeBack(lease: Lease): void {
     if (this.#table.get(lease.ip) !== lease) return;
     this.#table.restore(lease.ip, this.#durable.get(lease.ip));

@@ -5,21 +5,21 @@ import type { Lease } from "../../state/model/node.ts";
 import { AddressQueue } from "./address-queue.ts";
 import { LeaseNameIndex } from "./lease-names.ts";
 
-/** What one machine has of the pools of one wire. */
+/** One machine's pool addresses on one L2 segment. */
 type Machine = {
-  /** The address it had last. */
+  /** The address of its latest lease. */
   last: Ipv4 | undefined;
-  /** The one it is offered now. */
+  /** The address that is currently offered to it. */
   held: Ipv4 | undefined;
 };
 
 /**
- * What machines of one wire have of its pools. A port that is on two wires (VLANs) has an address on each. Anybody can make up
- * MAC addresses: who has nothing is not kept.
+ * The pool addresses of the machines on one L2 segment. A NIC on two segments (VLANs) has an address on each. Machines
+ * without an address are removed, because forged MAC addresses would otherwise fill the memory.
  */
 class WireLeases {
   readonly machines = new Map<Mac, Machine>();
-  /** By client identifier, for a machine that comes back with another port. */
+  /** Addresses by client identifier, for a machine that returns with another NIC. */
   readonly ipByIdentity = new Map<string, Ipv4>();
 
   machine(mac: Mac): Machine {
@@ -30,7 +30,7 @@ class WireLeases {
     return machine;
   }
 
-  /** The machine that had the address has it no longer; `next` has it now. */
+  /** Removes the address from the machine that had this lease. `next` is the address's new holder. */
   forget(lease: Lease, next?: Mac): void {
     const { ip, mac, client } = lease;
     const machine = this.machines.get(mac);
@@ -39,28 +39,30 @@ class WireLeases {
     if (mac !== next) this.dropIdle(mac);
   }
 
-  /** To be called when a machine has lost an address. */
+  /** Removes a machine that has no address left. Call it whenever a machine loses one. */
   dropIdle(mac: Mac): void {
     const machine = this.machines.get(mac);
     if (machine?.last === undefined && machine?.held === undefined) this.machines.delete(mac);
   }
 }
 
-/** Else `client` is the MAC once more (`identityOf`). */
+/** Returns true if the lease has a client identifier. Otherwise, `client` only repeats the MAC address. */
 function hasIdentifier({ client }: Lease): boolean {
   return client.startsWith("id:");
 }
 
-/** An address offered and not yet asked for. In memory only: who was offered it asks again after a restart. */
+/**
+ * An address that is offered but not yet requested. It is not saved, because the client retries after a server restart.
+ */
 type Hold = { mac: Mac; untilMs: number };
 
-/** Who keeps an address from others: a machine, or the quarantine after a DECLINE. */
+/** What makes an address unavailable: a machine that holds it, or the quarantine after a DECLINE. */
 export type Holder = { kind: "machine"; mac: Mac } | { kind: "quarantine" };
 
-/** A network as far as the arithmetic of addresses goes. */
+/** The fields of a network that address allocation needs. */
 export type PoolPlace = Pick<Network, "subnet" | "wire" | "pools">;
 
-/** An address passed over (reserved, the head's own) is looked at again after this. */
+/** A skipped address, such as a reserved one or the head's, is checked again after this time. */
 const passedOverMs = 60_000;
 
 /** The free addresses of one network's pools. */
@@ -82,7 +84,7 @@ class Pool {
     return this.ranges.some(({ first, last }) => ip >= first && ip <= last);
   }
 
-  /** The lowest address never used that `mayUse`. */
+  /** Returns the lowest address that has never been used and that `mayUse` accepts. */
   fresh(nowMs: number, mayUse: (ip: Ipv4) => boolean): Ipv4 | undefined {
     for (const [index, { last }] of this.ranges.entries()) {
       for (let next = this.#fresh[index] ?? last + 1; next <= last; next += 1) {
@@ -98,40 +100,43 @@ class Pool {
   }
 }
 
-/** All that is known of one address: one look-up a packet finds it. */
+/** All state of one address, so that a packet needs only one lookup. */
 type Place = {
   readonly ip: Ipv4;
   readonly number: number;
-  /** None for an address outside of all pools: a node's own. */
+  /** Undefined for an address outside all pools, such as a node's reserved address. */
   readonly pool: Pool | undefined;
   lease: Lease | undefined;
   hold: Hold | undefined;
 };
 
 /**
- * Every lease and the arithmetic of the pools. No clock, no store: the time is an argument, and what is set here is in
- * memory only. A lease belongs to a MAC address, not to a client identifier: firmware, iPXE and the system of one
- * machine send three identifiers (none, the MAC, a DUID) from one port, and would empty the pool three times as fast;
- * machines cloned from one image send one identifier from many ports, and would be given one address.
+ * Holds all leases in memory, and allocates pool addresses. It reads no clock and does no I/O.
+ *
+ * A lease belongs to a MAC address, not to a client identifier, for two reasons. The firmware, iPXE and operating
+ * system of one machine send three identifiers (none, the MAC, a DUID) from one NIC, and would use three addresses.
+ * Machines cloned from one image send the same identifier from different NICs, and would share one address.
  */
 export class LeaseTable {
   readonly names = new LeaseNameIndex((ip) => this.get(ip));
   readonly #wires = new Map<string, WireLeases>();
-  /** By the network's lowest address. */
+  /** The pools, by the base address of their subnet. */
   readonly #pools = new Map<Ipv4, Pool>();
   /** Addresses with a lease or a hold. */
   readonly #places = new Map<Ipv4, Place>();
-  /** The latest lease of each machine of an address outside of all pools, a node's own, that nobody else has had since. */
+  /**
+   * Each machine's latest lease outside the pools (a node's reserved address), until another machine gets that address.
+   */
   readonly #ownLeases = new Map<Mac, Lease>();
 
-  /** `leases`: in any order. */
+  /** `leases` may be in any order. */
   constructor(networks: readonly PoolPlace[], leases: readonly Lease[] = []) {
     for (const { subnet, wire, pools } of networks) {
       const shared = this.#wires.get(wire) ?? new WireLeases();
       this.#wires.set(wire, shared);
       this.#pools.set(subnet.base, new Pool(shared, pools));
     }
-    // What a machine had last is what it has.
+    // Set the leases in order of expiry, so that each machine's latest lease becomes its current one.
     for (const lease of leases.toSorted((a, b) => a.expiresAtMs - b.expiresAtMs)) this.set(lease);
   }
 
@@ -139,7 +144,7 @@ export class LeaseTable {
     return this.#places.get(ip)?.lease;
   }
 
-  /** Every lease. What changes while they are gone through may be seen as it was or as it is. */
+  /** Yields every lease. A lease that changes during the iteration may appear in its old or its new state. */
   *[Symbol.iterator](): Generator<Lease> {
     for (const { lease } of this.#places.values()) if (lease !== undefined) yield lease;
   }
@@ -166,7 +171,7 @@ export class LeaseTable {
     if (hasIdentifier(lease)) wire.ipByIdentity.set(lease.client, lease.ip);
   }
 
-  /** Back to what it was before: `earlier`, or no lease at all. */
+  /** Restores an address to its `earlier` lease, or to no lease if that is undefined. */
   restore(ip: Ipv4, earlier: Lease | undefined): void {
     if (earlier !== undefined) return this.set(earlier);
     const place = this.#places.get(ip);
@@ -179,18 +184,18 @@ export class LeaseTable {
     this.#dropEmpty(place);
   }
 
-  /** Keeps an offered pool address for the machine it was offered to; a machine has one at most on each wire. */
+  /** Reserves an offered pool address for a machine. A machine has at most one such reservation on each segment. */
   hold(ip: Ipv4, mac: Mac, untilMs: number): void {
     const place = this.#place(ip);
     const { pool } = place;
     if (pool === undefined) return this.#dropEmpty(place);
     const { wire } = pool;
     const machine = wire.machine(mac);
-    // Offered the same once more: the time is all that changes.
+    // If the same address is offered again, only the expiry time changes.
     if (machine.held !== ip) {
       this.#dropHold(machine);
       if (place.hold !== undefined) this.#withdraw(place.hold, wire);
-      this.#places.set(ip, place); // it may have been empty without that hold
+      this.#places.set(ip, place); // dropping the old hold may have deleted the entry
     }
     place.hold = { mac, untilMs };
     machine.held = ip;
@@ -203,7 +208,7 @@ export class LeaseTable {
     for (const { used } of this.#pools.values()) used.shift(byMs);
   }
 
-  /** Who has the address now; undefined when it is free. */
+  /** Returns the current holder of an address, or undefined if it is free. */
   holder(ip: Ipv4, nowMs: number): Holder | undefined {
     const place = this.#places.get(ip);
     if (place === undefined) return undefined;
@@ -216,8 +221,8 @@ export class LeaseTable {
   }
 
   /**
-   * The pool address this machine was offered on the wire, has, or had last and nobody else has had since. `identity`: of
-   * a machine that sends a client identifier.
+   * Returns the machine's pool address on a segment: the offered one, or that of its latest lease unless it has been
+   * reassigned. `identity` is set if the machine sent a client identifier.
    */
   lastAddress(wire: string, mac: Mac, identity: string | undefined, nowMs: number): Ipv4 | undefined {
     const known = this.#wires.get(wire);
@@ -227,7 +232,10 @@ export class LeaseTable {
     return machine?.last ?? (identity === undefined ? undefined : known?.ipByIdentity.get(identity));
   }
 
-  /** The lease of a node's address that this machine has, or had until it ended and nobody else has had since. */
+  /**
+   * Returns the machine's lease of a node's reserved address, even an expired one, unless the address has been
+   * reassigned.
+   */
   ownLeaseOf(mac: Mac): Lease | undefined {
     const lease = this.#ownLeases.get(mac);
     return lease?.state === "bound" ? lease : undefined;
@@ -238,15 +246,15 @@ export class LeaseTable {
     return this.#wires.values().some(({ machines }) => machines.get(mac)?.last !== undefined);
   }
 
-  /** The latest lease of a pool address on the wire to this machine. */
+  /** Returns the machine's latest pool lease on a segment. */
   poolLeaseOf(wire: string, mac: Mac): Lease | undefined {
     const ip = this.#wires.get(wire)?.machines.get(mac)?.last;
     return ip === undefined ? undefined : this.get(ip);
   }
 
   /**
-   * An address of the network's pools that nobody has: one never used, else the one free for longest. `mayUse`: not
-   * reserved, not the head's.
+   * Returns a free address from the network's pools: an unused one if possible, otherwise the one that has been free
+   * longest. `mayUse` excludes reserved addresses and the head's.
    */
   freeAddress(
     network: Pick<PoolPlace, "subnet">,
@@ -286,7 +294,7 @@ export class LeaseTable {
     if (lease !== undefined && this.#ownLeases.get(lease.mac) === lease) this.#ownLeases.delete(lease.mac);
   }
 
-  /** What was offered is another machine's now. */
+  /** Withdraws an offer whose address now belongs to another machine. */
   #withdraw({ mac }: Hold, wire: WireLeases): void {
     this.#dropHold(wire.machine(mac));
     wire.dropIdle(mac);
@@ -326,7 +334,7 @@ function queue(place: Place, pool: Pool): void {
   pool.used.add(place.number, freeAtMsOf(place));
 }
 
-/** When the address was or will be free, so that the one free for longest comes first. */
+/** Returns when the address became or will become free. The queue is ordered by this time. */
 function freeAtMsOf({ lease, hold }: Place): number {
   return Math.max(lease?.expiresAtMs ?? 0, hold?.untilMs ?? 0);
 }

@@ -3,7 +3,7 @@ import { type Network, onWireOf } from "../../state/model/network.ts";
 import type { DhcpRequest } from "./client.ts";
 import { noAddress } from "./packet.ts";
 
-/** The networks of the link that a client is on; the first is the one to look for an address in first. */
+/** The subnets on a client's link. An address is allocated from the first one if possible. */
 export type Link = readonly [Network, ...Network[]];
 
 export type LinkFound =
@@ -13,16 +13,19 @@ export type LinkFound =
 type Asking = Pick<DhcpRequest, "packet" | "type" | "relay" | "subnetSelection">;
 
 /**
- * Where a request comes from, the most particular word first: what the relay says of the link (RFC 3527 section 3 puts it
- * before option 118), the subnet that is asked for (RFC 3011), the relay's own address, the address that the client has and
- * reaches us from, else the interface's own network.
+ * Finds the link that a request came from. The first of these that is present decides:
+ * - the relay's link selection, which takes precedence over option 118 (RFC 3527 section 3);
+ * - the subnet selection, option 118 (RFC 3011);
+ * - the relay's address;
+ * - the client's current address;
+ * - the subnet of the server's interface.
  */
 export function linkOf({ packet, type, relay, subnetSelection }: Asking, networks: Link): LinkFound {
   const { giaddr, ciaddr } = packet;
   const selected = relay.linkSelection ?? subnetSelection;
   if (selected !== undefined) return around(selected, networks, "foreign-network");
   if (giaddr !== noAddress) return around(giaddr, networks, "foreign-relay");
-  // What a client wrote there into a DISCOVER means nothing.
+  // In a DISCOVER, `ciaddr` has no meaning.
   if (ciaddr !== noAddress && type !== "DISCOVER") return around(ciaddr, networks, "foreign-network");
   return { kind: "link", link: onWireOf(networks[0], networks) };
 }
@@ -34,7 +37,7 @@ function around(ip: Ipv4, networks: Link, reason: "foreign-relay" | "foreign-net
     : { kind: "link", link: onWireOf(network, networks) };
 }
 
-/** For events: `10.0.2.0/24`, or all of a shared wire. */
+/** Formats a link for events, such as `10.0.2.0/24`. A shared network lists all its subnets. */
 export function linkText(link: Link): string {
   return link.map(({ subnet }) => formatSubnet(subnet)).join(" and ");
 }

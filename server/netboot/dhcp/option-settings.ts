@@ -6,10 +6,10 @@ import { option, readOption } from "../../state/dhcp-options/option-table.ts";
 import { noAddress } from "./packet.ts";
 import type { DhcpSite } from "./site.ts";
 
-/** An option that is set, and by whom: `node`, `group compute`, `network 10.0.2.0/24`, `site`. */
+/** A configured option, and the level that set it: `node`, `group compute`, `network 10.0.2.0/24` or `site`. */
 export type Setting = { value: Uint8Array; from: string };
 
-/** What is set for a client, by code. */
+/** The options that are configured for a client, by code. */
 export type Settings = ReadonlyMap<number, Setting>;
 
 const nothing: Settings = new Map();
@@ -59,7 +59,7 @@ export function resolverOf(
       : option.domainSearch.value.decode(domains);
   return {
     dns: dns === undefined ? network.dns : option.dns.value.decode(dns),
-    // Clients take several domains in option 15, too, with blanks between.
+    // Clients also accept several domains in option 15, separated by spaces.
     search: search.flatMap((names) => names.split(/\s+/)).filter((name) => name !== ""),
   };
 }
@@ -75,7 +75,9 @@ export function ntpServersOf(
   return value === undefined ? [] : option.ntpServers.value.decode(value);
 }
 
-/** The reply's options with those that are set in their place. What makes no sense beside the rest is left as it was. */
+/**
+ * Overrides a reply's options with the configured ones. Configured times that conflict with the lease time are ignored.
+ */
 export function withSettings(
   options: ReadonlyMap<number, Uint8Array>,
   settings: Settings,
@@ -88,7 +90,10 @@ export function withSettings(
   return merged;
 }
 
-/** RFC 2131 section 4.4.5: renewal before rebinding, and both within the lease. An answer to INFORM has none of the three. */
+/**
+ * Restores the default times unless renewal < rebinding < lease time (RFC 2131 section 4.4.5). A reply to INFORM has
+ * none of the three.
+ */
 function keepTimesInOrder(merged: Map<number, Uint8Array>, before: ReadonlyMap<number, Uint8Array>): void {
   const times = [option.renewSeconds, option.rebindSeconds];
   const [renew = 0, rebind = 0, lease = 0] = [...times, option.leaseSeconds].map(
@@ -102,7 +107,10 @@ function keepTimesInOrder(merged: Map<number, Uint8Array>, before: ReadonlyMap<n
   }
 }
 
-/** A client that takes classless routes takes no router beside them: the default route goes in there too (RFC 3442). */
+/**
+ * Adds the default route to the classless routes, because a client that accepts them ignores the router option (RFC
+ * 3442).
+ */
 function repeatRouter(merged: Map<number, Uint8Array>): void {
   const routes = readOption(merged, option.classlessRoutes);
   const router = readOption(merged, option.routers)?.[0];

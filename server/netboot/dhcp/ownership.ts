@@ -9,14 +9,16 @@ import type { Link } from "./link.ts";
 import { option } from "../../state/dhcp-options/option-table.ts";
 import type { DhcpView } from "./site.ts";
 
-/** One request and all that its answer depends on. */
+/** A request, and everything that its reply depends on. */
 export type Context = {
   request: DhcpRequest;
   view: DhcpView;
   nowMs: number;
-  /** The networks that the machine may have an address of. */
+  /** The subnets from which the machine may get an address. */
   link: Link;
-  /** Whose port it is; a reservation is by MAC alone, whatever client identifier comes with it. */
+  /**
+   * The node that this NIC belongs to. A reservation goes by MAC address, whatever client identifier the request has.
+   */
   node: ClusterNode | undefined;
   /** The address that is reserved for this client as the BMC of a node. */
   bmcIp?: Ipv4 | undefined;
@@ -29,15 +31,18 @@ export function bmcAddress(mac: Mac, { directory }: DhcpView, link: Link): Ipv4 
   return ip !== undefined && networkOf(ip, link) !== undefined ? ip : undefined;
 }
 
-/** What an address is to this client: its own, nobody's, or none of its business. */
+/** The state of an address for one client: it is the client's own, free, or unavailable to it. */
 export type Ownership = "own" | "free" | "taken";
 
-/** A REQUEST must name an address; the npm package `dhcp` does not, and can only mean the one it was offered. */
+/**
+ * Returns the address offered to this client, for a REQUEST that names none. The npm package `dhcp` sends such
+ * requests.
+ */
 export function offeredAddress(context: Context): Ipv4 | undefined {
   return context.node?.ip ?? context.bmcIp ?? lastAddress(context);
 }
 
-/** Whether this client may have the address. */
+/** Determines whether this client may have the address. */
 export function ownership(ip: Ipv4, context: Context): Ownership {
   const reserved = context.node?.ip ?? context.bmcIp;
   if (reserved !== undefined) return ip === reserved ? "own" : "taken";
@@ -50,19 +55,21 @@ function poolOwnership(ip: Ipv4, context: Context): Ownership {
   if (network === undefined || poolOf(ip, network) === undefined || !mayUse(ip, context)) return "taken";
   const holder = view.leases.holder(ip, nowMs);
   if (holder === undefined) return view.leases.get(ip)?.mac === request.mac ? "own" : "free";
-  // It rests because somebody uses it; a client that goes on with it says that it is the one.
+  // The address is quarantined because a host uses it. A client that has it in `ciaddr` is that host, and may keep it.
   if (holder.kind === "quarantine") return request.packet.ciaddr === ip ? "free" : "taken";
   return holder.mac === request.mac ? "own" : "taken";
 }
 
-/** A pool address that may be handed out at all: reserved for no node, and neither the head's nor a router's. */
+/**
+ * Returns true if a pool address may be assigned: it is not reserved for a node, and is not the head's or a router's.
+ */
 function mayUse(ip: Ipv4, { link, view: { directory, site } }: Pick<Context, "link" | "view">): boolean {
   return ip !== site.address && link.every(({ router }) => ip !== router) && directory.byIp(ip) === undefined;
 }
 
 /**
- * RFC 2131 section 4.3.1: what it has or had, what it asks for, what is free; on a shared wire in one network after the
- * other.
+ * Chooses the client's current or previous address, then the requested one, then a free one (RFC 2131 section 4.3.1).
+ * The subnets of a shared network are tried in order.
  */
 export function chooseAddress(context: Context): Ipv4 | undefined {
   const { request, view, nowMs, link } = context;
@@ -92,8 +99,8 @@ function lastAddress({ request, view, nowMs, link: [{ wire }] }: Context): Ipv4 
 }
 
 /**
- * Whether we know enough to refuse an address: the client is ours, or the address is. A server that is not authoritative
- * says nothing of the rest, which may be another's (RFC 2131 section 4.3.2).
+ * Returns true if this server knows the client or the address, and so may send a NAK. A non-authoritative server
+ * ignores other requests, because they may be meant for another server (RFC 2131 section 4.3.2).
  */
 export function knows(asked: Ipv4, { request, view, link, node, bmcIp }: Context): boolean {
   return (

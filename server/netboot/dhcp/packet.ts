@@ -1,29 +1,29 @@
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 
-/** A DHCP message with the field names of RFC 2131 section 2; what the options say is read by option-table.ts. */
+/** A DHCP message, with the field names of RFC 2131 section 2. option-table.ts decodes the option values. */
 export type DhcpPacket = {
   /** 1: from a client (BOOTREQUEST), 2: from a server (BOOTREPLY). */
   op: number;
   /** Hardware type; 1 is Ethernet. */
   htype: number;
-  /** How many bytes of `chaddr` count. */
+  /** The number of significant bytes in `chaddr`. */
   hlen: number;
   hops: number;
   xid: number;
   secs: number;
-  /** Bit 15: the client cannot take unicast yet, answer by broadcast. */
+  /** Bit 15 requests a broadcast reply, because the client cannot receive unicast yet. */
   flags: number;
   ciaddr: Ipv4;
   yiaddr: Ipv4;
   siaddr: Ipv4;
   giaddr: Ipv4;
-  /** All 16 bytes. */
+  /** The client's hardware address field, with all 16 bytes. */
   chaddr: Uint8Array;
   /** Up to 63 characters, Latin-1; empty when the field carried options (option 52). */
   sname: string;
   /** Up to 127 characters, Latin-1; empty when the field carried options (option 52). */
   file: string;
-  /** Values as on the wire, by code, pieces of one option joined (RFC 3396). Options 0, 52 and 255 are not in it. */
+  /** Raw option values by code, with split options joined (RFC 3396). Options 0, 52 and 255 are not included. */
   options: ReadonlyMap<number, Uint8Array>;
 };
 
@@ -31,14 +31,16 @@ export const bootRequest = 1;
 export const bootReply = 2;
 export const ethernet = 1;
 
-/** Of `flags`: the client takes no unicast before it has its address (RFC 2131 section 2). */
+/** The bit in `flags` that a client sets if it cannot receive unicast before it has an address (RFC 2131 section 2). */
 export const broadcastFlag = 0x8000;
 
 export const noAddress = "0.0.0.0" as Ipv4;
 
 /** Offset of `chaddr` (RFC 2131 section 2, figure 1). */
 export const chaddrAt = 28;
-/** Bytes before the options field, or BOOTP's vendor field (RFC 951 section 3), and the cookie that it begins with. */
+/**
+ * Offset and length of the magic cookie, which starts the options field or BOOTP's vendor field (RFC 951 section 3).
+ */
 export const cookieAt = 236;
 export const cookieBytes = 4;
 /** Bytes before the options: the fixed fields and the magic cookie. */
@@ -52,5 +54,5 @@ export const fileBytes = 128;
 export const padCode = 0;
 export const overloadCode = 52;
 export const endCode = 255;
-/** RFC 3046 section 2.0: a relay finds its own option at the end. */
+/** The relay agent option, which must come last (RFC 3046 section 2.0). */
 export const relayAgentCode = 82;

@@ -11,10 +11,12 @@ import { proxyOffer } from "./proxy.ts";
 import { leaseReply } from "./reply.ts";
 import type { BootSite, DhcpView } from "./site.ts";
 
-/** What one of a node's clients is given by DHCP. */
+/** The DHCP reply that one of a node's clients (firmware, iPXE or the operating system) would receive. */
 export type DhcpPreview = { client: DhcpClientKind; options: readonly PrintedOption[] };
 
-/** `code` is missing for the fields of the header (`yiaddr`, `siaddr`, `file`); `from` where an administrator set it. */
+/**
+ * A line of a preview. Header fields (`yiaddr`, `siaddr`, `file`) have no `code`. Only configured options have `from`.
+ */
 export type PrintedOption = { code?: number; name: string; value: string; from?: string };
 
 /**

@@ -1,7 +1,7 @@
 import { printOption, wireOrder } from "../../state/dhcp-options/option-table.ts";
 import { type DhcpPacket, bootRequest, noAddress } from "./packet.ts";
 
-/** A message for people, a fact a line; fields that are zero or empty are left out. */
+/** Formats a message as text, one field per line. Addresses that are zero and empty text fields are omitted. */
 export function printPacket(packet: DhcpPacket): string {
   const fields: [string, string][] = [
     ["op", packet.op === bootRequest ? "request" : "reply"],

@@ -27,7 +27,7 @@ export type ProxySocket = {
 export type Sender = { address: string; port: number };
 
 export type ProxyServerOptions = {
-  /** `proxy`: boot information on port 67, beside another DHCP server. Either way port 4011 is served. */
+  /** In `proxy` mode, the server also sends boot information on UDP port 67. It serves port 4011 in both modes. */
   config: Pick<Config, "interface" | "ports"> &
     Omit<ProxyView["site"], "urls"> & { mode: "server" | "proxy" };
   urls: BootUrls;
@@ -44,7 +44,7 @@ export type ProxyServerOptions = {
 export type ProxyServer = {
   start: () => Promise<void>;
   stop: () => Promise<void>;
-  /** Since the process began, by name: `received`, `sent.OFFER`, `dropped.<reason>`. */
+  /** Returns the counters since the process started, such as `received`, `sent.OFFER` and `dropped.<reason>`. */
   counters: () => Readonly<Record<string, number>>;
 };
 
@@ -57,7 +57,7 @@ export function createProxyServer(options: ProxyServerOptions): ProxyServer {
   };
 }
 
-/** Every wildcard: broadcasts arrive, and the binding to the device keeps other interfaces out. */
+/** The socket needs the wildcard address to receive broadcasts. Binding it to the device excludes other interfaces. */
 const anyAddress = "0.0.0.0" as Ipv4;
 
 type Role = "dhcp" | "bootServer";
@@ -108,7 +108,7 @@ class Server {
     this.#sockets.push(socket);
   }
 
-  /** Never throws: whatever a packet does, the next one is answered. */
+  /** Handles one datagram. Never throws, so that a bad packet cannot stop the server. */
   #receive(role: Role, socket: ProxySocket, bytes: Uint8Array, from: Sender): void {
     this.#count("received");
     try {
@@ -158,7 +158,7 @@ class Server {
     from: Sender,
   ): void {
     const { log, config } = this.#options;
-    // The one thing that must never happen beside another DHCP server, whatever was decided.
+    // This is a last safeguard: a proxyDHCP server must never assign an address, because another server does that.
     if (packet.yiaddr !== noAddress)
       throw new Error(`a proxyDHCP ${type} must not assign an address, but has ${packet.yiaddr}`);
     const { bytes, dropped } = encode(packet, replyLimit(maxMessageBytes));
@@ -167,7 +167,7 @@ class Server {
         { mac, options: dropped },
         "proxyDHCP: options were omitted because the reply would exceed the client's size limit",
       );
-    // With ports of one's own (tests) the client's is the one after DHCP's, as 68 follows 67.
+    // With non-standard UDP ports, as in tests, the client port is the server port plus one, like 67 and 68.
     const ports = { server: config.ports.dhcp, client: config.ports.dhcp + 1 };
     const place = to === "sender" ? from : { address: to.address, port: ports[to.port] };
     log.debug({ mac, type, file: packet.file, to: place.address }, "proxyDHCP reply");

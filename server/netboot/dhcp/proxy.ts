@@ -15,8 +15,8 @@ import { commonOptions, replyHeader } from "./reply.ts";
 import type { BootSite } from "./site.ts";
 
 /**
- * What to boot, and nothing else (PXE 2.1 section 2): a server beside the one that gives out addresses. It decides
- * without leases and writes into no reply an address for the client.
+ * The inputs of a proxyDHCP decision (PXE 2.1 section 2). A proxyDHCP server sends only boot information, while another
+ * server assigns the addresses, so it needs no leases.
  */
 export type ProxyView = {
   directory: Directory;
@@ -24,26 +24,28 @@ export type ProxyView = {
   site: BootSite & Pick<Config, "networks">;
 };
 
-/** Why a request gets no answer; these are counter names too. */
+/** The reasons why a request gets no reply. They are also counter names. */
 export type ProxySilence =
-  | "foreign-relay" // forwarded from a network that is not ours
-  | "foreign-network" // has an address of such a network, or asks for one
+  | "foreign-relay" // the relay is in a subnet that is not configured
+  | "foreign-network" // the client has or requests an address in such a subnet
   | "other-server" // meant for another server
-  | "not-booting" // a running system: addresses are not our business
-  | "nothing-to-boot" // no loader for it, or not in the inventory and the configuration gives such machines none
-  | "conflict" // what it says of itself points to more than one node
-  | "not-asked"; // a message type that asks for no boot here
+  | "not-booting" // the client is a running system, which needs only an address
+  | "nothing-to-boot" // there is no loader, or the machine is unknown and unknown machines may not boot
+  | "conflict" // the identifiers in the request match more than one node
+  | "not-asked"; // this UDP port does not serve the message type
 
 export type ProxyDecision =
   | { kind: "reply"; type: "OFFER"; packet: DhcpPacket; to: Destination; events: readonly BootEvent[] }
-  /** Of port 4011: goes to where the request came from. */
+  /** A reply on UDP port 4011, which goes back to the request's source address and port. */
   | { kind: "reply"; type: "ACK"; packet: DhcpPacket; to: "sender"; events: readonly BootEvent[] }
   | { kind: "ignore"; reason: ProxySilence; events: readonly BootEvent[] };
 
-/** Boot item (PXE 2.1 table 2-1, tag 71): which entry of a boot menu is asked for; the answer has to name it again. */
+/** The tag of the boot menu entry that the client selected (PXE 2.1 table 2-1, tag 71). The reply must echo it. */
 const bootItem = 71;
 
-/** Port 67 beside a foreign DHCP server: boot information for a DISCOVER, silence for all else. Never throws. */
+/**
+ * Decides for UDP port 67 in proxy mode: a DISCOVER gets boot information, and other messages no reply. Never throws.
+ */
 export function decideProxy(request: DhcpRequest, view: ProxyView, nowMs: number): ProxyDecision {
   const { client } = request;
   const link = linkOf(request, view.site.networks);
@@ -66,7 +68,7 @@ export function decideProxy(request: DhcpRequest, view: ProxyView, nowMs: number
   };
 }
 
-/** The OFFER of port 67, if there is anything to boot. */
+/** Builds the proxyDHCP OFFER for UDP port 67. `packet` is absent if there is nothing to boot. */
 export function proxyOffer(
   request: DhcpRequest,
   client: BootingClient,
@@ -88,8 +90,8 @@ export function proxyOffer(
 }
 
 /**
- * Port 4011, where PXE firmware asks the server of a proxy's offer for its boot file, with the address it has by then
- * (PXE 2.1 section 2.2.5; EDK2 does so for every proxy's offer).
+ * Decides for UDP port 4011, where PXE firmware that has obtained its address requests the boot file from the proxyDHCP
+ * server (PXE 2.1 section 2.2.5). EDK2 does this after every proxyDHCP offer.
  */
 export function decideBootServer(request: DhcpRequest, view: ProxyView, nowMs: number): ProxyDecision {
   const { packet, client, serverId } = request;
@@ -128,8 +130,8 @@ function menuItem(packet: DhcpPacket): Uint8Array | undefined {
 }
 
 /**
- * What a client takes up of the other server goes past us as well: a broadcast REQUEST that names both. It is how the
- * head knows a machine's address, and whether that is the one in the inventory.
+ * Records the address that a client accepts from the other DHCP server. The broadcast REQUEST names both, so the head
+ * learns the machine's address and can compare it with the inventory.
  */
 function takenAddress(request: DhcpRequest, view: ProxyView, nowMs: number): BootEvent[] {
   const { requestedIp, serverId } = request;

@@ -1,12 +1,13 @@
 import type { Mac } from "../../base/lib/mac.ts";
 
 /**
- * The Raspberry Pi's own network boot (boot ROM of the 3, EEPROM of the 4 and 5). It speaks PXE's DHCP and nothing else
- * of PXE: it never asks port 4011, ignores the boot file's name, and fetches files of fixed names by TFTP, below a
- * directory named after its serial number first (`9f7a3c1e/start4.elf`). Raspberry Pi documentation, "Network booting".
+ * Support for the Raspberry Pi's native network boot (the boot ROM of the Pi 3, and the EEPROM of the 4 and 5). It uses
+ * only the DHCP part of PXE: it never queries UDP port 4011, and ignores the boot file name. It fetches files with
+ * fixed names by TFTP, first from a directory named after its serial number (`9f7a3c1e/start4.elf`). See "Network
+ * booting" in the Raspberry Pi documentation.
  */
 
-/** Raspberry Pi Foundation, Raspberry Pi (Trading) Ltd, Raspberry Pi Ltd (IEEE MA-L). */
+/** The MAC prefixes (IEEE MA-L) of Raspberry Pi Foundation, Raspberry Pi (Trading) Ltd and Raspberry Pi Ltd. */
 const makers: ReadonlySet<string> = new Set([
   "b8:27:eb",
   "dc:a6:32",
@@ -16,15 +17,15 @@ const makers: ReadonlySet<string> = new Set([
   "2c:cf:67",
 ]);
 
-/** Option 97 of the EEPROM: type 0, then `RPi4` or `RPi5` (its setting DHCP_OPTION97). */
+/** The EEPROM's option 97 starts with type 0, followed by `RPi4` or `RPi5` (its setting DHCP_OPTION97). */
 const uuidPrefix = Buffer.from("\0RPi", "latin1");
 
-/** BIOS, which it claims to be and cannot: a Pi has no x86; and the number registered for it. */
+/** The architecture types that a Pi sends: 0 (x86 BIOS, which is wrong for it) and 41 (registered for it). */
 const claimed: ReadonlySet<number> = new Set([0, 41]);
 
 /**
- * Whether PXE firmware is a Raspberry Pi's own, by its maker or its machine identifier. A Pi with UEFI or U-Boot says so
- * in option 93 and is as any other machine.
+ * Detects a Raspberry Pi's native firmware by its MAC prefix or UUID. A Pi that runs UEFI or U-Boot reports that in
+ * option 93, and is treated like any other machine.
  */
 export function isRaspberryPi(
   mac: Mac,
@@ -37,9 +38,9 @@ export function isRaspberryPi(
 }
 
 /**
- * Option 43, by which a Pi knows a reply to be meant for it: a boot menu (tag 9) with one entry, type 0, that is called
- * "Raspberry Pi Boot". With a prompt that waits 0 s (tag 10) and no discovery (tag 6, bits 0 and 1), as dnsmasq's
- * `pxe-service=0,"Raspberry Pi Boot"` has it. The Pi 3 compares the name's first characters only.
+ * The option 43 that a Pi requires in a reply: a boot menu (tag 9) with one entry of type 0 named "Raspberry Pi Boot",
+ * a prompt with a timeout of 0 s (tag 10), and discovery disabled (tag 6, bits 0 and 1). dnsmasq sends the same for
+ * `pxe-service=0,"Raspberry Pi Boot"`. The Pi 3 compares only the start of the name.
  */
 export const piVendorOptions: ReadonlyMap<number, Uint8Array> = new Map([
   [6, Uint8Array.of(3)],
@@ -47,7 +48,7 @@ export const piVendorOptions: ReadonlyMap<number, Uint8Array> = new Map([
   [9, menuEntry(0, "Raspberry Pi Boot")],
 ]);
 
-/** PXE 2.1 table 2-1, tag 9: type, length, text. */
+/** Encodes a boot menu entry as type, length and text (PXE 2.1 table 2-1, tag 9). */
 function menuEntry(type: number, text: string): Uint8Array {
   return Buffer.concat([Uint8Array.of(type >> 8, type & 255, text.length), Buffer.from(text, "latin1")]);
 }

@@ -4,13 +4,13 @@ import { option, readOption } from "../../state/dhcp-options/option-table.ts";
 import * as values from "../../state/dhcp-options/option-values.ts";
 import type { DhcpPacket } from "./packet.ts";
 
-/** What a relay agent says of where it heard the client (option 82). */
+/** The relay agent information (option 82), which describes where the client is connected. */
 export type RelayAgent = {
-  /** An address of the client's link, where the relay's own is not (RFC 3527). */
+  /** An address on the client's link, if the relay's own address is on another one (RFC 3527). */
   linkSelection: Ipv4 | undefined;
-  /** The port the client is on, as its switch names it (RFC 3046 section 3.1). */
+  /** Identifies the client's switch port (RFC 3046 section 3.1). */
   circuitId: Uint8Array | undefined;
-  /** The switch (RFC 3046 section 3.2). */
+  /** Identifies the switch (RFC 3046 section 3.2). */
   remoteId: Uint8Array | undefined;
 };
 
@@ -18,7 +18,9 @@ const circuitIdCode = 1;
 const remoteIdCode = 2;
 const linkSelectionCode = 5;
 
-/** Never throws: a relay that writes nonsense into its option has still told us where to answer. */
+/**
+ * Parses option 82. Never throws, because a request with a malformed option can still be answered through its relay.
+ */
 export function readRelayAgent(packet: DhcpPacket): RelayAgent {
   const found = unlessMalformed(() => readOption(packet.options, option.relayAgent));
   const link = found?.get(linkSelectionCode);

@@ -11,12 +11,12 @@ import type { DhcpSite } from "./site.ts";
 
 type Options = (readonly [number, Uint8Array])[];
 
-/** What a client is given, and in which network. */
+/** The address and options that a client gets, with their subnet. */
 export type Grant = { ip: Ipv4; network: Network; node: ClusterNode | undefined; settings: Settings };
 
 /**
- * An OFFER, or the ACK of a REQUEST. Everything we have is sent, asked for in option 55 or not: it is little, and
- * `render` can then show exactly what a node gets.
+ * Builds an OFFER, or the ACK for a REQUEST. All options are sent, even those that option 55 does not request: they are
+ * few, and `render` can then show exactly what a node gets.
  */
 export function leaseReply(
   type: "OFFER" | "ACK",
@@ -33,7 +33,7 @@ export function leaseReply(
     boot.options,
   );
   const reply = replyHeader(request.packet);
-  // RFC 2131 table 3: a renewal's `ciaddr` comes back, an OFFER has none.
+  // An ACK echoes the request's `ciaddr`, but an OFFER does not (RFC 2131 table 3).
   if (type === "ACK") reply.ciaddr = request.packet.ciaddr;
   reply.yiaddr = ip;
   setBootHeader(reply, boot, grant.settings);
@@ -41,7 +41,7 @@ export function leaseReply(
   return reply;
 }
 
-/** The answer to INFORM: parameters only, no address and no times (RFC 2131 section 4.3.5). */
+/** Builds the reply to an INFORM, which has options but no address or lease times (RFC 2131 section 4.3.5). */
 export function informReply(request: DhcpRequest, grant: Omit<Grant, "ip">, site: DhcpSite): DhcpPacket {
   const { node } = grant;
   const boot = bootFields(bootOffer(request, node, site), site);
@@ -53,7 +53,9 @@ export function informReply(request: DhcpRequest, grant: Omit<Grant, "ip">, site
   return reply;
 }
 
-/** Firmware may read the boot file and its server here or in options 67 and 66: where those are set, the header says the same. */
+/**
+ * Sets `file` and `siaddr`. They follow options 67 and 66 if those are configured, because firmware may read either.
+ */
 export function setBootHeader(
   reply: DhcpPacket,
   boot: Pick<BootFields, "siaddr" | "file">,
@@ -69,7 +71,7 @@ export function setBootHeader(
   reply.file = file.length < fileBytes ? file : "";
 }
 
-/** A refusal with its reason in words. Through a relay it has to be broadcast there (RFC 2131 section 4.3.2). */
+/** Builds a NAK with a message. It sets the broadcast flag if a relay has to deliver it (RFC 2131 section 4.3.2). */
 export function nakReply(request: DhcpRequest, message: string, site: DhcpSite): DhcpPacket {
   const header = replyHeader(request.packet);
   return {
@@ -79,14 +81,14 @@ export function nakReply(request: DhcpRequest, message: string, site: DhcpSite):
   };
 }
 
-/** Of an option that is given twice the later one counts. */
+/** Merges lists of options. If a code occurs twice, the later value is used. */
 function together(...parts: readonly Options[]): Map<number, Uint8Array> {
   const options = new Map<number, Uint8Array>();
   for (const part of parts) for (const [code, value] of part) options.set(code, value);
   return options;
 }
 
-/** An offer of nothing: the client is not to make up an address for itself, 169.254.x.y (RFC 2563 section 2.3). */
+/** Builds an OFFER without an address, which forbids the client to use a link-local one (RFC 2563 section 2.3). */
 export function noAddressReply(request: DhcpRequest, site: DhcpSite): DhcpPacket {
   const doNotAutoConfigure = 0;
   return {
@@ -97,7 +99,7 @@ export function noAddressReply(request: DhcpRequest, site: DhcpSite): DhcpPacket
   };
 }
 
-/** A reply's header, with the client's own fields and no address of any kind. */
+/** Builds a reply header that echoes the request's fields, and has no client or server address yet. */
 export function replyHeader(packet: DhcpPacket): DhcpPacket {
   return {
     op: bootReply,
@@ -118,7 +120,9 @@ export function replyHeader(packet: DhcpPacket): DhcpPacket {
   };
 }
 
-/** What every reply carries; the client's own 61 (RFC 6842 section 3), 97 and 118 (RFC 3011), and the relay's 82, come back as sent. */
+/**
+ * Returns the options of every reply. Options 61 (RFC 6842 section 3), 97, 118 (RFC 3011) and 82 are echoed unchanged.
+ */
 export function commonOptions(
   type: "OFFER" | "ACK" | "NAK",
   request: DhcpRequest,
@@ -145,7 +149,7 @@ const serverId = keptFor((site: Pick<DhcpSite, "address">) => optionOf(option.se
 
 const leaseTimes = keptFor(({ leaseSeconds }: Network): Options => [
   optionOf(option.leaseSeconds, leaseSeconds),
-  // RFC 2131 section 4.4.5: half and seven eighths of the lease.
+  // T1 and T2 default to half and seven eighths of the lease time (RFC 2131 section 4.4.5).
   optionOf(option.renewSeconds, Math.floor(leaseSeconds / 2)),
   optionOf(option.rebindSeconds, Math.floor((leaseSeconds * 7) / 8)),
 ]);

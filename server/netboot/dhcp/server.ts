@@ -28,7 +28,7 @@ import { noAddress } from "./packet.ts";
 import type { BootUrls, DhcpSite, DhcpView } from "./site.ts";
 import { UuidSightings } from "../../state/model/uuid-sightings.ts";
 
-/** What sockets of this kind are opened with; the functions that open them are the tests' to replace. */
+/** Options for the raw sockets that send probes and unicast replies. Tests replace the functions that open them. */
 type RawSocketOptions = {
   config: Pick<Config, "interface" | "address" | "ports"> & {
     dhcp: Pick<Config["dhcp"], "probe" | "broadcast">;
@@ -36,13 +36,13 @@ type RawSocketOptions = {
   log: Log;
   /** Times the probes. Default: the monotonic clock. */
   probeClock?: Clock;
-  /** Default: by ARP on the interface and ICMP beyond it. */
+  /** Opens the probe sockets. The default uses ARP on the local segment, and ICMP behind relays. */
   openProbe?: (device: string) => AddressProbe;
-  /** Default: a packet socket of the interface. */
+  /** Opens the sender for unicast replies. The default is a packet socket on the interface. */
   openLink?: typeof openLinkSender;
 };
 
-/** Undefined where it is not wanted or not allowed: addresses are then offered without looking. */
+/** Returns undefined if probing is disabled or not permitted. Addresses are then offered without a probe. */
 function openConflictCheck(options: RawSocketOptions): ConflictCheck | undefined {
   const { config, log, openProbe = openAddressProbe, probeClock = monotonicClock } = options;
   if (config.dhcp.probe === "off") return undefined;
@@ -53,7 +53,9 @@ function openConflictCheck(options: RawSocketOptions): ConflictCheck | undefined
   );
 }
 
-/** Undefined where it is not wanted or not allowed: clients without an address are then answered by broadcast. */
+/**
+ * Returns undefined if unicast is disabled or not permitted. Replies to clients without an address are then broadcast.
+ */
 function openReplyLink(options: RawSocketOptions): LinkSender | undefined {
   const { config, log, openLink = openLinkSender } = options;
   if (config.dhcp.broadcast === "always") return undefined;
@@ -83,7 +85,7 @@ export type DhcpServerOptions = {
   clock: Clock;
   record: RecordEvent;
   note?: NoteContact;
-  /** Default: a port bound to the interface. */
+  /** Opens the UDP socket. The default binds it to the interface. */
   openPort?: OpenDatagramPort;
 } & RawSocketOptions;
 
@@ -91,9 +93,9 @@ export type DhcpServerOptions = {
 export type DhcpServer = {
   /** Opens the port. The first call loads the leases. */
   start: () => Promise<void>;
-  /** Answers nothing more; resolves when every lease under way is saved. */
+  /** Stops replying, and resolves when all pending leases are saved. */
   stop: () => Promise<void>;
-  /** Since the process began, by name: `received`, `sent.ACK`, `dropped.<reason>`. */
+  /** Returns the counters since the process started, such as `received`, `sent.ACK` and `dropped.<reason>`. */
   counters: () => Readonly<Record<string, number>>;
   leases: () => readonly Lease[];
   /** Returns the host names of the pool leases. */
@@ -118,16 +120,16 @@ const receivedName = namesUnder("received");
 const sentName = namesUnder("sent");
 const droppedName = namesUnder("dropped");
 
-/** How many datagrams are taken before the load is looked at again; it is looked at once a millisecond at least. */
+/** The load is checked again after this many datagrams, or after a millisecond if that comes first. */
 const datagramsPerLook = 32;
 
 /**
- * Between two looks at what has come. All that came meanwhile is answered together, and its leases are on the disk by one write. A lone client's
- * first question is answered at once.
+ * The pause between two reads of the socket. Requests that arrive during it are handled as a batch, and their leases
+ * are saved in one write. An idle server answers the first request immediately.
  */
 const betweenLooksMs = 1;
 
-/** As in dnsmasq. */
+/** The maximum length of a request, which is the same as in dnsmasq. */
 const longestRequestBytes = 16_384;
 
 /** Under overload, only this many dropped packets are traced between two checks of the load. */
@@ -139,13 +141,13 @@ class Server {
   readonly #ports: { server: number; client: number };
   readonly #counters = new Counters();
   readonly #contacts: DhcpContacts;
-  /** For every reply: what it holds is sent or copied before the next one is written. */
+  /** The buffer for all replies. Each reply is sent or copied before the next one is encoded. */
   readonly #reply = new ByteWriter(2048);
   #view: DhcpView;
   #writer: LeaseWriter;
   #port: DatagramPort | undefined;
   #conflicts: ConflictCheck | undefined;
-  /** To clients that have no address yet. */
+  /** Sends unicast replies to clients that have no address yet. */
   #link: LinkSender | undefined;
   #admission: Admission = "all";
   #lookedAtMs = 0;
@@ -156,7 +158,7 @@ class Server {
     this.#options = options;
     this.#contacts = new DhcpContacts("DHCP", options);
     this.#site = { ...options.config, urls: options.urls };
-    // With a port of one's own (tests, a second head) the client's is the next one, as 68 follows 67.
+    // With a non-standard UDP port (tests, a second head), the client port is the server port plus one, like 67 and 68.
     this.#ports = { server: options.config.ports.dhcp, client: options.config.ports.dhcp + 1 };
     this.#view = this.#viewOf([]);
     this.#writer = new LeaseWriter(this.#view.leases, options.store, options.log);
@@ -176,7 +178,7 @@ class Server {
     }
     this.#conflicts = openConflictCheck(this.#options);
     this.#link = openReplyLink(this.#options);
-    // The wildcard address, or broadcasts would not arrive; the binding to the device keeps other interfaces out.
+    // The socket needs the wildcard address to receive broadcasts. Binding it to the device excludes other interfaces.
     const address = "0.0.0.0" as Ipv4;
     this.#port = await (this.#options.openPort ?? openDatagramPort)(
       { device: config.interface, address, port: this.#ports.server },
@@ -226,7 +228,7 @@ class Server {
     };
   }
 
-  /** Never throws: whatever a packet does, the next one is answered. */
+  /** Handles one datagram. Never throws, so that a bad packet cannot stop the server. */
   #receive(bytes: Uint8Array): void {
     this.#counters.add("received");
     const nowMs = this.#options.clock.nowMs();
@@ -263,7 +265,7 @@ class Server {
     this.#contacts.dropped(request, reason);
   }
 
-  /** Looks at the load every few datagrams, so that it costs nearly nothing. */
+  /** Updates the admission level from the load. To keep this cheap, it does so only every few datagrams. */
   #look(nowMs: number): void {
     this.#untilLook -= 1;
     const { isBehind, isFull } = this.#writer;
@@ -302,7 +304,7 @@ class Server {
       this.#send(request, reply, bytes);
       return this.#tell(reply);
     }
-    // In Buffer's pool: an ArrayBuffer of its own costs more than the packet.
+    // Copy the reply into Buffer's pool, because allocating an ArrayBuffer costs more than handling the packet.
     const kept = Buffer.from(bytes);
     this.#writer.save(reply.leases, (saved) => {
       if (!saved) return this.#drop(request, "not-saved");
@@ -320,8 +322,8 @@ class Server {
   }
 
   /**
-   * Holds the address, and looks whether it is in use unless the machine is known to have had it. False: the offer
-   * follows when that is known, or is on its way already.
+   * Reserves the address, and probes it unless this machine had it before. Returns false if the offer must wait for the
+   * result of a probe, including one that is already running.
    */
   #mayOffer(request: DhcpRequest, reply: Reply, hold: NonNullable<Reply["hold"]>): boolean {
     const { leases } = this.#view;
@@ -351,16 +353,19 @@ class Server {
     return false;
   }
 
-  /** No OFFER: the client asks again within seconds, and is then offered another address. */
+  /**
+   * Quarantines an address that is in use. No OFFER is sent: the client retries within seconds and gets another
+   * address.
+   */
   #avoid(ip: Ipv4, asker: Pick<DhcpRequest, "mac" | "identity">, verdict: Verdict & { kind: "taken" }): void {
     const nowMs = this.#options.clock.nowMs();
     this.#counters.add("probe.taken");
     const holder = this.#view.leases.holder(ip, nowMs);
-    if (holder?.kind !== "machine" || holder.mac !== asker.mac) return; // given to its user in the meantime
+    if (holder?.kind !== "machine" || holder.mac !== asker.mac) return; // the address was reassigned during the probe
     this.#note(foundTaken(ip, asker, verdict.mac, nowMs));
   }
 
-  /** The reply as it goes out; good until the next one is encoded. */
+  /** Encodes a reply. The result is valid only until the next reply is encoded. */
   #encode({ mac, maxMessageBytes }: DhcpRequest, { packet }: Reply): Uint8Array {
     const { bytes, dropped } = encode(packet, replyLimit(maxMessageBytes), this.#reply);
     if (dropped.length > 0) {
@@ -373,7 +378,7 @@ class Server {
   }
 
   #send(request: DhcpRequest, { packet, type, to }: Reply, bytes: Uint8Array): void {
-    if (this.#port === undefined) return; // stopped meanwhile: the client asks again
+    if (this.#port === undefined) return; // the server has stopped; the client will retry
     if (this.#options.isActive?.() === false) return this.#drop(request, "not-active");
     const { mac } = request;
     this.#contacts.answered(request, type, packet);

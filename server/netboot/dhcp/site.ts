@@ -6,30 +6,30 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { LeaseTable } from "./leases.ts";
 import type { UuidSightings } from "../../state/model/uuid-sightings.ts";
 
-/** What of the head's configuration tells a machine what to boot. */
+/** The part of the head's configuration that determines what a machine boots. */
 export type BootSite = Pick<Config, "address" | "unknownMachines" | "raspberryPiDirectory"> & {
-  /** Which loader a node is given, or a machine that is none. */
+  /** Returns the loader for a node, or for an unknown machine if `node` is undefined. */
   loaderFor: (node: ClusterNode | undefined) => LoaderKind;
   /** Returns whether a node has `boot: local`. */
   bootsLocally?: (node: ClusterNode) => boolean;
   urls: BootUrls;
 };
 
-/** What of the head's configuration DHCP answers with. */
+/** The part of the head's configuration that DHCP replies depend on. */
 export type DhcpSite = BootSite &
   Pick<Config, "networks" | "authoritative" | "options" | "management"> &
   Partial<Pick<Config, "switches">>;
 
-/** Where the head's HTTP server has things; the composition root knows. */
+/** Builds the URLs and paths of boot files. The composition root supplies these functions. */
 export type BootUrls = {
-  /** By HTTP, a URL. The machine's identity is in it, so the fetch is known as its. */
+  /** Returns a loader's HTTP URL. It contains the machine's identity, so that the download can be attributed to it. */
   loader: (machine: BootIdentity, file: string) => string;
-  /** By TFTP, a path. */
+  /** Returns a loader's TFTP path. */
   loaderPath: (machine: BootIdentity, file: string) => string;
   script: (machine: BootIdentity) => string;
 };
 
-/** All that a decision looks at besides the request and the time. */
+/** All inputs of a decision, other than the request and the time. */
 export type DhcpView = {
   directory: Directory;
   leases: LeaseTable;

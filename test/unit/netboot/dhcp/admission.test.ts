@@ -6,7 +6,7 @@ import { ask, goldenPacket, select } from "../../../support/dhcp-scene.ts";
 
 const idle: Load = { queuedBytes: 0, queueBytes: 8_000_000, commitsBehind: false, commitsFull: false };
 
-test("everything is taken on until half of the receive buffer waits, or the disk is behind", () => {
+test("all requests are accepted until the receive buffer is half full or the disk falls behind", () => {
   assert.equal(admissionFor(idle), "all");
   assert.equal(admissionFor({ ...idle, queuedBytes: 4_000_000 }), "all");
   assert.equal(admissionFor({ ...idle, queuedBytes: 4_000_001 }), "finish");
@@ -14,7 +14,7 @@ test("everything is taken on until half of the receive buffer waits, or the disk
   assert.equal(admissionFor({ ...idle, commitsBehind: true, commitsFull: true }), "none");
 });
 
-test("a DISCOVER is known unread, and nothing else is taken for one, however short", () => {
+test("a DISCOVER is recognised without decoding, and no other or truncated packet is mistaken for one", () => {
   const anna = { mac: "52:54:00:00:00:0a" };
   assert.equal(beginsExchange(encode(ask("DISCOVER", anna)).bytes), true);
   for (const name of ["edk2-x64-pxe-discover", "ipxe-bios-discover", "networkd-discover"]) {

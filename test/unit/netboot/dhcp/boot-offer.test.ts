@@ -29,7 +29,7 @@ for (const [name, loader] of [
   ["edk2-x64-secureboot-discover", "boot/52-54-00-00-05-01/loader/snponly.efi"],
   ["edk2-arm64-pxe-discover", "boot/52-54-00-00-0a-01/loader/ipxe-arm64.efi"],
 ] as const) {
-  test(`${name}: loader by TFTP from the head, complete as a PXE offer`, () => {
+  test(`${name} gets a complete PXE offer for a loader on the head's TFTP server`, () => {
     const outcome = new Scene().send(goldenPacket(name));
     const { wire } = outcome;
     assert.ok(outcome.kind === "reply" && wire !== undefined);
@@ -45,7 +45,7 @@ for (const [name, loader] of [
   });
 }
 
-test("each node is given the loader that is its own", () => {
+test("each node is offered its configured loader", () => {
   const own = "52:54:00:00:04:01";
   const scene = new Scene({ loaderFor: (node) => (node?.macs.includes(own as never) ? "grub" : "ipxe") });
   scene.nodes.push(nodeOf("n1", "10.77.0.5", [own]));
@@ -55,12 +55,12 @@ test("each node is given the loader that is its own", () => {
   assert.equal(loader("52:54:00:00:04:02"), "boot/52-54-00-00-04-02/loader/snponly.efi");
 });
 
-test("BIOS PXE: undionly.kpxe", () => {
+test("BIOS PXE firmware is offered undionly.kpxe", () => {
   const { wire } = new Scene().send(ask("DISCOVER", firmware("PXEClient:Arch:00000:UNDI:002001", 0)));
   assert.equal(wire?.file, "boot/52-54-00-00-00-0a/loader/undionly.kpxe");
 });
 
-test("UEFI HTTP Boot: class HTTPClient and a URL", () => {
+test("UEFI HTTP Boot gets the vendor class HTTPClient and a loader URL", () => {
   const { wire } = new Scene().send(goldenPacket("edk2-x64-http-discover"));
   const url = "http://10.77.0.1:8080/boot/52-54-00-00-07-01/loader/snponly.efi";
   assert.equal(read(wire, option.vendorClass), "HTTPClient");
@@ -73,7 +73,7 @@ for (const [name, path] of [
   ["ipxe-bios-discover", "52-54-00-00-03-01"],
   ["ipxe-efi-discover", "52-54-00-00-07-01"],
 ] as const) {
-  test(`${name}: its script by HTTP, and no wait for a proxy`, () => {
+  test(`${name} gets the script's URL and the option not to wait for proxyDHCP`, () => {
     const { wire, events } = new Scene().send(goldenPacket(name));
     assert.equal(read(wire, option.bootFile), `http://10.77.0.1:8080/boot/${path}/script.ipxe`);
     assert.equal(wire?.file, `http://10.77.0.1:8080/boot/${path}/script.ipxe`);
@@ -83,7 +83,7 @@ for (const [name, path] of [
   });
 }
 
-test("an iPXE without HTTP is given a loader, and is not told about PXE", () => {
+test("an iPXE without HTTP gets a loader, but not the vendor class PXEClient", () => {
   const options = [optionOf(option.userClass, ["iPXE"]), optionOf(option.architectures, [0])];
   const { wire } = new Scene().send(ask("DISCOVER", { ...any, options }));
   assert.equal(wire?.file, "boot/52-54-00-00-00-0a/loader/undionly.kpxe");
@@ -91,7 +91,7 @@ test("an iPXE without HTTP is given a loader, and is not told about PXE", () => 
   assert.equal(wire?.options.has(60), false);
 });
 
-test("the ACK boots the same as the OFFER did", () => {
+test("the ACK has the same boot file and options as the OFFER", () => {
   const scene = new Scene();
   const asks = firmware("PXEClient:Arch:00007:UNDI:003000", 7);
   const offer = scene.send(ask("DISCOVER", asks));
@@ -101,7 +101,7 @@ test("the ACK boots the same as the OFFER did", () => {
   assert.deepEqual([...(ack.wire?.options ?? [])].slice(1), [...(offer.wire?.options ?? [])].slice(1));
 });
 
-test("an architecture we have no loader for gets an address, and its want of a loader is told", () => {
+test("firmware without a loader gets an address, and an event reports the missing loader", () => {
   const outcome = new Scene().send(ask("DISCOVER", firmware("PXEClient:Arch:00006:UNDI:003000", 6)));
   assert.equal(brief(outcome), "OFFER 10.77.0.200");
   assert.deepEqual([outcome.wire?.file, outcome.wire?.siaddr], ["", "0.0.0.0"]);
@@ -112,7 +112,7 @@ test("an architecture we have no loader for gets an address, and its want of a l
   );
 });
 
-test("unknown machines given an address only are given nothing to boot; nodes still are", () => {
+test("with unknownMachines: address, only nodes get a boot file", () => {
   const scene = new Scene({ unknownMachines: "address" });
   assert.equal(scene.send(goldenPacket("edk2-x64-pxe-discover")).wire?.file, "");
   scene.nodes.push(nodeOf("n001", "10.77.0.11", ["52:54:00:00:04:01"]));
@@ -122,7 +122,7 @@ test("unknown machines given an address only are given nothing to boot; nodes st
   );
 });
 
-test("a URL too long for the file field is in option 67 alone", () => {
+test("a URL that is too long for the file field is sent only in option 67", () => {
   const url = `http://10.77.0.1/${"x".repeat(150)}`;
   const urls = { ...siteOf().urls, script: () => url };
   const { wire } = new Scene({ urls }).send(goldenPacket("ipxe-efi-discover"));
@@ -130,7 +130,7 @@ test("a URL too long for the file field is in option 67 alone", () => {
   assert.equal(read(wire, option.bootFile), url);
 });
 
-test("every reply to real firmware fits the smallest message any client takes", () => {
+test("replies to captured firmware requests fit the client's size limit", () => {
   const names = [
     "edk2-x64-pxe-discover",
     "edk2-x64-http-discover",
@@ -144,7 +144,7 @@ test("every reply to real firmware fits the smallest message any client takes", 
   }
 });
 
-test("preview: what firmware, iPXE and system of a node would each be given", () => {
+test("the preview shows the replies to a node's firmware, iPXE and operating system", () => {
   const node = nodeOf("n001", "10.77.0.11", ["52:54:00:00:04:01"]);
   const [first, second, third] = previewOptions(
     node,
@@ -163,7 +163,7 @@ test("preview: what firmware, iPXE and system of a node would each be given", ()
   assert.equal(value(third, "lease-time"), "3600");
 });
 
-test("preview is what the wire carries", () => {
+test("the preview lists the same options as the real reply", () => {
   const node = nodeOf("n001", "10.77.0.11", ["52:54:00:00:04:01"]);
   const scene = new Scene();
   scene.nodes.push(node);
@@ -174,7 +174,7 @@ test("preview is what the wire carries", () => {
   assert.deepEqual(new Set([...codes, ...echoed]), new Set(wire?.options.keys()));
 });
 
-test("preview of firmware by HTTP and of firmware without a loader", () => {
+test("the preview shows a URL for HTTP Boot, and no boot file for firmware without a loader", () => {
   const node = nodeOf("n001", "10.77.0.11", ["52:54:00:00:04:01"]);
   const bootFile = (firmwareName: string) =>
     previewOptions(node, { site: siteOf(), directory: directoryOf([]) }, firmwareName)[0]?.options.find(

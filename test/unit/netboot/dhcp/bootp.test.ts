@@ -45,7 +45,7 @@ for (const [name, request] of [
   ["that ends before its vendor field", bareRequest(anna).subarray(0, 236)],
   ["with RFC 1497's", bootp(anna)],
 ] as const) {
-  test(`a node ${name}: its address, for ever, and nothing that only DHCP has`, () => {
+  test(`a node's BOOTP request ${name} gets its address without a lease or DHCP-only options`, () => {
     const scene = sceneWithNode();
     const outcome = scene.send(request);
     assert.equal(brief(outcome), "BOOTP 10.77.0.11");
@@ -60,7 +60,7 @@ for (const [name, request] of [
   });
 }
 
-test("the reply is of 300 bytes, whatever there is to say: what does not fit is left out", () => {
+test("a BOOTP reply to a 300-byte request omits the options that do not fit in 300 bytes", () => {
   const network = { ...ownNetwork, dns: [head, head, head], domain: `${"a".repeat(40)}.rack.test` };
   const outcome = sceneWithNode({ networks: [network] }).send(bareRequest(anna));
   assert.ok(outcome.kind === "reply");
@@ -77,7 +77,7 @@ function set(...options: (readonly [number, Uint8Array])[]): Partial<DhcpSite> {
   return { options: options.map(([code, value]) => ({ code, value })) };
 }
 
-test("what is set is in it, but for what only DHCP has; 66 and 67 are fields of the header", () => {
+test("a BOOTP reply has the configured options except DHCP-only ones, with 66 and 67 in header fields", () => {
   const site = set(
     optionOf(option.rootPath, "/srv/node"),
     optionOf(option.ntpServers, [head]),
@@ -97,7 +97,7 @@ test("what is set is in it, but for what only DHCP has; 66 and 67 are fields of 
   }
 });
 
-test("in the room of 1985 the most urgent goes first; what is set and finds no room is told", () => {
+test("a 64-byte vendor field keeps the most important options, and an event names the omitted ones", () => {
   const long = "/srv/nodes/n001/root"; // 22 bytes of 59; mask, router and name take 18, name server and domain 17
   const site = set(optionOf(option.rootPath, long), optionOf(option.ntpServers, [head]), [
     224,
@@ -123,13 +123,13 @@ test("in the room of 1985 the most urgent goes first; what is set and finds no r
   );
 });
 
-test("what would have to go in pieces is left out, whatever the room: no client of BOOTP joins them", () => {
+test("a BOOTP reply omits options longer than 255 bytes, because BOOTP clients cannot join split options", () => {
   const outcome = sceneWithNode(set([224, Buffer.alloc(256)])).send(roomyRequest(anna));
   assert.ok(outcome.kind === "reply");
   assert.deepEqual([...outcome.packet.options.keys()], [1, 3, 12, 6, 15]);
 });
 
-test("never longer than the vendor field that the client shows, nor than 312 bytes; a relay's own option is no room", () => {
+test("the reply's vendor field never exceeds the request's or 312 bytes, not counting option 82", () => {
   const value = fc.tuple(fc.integer({ min: 128, max: 254 }), fc.uint8Array({ maxLength: 300 }));
   fc.assert(
     fc.property(fc.array(value, { maxLength: 20 }), fc.nat(1200), fc.boolean(), (options, more, relayed) => {
@@ -150,7 +150,7 @@ test("never longer than the vendor field that the client shows, nor than 312 byt
   );
 });
 
-test("strangers are given nothing, and that is told", () => {
+test("an unknown machine gets no BOOTP reply, and an event reports that", () => {
   const outcome = new Scene().send(bareRequest(anna));
   assert.equal(brief(outcome), "ignore unknown-machine");
   assert.deepEqual(
@@ -159,7 +159,7 @@ test("strangers are given nothing, and that is told", () => {
   );
 });
 
-test("a client that names its server, has its address or is behind a relay", () => {
+test("BOOTP honours the requested server name, the client's address and the relay's address", () => {
   const scene = sceneWithNode();
   assert.equal(brief(scene.send(bootp({ ...anna, sname: "elsewhere" }))), "ignore other-server");
   assert.equal(brief(scene.send(bootp({ ...anna, sname: head }))), "BOOTP 10.77.0.11");
@@ -172,14 +172,14 @@ test("a client that names its server, has its address or is behind a relay", () 
   assert.equal(brief(scene.send(bootp({ ...anna, giaddr: ip("10.99.0.9") }))), "ignore foreign-relay");
 });
 
-test("beside another server BOOTP is not ours to answer", () => {
+test("proxyDHCP ignores BOOTP requests", () => {
   const scene = new ProxyScene();
   scene.nodes.push(nodeOf("n001", "10.77.0.11", [anna.mac]));
   assert.equal(scene.send(bareRequest(anna)).kind, "ignore");
   assert.equal(scene.ask(bareRequest(anna)).kind, "ignore");
 });
 
-test("a dry pool: silence, but a client that may help itself is told not to (option 116)", () => {
+test("an exhausted pool answers only a client that sent option 116, and forbids a link-local address", () => {
   const scene = new Scene({ networks: [{ ...ownNetwork, pools: [] }] });
   assert.equal(brief(scene.send(ask("DISCOVER", anna))), "ignore pool-exhausted");
   const outcome = scene.send(ask("DISCOVER", { ...anna, options: [optionOf(option.autoConfigure, 1)] }));

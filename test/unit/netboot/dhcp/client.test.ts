@@ -27,7 +27,7 @@ function who(name: string): string {
   return `${client.kind} ${detail} ${client.architecture.name}`;
 }
 
-test("real firmware is known for what it is", () => {
+test("captured requests are classified by client kind, transport and architecture", () => {
   assert.equal(who("edk2-x64-pxe-discover"), "firmware tftp uefi-x64");
   assert.equal(who("edk2-x64-pxe-request"), "firmware tftp uefi-x64");
   assert.equal(who("edk2-x64-secureboot-discover"), "firmware tftp uefi-x64");
@@ -38,7 +38,7 @@ test("real firmware is known for what it is", () => {
   assert.equal(who("networkd-discover"), "system");
 });
 
-test("iPXE by RFC 3004's form of the user class, and without the http feature", () => {
+test("iPXE is recognised by a user class in RFC 3004 format, with or without the http feature", () => {
   const ipxe = (features: readonly [number, Uint8Array][]) =>
     requestOf(
       ask("DISCOVER", {
@@ -56,12 +56,12 @@ test("iPXE by RFC 3004's form of the user class, and without the http feature", 
   assert.deepEqual(ipxe([]), { ...ipxe([]), kind: "ipxe", http: false });
 });
 
-test("an iPXE that tells no features, like gPXE before it, is taken to have none", () => {
+test("an iPXE that sends no feature list, like gPXE, counts as having no HTTP", () => {
   const { client } = requestOf(ask("DISCOVER", { ...any, options: [optionOf(option.userClass, ["iPXE"])] }));
   assert.ok(client.kind === "ipxe" && !client.http);
 });
 
-test("without option 93 the vendor class tells the architecture, and silence means BIOS", () => {
+test("without option 93, the architecture comes from the vendor class and defaults to BIOS", () => {
   const named = (vendorClass: string) => {
     const { client } = requestOf(
       ask("DISCOVER", { ...any, options: [optionOf(option.vendorClass, vendorClass)] }),
@@ -75,7 +75,7 @@ test("without option 93 the vendor class tells the architecture, and silence mea
   assert.equal(named("MSFT 5.0"), "system");
 });
 
-test("of several architectures the first with a loader counts", () => {
+test("the first architecture in option 93 that has a loader is used", () => {
   const { client } = requestOf(
     ask("DISCOVER", {
       ...any,
@@ -85,12 +85,12 @@ test("of several architectures the first with a loader counts", () => {
   assert.ok(client.kind === "firmware" && client.architecture.name === "uefi-x64");
 });
 
-test("option 175 of something that is no iPXE is nobody's business", () => {
+test("option 175 is ignored if the client is not iPXE", () => {
   const options = [[175, Uint8Array.of(9, 200)]] as const;
   assert.equal(requestOf(ask("DISCOVER", { ...any, options })).client.kind, "system");
 });
 
-test("what is no Ethernet client's DHCP message is ignored by name", () => {
+test("replies and packets without a usable hardware address are ignored with a reason", () => {
   const discover = ask("DISCOVER", any);
   assert.equal(reasonOf({ ...discover, op: 2 }), "not-a-request");
   assert.equal(reasonOf({ ...discover, htype: 32, hlen: 0 }), "not-ethernet");
@@ -98,7 +98,7 @@ test("what is no Ethernet client's DHCP message is ignored by name", () => {
   assert.equal(reasonOf({ ...discover, chaddr: new Uint8Array(16).fill(255) }), "bad-mac");
 });
 
-test("without a message type it is BOOTP", () => {
+test("a request without a message type is BOOTP", () => {
   assert.equal(requestOf({ ...ask("DISCOVER", any), options: new Map() }).type, "BOOTP");
 });
 
@@ -133,12 +133,12 @@ test("an InfiniBand port has one substitute MAC address under each form of its c
   assert.notEqual(macOf("200002c90300112234"), macOf("200002c90300112233"));
 });
 
-test("who holds a lease: option 61 in hexadecimal, else the MAC", () => {
+test("a client's identity is option 61 in hexadecimal, or its MAC address without that option", () => {
   assert.equal(requestOf(ask("DISCOVER", any)).identity, "mac:52:54:00:00:00:01");
   assert.equal(requestOf(ask("DISCOVER", { ...any, clientId: "ff00aa" })).identity, "id:ff00aa");
 });
 
-test("what strangers write is made safe before it reaches a log or a listing", () => {
+test("a client's host name and vendor class are sanitized for logs and listings", () => {
   const { hostname, vendorClass, requestedIp } = requestOf(
     ask("DISCOVER", {
       ...any,

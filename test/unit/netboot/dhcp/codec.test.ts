@@ -34,7 +34,7 @@ function withOptions(bytes: readonly number[]): Uint8Array {
 }
 
 for (const name of goldenNames) {
-  test(`golden ${name}: means what is written beside it, and survives being written again`, () => {
+  test(`golden packet ${name} decodes as its .txt file shows, and survives a round trip`, () => {
     const packet = decode(goldenPacket(name));
     const textFile = new URL(`${name}.txt`, goldenFolder);
     if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(textFile, printPacket(packet));
@@ -43,13 +43,13 @@ for (const name of goldenNames) {
   });
 }
 
-test("without the cookie it is BOOTP of before RFC 1048: a header, and no options", () => {
+test("a packet without the magic cookie decodes as BOOTP from before RFC 1048, without options", () => {
   const packet = decode(Uint8Array.from(goldenPacket("networkd-discover")).with(236, 0));
   assert.equal(packet.options.size, 0);
   assert.equal(packet.xid, 0x823e47ad);
 });
 
-test("golden packets are there for every firmware we boot", () => {
+test("there is a golden DISCOVER and REQUEST for every supported firmware", () => {
   for (const firmware of ["edk2-x64-pxe", "edk2-arm64-pxe", "edk2-x64-http", "ipxe-bios", "ipxe-efi"]) {
     for (const message of ["discover", "request"]) assert.ok(goldenNames.includes(`${firmware}-${message}`));
   }
@@ -93,7 +93,7 @@ function plain(packet: DhcpPacket): object {
   };
 }
 
-test("whatever is written reads back the same, unknown and long options too", () => {
+test("every packet survives encoding and decoding, including unknown and long options", () => {
   fc.assert(
     fc.property(anyPacket, (packet) => {
       const { bytes, dropped } = encode(packet, 65_000);
@@ -103,7 +103,7 @@ test("whatever is written reads back the same, unknown and long options too", ()
   );
 });
 
-test("a writer that is used again leaves nothing of the message before", () => {
+test("a reused writer keeps no bytes of the previous message", () => {
   const writer = new ByteWriter();
   fc.assert(
     fc.property(anyPacket, fc.integer({ min: 548, max: 1472 }), (packet, limit) => {
@@ -112,7 +112,7 @@ test("a writer that is used again leaves nothing of the message before", () => {
   );
 });
 
-test("a message never grows past its limit, is 300 bytes at least, and says what it left out", () => {
+test("an encoded message has between 300 bytes and its limit, and the omitted options are reported", () => {
   fc.assert(
     fc.property(anyPacket, fc.integer({ min: 548, max: 1472 }), (packet, limit) => {
       const { bytes, dropped } = encode(packet, limit);
@@ -124,7 +124,7 @@ test("a message never grows past its limit, is 300 bytes at least, and says what
   );
 });
 
-test("what does not fit goes into file and sname by option 52, the least important first", () => {
+test("options that do not fit overflow into file and sname, as option 52 announces", () => {
   const packet = ask("DISCOVER", { mac: "52:54:00:00:00:01" });
   const options = new Map<number, Uint8Array>([
     [82, Uint8Array.from([1, 2, 7, 7])],
@@ -148,7 +148,7 @@ test("what does not fit goes into file and sname by option 52, the least importa
   assert.equal(decode(named.bytes).file, "snponly.efi");
 });
 
-test("the same packet gives the same bytes, however its options were put together", () => {
+test("the encoding does not depend on the order in which options were added", () => {
   const options = [
     optionOf(option.hostname, "n1"),
     optionOf(option.dns, []),
@@ -159,7 +159,7 @@ test("the same packet gives the same bytes, however its options were put togethe
   assert.deepEqual(encode(packet).bytes, encode(other).bytes);
 });
 
-test("the limit is the client's, within what an Ethernet frame carries and what every client must take", () => {
+test("the reply limit follows option 57, between the protocol's minimum and one Ethernet frame", () => {
   assert.deepEqual(
     [undefined, 0, 576, 1000, 1472, 1500, 65_280].map(replyLimit),
     [548, 548, 548, 972, 1444, 1472, 1472],
@@ -170,7 +170,7 @@ test("the limit is the client's, within what an Ethernet frame carries and what 
  * The rule for shorter packets: a prefix is refused as truncated when it ends in the header or within an option; one
  * that ends between two options is read as what it holds, since a missing end option is forgiven.
  */
-test("truncation: every shorter prefix is refused, or ends between options and reads as that much less", () => {
+test("a truncated packet is rejected, unless it ends between two options", () => {
   for (const name of goldenNames) {
     const bytes = goldenPacket(name);
     const whole = decode(bytes);
@@ -198,7 +198,7 @@ function endsBetweenOptions(bytes: Uint8Array): boolean {
   return at === bytes.length;
 }
 
-test("hostile: only DecodeError ever escapes, from random bytes and from damaged packets", () => {
+test("random bytes and damaged packets throw only DecodeError", () => {
   const seeds = goldenNames.map(goldenPacket);
   const damaged = fc
     .tuple(fc.constantFrom(...seeds), fc.array(fc.tuple(fc.nat(700), u8), { maxLength: 30 }))
@@ -220,7 +220,7 @@ test("hostile: only DecodeError ever escapes, from random bytes and from damaged
   );
 });
 
-test("hostile: each broken form has its code", () => {
+test("each kind of malformed packet has the expected error code", () => {
   const cases: readonly (readonly [string, Uint8Array, string])[] = [
     ["an option's length past the end", withOptions([53, 1, 1, 12, 200, 65]), "truncated"],
     ["a code with no length", withOptions([53, 1, 1, 12]), "truncated"],
@@ -234,26 +234,26 @@ test("hostile: each broken form has its code", () => {
   for (const [name, bytes, code] of cases) assert.equal(decodeCode(bytes), code, name);
 });
 
-test("hostile: an option cut off inside an overloaded field is refused", () => {
+test("a truncated option in an overloaded field is rejected", () => {
   const bytes = withOptions([52, 1, 1, 255]);
   bytes.fill(0, 108, 236);
   bytes.set([12, 200], 108);
   assert.equal(decodeCode(bytes), "truncated");
 });
 
-test("hostile: a packet as large as UDP allows is read in no time", () => {
+test("a 60 kB packet with 20,000 parts of one option is decoded", () => {
   const small = Array.from({ length: 20_000 }, () => [12, 1, 65]).flat();
   const packet = decode(withOptions([53, 1, 1, ...small, 255]));
   assert.equal(packet.options.get(12)?.length, 20_000);
 });
 
-test("duplicates join as RFC 3396 says, so a number given twice is no number", () => {
+test("repeated options are concatenated (RFC 3396), so a repeated message type is invalid", () => {
   const packet = decode(withOptions([53, 1, 1, 12, 2, 110, 48, 12, 2, 48, 49, 53, 1, 1, 255]));
   assert.equal(readOption(packet.options, option.hostname), "n001");
   assert.throws(() => readOption(packet.options, option.messageType), DecodeError);
 });
 
-test("overload: options first, then file, then sname; the fields themselves are then empty", () => {
+test("overloaded options are read from the options field, then file, then sname, which then count as empty", () => {
   const bytes = withOptions([53, 1, 1, 12, 1, 97, 52, 1, 3, 255]);
   bytes.fill(0, 44, 236);
   bytes.set([12, 1, 99, 255, 7, 7], 44);

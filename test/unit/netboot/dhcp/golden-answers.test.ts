@@ -40,7 +40,7 @@ const requests = readdirSync(goldenFolder)
   .filter((name) => decode(goldenPacket(name)).op === bootRequest);
 
 for (const name of requests) {
-  test(`golden ${name}: is answered as is written beside it`, () => {
+  test(`golden packet ${name} gets the replies in its .answers file`, () => {
     const answers = answersTo(goldenPacket(name));
     const file = new URL(`${name}.answers`, goldenFolder);
     if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(file, answers);
@@ -48,7 +48,7 @@ for (const name of requests) {
   });
 }
 
-test("the kept packets are of every kind of client", () => {
+test("the golden packets cover every kind of client", () => {
   const kinds = new Set(requests.map((name) => name.replace(/-(?:discover|request)$/, "")));
   const relayed = ["relayed-edk2-x64-pxe", "relayed-ipxe-bios"];
   const firmware = ["edk2-x64-pxe", "edk2-x64-http", "ipxe-bios", "ipxe-efi", "raspberry-pi-5"];

@@ -53,7 +53,7 @@ function known(changes: Partial<ClusterNode>, id = 1): ClusterNode {
 
 const relayPort = parseRelayPort("sw1/ge-0/0/7") ?? ("" as never);
 
-test("a machine is its node by UUID, by client identifier, by switch port, whatever its MAC", () => {
+test("a node is identified by UUID, client identifier or switch port, whatever its MAC address", () => {
   const clientId = parseClientId("text:one") ?? ("" as never);
   const duid = parseClientId("0003000152540000aa01") ?? ("" as never);
   const networkOrder: readonly [number, Uint8Array] = [
@@ -78,7 +78,7 @@ test("a machine is its node by UUID, by client identifier, by switch port, whate
   }
 });
 
-test("a relay that names no switch stands for it by its own address", () => {
+test("if option 82 has no remote ID, the relay's address identifies the switch", () => {
   const scene = new Scene();
   scene.nodes.push(known({ relayPort: parseRelayPort("10.77.0.254/eth7") ?? ("" as never) }));
   const request = { ...stranger, giaddr: ip("10.77.0.254"), options: [agent("eth7")] };
@@ -94,7 +94,7 @@ test("a relay that names no switch stands for it by its own address", () => {
   );
 });
 
-test("the boot of a machine that is not known by its port says in every path whose it is", () => {
+test("the boot paths name the node if it was not identified by its MAC address", () => {
   const scene = new Scene();
   scene.nodes.push(known({ uuid: uuidOne }));
   const options = [...firmware, uuidOption(uuidOne)];
@@ -108,7 +108,7 @@ test("the boot of a machine that is not known by its port says in every path who
   assert.equal(own.wire?.file, "boot/52-54-00-00-00-99/loader/snponly.efi");
 });
 
-test("the system that it boots sends no UUID, and is the node all the same: its lease remembers", () => {
+test("the operating system sends no UUID, but its firmware's lease still identifies it as the node", () => {
   const scene = new Scene();
   scene.nodes.push(known({ uuid: uuidOne }));
   assert.equal(brief(scene.send(ask("DISCOVER", stranger))), "OFFER 10.77.0.200", "before it said who it is");
@@ -125,7 +125,7 @@ test("the system that it boots sends no UUID, and is the node all the same: its 
   assert.equal(scene.at(12_060).join(stranger), "10.77.0.201", "and its system");
 });
 
-test("the machine that has the node's address by now is the node, and the former one is nobody", () => {
+test("when another MAC address takes over a node's lease, the former one gets a pool address", () => {
   const scene = new Scene();
   scene.nodes.push(known({ uuid: uuidOne }));
   const options = [uuidOption(uuidOne)];
@@ -185,7 +185,7 @@ test("a BMC in its node's settings gets its reserved address, and is not taken f
   assert.equal(scene.join(booting), "10.77.0.11");
 });
 
-test("a machine that was taken off a node is not taken for it, whatever it holds", () => {
+test("a machine whose MAC address was removed from a node loses that node's address", () => {
   const other = "52:54:00:00:00:98" as never;
   const macs = [stranger.mac as never];
   for (const [what, before, nodes] of [
@@ -203,7 +203,7 @@ test("a machine that was taken off a node is not taken for it, whatever it holds
   }
 });
 
-test("a node whose port is replaced, and its UUID not, is the node by its old port for as long as it runs", () => {
+test("a running node can renew through its old NIC after its MAC address, but not its UUID, is changed", () => {
   const scene = new Scene();
   scene.nodes.push(known({ macs: [stranger.mac as never], uuid: uuidOne }));
   scene.join(stranger);
@@ -211,7 +211,7 @@ test("a node whose port is replaced, and its UUID not, is the node by its old po
   assert.equal(brief(scene.at(1800).send(renew(stranger, "10.77.0.11"))), "ACK 10.77.0.11");
 });
 
-test("a node that runs keeps its address when it becomes known by something else", () => {
+test("a running node keeps its address when the inventory switches to another identifier", () => {
   const relayed = { ...stranger, giaddr: ip("10.77.0.254"), options: [agent("ge-0/0/7", "sw1")] };
   for (const [before, request] of [
     [known({ macs: [stranger.mac as never] }), stranger],
@@ -225,7 +225,7 @@ test("a node that runs keeps its address when it becomes known by something else
   }
 });
 
-test("a node that is a stranger on another wire keeps the address that it has as the node", () => {
+test("a node keeps its reserved address while it gets a pool address on another VLAN", () => {
   const scene = new Scene({ networks: [ownNetwork, networkOf("10.77.2.0/24", "eth0.20")] });
   scene.nodes.push(known({ relayPort }));
   scene.join({ ...stranger, giaddr: ip("10.77.0.254"), options: [agent("ge-0/0/7", "sw1")] });
@@ -234,7 +234,7 @@ test("a node that is a stranger on another wire keeps the address that it has as
   assert.equal(brief(scene.at(1800).send(renew(stranger, "10.77.0.11"))), "ACK 10.77.0.11");
 });
 
-test("a node that gets an address which was once of the pool is not who had it then", () => {
+test("a former pool client is not mistaken for the node that now has its address reserved", () => {
   const before = new Scene();
   assert.equal(before.join(stranger), "10.77.0.200");
   const pools = [{ from: ip("10.77.0.201"), to: ip("10.77.0.202") }];
@@ -243,7 +243,7 @@ test("a node that gets an address which was once of the pool is not who had it t
   assert.equal(after.at(10).join(stranger), "10.77.0.201");
 });
 
-test("a lease remembers after a restart of the head, too", () => {
+test("a lease still identifies its node after the head restarts", () => {
   const before = new Scene();
   before.nodes.push(known({ uuid: uuidOne }));
   before.join({ ...stranger, options: [uuidOption(uuidOne)] });
@@ -256,7 +256,7 @@ test("a lease remembers after a restart of the head, too", () => {
   assert.equal(after.at(90).join(stranger), "10.77.0.11", "removed and brought back, too");
 });
 
-test("a lease of version 0.1, which has the node's name only, remembers as well", () => {
+test("a lease from version 0.1, which has only the node's name, still identifies the node", () => {
   const before = new Scene();
   before.nodes.push(known({ uuid: uuidOne }));
   before.join({ ...stranger, options: [uuidOption(uuidOne)] });
@@ -268,7 +268,7 @@ test("a lease of version 0.1, which has the node's name only, remembers as well"
   assert.equal(after.at(30).join(stranger), "10.77.0.11");
 });
 
-test("identifiers of two nodes: neither is guessed, nothing is answered, both are told which says what", () => {
+test("a request that matches two nodes gets no reply, and each node gets an event with the identifiers", () => {
   const scene = new Scene();
   scene.nodes.push(known({ macs: [stranger.mac as never] }), known({ uuid: uuidTwo, relayPort }, 2));
   const options = [uuidOption(uuidTwo), agent("ge-0/0/7", "sw1")];
@@ -291,7 +291,7 @@ test("identifiers of two nodes: neither is guessed, nothing is answered, both ar
   assert.equal(brief(scene.send(ask("DISCOVER", stranger))), "OFFER 10.77.0.11", "by its MAC alone it is n1");
 });
 
-test("one MAC with the UUIDs of two live machines is nobody; with one that was exchanged it is the node", () => {
+test("a MAC address with two UUIDs is refused until one of them has been absent for a while", () => {
   const scene = new Scene();
   scene.nodes.push(known({ macs: [stranger.mac as never] }));
   const one = ask("DISCOVER", { ...stranger, options: [uuidOption(uuidOne)] });
@@ -307,7 +307,7 @@ test("one MAC with the UUIDs of two live machines is nobody; with one that was e
   assert.equal(brief(scene.at(700).send(two)), "OFFER 10.77.0.11", "the other has been gone for long");
 });
 
-test("the same UUID the other way round, as older firmware has it, is the same machine", () => {
+test("a UUID in the other byte order, as older firmware sends it, is the same machine", () => {
   const scene = new Scene();
   scene.nodes.push(known({ macs: [stranger.mac as never] }));
   const raw: readonly [number, Uint8Array] = [97, Buffer.from(`00${uuidOne.replaceAll("-", "")}`, "hex")];
@@ -318,7 +318,7 @@ test("the same UUID the other way round, as older firmware has it, is the same m
   assert.equal(brief(scene.at(1).send(ask("DISCOVER", { ...stranger, options: [raw] }))), "OFFER 10.77.0.11");
 });
 
-test("a UUID of a board that has none, and options that are malformed, name nobody and harm nobody", () => {
+test("a placeholder UUID or a malformed option matches no node, and the client gets a pool address", () => {
   const scene = new Scene();
   scene.nodes.push(known({ uuid: uuidOne }));
   for (const value of [
@@ -336,7 +336,7 @@ test("a UUID of a board that has none, and options that are malformed, name nobo
   }
 });
 
-test("beside another DHCP server a machine is known by the same, and a conflict is silence", () => {
+test("proxyDHCP identifies nodes in the same way, and does not reply to a conflict", () => {
   const scene = new ProxyScene();
   scene.nodes.push(known({ uuid: uuidOne }), known({ macs: ["52:54:00:00:00:02" as never] }, 2));
   const options = [...firmware, uuidOption(uuidOne)];
@@ -347,7 +347,7 @@ test("beside another DHCP server a machine is known by the same, and a conflict 
   assert.deepEqual([conflict.kind, conflict.wire, conflict.events.length], ["ignore", undefined, 2]);
 });
 
-test("whatever a machine says, it is a node that all of it points to, or nobody", () => {
+test("any combination of identifiers yields one node, an unknown machine or a conflict", () => {
   const rack2 = networkOf("10.77.2.0/24", "eth0");
   const values = ["00000001", "00000002", "00000003"].map((end) => ({
     mac: `52:54:00:00:00:0${end.at(-1)}`,

@@ -29,7 +29,7 @@ function lease(last: number, changes: Partial<Lease> = {}): Lease {
   return { ...base, startedAtMs: 0, expiresAtMs: 1000, ...changes };
 }
 
-test("addresses never used come first, in order; then the one that is free for longest", () => {
+test("unused addresses are allocated first and in order, then the one that has been free longest", () => {
   const table = new LeaseTable([network]);
   const given: Ipv4[] = [];
   for (const [index, expiresAtMs] of [4000, 2000, 3000, 1000].entries()) {
@@ -63,7 +63,7 @@ test("a release frees the address at once, not when the lease would have ended",
   assert.equal(table.freeAddress(network, 10, any), "10.77.0.200");
 });
 
-test("a lease taken back leaves the address as it was", () => {
+test("rolling back a new lease frees its address", () => {
   const table = new LeaseTable([placeOf({ from: pool.from, to: pool.from })]);
   table.set(lease(200, { expiresAtMs: 1_000_000 }));
   table.restore(ip("10.77.0.200"), undefined);
@@ -91,7 +91,7 @@ test("an offer holds the address for a while, and for one machine only", () => {
   assert.equal(table.holder(ip("10.77.0.200"), 5000), undefined, "its second offer replaces the first");
 });
 
-test("a machine whose offer ran out takes nothing from the machine that was offered the address next", () => {
+test("replacing an expired offer does not cancel another machine's offer of that address", () => {
   const table = new LeaseTable([network]);
   table.hold(ip("10.77.0.200"), anna, 1000);
   table.hold(ip("10.77.0.200"), bert, 3000);
@@ -99,7 +99,7 @@ test("a machine whose offer ran out takes nothing from the machine that was offe
   assert.deepEqual(table.holder(ip("10.77.0.200"), 2000), { kind: "machine", mac: bert });
 });
 
-test("a declined address rests until its quarantine is over", () => {
+test("a declined address is unavailable until its quarantine ends", () => {
   const table = new LeaseTable([placeOf({ from: pool.from, to: pool.from })]);
   table.set(lease(200, { state: "declined", expiresAtMs: 5000 }));
   assert.deepEqual(table.holder(ip("10.77.0.200"), 4999), { kind: "quarantine" });
@@ -112,7 +112,7 @@ test("a declined address rests until its quarantine is over", () => {
   );
 });
 
-test("an address passed over because it is reserved comes back when it is not any more", () => {
+test("a skipped address becomes available again when it is no longer reserved", () => {
   const table = new LeaseTable([placeOf({ from: pool.from, to: pool.from })]);
   assert.equal(
     table.freeAddress(network, 0, () => false),
@@ -121,7 +121,7 @@ test("an address passed over because it is reserved comes back when it is not an
   assert.equal(table.freeAddress(network, 60_000, any), "10.77.0.200");
 });
 
-test("leases from before the start are taken into account, also outside of the pool", () => {
+test("stored leases are loaded at the start, including those outside the pool", () => {
   const table = new LeaseTable([network], [lease(200), lease(9, { ip: ip("10.77.0.9") })]);
   assert.equal(table.freeAddress(network, 0, any), "10.77.0.201");
   assert.deepEqual(
@@ -131,7 +131,7 @@ test("leases from before the start are taken into account, also outside of the p
 });
 
 /** Random histories against a plain scan of the pool. */
-test("what is handed out is free and the least recently used, in any history", () => {
+test("after any sequence of operations, the allocated address is the least recently used free one", () => {
   const step = fc.record({
     advanceMs: fc.integer({ min: 0, max: 3000 }),
     what: fc.constantFrom("take", "release", "hold", "decline"),
@@ -193,7 +193,7 @@ function checkChoice(table: LeaseTable, holds: Holds, chosen: Ipv4 | undefined, 
   );
 }
 
-test("the queue gives the earliest first and forgets times that were brought forward", () => {
+test("the address queue returns the earliest time first, and skips superseded entries", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(9), fc.nat(50)), { maxLength: 50 }), (entries) => {
       const queue = new AddressQueue();
@@ -219,7 +219,7 @@ test("the queue gives the earliest first and forgets times that were brought for
   );
 });
 
-test("a pool of 60,000 in which everybody renews is searched without a scan", () => {
+test("60,000 addresses are allocated and renewed without scanning the pool", () => {
   const large = { from: ip("10.0.0.0"), to: ip("10.0.255.255") };
   const table = new LeaseTable([placeOf(large)]);
   let calls = 0;
@@ -249,7 +249,7 @@ test("a pool of 60,000 in which everybody renews is searched without a scan", ()
   assert.equal(calls, 60_000);
 });
 
-test("machines that are made up take no memory for longer than they have an address", () => {
+test("forged MAC addresses use memory only while they hold an address", () => {
   const table = new LeaseTable([placeOf({ from: pool.from, to: pool.from })]);
   const heapBytes = (): number => {
     collectGarbage();
@@ -281,7 +281,7 @@ test("machines that are made up take no memory for longer than they have an addr
   assert.ok(grown < 1_000_000, `${grown} bytes more`);
 });
 
-test("after a restart a machine has the addresses it had last, in whatever order the leases are read", () => {
+test("after a restart, a machine has its latest addresses, in whatever order the leases are loaded", () => {
   const leases = [
     lease(11, { expiresAtMs: 900 }),
     lease(12, { expiresAtMs: 800 }),

@@ -41,7 +41,7 @@ function relayed(...suboptions: readonly (readonly [number, readonly number[]])[
   return optionOf(option.relayAgent, new Map(entries));
 }
 
-test("the relay's address says which network: its pool, mask, router, domain, lease and name servers", () => {
+test("the relay's address selects the subnet, with its pool, mask, router, domain, lease time and DNS", () => {
   const scene = new Scene({ networks });
   const offer = scene.send(ask("DISCOVER", { ...anna, ...relay2 }));
   assert.equal(brief(offer), "OFFER 10.77.2.200");
@@ -60,7 +60,7 @@ test("the relay's address says which network: its pool, mask, router, domain, le
   assert.deepEqual(ack.to, { address: "10.77.2.254", port: "server" });
 });
 
-test("link selection in option 82 comes before option 118, and both before the relay's address", () => {
+test("link selection in option 82 takes precedence over option 118, and both over the relay's address", () => {
   const scene = new Scene({ networks });
   const link = relayed([5, [10, 77, 5, 0]], [1, [7]]);
   const subnet = optionOf(option.subnetSelection, ip("10.77.3.0"));
@@ -75,7 +75,7 @@ test("link selection in option 82 comes before option 118, and both before the r
   assert.equal(brief(direct), "OFFER 10.77.3.201");
 });
 
-test("a relay whose option 82 is nonsense is answered all the same, by its address", () => {
+test("a request with a malformed option 82 is served from the relay's subnet", () => {
   const scene = new Scene({ networks });
   const nonsense: readonly [number, Uint8Array] = [82, Uint8Array.of(5, 200, 1)];
   const offer = scene.send(ask("DISCOVER", { ...anna, ...relay2, options: [nonsense] }));
@@ -83,7 +83,7 @@ test("a relay whose option 82 is nonsense is answered all the same, by its addre
   assert.deepEqual(offer.wire?.options.get(82), Uint8Array.of(5, 200, 1));
 });
 
-test("silence where the network is not ours: by relay, by link selection, by option 118, by the client's address", () => {
+test("a request is ignored if its relay, link selection, option 118 or ciaddr is in an unknown subnet", () => {
   const scene = new Scene({ networks });
   for (const request of [
     ask("DISCOVER", { ...anna, giaddr: ip("10.88.0.1") }),
@@ -102,7 +102,7 @@ test("silence where the network is not ours: by relay, by link selection, by opt
   }
 });
 
-test("a client that renews past its relay is in the network of its address", () => {
+test("a client that renews directly, without its relay, is served from the subnet of its address", () => {
   const scene = new Scene({ networks });
   assert.equal(scene.join({ ...anna, ...relay2 }), "10.77.2.200");
   const ack = scene.at(300).send(renew(anna, "10.77.2.200"));
@@ -115,7 +115,7 @@ test("a client that renews past its relay is in the network of its address", () 
   assert.equal(brief(scene.at(301).send(give)), "note");
 });
 
-test("a shared wire: the pool of the relay's network first, then the other's, and back again", () => {
+test("a shared network allocates from the relay's subnet first, then from the other subnet", () => {
   const scene = new Scene({ networks });
   const at3 = { giaddr: ip("10.77.3.254") };
   const given = [anna, bert, carl, dora].map((client) => scene.join({ ...client, ...at3 }));
@@ -133,13 +133,13 @@ test("a shared wire: the pool of the relay's network first, then the other's, an
   assert.equal(brief(scene.at(700).send(ask("DISCOVER", { ...emil, ...at3 }))), "OFFER 10.77.2.201");
 });
 
-test("the head's own wire may have two networks as well", () => {
+test("the head's own segment can also have two subnets", () => {
   const scene = new Scene({ networks });
   const given = [anna, bert, carl, dora].map((client) => scene.join(client));
   assert.deepEqual(given, ["10.77.0.200", "10.77.0.201", "10.77.0.202", "10.77.1.200"]);
 });
 
-test("where there is no pool only nodes are given addresses, and the reason is told", () => {
+test("a subnet without a pool serves only nodes, and an event explains the refusal", () => {
   const scene = new Scene({ networks });
   scene.nodes.push(nodeOf("n5", "10.77.5.5", [anna.mac]));
   assert.equal(scene.join({ ...anna, ...relay5 }), "10.77.5.5");
@@ -148,7 +148,7 @@ test("where there is no pool only nodes are given addresses, and the reason is t
   assert.match(JSON.stringify(refused.events), /no DHCP pool is configured for 10\.77\.5\.0\/24/);
 });
 
-test("a node's address may be of any network of its wire, and is not given on another", () => {
+test("a node gets its address through any subnet of its segment, but not on another segment", () => {
   const scene = new Scene({ networks });
   scene.nodes.push(nodeOf("n001", "10.77.3.5", [anna.mac]));
   assert.equal(scene.join({ ...anna, ...relay2 }), "10.77.3.5");
@@ -162,7 +162,7 @@ test("a node's address may be of any network of its wire, and is not given on an
   );
 });
 
-test("a port that is on two wires has an address on each, and keeps both", () => {
+test("a NIC on two segments gets and keeps an address on each", () => {
   const scene = new Scene({ networks });
   assert.equal(scene.at(0).join(anna), "10.77.0.200");
   assert.equal(scene.at(1).join({ ...anna, ...relay2 }), "10.77.2.200");
@@ -171,7 +171,7 @@ test("a port that is on two wires has an address on each, and keeps both", () =>
   assert.equal(brief(scene.at(3).send(renew(anna, "10.77.2.200"))), "ACK 10.77.2.200");
 });
 
-test("a machine that has moved is refused its old address and finds one of its new wire", () => {
+test("a machine that has moved to another segment gets a NAK for its old address, then a new one", () => {
   const scene = new Scene({ networks });
   assert.equal(scene.join({ ...anna, ...relay2 }), "10.77.2.200");
   const nak = scene.send(initReboot({ ...anna, ...relay5 }, "10.77.2.200"));
@@ -182,7 +182,7 @@ test("a machine that has moved is refused its old address and finds one of its n
   assert.equal(scene.join(anna), "10.77.0.200");
 });
 
-test("a server that is not authoritative refuses what it knows and is silent about the rest", () => {
+test("a non-authoritative server sends a NAK only for clients or addresses that it knows", () => {
   const scene = new Scene({ networks, authoritative: false });
   scene.nodes.push(nodeOf("n001", "10.77.0.11", [anna.mac]));
   assert.equal(scene.join(bert), "10.77.0.200");
@@ -206,7 +206,7 @@ test("a server that is not authoritative refuses what it knows and is silent abo
 });
 
 /** Random histories on all wires at once. */
-test("no two machines ever hold one address, and every address fits the wire and the inventory", () => {
+test("no two machines ever hold one address, and every address matches the segment and the inventory", () => {
   const places = [{}, relay2, { giaddr: ip("10.77.3.254") }, relay5];
   const step = fc.record({
     advanceSeconds: fc.nat(400),

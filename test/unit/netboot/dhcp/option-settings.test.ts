@@ -49,7 +49,7 @@ function sceneWith(set: Partial<Record<"site" | "network" | "compute" | "gpu" | 
   return scene;
 }
 
-test("what is set nearer to the node wins: node, first group, second group, network, site", () => {
+test("options take precedence in the order node, first group, second group, network, site", () => {
   const layers = ["node", "compute", "gpu", "network", "site"] as const;
   const froms = {
     node: "node",
@@ -84,7 +84,7 @@ test("what is set nearer to the node wins: node, first group, second group, netw
   );
 });
 
-test("offer, acknowledgement and INFORM carry what is set, for this node and for strangers", () => {
+test("replies to DISCOVER, REQUEST and INFORM have the options configured for a node or an unknown machine", () => {
   const scene = sceneWith({
     site: ["ntp-servers=10.77.0.1", "224=text:site"],
     compute: ["ntp-servers=10.77.0.2"],
@@ -105,7 +105,7 @@ test("offer, acknowledgement and INFORM carry what is set, for this node and for
   assert.equal(stranger.wire?.options.get(225), undefined);
 });
 
-test("what the network says is set aside where an option says otherwise", () => {
+test("configured options override the default router, domain and host name", () => {
   const scene = sceneWith({ node: ["routers=10.77.0.253", "domain-name=gpu.test", "host-name=other"] });
   const { wire } = scene.send(ask("DISCOVER", anna));
   assert.deepEqual(read(wire, option.routers), ["10.77.0.253"]);
@@ -113,7 +113,7 @@ test("what the network says is set aside where an option says otherwise", () => 
   assert.equal(read(wire, option.hostname), "other");
 });
 
-test("a node's resolver looks for names where DHCP says: domain-search, else domain-name, else the network's domain", () => {
+test("a node's search domains come from domain-search, then domain-name, then the network's domain", () => {
   const resolver = (...node: string[]): ReturnType<typeof resolverOf> => {
     const { view, nodes } = sceneWith({ node });
     return resolverOf(nodes[0] ?? assert.fail(), view.site, view.directory);
@@ -129,7 +129,7 @@ test("a node's resolver looks for names where DHCP says: domain-search, else dom
   assert.deepEqual(line.search, ["a.test", "b.test", "nameserver"], "one line, whatever is in it");
 });
 
-test("classless routes carry the router too, which a client that takes them ignores by itself (RFC 3442)", () => {
+test("classless routes include the default route, because clients then ignore the router option (RFC 3442)", () => {
   const scene = sceneWith({ network: ["classless-routes=10.9.0.0/16 by 10.77.0.9"] });
   const { wire } = scene.send(ask("DISCOVER", anna));
   assert.deepEqual(read(wire, option.classlessRoutes), [
@@ -144,7 +144,7 @@ test("classless routes carry the router too, which a client that takes them igno
   );
 });
 
-test("times of renewal that make no sense are left as they follow from the lease", () => {
+test("inconsistent renewal and rebinding times are replaced by the defaults for the lease time", () => {
   for (const [set, expected] of [
     [["renewal-time=600"], [600, 3150]],
     [
@@ -167,7 +167,7 @@ test("times of renewal that make no sense are left as they follow from the lease
   }
 });
 
-test("a boot file of the administrator's own stands in the header, too", () => {
+test("a configured boot file and TFTP server are also set in the header fields", () => {
   const scene = sceneWith({ node: ["boot-file=memtest.efi", "tftp-server=10.77.0.9"] });
   Object.assign(scene.nodes[0] ?? {}, { macs: ["52:54:00:00:04:01"] });
   const { wire } = scene.send(goldenPacket("edk2-x64-pxe-discover"));
@@ -176,7 +176,7 @@ test("a boot file of the administrator's own stands in the header, too", () => {
   assert.equal(read(wire, option.bootFile), "memtest.efi");
 });
 
-test("of more than a reply can hold, what the client cannot do without is kept", () => {
+test("if the options exceed the reply's size limit, the essential ones are kept", () => {
   const long = (code: number): string => `${code}=text:${"x".repeat(240)}`;
   const scene = sceneWith({ site: [224, 225, 226, 227, 228].map(long) });
   const { wire } = scene.send(ask("DISCOVER", anna));
@@ -187,7 +187,7 @@ test("of more than a reply can hold, what the client cannot do without is kept",
   assert.ok(roomy.wire?.options.has(227));
 });
 
-test("the preview says where each value comes from", () => {
+test("the preview shows which level configured each option", () => {
   const { view, nodes } = sceneWith({ compute: ["ntp-servers=10.77.0.2"], node: ["225=hex:0102"] });
   const [node] = nodes;
   assert.ok(node);

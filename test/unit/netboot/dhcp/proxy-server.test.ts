@@ -79,7 +79,7 @@ const pxe = [
   optionOf(option.architectures, [7]),
 ];
 
-test("a head that gives out addresses itself leaves port 67 to that, and answers on 4011", async () => {
+test("in server mode, the proxyDHCP server listens only on UDP port 4011", async () => {
   const { server, wires } = makeServer({ mode: "server" });
   await server.start();
   assert.deepEqual([...wires.keys()], [4011]);
@@ -94,7 +94,7 @@ test("a head that gives out addresses itself leaves port 67 to that, and answers
   assert.equal(wires.get(4011)?.closed, true);
 });
 
-test("beside another server: an offer on port 67, to every machine of the wire", async () => {
+test("in proxy mode, a DISCOVER on UDP port 67 gets a broadcast offer without an address", async () => {
   const { server, wires, events } = makeServer({ mode: "proxy" });
   await server.start();
   assert.deepEqual(
@@ -112,14 +112,14 @@ test("beside another server: an offer on port 67, to every machine of the wire",
   await server.stop();
 });
 
-test("with a DHCP port of one's own the client's is the next", async () => {
+test("with a non-standard DHCP port, replies go to that port plus one", async () => {
   const { server, wires } = makeServer({ mode: "proxy", dhcp: 1067 });
   await server.start();
   wires.get(1067)?.receive(goldenPacket("edk2-x64-pxe-discover"));
   assert.equal(wires.get(1067)?.sent[0]?.port, 1068);
 });
 
-test("what cannot be read or sent is counted, and the next is answered", async () => {
+test("malformed packets and failed sends are counted, and the next request is answered", async () => {
   const { server, wires, errors } = makeServer({ mode: "proxy" });
   await server.start();
   const wire = wires.get(67);
@@ -144,14 +144,14 @@ test("what cannot be read or sent is counted, and the next is answered", async (
   assert.deepEqual(errors, []);
 });
 
-test("a server of which one port was taken gives the other back when it is stopped", async () => {
+test("after a start that failed on one UDP port, stop closes the other", async () => {
   const { server, wires } = makeServer({ mode: "proxy", failing: 67 });
   await assert.rejects(server.start(), /taken/);
   await server.stop();
   assert.equal(wires.get(4011)?.closed, true);
 });
 
-test("two machines with one node's MAC are reported, and neither is told what to boot from then on", async () => {
+test("two machines with one node's MAC address are reported, and neither gets further boot information", async () => {
   const mac = "52:54:00:00:00:0a";
   const { server, wires, events } = makeServer({
     mode: "proxy",
@@ -174,7 +174,7 @@ test("two machines with one node's MAC are reported, and neither is told what to
   assert.match(events.find((event) => event.kind === "refused")?.message ?? "", /two machines use the MAC/);
 });
 
-test("a machine of another network is answered on neither port, however it says where it is", async () => {
+test("a request from an unknown subnet gets no reply on either UDP port", async () => {
   const { server, wires } = makeServer({ mode: "proxy" });
   await server.start();
   const [own, elsewhere] = [{ mac: "52:54:00:00:00:0a", options: pxe }, ip("10.99.0.9")];

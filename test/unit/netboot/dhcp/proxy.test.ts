@@ -48,7 +48,7 @@ for (const [name, file] of [
   ["edk2-x64-secureboot-discover", "boot/52-54-00-00-05-01/loader/snponly.efi"],
   ["edk2-arm64-pxe-discover", "boot/52-54-00-00-0a-01/loader/ipxe-arm64.efi"],
 ] as const) {
-  test(`${name}: an offer that sends EDK2 to port 4011`, () => {
+  test(`${name} gets an offer that directs EDK2 to UDP port 4011`, () => {
     const scene = new ProxyScene();
     const offer = scene.send(goldenPacket(name));
     assertNoAddress(offer);
@@ -64,7 +64,7 @@ for (const [name, file] of [
   });
 }
 
-test("edk2-x64-bootserver-request: with the address it has by then, EDK2 is given the file on port 4011", () => {
+test("EDK2's request on UDP port 4011 gets an ACK with the boot file", () => {
   const asked = new ProxyScene().ask(goldenPacket("edk2-x64-bootserver-request"));
   assert.equal(said(asked), "ACK");
   assertNoAddress(asked);
@@ -73,7 +73,7 @@ test("edk2-x64-bootserver-request: with the address it has by then, EDK2 is give
   assert.equal(asked.kind === "reply" && asked.to, "sender");
 });
 
-test("BIOS firmware is given the file in the offer, and told to look no further", () => {
+test("BIOS firmware gets the boot file in the offer, with boot server discovery disabled", () => {
   const offer = new ProxyScene().send(ask("DISCOVER", bios));
   assertNoAddress(offer);
   assert.equal(offer.wire?.file, "boot/52-54-00-00-00-0a/loader/undionly.kpxe");
@@ -81,7 +81,7 @@ test("BIOS firmware is given the file in the offer, and told to look no further"
   assert.deepEqual([...(offer.wire?.options.get(43) ?? [])], [6, 1, 8, 255]);
 });
 
-test("UEFI HTTP Boot: HTTPClient and the URL, by which EDK2 needs no port 4011", () => {
+test("UEFI HTTP Boot gets HTTPClient and the URL in the offer, so it does not need UDP port 4011", () => {
   const offer = new ProxyScene().send(goldenPacket("edk2-x64-http-discover"));
   assertNoAddress(offer);
   assert.equal(read(offer.wire, option.vendorClass), "HTTPClient");
@@ -92,7 +92,7 @@ test("UEFI HTTP Boot: HTTPClient and the URL, by which EDK2 needs no port 4011",
 });
 
 for (const name of ["ipxe-bios-discover", "ipxe-efi-discover"]) {
-  test(`${name}: the script, from a server that iPXE takes for a proxy`, () => {
+  test(`${name} gets the script's URL in an offer that iPXE recognises as proxyDHCP`, () => {
     const offer = new ProxyScene().send(goldenPacket(name));
     assertNoAddress(offer);
     assert.equal(read(offer.wire, option.vendorClass), "PXEClient");
@@ -101,7 +101,7 @@ for (const name of ["ipxe-bios-discover", "ipxe-efi-discover"]) {
   });
 }
 
-test("each node is offered the loader that is its own, on both ports", () => {
+test("each node is offered its configured loader on both UDP ports", () => {
   const own = nodeOf("n1", "10.77.0.5", [any.mac]);
   const scene = new ProxyScene({ loaderFor: (node) => (node === own ? "shim" : "grub") });
   const offered = (mac: string): (string | undefined)[] => [
@@ -122,7 +122,7 @@ test("an iPXE without HTTP is given a loader that has it", () => {
   assert.equal(read(offer.wire, option.vendorClass), "PXEClient");
 });
 
-test("a running system, and everything on port 67 that is no DISCOVER, is met with silence", () => {
+test("on UDP port 67, running systems and messages other than DISCOVER get no reply", () => {
   const scene = new ProxyScene();
   assert.equal(said(scene.send(goldenPacket("networkd-discover"))), "ignore not-booting");
   assert.equal(said(scene.send(ask("DISCOVER", any))), "ignore not-booting");
@@ -134,7 +134,7 @@ test("a running system, and everything on port 67 that is no DISCOVER, is met wi
   assert.equal(said(scene.send(renew(bios, "10.9.9.9"))), "ignore foreign-network");
 });
 
-test("what a machine takes up of the other server is noted, as its address", () => {
+test("the address that a machine accepts from the other DHCP server is recorded", () => {
   const scene = new ProxyScene();
   const { events } = scene.send(select(uefi, "10.77.0.83", other));
   const [event] = events;
@@ -147,7 +147,7 @@ test("what a machine takes up of the other server is noted, as its address", () 
   assert.deepEqual(quiet.send(select(uefi, "10.77.0.83", other)).events, []);
 });
 
-test("unknown machines boot nothing where the configuration says so; nodes do", () => {
+test("with unknownMachines set to address or ignore, only nodes get boot information", () => {
   for (const unknownMachines of ["address", "ignore"] as const) {
     const scene = new ProxyScene({ unknownMachines });
     assert.equal(said(scene.send(ask("DISCOVER", bios))), "ignore nothing-to-boot");
@@ -158,7 +158,7 @@ test("unknown machines boot nothing where the configuration says so; nodes do", 
   }
 });
 
-test("firmware without a loader is told nothing, and the want of it is", () => {
+test("firmware without a loader gets no reply, and an event reports the missing loader", () => {
   const outcome = new ProxyScene().send(ask("DISCOVER", firmware("PXEClient:Arch:00006:UNDI:003016", 6)));
   assert.equal(said(outcome), "ignore nothing-to-boot");
   assert.deepEqual(
@@ -167,7 +167,7 @@ test("firmware without a loader is told nothing, and the want of it is", () => {
   );
 });
 
-test("port 4011: REQUEST and INFORM of firmware, for us or for nobody by name; a menu's item comes back", () => {
+test("UDP port 4011 answers firmware's REQUEST and INFORM unless they name another server, and echoes the boot item", () => {
   const scene = new ProxyScene();
   assert.equal(said(scene.ask(ask("INFORM", { ...bios, ciaddr: ip("10.77.0.83") }))), "ACK");
   assert.equal(said(scene.ask(ask("DISCOVER", bios))), "ignore not-asked");
@@ -183,7 +183,7 @@ test("port 4011: REQUEST and INFORM of firmware, for us or for nobody by name; a
   assert.deepEqual(read(wire, option.vendorOptions), item);
 });
 
-test("through a relay: answered where the network is ours, silence where it is not", () => {
+test("a relayed request is answered only if the relay is in a configured subnet", () => {
   const scene = new ProxyScene();
   const ours = scene.send(ask("DISCOVER", { ...bios, giaddr: ip("10.77.0.9") }));
   assert.deepEqual(ours.kind === "reply" && ours.to, { address: "10.77.0.9", port: "server" });
@@ -194,7 +194,7 @@ test("through a relay: answered where the network is ours, silence where it is n
   );
 });
 
-test("a Raspberry Pi is told that it is meant, where there are files for it", () => {
+test("a Raspberry Pi gets its boot menu in option 43 only if raspberryPiDirectory is set", () => {
   const pi = firmware("PXEClient:Arch:00000:UNDI:002001", 0, { mac: "dc:a6:32:00:00:01" });
   assert.equal(said(new ProxyScene().send(ask("DISCOVER", pi))), "ignore nothing-to-boot");
   const offer = new ProxyScene({ raspberryPiDirectory: "/srv/pi" }).send(ask("DISCOVER", pi));
@@ -208,7 +208,7 @@ test("a Raspberry Pi is told that it is meant, where there are files for it", ()
   );
 });
 
-test("never a rogue: whoever asks whatever, no reply carries an address, and none is a NAK", () => {
+test("no proxyDHCP reply ever assigns an address or is a NAK", () => {
   const address = fc.integer({ min: 0, max: 255 }).map((last) => ip(`10.77.0.${last}`));
   const packets = fc.record({
     type: fc.constantFrom(...messageTypeNames),
@@ -251,7 +251,7 @@ test("never a rogue: whoever asks whatever, no reply carries an address, and non
   assert.ok(replies > 100, `only ${replies} replies were looked at`);
 });
 
-test("preview: what firmware and iPXE are told; the system asks the other server alone", () => {
+test("the proxyDHCP preview shows replies to firmware and iPXE, but none to the operating system", () => {
   const { site } = new ProxyScene().view;
   const previews = previewProxy(nodeOf("n001", "10.77.0.11", [any.mac]), site, "uefi-x64");
   assert.deepEqual(

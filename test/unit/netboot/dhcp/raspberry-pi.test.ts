@@ -8,7 +8,7 @@ const maker = mac("dc:a6:32:01:02:03");
 const stranger = mac("52:54:00:01:02:03");
 const uuid = Buffer.from("\0RPi4............", "latin1");
 
-test("a Raspberry Pi is known by its maker, its machine identifier or its own number", () => {
+test("a Raspberry Pi is recognised by its MAC prefix, its UUID or architecture type 41", () => {
   for (const prefix of ["b8:27:eb", "dc:a6:32", "e4:5f:01", "28:cd:c1", "d8:3a:dd", "2c:cf:67"]) {
     assert.equal(isRaspberryPi(mac(`${prefix}:00:00:01`), [0], undefined), true, prefix);
   }
@@ -18,11 +18,11 @@ test("a Raspberry Pi is known by its maker, its machine identifier or its own nu
   assert.equal(isRaspberryPi(stranger, [0], undefined), false);
 });
 
-test("a Raspberry Pi with UEFI or U-Boot is as any other machine", () => {
+test("a Raspberry Pi with UEFI or U-Boot is treated like any other machine", () => {
   for (const code of [11, 19, 22]) assert.equal(isRaspberryPi(maker, [code], uuid), false, String(code));
 });
 
-test("a Raspberry Pi that loads UEFI shows two UUIDs by one port, and is its node by both", () => {
+test("a Raspberry Pi whose EEPROM and UEFI send different UUIDs is recognised as the same node", () => {
   const scene = new Scene();
   scene.nodes.push(nodeOf("pi1", "10.77.0.11", [maker]));
   const eeprom = [
@@ -40,7 +40,7 @@ test("a Raspberry Pi that loads UEFI shows two UUIDs by one port, and is its nod
   }
 });
 
-test("with addresses of ours: an address, the head's own in siaddr and 66, and the menu that a Pi looks for", () => {
+test("a Raspberry Pi gets an address, the head's address in siaddr, and its boot menu", () => {
   const options = [
     optionOf(option.vendorClass, "PXEClient:Arch:00000:UNDI:002001"),
     optionOf(option.architectures, [0]),

@@ -191,7 +191,7 @@ function types(wire: Wire): (string | undefined)[] {
   return wire.sent.map(({ packet }) => read(packet, option.messageType));
 }
 
-test("an OFFER goes out at once, by broadcast to the client port, and is told", async () => {
+test("an OFFER is broadcast immediately to the client port, and recorded as an event", async () => {
   const { wire, events, server } = await bench();
   wire.receive(ask("DISCOVER", anna));
   await settled();
@@ -220,7 +220,7 @@ class FakeLink implements LinkSender {
   }
 }
 
-test("without the broadcast flag, OFFER and ACK go to the new address at the hardware's", async () => {
+test("without the broadcast flag, OFFER and ACK are unicast to the client's MAC address", async () => {
   const link = new FakeLink();
   const { wire, store, server } = await bench({ link });
   wire.receive(ask("DISCOVER", anna));
@@ -237,7 +237,7 @@ test("without the broadcast flag, OFFER and ACK go to the new address at the har
   assert.equal(link.closed, true);
 });
 
-test("by broadcast: who asks for it, and whoever cannot be reached at its hardware address", async () => {
+test("a reply is broadcast if the client requests that or if the unicast fails", async () => {
   const link = new FakeLink();
   const { wire, server } = await bench({ link });
   wire.receive(ask("DISCOVER", { ...anna, flags: 0x8000 }));
@@ -255,7 +255,7 @@ test("by broadcast: who asks for it, and whoever cannot be reached at its hardwa
   assert.equal(server.counters()["unicast-failed"], 1);
 });
 
-test("by broadcast to all, where that is set: there is no packet socket then", async () => {
+test("with dhcp.broadcast: always, replies are broadcast and no packet socket is opened", async () => {
   const { wire, opened } = await bench();
   wire.receive(ask("DISCOVER", anna));
   await settled();
@@ -266,7 +266,7 @@ test("by broadcast to all, where that is set: there is no packet socket then", a
   assert.deepEqual(opened, ["port"]);
 });
 
-test("without the right to packet sockets, all are answered by broadcast, and that is said once", async () => {
+test("without permission for packet sockets, replies are broadcast and one warning is logged", async () => {
   const link = new FakeLink();
   const warnings: string[] = [];
   const { wire } = await bench({ link, linkFails: "EPERM", warnings });
@@ -279,7 +279,7 @@ test("without the right to packet sockets, all are answered by broadcast, and th
   ]);
 });
 
-test("no ACK before its lease is durable", async () => {
+test("an ACK is sent only after its lease is on disk", async () => {
   const { wire, store } = await bench();
   wire.receive(select(anna, "10.77.0.200"));
   await settled();
@@ -290,7 +290,7 @@ test("no ACK before its lease is durable", async () => {
   assert.equal(store.disk.get("10.77.0.200")?.mac, anna.mac);
 });
 
-test("several leases of one turn of the event loop, and all that comes during a commit, are one commit each", async () => {
+test("leases from one event-loop iteration, or from the duration of a commit, are saved in one commit", async () => {
   const { wire, store } = await bench();
   wire.receive(select(anna, "10.77.0.200"));
   wire.receive(select(bert, "10.77.0.201"));
@@ -313,7 +313,7 @@ test("several leases of one turn of the event loop, and all that comes during a 
   assert.deepEqual(types(wire), ["ACK", "ACK", "ACK", "ACK"]);
 });
 
-test("an address is taken from the moment it is decided on, not only when the disk has it", async () => {
+test("an address counts as taken before its lease reaches the disk", async () => {
   const { wire, store } = await bench();
   wire.receive(select(anna, "10.77.0.200"));
   wire.receive(select(bert, "10.77.0.200"));
@@ -328,7 +328,7 @@ test("an address is taken from the moment it is decided on, not only when the di
   );
 });
 
-test("disk full: no ACK, an error in the log, the address free again, and the head goes on", async () => {
+test("with a full disk, no ACK is sent, an error is logged, and the address is free for the next request", async () => {
   const { wire, store, server, errors } = await bench();
   wire.receive(select(anna, "10.77.0.200"));
   await settled();
@@ -344,7 +344,7 @@ test("disk full: no ACK, an error in the log, the address free again, and the he
   assert.equal(server.leases()[0]?.mac, bert.mac);
 });
 
-test("disk full while renewing: the table keeps the lease that is on disk", async () => {
+test("if a renewal cannot be saved, the table returns to the lease that is on disk", async () => {
   const { wire, store, server, time } = await bench();
   wire.receive(select(anna, "10.77.0.200"));
   await settled();
@@ -362,7 +362,7 @@ test("disk full while renewing: the table keeps the lease that is on disk", asyn
   assert.deepEqual(types(wire), ["ACK"]);
 });
 
-test("a commit that fails after a newer one was decided does not undo what the newer one saves", async () => {
+test("a failed commit does not roll back a newer lease of the same address", async () => {
   const { wire, store, server, time } = await bench();
   wire.receive(select(anna, "10.77.0.200"));
   await settled();
@@ -375,7 +375,7 @@ test("a commit that fails after a newer one was decided does not undo what the n
   assert.deepEqual(types(wire), ["ACK"]);
 });
 
-test("a store that throws at once is a failed commit like any other", async () => {
+test("a synchronous exception from the store counts as a failed commit", async () => {
   const store: LeaseStore = {
     loadLeases: async () => await Promise.resolve([]),
     saveLeases: () => {
@@ -389,7 +389,7 @@ test("a store that throws at once is a failed commit like any other", async () =
   assert.deepEqual(server.leases(), []);
 });
 
-test("a node's lease is on record too, and its RELEASE is saved without an answer", async () => {
+test("a node's lease is saved too, and its RELEASE is saved without a reply", async () => {
   const { wire, store, nodes } = await bench();
   nodes.push(nodeOf("n001", "10.77.0.11", [anna.mac]));
   wire.receive(select(anna, "10.77.0.11"));
@@ -403,7 +403,7 @@ test("a node's lease is on record too, and its RELEASE is saved without an answe
   assert.deepEqual(types(wire), ["ACK"]);
 });
 
-test("leases of before the start count", async () => {
+test("leases that were stored before the start are honoured", async () => {
   const lease: Lease = {
     ip: ip("10.77.0.200"),
     client: "mac:x",
@@ -422,7 +422,7 @@ test("leases of before the start count", async () => {
   );
 });
 
-test("junk is dropped and counted by what was wrong with it, and the next packet is answered", async () => {
+test("malformed packets are dropped and counted by reason, and the next packet is answered", async () => {
   const { wire, server } = await bench();
   const golden = goldenPacket("networkd-discover");
   wire.receive(new Uint8Array());
@@ -448,7 +448,7 @@ test("junk is dropped and counted by what was wrong with it, and the next packet
   });
 });
 
-test("when the disk cannot keep up, requests are dropped, not queued without end", async () => {
+test("when the disk cannot keep up, requests beyond the backlog limit are dropped", async () => {
   const { wire, server, nodes } = await bench();
   nodes.push(nodeOf("n001", "10.77.0.11", [anna.mac]));
   wire.receive(select(anna, "10.77.0.11"));
@@ -460,7 +460,7 @@ test("when the disk cannot keep up, requests are dropped, not queued without end
   assert.deepEqual(types(wire), []);
 });
 
-test("with the receive buffer half full no exchange is begun any more, those under way are finished", async () => {
+test("with a half-full receive buffer, DISCOVERs are dropped but REQUESTs are still answered", async () => {
   const { wire, store, server } = await bench();
   wire.receive(ask("DISCOVER", anna));
   wire.waitingBytes = 600_000;
@@ -505,7 +505,7 @@ test("stop closes the port and waits for the commit that is under way", async ()
   assert.deepEqual(types(wire), [], "its ACK has no socket to go by: the client asks again");
 });
 
-test("on another port than 67 the client's port is the next one", async () => {
+test("with a non-standard server port, the client port is that port plus one", async () => {
   const { wire } = await bench({ dhcp: 6767 });
   wire.receive(ask("DISCOVER", anna));
   wire.receive(ask("DISCOVER", { ...bert, giaddr: ip("10.77.0.9") }));
@@ -555,7 +555,7 @@ async function later(t: TestContext, time: { nowMs: number }): Promise<void> {
   await settled();
 }
 
-test("an address of the pool is offered when nobody answers for it, and asked for once", async (t) => {
+test("a pool address is probed once, and offered if no host replies", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const probe = new Neighbours({});
   const { wire, time, store } = await bench({ probe });
@@ -573,7 +573,7 @@ test("an address of the pool is offered when nobody answers for it, and asked fo
   assert.deepEqual(probe.asked, ["10.77.0.200 by arp"]);
 });
 
-test("an address that somebody has typed in by hand is never offered, and told", async (t) => {
+test("a pool address that another host uses is quarantined and reported instead of offered", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const probe = new Neighbours({ "10.77.0.200": "52:54:00:00:00:99" });
   const { wire, time, store, events, server } = await bench({ probe });
@@ -597,7 +597,7 @@ test("an address that somebody has typed in by hand is never offered, and told",
   assert.equal(server.counters()["probe.taken"], 1);
 });
 
-test("who runs on an address that was found in use, and has a lease that is lost, goes on with it", async (t) => {
+test("a host that uses a quarantined address without a stored lease can renew it", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const { wire, time, store } = await bench({ probe: new Neighbours({ "10.77.0.200": bert.mac }) });
   wire.receive(ask("DISCOVER", anna));
@@ -612,7 +612,7 @@ test("who runs on an address that was found in use, and has a lease that is lost
   assert.equal(store.disk.get("10.77.0.200")?.mac, bert.mac);
 });
 
-test("behind a relay it is asked for by ICMP; the machine's own answer is no conflict", async (t) => {
+test("addresses behind a relay are probed by ICMP, and a reply from the client itself is no conflict", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const probe = new Neighbours({ "10.77.0.201": bert.mac });
   const { wire, time } = await bench({ probe });
@@ -626,7 +626,7 @@ test("behind a relay it is asked for by ICMP; the machine's own answer is no con
   );
 });
 
-test("no node and no machine with a lease ever waits for a probe", async () => {
+test("nodes and machines with a lease never wait for a probe", async () => {
   const probe = new Neighbours({});
   const { wire, store, nodes } = await bench({ probe });
   nodes.push(nodeOf("n001", "10.77.0.11", [anna.mac]));
@@ -642,7 +642,7 @@ test("no node and no machine with a lease ever waits for a probe", async () => {
   assert.deepEqual(probe.asked, []);
 });
 
-test("a server with much to do offers without asking", async () => {
+test("a busy server offers addresses without probing them", async () => {
   const probe = new Neighbours({});
   const { wire, server } = await bench({ probe });
   for (let count = 0; count < 300; count += 1) wire.receive(ask("DISCOVER", anna));
@@ -705,7 +705,7 @@ for (const byMs of [-yearMs, yearMs]) {
   });
 }
 
-test("leases from a clock that was ahead end one lease time after the start", async (t) => {
+test("leases that were saved while the clock was ahead expire one lease time after the server starts", async (t) => {
   settableClock(t);
   const before = await fullPool();
   const { wire, time, store } = await bench({ loaded: [...before.store.disk.values()] });

@@ -31,7 +31,7 @@ function messages(outcome: { events: readonly { kind: string }[] }): string[] {
   return outcome.events.map((event) => event.kind);
 }
 
-test("an unknown machine: DISCOVER, OFFER, REQUEST, ACK, and its lease is on record", () => {
+test("an unknown machine gets a lease through DISCOVER, OFFER, REQUEST and ACK", () => {
   const scene = new Scene();
   const offer = scene.at(0).send(ask("DISCOVER", anna));
   assert.equal(brief(offer), "OFFER 10.77.0.200");
@@ -56,7 +56,7 @@ test("an unknown machine: DISCOVER, OFFER, REQUEST, ACK, and its lease is on rec
   );
 });
 
-test("the network's parameters, the times and the server's identity are in OFFER and ACK", () => {
+test("OFFER and ACK contain the subnet's options, the lease times and the server identifier", () => {
   const scene = sceneWithNode();
   for (const packet of [ask("DISCOVER", anna), select(anna, "10.77.0.11")]) {
     const { wire } = scene.send(packet);
@@ -77,14 +77,14 @@ test("the network's parameters, the times and the server's identity are in OFFER
   }
 });
 
-test("no router configured, no default route given", () => {
+test("the router option is omitted if no router is configured", () => {
   const scene = new Scene();
   const { router: _, ...network } = ownNetwork;
   Object.assign(scene.view.site, { networks: [network] });
   assert.equal(read(scene.send(ask("DISCOVER", anna)).wire, option.routers), undefined);
 });
 
-test("a reservation is the node's by any of its ports and whatever client identifier comes with it", () => {
+test("a node gets its reserved address through any of its NICs, with any client identifier", () => {
   const scene = sceneWithNode();
   const stages: Ask[] = [
     anna,
@@ -116,7 +116,7 @@ test("machines cloned from one image, with one client identifier, get an address
   assert.equal(brief(scene.send(renew({ ...anna, clientId: clone }, "10.77.0.200"))), "ACK 10.77.0.200");
 });
 
-test("two clients that ask at once are not offered one address; an offer not taken up runs out", () => {
+test("concurrent clients are offered different addresses, and an unused offer expires", () => {
   const scene = new Scene();
   assert.equal(brief(scene.at(0).send(ask("DISCOVER", anna))), "OFFER 10.77.0.200");
   assert.equal(brief(scene.at(0).send(ask("DISCOVER", bert))), "OFFER 10.77.0.201");
@@ -126,7 +126,7 @@ test("two clients that ask at once are not offered one address; an offer not tak
   assert.equal(brief(scene.at(11).send(ask("DISCOVER", dora))), "OFFER 10.77.0.201", "free for longest");
 });
 
-test("EDK2 asks 4 s after the offer, and even later is served while nobody else was", () => {
+test("a REQUEST after the offer has expired is acknowledged if the address is still free", () => {
   const scene = new Scene();
   scene.at(0).send(ask("DISCOVER", anna));
   assert.equal(brief(scene.at(30).send(select(anna, "10.77.0.200"))), "ACK 10.77.0.200");
@@ -155,7 +155,7 @@ test("a returning client gets its old address, also after its lease ran out", ()
   assert.equal(scene.at(100_000).join(anna), "10.77.0.201");
 });
 
-test("the pool runs out, says so, and recovers when a lease expires", () => {
+test("an exhausted pool is reported, and recovers when a lease expires", () => {
   const scene = new Scene();
   for (const client of [anna, bert, carl]) scene.at(0).join(client);
   const refused = scene.at(60).send(ask("DISCOVER", dora));
@@ -166,7 +166,7 @@ test("the pool runs out, says so, and recovers when a lease expires", () => {
   assert.equal(brief(scene.at(3601).send(renew(anna, "10.77.0.200"))), "NAK", "it came too late");
 });
 
-test("RENEWING and REBINDING: the lease goes on from now, and the answer goes to the client's address", () => {
+test("a renewal extends the lease from the current time, and its ACK is unicast to the client", () => {
   const scene = new Scene();
   scene.at(0).join(anna);
   const ack = scene.at(1800).send(renew(anna, "10.77.0.200"));
@@ -178,14 +178,14 @@ test("RENEWING and REBINDING: the lease goes on from now, and the answer goes to
   assert.deepEqual([lease?.startedAtMs, lease?.expiresAtMs], [0, 5_400_000]);
 });
 
-test("renewing an address of the pool that we have no record of: taken up when nobody has it", () => {
+test("the renewal of a pool address without a stored lease is accepted if the address is free", () => {
   const scene = new Scene();
   assert.equal(brief(scene.send(renew(anna, "10.77.0.202"))), "ACK 10.77.0.202");
   assert.equal(brief(scene.send(renew(bert, "10.77.0.202"))), "NAK");
   assert.equal(brief(scene.send(renew(bert, "10.77.0.50"))), "NAK", "not of the pool");
 });
 
-test("INIT-REBOOT: its own address is confirmed; a wrong one refused; an unknown one met with silence", () => {
+test("INIT-REBOOT gets an ACK for the client's address, a NAK for a wrong one, and no reply without a record", () => {
   const scene = new Scene();
   scene.at(0).join(anna);
   assert.equal(brief(scene.at(10).send(initReboot(anna, "10.77.0.200"))), "ACK 10.77.0.200");
@@ -199,7 +199,7 @@ test("INIT-REBOOT: its own address is confirmed; a wrong one refused; an unknown
   );
 });
 
-test("INIT-REBOOT of a node: only its reserved address, which needs no record", () => {
+test("a node in INIT-REBOOT gets only its reserved address, even without a stored lease", () => {
   const scene = sceneWithNode();
   assert.equal(brief(scene.send(initReboot(anna, "10.77.0.11"))), "ACK 10.77.0.11");
   assert.equal(brief(scene.send(initReboot(anna, "10.77.0.200"))), "NAK");
@@ -218,7 +218,7 @@ test("a NAK is broadcast, carries no address, says why, and echoes the client id
   );
 });
 
-test("a client that chose another server is left alone, and its hold with us runs out", () => {
+test("a REQUEST that selects another server is ignored and creates no lease", () => {
   const scene = new Scene();
   scene.at(0).send(ask("DISCOVER", anna));
   const chosen = select(anna, "192.168.9.9", ip("10.77.0.2"));
@@ -226,7 +226,7 @@ test("a client that chose another server is left alone, and its hold with us run
   assert.deepEqual([...scene.view.leases], []);
 });
 
-test("SELECTING an address that was never offered", () => {
+test("a REQUEST for an address that is unavailable to the client gets a NAK", () => {
   const scene = sceneWithNode();
   scene.join(carl);
   assert.equal(brief(scene.send(select(dora, "10.77.0.200"))), "NAK", "another machine's lease");
@@ -238,7 +238,7 @@ test("SELECTING an address that was never offered", () => {
   assert.equal(brief(scene.send(select(dora, "10.77.0.201"))), "NAK", "offered to another machine");
 });
 
-test("a REQUEST that names no address means the one offered (npm's dhcp), or nothing", () => {
+test("a REQUEST without an address (npm's dhcp) gets the offered one, and is ignored without an offer", () => {
   const scene = new Scene();
   assert.equal(brief(scene.send(ask("REQUEST", anna))), "ignore no-address-asked");
   scene.send(ask("DISCOVER", anna));
@@ -264,7 +264,7 @@ test("a machine taken out of the inventory moves to the pool", () => {
   assert.equal(scene.at(11).join(anna), "10.77.0.200");
 });
 
-test("a pool address that is reserved for a node is not handed out, and who has it must move", () => {
+test("a pool address that becomes reserved for a node is not offered, and its holder gets a NAK", () => {
   const scene = new Scene();
   scene.at(0).join(bert);
   scene.nodes.push(nodeOf("n001", "10.77.0.200", [anna.mac]), nodeOf("n002", "10.77.0.201", [carl.mac]));
@@ -274,7 +274,7 @@ test("a pool address that is reserved for a node is not handed out, and who has 
   assert.equal(brief(scene.at(13).send(ask("DISCOVER", dora))), "ignore pool-exhausted");
 });
 
-test("the head's and the router's addresses are never handed out, even from a pool around them", () => {
+test("the head's and the router's addresses are never offered, even if the pool includes them", () => {
   const scene = new Scene({
     networks: [{ ...ownNetwork, pools: [{ from: ip("10.77.0.253"), to: ip("10.77.0.254") }] }],
     address: ip("10.77.0.253"),
@@ -282,7 +282,7 @@ test("the head's and the router's addresses are never handed out, even from a po
   assert.equal(brief(scene.send(ask("DISCOVER", anna))), "ignore pool-exhausted");
 });
 
-test("RELEASE: the address is free at once; only its holder can give it back", () => {
+test("a RELEASE frees the address immediately, but only if it comes from the holder", () => {
   const scene = new Scene();
   scene.at(0).join(anna);
   const give = (client: Ask) =>
@@ -306,7 +306,7 @@ test("RELEASE: the address is free at once; only its holder can give it back", (
   assert.equal(brief(scene.at(9).send(ask("RELEASE", anna))), "ignore no-address-asked");
 });
 
-test("DECLINE: a pool address rests for an hour, is told about, and its client gets another", () => {
+test("a DECLINE quarantines a pool address for an hour, is reported, and the client gets another address", () => {
   const scene = new Scene();
   scene.at(0).join(anna);
   const found = ask("DECLINE", { ...anna, options: [optionOf(option.requestedIp, ip("10.77.0.200"))] });
@@ -327,7 +327,7 @@ test("DECLINE: a pool address rests for an hour, is told about, and its client g
   assert.equal(brief(scene.at(3601).send(ask("DISCOVER", carl))), "OFFER 10.77.0.200");
 });
 
-test("DECLINE from who was never offered the address quarantines nothing", () => {
+test("a DECLINE from a client that does not hold the address is ignored", () => {
   const scene = new Scene();
   scene.join(anna);
   const attack = (address: string) =>
@@ -338,7 +338,7 @@ test("DECLINE from who was never offered the address quarantines nothing", () =>
   assert.equal(brief(scene.send(ask("DECLINE", bert))), "ignore no-address-asked");
 });
 
-test("DECLINE of a reserved address is told about, and the node is still given it", () => {
+test("a DECLINE of a reserved address is reported, and the node still gets that address", () => {
   const scene = sceneWithNode();
   scene.at(0).join(anna);
   const noted = scene
@@ -349,7 +349,7 @@ test("DECLINE of a reserved address is told about, and the node is still given i
   assert.equal(scene.at(12).join(anna), "10.77.0.11");
 });
 
-test("INFORM: parameters to the client's own address, no lease", () => {
+test("an INFORM gets options by unicast, and creates no lease", () => {
   const scene = new Scene();
   const ack = scene.send(ask("INFORM", { ...anna, ciaddr: ip("10.77.0.77") }));
   assert.ok(ack.kind === "reply" && ack.wire !== undefined);
@@ -366,7 +366,7 @@ test("INFORM: parameters to the client's own address, no lease", () => {
   );
 });
 
-test("relayed: ours is answered to the relay's server port, broadcast flag and hops or not; a foreign one is not", () => {
+test("replies go to a known relay's server port, and requests from an unknown relay are ignored", () => {
   const scene = new Scene();
   const relayed: Ask = { ...anna, giaddr: ip("10.77.0.3"), hops: 1, options: [[82, Uint8Array.of(1, 1, 9)]] };
   const offer = scene.send(ask("DISCOVER", relayed));
@@ -384,7 +384,7 @@ test("relayed: ours is answered to the relay's server port, broadcast flag and h
   );
 });
 
-test("an OFFER goes to the address at its hardware address, or to all for who asks so; `ciaddr` means nothing in a DISCOVER", () => {
+test("an OFFER is unicast to the offered address unless the broadcast flag is set, and ignores ciaddr", () => {
   const scene = new Scene();
   const straight = { address: "10.77.0.200", port: "client", mac: anna.mac };
   const broadcast = { address: "255.255.255.255", port: "client" };
@@ -400,7 +400,7 @@ test("an OFFER goes to the address at its hardware address, or to all for who as
   }
 });
 
-test("option 61 and 82 and a PXE client's 97 come back as they were sent", () => {
+test("options 61, 82 and 97 are echoed unchanged", () => {
   const scene = new Scene();
   const uuid = Uint8Array.from({ length: 17 }, (_, at) => at);
   const { wire } = scene.send(
@@ -418,7 +418,7 @@ test("option 61 and 82 and a PXE client's 97 come back as they were sent", () =>
   assert.deepEqual([...(wire?.options.get(82) ?? [])], [2, 1, 5]);
 });
 
-test("unknown machines ignored: silence for all they send, but the attempt is told once", () => {
+test("with unknownMachines: ignore, an unknown machine gets no reply, and only its DISCOVER is reported", () => {
   const scene = new Scene({ unknownMachines: "ignore" });
   scene.nodes.push(nodeOf("n001", "10.77.0.11", [anna.mac]));
   assert.equal(scene.join(anna), "10.77.0.11");
@@ -430,20 +430,20 @@ test("unknown machines ignored: silence for all they send, but the attempt is to
   assert.deepEqual(messages(request), []);
 });
 
-test("a node whose address is of another network is not served here", () => {
+test("a node whose address is in another subnet gets no reply", () => {
   const scene = new Scene();
   scene.nodes.push(nodeOf("n001", "10.99.0.11", [anna.mac]));
   assert.equal(brief(scene.send(ask("DISCOVER", anna))), "ignore foreign-network");
 });
 
-test("what only servers send is ignored", () => {
+test("OFFER, ACK and NAK messages are ignored", () => {
   const scene = new Scene();
   for (const type of ["OFFER", "ACK", "NAK"] as const) {
     assert.equal(brief(scene.send(ask(type, anna))), "ignore server-message");
   }
 });
 
-test("a DISCOVER is told once; a REQUEST and a renewal are not", () => {
+test("a DISCOVER creates one event, but a REQUEST or a renewal creates none", () => {
   const scene = sceneWithNode();
   const offer = scene
     .at(7)
