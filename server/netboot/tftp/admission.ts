@@ -1,13 +1,13 @@
 import type { Ip } from "../../base/lib/ipv6.ts";
 
 export type AdmissionLimits = {
-  /** Transfers at a time. */
+  /** The maximum number of concurrent transfers. */
   transfers: number;
-  /** Transfers at a time for one address. */
+  /** The maximum number of concurrent transfers for one client address. */
   transfersPerClient: number;
 };
 
-/** Who may begin a transfer now: so many in all, so many for each client. */
+/** Limits concurrent transfers, in total and per client. */
 export class Admission {
   readonly #limits: AdmissionLimits;
   readonly #perClient = new Map<Ip, number>();
@@ -21,7 +21,7 @@ export class Admission {
     return this.#total;
   }
 
-  /** True: entered, to be followed by exactly one `leave`. */
+  /** Takes a transfer slot. If this returns true, the caller must call `leave` exactly once. */
   enter(peer: Ip): boolean {
     if (!this.mayEnter(peer)) return false;
     this.#total += 1;

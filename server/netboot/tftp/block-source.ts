@@ -4,7 +4,10 @@ import type { ServedFile } from "./served-file.ts";
 
 type Chunk = { index: number; bytes: PinnedBytes | Promise<PinnedBytes> };
 
-/** Where one transfer's blocks lie. It holds the chunk in hand and the one before it: a window may be sent again. */
+/**
+ * Locates a transfer's blocks in memory. It keeps the current and the previous chunk, since a window may be
+ * retransmitted.
+ */
 export class BlockSource {
   readonly #file: ServedFile;
   readonly #blockBytes: number;
@@ -18,7 +21,7 @@ export class BlockSource {
     this.#cache = cache;
   }
 
-  /** The memory that has the whole of block `block` (counted from 1), at once when it is there. */
+  /** Returns the chunk that contains a block (counted from 1). The result is synchronous if the chunk is in memory. */
   chunkOf(block: number): PinnedBytes | Promise<PinnedBytes> {
     const index = this.#indexOf(block);
     if (this.#current?.index === index) return this.#current.bytes;
@@ -31,17 +34,17 @@ export class BlockSource {
     return chunk.bytes;
   }
 
-  /** Where the block begins in its chunk. */
+  /** Returns the offset of a block in its chunk. */
   offsetOf(block: number): number {
     return (block - 1) * this.#blockBytes - this.#indexOf(block) * chunkStepBytes;
   }
 
-  /** 0 for the block behind the last byte. */
+  /** Returns the length of a block, which is 0 for an empty final block. */
   lengthOf(block: number): number {
     return Math.min(this.#blockBytes, this.#file.sizeBytes - (block - 1) * this.#blockBytes);
   }
 
-  /** An empty block at the end of the file is not worth a chunk of its own. */
+  /** Returns the index of a block's chunk. An empty final block uses the last chunk instead of a new one. */
   #indexOf(block: number): number {
     const from = (block - 1) * this.#blockBytes;
     const last = Math.max(0, Math.ceil(this.#file.sizeBytes / chunkStepBytes) - 1);

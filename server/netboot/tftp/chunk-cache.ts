@@ -2,24 +2,24 @@ import { type PinnedBytes, pinned } from "../../base/net/libc.ts";
 import type { ServedFile } from "./served-file.ts";
 
 export type ChunkCacheOptions = {
-  /** Kept at most, besides what transfers hold in hand. */
+  /** The maximum size of the cache. Chunks that only transfers still refer to do not count. */
   limitBytes: number;
-  /** The largest block: it lies whole in the chunk that its first byte is in. */
+  /** The largest block size. Chunks overlap by this much, so that no block spans two of them. */
   blockBytes: number;
 };
 
-/** Read from a file at a time, and the longest block besides: some 45 blocks of one Ethernet frame. */
+/** The distance between the starts of two chunks: about 45 blocks that each fill an Ethernet frame. */
 export const chunkStepBytes = 64 * 1024;
 
 type Kept = { bytes: PinnedBytes | Promise<PinnedBytes>; length: number };
 
 /**
- * Pieces of files that many clients read at about the same time: each is read once and kept once. Only files with an
- * identity are kept: one that was replaced has another, so that nobody gets a piece of each.
+ * Caches file chunks, so that concurrent clients share one read and one copy. Only files with an identity are cached. A
+ * replaced file has a new identity, so no client gets a mix of old and new chunks.
  */
 export class ChunkCache {
   readonly #options: ChunkCacheOptions;
-  /** In the order of their last use. */
+  /** The cached chunks, least recently used first. */
   readonly #kept = new Map<string, Kept>();
   #keptBytes = 0;
   #hits = 0;
@@ -41,7 +41,7 @@ export class ChunkCache {
     return this.#misses;
   }
 
-  /** The bytes from `index * chunkStepBytes` on, at once when they are in memory. */
+  /** Returns the chunk that starts at `index * chunkStepBytes`. The result is synchronous if the chunk is in memory. */
   chunk(file: ServedFile, index: number): PinnedBytes | Promise<PinnedBytes> {
     if (file.identity === undefined) return this.#read(file, index);
     const key = `${file.identity}/${index}`;
@@ -53,7 +53,7 @@ export class ChunkCache {
     this.#hits += 1;
     this.#kept.delete(key);
     this.#kept.set(key, known);
-    // Another transfer's read may fail with that transfer's file: ours is asked then.
+    // A pending read uses another transfer's file handle. If it fails, read again through this transfer's handle.
     return known.bytes instanceof Promise ? this.#orOwn(known.bytes, file, index) : known.bytes;
   }
 

@@ -3,18 +3,22 @@ import { ByteReader, ByteWriter } from "../../base/lib/bytes.ts";
 import { DecodeError, unlessMalformed } from "../../base/lib/errors.ts";
 import { type TftpOption, type TftpPacket, opcodes, requestLimitBytes } from "./packet.ts";
 
-// File names are UTF-8, as on our disk: other bytes name no file of ours. An error's text is for people, any bytes do.
+// File names must be valid UTF-8, like those on the head's disk. Error messages are only displayed, so any bytes are
+// accepted.
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 const encoder = new TextEncoder();
 
-/** The block of an acknowledgement, without an object for each of the packets that most are; undefined: another packet. */
+/**
+ * Returns the block number of an ACK, or undefined for another packet. Most packets are ACKs, so this allocates
+ * nothing.
+ */
 export function readAck(bytes: Uint8Array): number | undefined {
   if (bytes.length < 4 || bytes[0] !== 0 || bytes[1] !== opcodes.ack) return undefined;
   return ((bytes[2] ?? 0) << 8) | (bytes[3] ?? 0);
 }
 
-/** Reads one datagram; throws DecodeError and nothing else. `data` is a view into `bytes`. */
+/** Decodes one datagram, and throws only DecodeError. `data` is a view into `bytes`. */
 export function decode(bytes: Uint8Array): TftpPacket {
   const reader = new ByteReader(bytes);
   const opcode = reader.u16();
@@ -26,7 +30,7 @@ export function decode(bytes: Uint8Array): TftpPacket {
     case opcodes.data:
       return { kind: "data", block: reader.u16(), data: reader.bytes(reader.remaining) };
     case opcodes.ack:
-      // What follows the number is ignored: some boot ROMs pad every packet.
+      // Bytes after the block number are ignored, because some boot ROMs pad every packet.
       return { kind: "ack", block: reader.u16() };
     case opcodes.error:
       return { kind: "error", code: reader.u16(), message: readMessage(reader) };
@@ -53,7 +57,7 @@ function readRequest(bytes: Uint8Array, reader: ByteReader): RequestFields {
 
 function readOptions(bytes: Uint8Array, reader: ByteReader, options: TftpOption[] = []): TftpOption[] {
   while (reader.remaining > 0) {
-    // Zero bytes up to the end are padding, seen from old boot ROMs.
+    // Trailing zero bytes are padding, which old boot ROMs send.
     if (bytes.subarray(reader.offset).every((byte) => byte === 0)) break;
     const at = reader.offset;
     const name = readText(bytes, reader);
@@ -63,7 +67,7 @@ function readOptions(bytes: Uint8Array, reader: ByteReader, options: TftpOption[
   return options;
 }
 
-/** Text up to its closing zero byte. */
+/** Reads a NUL-terminated string. */
 function readText(bytes: Uint8Array, reader: ByteReader): string {
   const from = reader.offset;
   const end = bytes.indexOf(0, from);
@@ -77,14 +81,14 @@ function readText(bytes: Uint8Array, reader: ByteReader): string {
   }
 }
 
-/** An error ends a transfer whether or not its text is well formed: clients leave the zero byte out. */
+/** Reads an error message leniently. Some clients omit the NUL, and their error must still end the transfer. */
 function readMessage(reader: ByteReader): string {
   const rest = reader.bytes(reader.remaining);
   const end = rest.indexOf(0);
   return lenientUtf8.decode(end < 0 ? rest : rest.subarray(0, end));
 }
 
-/** One datagram. Texts must be free of zero bytes. */
+/** Encodes one datagram. Its strings must not contain NUL bytes. */
 export function encode(packet: TftpPacket): Uint8Array {
   const writer = new ByteWriter(packet.kind === "data" ? packet.data.length + 4 : 64);
   writer.u16(opcodes[packet.kind]);

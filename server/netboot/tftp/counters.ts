@@ -1,13 +1,13 @@
 import type { DecodeCode } from "../../base/lib/errors.ts";
 
-/** Everything since the start, but for `active` and `waiting`. */
+/** Totals since the server started. Only `active` and `waiting` are current values. */
 export type TftpCounters = {
   /** Transfers under way. */
   active: number;
-  /** Requests that wait for their turn. */
+  /** Requests that are queued for a transfer slot. */
   waiting: number;
   requests: number;
-  /** Requests that came again while their first was being served. */
+  /** Retransmitted requests that arrived while the original was being served. */
   duplicates: number;
   /** Requests that had to wait because of a limit. */
   waited: number;
@@ -18,18 +18,18 @@ export type TftpCounters = {
   done: number;
   aborted: number;
   failed: number;
-  /** Acknowledged by clients. */
+  /** Bytes that clients have acknowledged. */
   bytes: number;
   /** Windows that were sent again. */
   repeats: number;
-  /** Datagrams the kernel would not send or receive. */
+  /** Datagrams that the kernel failed to send or receive. */
   socketErrors: number;
-  /** Pieces of files that were in memory, and that were not. */
+  /** Hits and misses of the chunk cache. */
   chunkHits: number;
   chunkMisses: number;
   /**
-   * Datagrams thrown away; "unexpected": well formed, but nothing this port serves; "stray": of no
-   * transfer under way, as what comes late from one that has ended.
+   * Dropped datagrams, by reason. An "unexpected" one is well formed, but not served on its UDP port. A "stray" one
+   * belongs to no active transfer, such as a late ACK.
    */
   dropped: Record<DecodeCode | "unexpected" | "stray", number>;
 };

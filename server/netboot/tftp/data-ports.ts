@@ -4,26 +4,26 @@ import type { DatagramHandlers, DatagramPort, OpenDatagramPort } from "../../bas
 import { readOrEmpty } from "../../base/os/files.ts";
 import type { Wire } from "./transfer-session.ts";
 
-/** Ports that all transfers share: as few as will do, so that each has many datagrams whenever it is looked at. */
+/** The number of UDP ports that transfers share. It is small, so that each read of a socket returns many datagrams. */
 const sharedPorts = 2;
 
-/** Clients whose last port is remembered. */
+/** The maximum number of clients whose last data port is remembered. */
 const rememberedClients = 8192;
 
-/** `index`: its place among them. */
+/** A data port, with its index in the list of data ports. */
 export type DataPort = { index: number; port: DatagramPort };
 
 /**
- * Where the blocks leave from: a few ports that transfers share, or, for firewalls, the port of the requests alone. A
- * client's next transfer has another port than its last, so that what is still under way of the one is not taken for
- * the other's (RFC 1350 section 4), though boot ROMs use one port of their own for all.
+ * The UDP ports that send data blocks: a few shared ones, or only the request port if a firewall requires that.
+ * Consecutive transfers of a client use different ports, so that a late packet of one is not mistaken for part of the
+ * next (RFC 1350 section 4). This matters because boot ROMs use one source port for all transfers.
  */
 export class DataPorts {
   readonly #ports: DatagramPort[] = [];
   readonly #lastOf = new Map<number, number>();
   #next = 0;
 
-  /** Opens ports of their own for the transfers; `handlersOf` makes each one's. */
+  /** Opens the shared data ports. `handlersOf` creates the handlers for each. */
   async open(
     open: OpenDatagramPort,
     place: { device: string; address: Ip; numbers: AddressNumbers; isBusyPolled: () => boolean },
@@ -35,12 +35,12 @@ export class DataPorts {
     }
   }
 
-  /** All transfers by this one, which stays its owner's. */
+  /** Uses one existing UDP port for all transfers. The caller still owns it. */
   useOnly(port: DatagramPort): void {
     this.#ports.push(port);
   }
 
-  /** For a client's next transfer. */
+  /** Chooses the data port for a client's next transfer. */
   take(address: number): DataPort {
     const last = this.#lastOf.get(address);
     let index = this.#next % this.#ports.length;
@@ -67,7 +67,7 @@ export class DataPorts {
   }
 }
 
-/** One client's way out by a port. */
+/** Returns the functions that send to one client through a data port. */
 export function wireTo({ port }: DataPort, address: number, clientPort: number): Wire {
   return {
     send: (datagram) => port.send(datagram, address, clientPort),
@@ -75,10 +75,10 @@ export function wireTo({ port }: DataPort, address: number, clientPort: number):
   };
 }
 
-/** UDP's header and TFTP's own four bytes. */
+/** Size of the UDP header plus the four bytes of the TFTP header. */
 const headerBytes = 8 + 4;
 
-/** The largest block that travels in one frame of the device: 1468 bytes on plain Ethernet, 1448 by IPv6. */
+/** Returns the largest block that fits in one frame: 1468 bytes on standard Ethernet, or 1448 with IPv6. */
 export function frameBlockBytes(device: string, address: Ip): number {
   const ipBytes = address.includes(":") ? 40 : 20;
   return Math.min(65464, mtuOf(device) - ipBytes - headerBytes);

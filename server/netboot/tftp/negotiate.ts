@@ -1,21 +1,21 @@
 import { type TftpOption, defaultBlockBytes } from "./packet.ts";
 
-/** What the server agrees to at most. */
+/** The largest option values that the server accepts. */
 export type NegotiationLimits = {
-  /** One frame's worth, so that no block is cut into IP fragments, which boot ROMs may not put together. */
+  /** A block must fit in one frame, because boot ROMs may not reassemble IP fragments. */
   blockBytes: number;
   windowBlocks: number;
   /** Bounds what one client may have in flight, whatever the block size. */
   windowBytes: number;
 };
 
-/** What both sides now hold to. */
+/** The negotiated parameters of a transfer. */
 export type Agreement = {
   blockBytes: number;
   windowBlocks: number;
-  /** The client's wish (RFC 2349); undefined: none agreed. */
+  /** The timeout that the client requested (RFC 2349), or undefined if none was negotiated. */
   timeoutMs: number | undefined;
-  /** To be acknowledged with an OACK; empty: the transfer begins with DATA (RFC 2347). */
+  /** The options to acknowledge in an OACK. If there are none, the transfer starts with DATA (RFC 2347). */
   oack: readonly TftpOption[];
 };
 
@@ -26,18 +26,18 @@ type Row = {
   accept: (value: number, terms: Terms, size: number, limits: NegotiationLimits) => number | undefined;
 };
 
-/** In the order of the OACK. The block size stands before the window, which depends on it. */
+/** The supported options, in OACK order. The block size comes before the window size, which depends on it. */
 const table: readonly Row[] = [
   { name: "blksize", accept: acceptBlockSize },
   { name: "timeout", accept: acceptTimeout },
-  // A reader sends 0 (RFC 2349); clients that send something else want the size as well.
+  // A read request should send 0 (RFC 2349). Clients that send another value also get the file's size.
   { name: "tsize", accept: (_value, _terms, size) => size },
   { name: "windowsize", accept: acceptWindow },
 ];
 
 /**
- * Answers a read request's options (RFC 2347). Names are compared without case and echoed as the client wrote them. A
- * value outside its RFC's range, or no number at all, is left out like an unknown option: the default then holds.
+ * Negotiates the options of a read request (RFC 2347). Names are case-insensitive, and are echoed as the client wrote
+ * them. An option whose value is out of range or not a number is ignored like an unknown one, so its default applies.
  */
 export function negotiate(
   options: readonly TftpOption[],
@@ -47,7 +47,7 @@ export function negotiate(
   const terms: Terms = { blockBytes: defaultBlockBytes, windowBlocks: 1, timeoutMs: undefined };
   const oack: TftpOption[] = [];
   for (const row of table) {
-    // RFC 2347: an option may be given once; a second one is not looked at.
+    // An option may occur only once (RFC 2347), so a second occurrence is ignored.
     const option = options.find(({ name }) => name.toLowerCase() === row.name);
     const value = option === undefined ? undefined : readNumber(option.value);
     if (option === undefined || value === undefined) continue;
@@ -57,7 +57,7 @@ export function negotiate(
   return { ...terms, oack };
 }
 
-/** RFC 2348: 8 to 65464; the answer may be smaller. */
+/** Accepts a block size of 8 to 65464 bytes. The server may reduce it (RFC 2348). */
 function acceptBlockSize(
   value: number,
   terms: Terms,
@@ -69,14 +69,14 @@ function acceptBlockSize(
   return terms.blockBytes;
 }
 
-/** RFC 2349: 1 to 255 seconds; the answer must be the same. */
+/** Accepts a timeout of 1 to 255 seconds. The server must echo it unchanged (RFC 2349). */
 function acceptTimeout(value: number, terms: Terms): number | undefined {
   if (value < 1 || value > 255) return undefined;
   terms.timeoutMs = value * 1000;
   return value;
 }
 
-/** RFC 7440: 1 to 65535; the answer may be smaller. */
+/** Accepts a window of 1 to 65535 blocks. The server may reduce it (RFC 7440). */
 function acceptWindow(
   value: number,
   terms: Terms,

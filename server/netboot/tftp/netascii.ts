@@ -1,10 +1,7 @@
 const carriageReturn = 13;
 const lineFeed = 10;
 
-/**
- * Text in the form of the wire (RFC 1350 section 1, RFC 764): a line ends with CR LF, and a CR of its own is followed by
- * a zero byte.
- */
+/** Converts text to netascii (RFC 1350 section 1, RFC 764): LF becomes CR LF, and CR becomes CR NUL. */
 export function toNetascii(bytes: Uint8Array): Uint8Array {
   let extra = 0;
   for (const byte of bytes) if (byte === lineFeed || byte === carriageReturn) extra += 1;

@@ -14,13 +14,13 @@ export const errorCodes = {
   optionRefused: 8,
 } as const;
 
-/** Port 69's requests fit one Ethernet frame; RFC 2347 asks for 512 bytes, GRUB's long paths need more. */
+/** A request must fit in one Ethernet frame. RFC 2347 allows only 512 bytes, but GRUB's long paths need more. */
 export const requestLimitBytes = 1472;
 
 /** Block size where none is negotiated (RFC 1350). */
 export const defaultBlockBytes = 512;
 
-/** As on the wire: in the client's order and spelling. */
+/** An option as the client sent it. Lists of options keep the client's order and spelling. */
 export type TftpOption = { name: string; value: string };
 
 export type ReadRequest = { kind: "rrq"; path: string; mode: string; options: readonly TftpOption[] };
@@ -28,7 +28,7 @@ export type ReadRequest = { kind: "rrq"; path: string; mode: string; options: re
 export type TftpPacket =
   | ReadRequest
   | { kind: "wrq"; path: string; mode: string; options: readonly TftpOption[] }
-  /** `block` is the 16-bit number of the wire. */
+  /** `block` is the 16-bit block number in the packet. */
   | { kind: "data"; block: number; data: Uint8Array }
   | { kind: "ack"; block: number }
   | { kind: "error"; code: number; message: string }

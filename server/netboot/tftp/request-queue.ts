@@ -1,26 +1,28 @@
 import type { Ip } from "../../base/lib/ipv6.ts";
 
 export type QueueLimits = {
-  /** Requests that wait at a time. */
+  /** The maximum number of queued requests. */
   queued: number;
-  /** Requests of one address that wait at a time. */
+  /** The maximum number of queued requests from one client address. */
   queuedPerClient: number;
-  /** A client that has not asked again for so long waits no more: firmware asks every 1 to 16 s. */
+  /** A queued request is dropped if it is not retransmitted for this long. Firmware retransmits every 1 to 16 s. */
   queuedMs: number;
 };
 
 type Waiting<T> = { item: T; askedAtMs: number };
 
-/** Requests that wait for their turn: one of each client after the other, each client's in the order they came. */
+/**
+ * Queues requests for a transfer slot. Clients are served round-robin, and each client's requests in order of arrival.
+ */
 export class RequestQueue<T> {
   readonly #limits: QueueLimits;
   readonly #onDropped: (item: T) => void;
-  /** Whose turn it is first. */
+  /** The queued requests by client. The first client in the map is served next. */
   readonly #clients = new Map<Ip, Waiting<T>[]>();
   #length = 0;
   #sweptAtMs = Number.NEGATIVE_INFINITY;
 
-  /** `onDropped`: the client has not asked again for too long. */
+  /** `onDropped` is called for a request that expires because its client stopped retransmitting it. */
   constructor(limits: QueueLimits, onDropped: (item: T) => void) {
     this.#limits = limits;
     this.#onDropped = onDropped;
@@ -30,7 +32,7 @@ export class RequestQueue<T> {
     return this.#length;
   }
 
-  /** False: there is no room. */
+  /** Queues a request. Returns false if the queue is full. */
   add(client: Ip, item: T, nowMs: number): boolean {
     if (this.#length >= this.#limits.queued) this.#sweep(nowMs);
     if (this.#length >= this.#limits.queued) return false;
@@ -42,7 +44,7 @@ export class RequestQueue<T> {
     return true;
   }
 
-  /** The client has asked for it again, so it is still there. */
+  /** Records a retransmission of a queued request, which shows that its client is still waiting. */
   askedAgain(client: Ip, item: T, nowMs: number): void {
     const waiting = this.#clients.get(client)?.find((each) => each.item === item);
     if (waiting !== undefined) waiting.askedAtMs = nowMs;
@@ -57,7 +59,9 @@ export class RequestQueue<T> {
     if (own.length === 0) this.#clients.delete(client);
   }
 
-  /** The next one whose client may begin; then it is another client's turn. */
+  /**
+   * Removes and returns the next request whose client may start a transfer. That client moves to the end of the queue.
+   */
   next(mayBegin: (client: Ip) => boolean, nowMs: number): T | undefined {
     for (const [client, own] of this.#clients) {
       this.#dropOld(own, nowMs);
@@ -77,7 +81,7 @@ export class RequestQueue<T> {
     this.#length = 0;
   }
 
-  /** Looks at all of them, at most once a second: under a flood each request would cost a look at every other. */
+  /** Drops expired requests, at most once a second. Otherwise each request in a flood would scan the whole queue. */
   #sweep(nowMs: number): void {
     if (nowMs - this.#sweptAtMs < 1000) return;
     this.#sweptAtMs = nowMs;

@@ -6,18 +6,18 @@ import { type OpenFile, type ServedFile, fileInMemory } from "./served-file.ts";
 
 export type RequestedFile =
   | { kind: "opened"; file: ServedFile }
-  /** `code`: RFC 1350's, for the client; `defect`: the fault is ours. */
+  /** `code` is the RFC 1350 error code for the client. `defect` is true if the server is the cause. */
   | { kind: "refused"; code: number; message: string; defect: boolean }
   /** A temporary failure: the same request may succeed later. */
   | { kind: "later"; message: string };
 
 /**
- * Netascii is for text that a person fetches by hand: it is turned in memory, and a file that is larger than this must
- * be asked for as octets. Firmware never uses it.
+ * The largest file that is served as netascii, because the conversion happens in memory. Larger files need octet mode.
+ * Only manual downloads use netascii; firmware never does.
  */
 const netasciiLimitBytes = 1024 * 1024;
 
-/** Opens what a request names, in the form its mode asks for. Never throws. */
+/** Opens the requested file, and converts it if the transfer mode is netascii. Never throws. */
 export async function openRequested(request: ReadRequest, peer: Ip, open: OpenFile): Promise<RequestedFile> {
   const mode = request.mode.toLowerCase();
   if (mode !== "octet" && mode !== "netascii") {

@@ -3,24 +3,24 @@ export type RoundTrip = { smoothedMs: number; variationMs: number };
 
 export type Patience = {
   /**
-   * Never repeat sooner than this. Boot ROMs that write each block to slow memory, or that run in an emulator, stall for
-   * tens of milliseconds; a repeat that comes too soon does no harm but costs a block.
+   * The minimum retransmission timeout. Boot ROMs that write to slow memory or run in an emulator stall for tens of
+   * milliseconds. An early retransmission is harmless, but wastes a block.
    */
   floorMs: number;
   /**
-   * Before anything has been measured. Half of RFC 6298's second (section 2.1), which is for the whole internet: it doubles
-   * with each loss, and three first answers lost in a row make 3.5 s of waiting instead of 7.
+   * The timeout before the first round-trip measurement. It is half of the 1 s that RFC 6298 section 2.1 sets for the
+   * internet. It doubles after each loss, so losing the first reply three times costs 3.5 s instead of 7 s.
    */
   initialMs: number;
-  /** Never wait longer than this between two repeats. */
+  /** The maximum retransmission timeout. */
   ceilingMs: number;
-  /** Repeats without an answer before the client counts as gone. */
+  /** The number of unanswered retransmissions after which the transfer fails. */
   repeats: number;
-  /** A whole transfer, however slowly its client reads. */
+  /** The time limit for a whole transfer, however slowly its client reads. */
   totalMs: number;
 };
 
-/** 11 repeats from 0.05 s on take 31 s, longer than a switch port needs to come back. */
+/** Starting at 0.05 s, 11 retransmissions take 31 s, which is longer than a switch port needs to come back up. */
 export const defaultPatience: Patience = {
   floorMs: 50,
   initialMs: 500,
@@ -29,7 +29,7 @@ export const defaultPatience: Patience = {
   totalMs: 30 * 60_000,
 };
 
-/** Takes in one measurement (RFC 6298 section 2.2 and 2.3). */
+/** Updates the round-trip estimate with one sample (RFC 6298 sections 2.2 and 2.3). */
 export function measure(previous: RoundTrip | undefined, sampleMs: number): RoundTrip {
   if (previous === undefined) return { smoothedMs: sampleMs, variationMs: sampleMs / 2 };
   const deviationMs = Math.abs(previous.smoothedMs - sampleMs);
@@ -40,14 +40,17 @@ export function measure(previous: RoundTrip | undefined, sampleMs: number): Roun
 }
 
 /**
- * Whether the answer to what was sent again came as soon as answers do: then the first was lost, and the way is no slower
- * than it was measured. A slow client's answer to the first comes long after the repeat, and the longer wait stays.
+ * Returns true if a retransmission was acknowledged within the usual round-trip time. The original was then lost, and
+ * the path is no slower than measured. A slow client's ACK for the original comes much later, so its backoff stays.
  */
 export function isPrompt(trip: RoundTrip | undefined, elapsedMs: number): boolean {
   return trip !== undefined && elapsedMs <= 2 * trip.smoothedMs + 5;
 }
 
-/** How long to wait for an answer; `doublings`: timeouts since the last clean measurement (RFC 6298 section 5.5). */
+/**
+ * Returns the retransmission timeout. `doublings` counts the timeouts since the last valid sample (RFC 6298 section
+ * 5.5).
+ */
 export function waitMs(trip: RoundTrip | undefined, doublings: number, patience: Patience): number {
   const baseMs =
     trip === undefined

@@ -3,30 +3,32 @@ import type { Rope } from "../../base/lib/rope.ts";
 
 /** A file as TFTP needs it, opened for one transfer. */
 export type ServedFile = {
-  /** Exact and fixed: what is promised in `tsize` is what is sent. */
+  /** The exact size. It must not change, because `tsize` announces it to the client. */
   sizeBytes: number;
   /**
-   * The same for two files only when they are one file with the same bytes: device, inode, size and times of change.
-   * Absent: nothing of it is kept for others.
+   * Identifies the file and its content by device, inode, size and modification times. A file without an identity is
+   * not cached.
    */
   identity?: string | undefined;
   /**
-   * Exactly `length` bytes from `offset`, which the caller keeps inside the file; rejects when the file can no longer
-   * give them. What is in memory already (a rendered template, a cached loader) is best returned at once, as a view.
+   * Reads exactly `length` bytes at `offset`, and rejects if the file no longer has them. The caller stays within the
+   * file's size. Data in memory, such as a rendered template or a cached loader, should be returned synchronously as a
+   * view.
    */
   read: (offset: number, length: number) => Uint8Array | Promise<Uint8Array>;
-  /** Called for every piece of it that the client comes to. */
+  /** Called each time the transfer reaches another chunk of the file. */
   onProgress?: (() => void) | undefined;
   close: () => Promise<void>;
 };
 
 /**
- * Finds what a client asks for, whatever form the path has. Undefined: there is no such file (error 1). AppError
- * "forbidden": the path leads where nobody may read (error 2). Anything else thrown: error 0, and logged.
+ * Opens the path that a client requested, which may have any form. Returns undefined if the file does not exist (TFTP
+ * error 1). Throws the AppError "forbidden" if the path may not be read (error 2). Any other exception is logged and
+ * becomes error 0.
  */
 export type OpenFile = (path: string, peer: Ip) => Promise<ServedFile | undefined>;
 
-/** A rendered text or anything else that is in memory. */
+/** Serves data that is already in memory, such as a rendered template. */
 export function fileInMemory(bytes: Uint8Array | Rope): ServedFile {
   return {
     sizeBytes: bytes.length,

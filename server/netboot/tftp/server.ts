@@ -27,9 +27,11 @@ import { type Fetch, type Peer, Transfers } from "./transfers.ts";
 export type TftpServerOptions = {
   device: string;
   address: Ip;
-  /** 0 takes a free one. */
+  /** The UDP port for requests. 0 selects a free one. */
   port: number;
-  /** Everything leaves from `port`, for firewalls that let nothing else through; default: from ports of their own. */
+  /**
+   * Sends all packets from `port`, for firewalls that allow no other. By default, transfers use separate data ports.
+   */
   singlePort?: boolean;
   open: OpenFile;
   /** Called once for every well-formed read request. */
@@ -37,18 +39,18 @@ export type TftpServerOptions = {
   /** Called for a malformed read request and for a write request. */
   onRejected?: (fetch: Fetch) => void;
   log: Log;
-  /** Only differences count: a clock that nobody sets (performance.now) is best. */
+  /** Used only for durations, so it should be monotonic (performance.now). */
   clock: Clock;
   limits?: Partial<AdmissionLimits & QueueLimits & NegotiationLimits & { cacheBytes: number }>;
   patience?: Partial<Patience>;
-  /** Default: a port bound to the device. */
+  /** Opens a UDP socket. The default binds it to the device. */
   openPort?: OpenDatagramPort;
 };
 
 export type TftpServer = {
-  /** Resolves when requests are served. */
+  /** Resolves when the server accepts requests. */
   start: () => Promise<void>;
-  /** Ends every transfer; takes a second at most. */
+  /** Ends all transfers, and resolves within a second. */
   stop: () => Promise<void>;
   /** The port in use, once started. */
   port: () => number;
@@ -56,8 +58,8 @@ export type TftpServer = {
 };
 
 const defaultLimits = {
-  // A transfer costs a few hundred bytes here, so one address may have many (a rack behind a router that translates
-  // addresses), but never all.
+  // A transfer needs only a few hundred bytes. One address may therefore have many, as a rack behind NAT does, but
+  // never all of them.
   transfers: 4096,
   transfersPerClient: 2048,
   queued: 8192,
@@ -70,7 +72,7 @@ const defaultLimits = {
 
 const stopLimitMs = 900;
 
-/** How exact the transfers' timers are. */
+/** The resolution of the retransmission timers. */
 const timerTurnMs = 5;
 
 /** Creates a read-only TFTP server on one interface and address (RFC 1350, 2347, 2348, 2349, 7440). */
@@ -92,7 +94,7 @@ export function createTftpServer(options: TftpServerOptions): TftpServer {
 class Server {
   readonly #options: TftpServerOptions;
   readonly #counters: TftpCounters;
-  /** One for all ports: a client is the same at each. */
+  /** Maps addresses to numbers. All UDP ports share it, so that a client has the same number on each. */
   readonly #numbers: AddressNumbers;
   readonly #chunks: ChunkCache;
   readonly #wheel: TimerWheel;
@@ -146,7 +148,7 @@ class Server {
 
   async start(): Promise<void> {
     const { device, address, port, singlePort = false, openPort = openDatagramPort } = this.#options;
-    // With more transfers, one client's wait is the time for the others.
+    // Busy polling helps only a single transfer. With several, the server handles the others while it waits for one.
     const isBusyPolled = (): boolean => this.#transfers.active === 1;
     const listener = await openPort(
       { device, address, port },
@@ -187,8 +189,8 @@ class Server {
   }
 
   #onListener(bytes: Uint8Array, address: number, port: number): void {
-    // With a single port, what belongs to a transfer comes here too. No request is taken for that: a client may ask for
-    // its next file before the end of its last was heard.
+    // In single-port mode, the packets of transfers also arrive here. A read request is never passed to a transfer,
+    // because a client may request its next file before the last ACK of the previous one has arrived.
     const isRequest = bytes[0] === 0 && bytes[1] === opcodes.rrq;
     if (this.#options.singlePort === true && !isRequest) {
       if (this.#transfers.datagram(0, bytes, address, port)) return;
@@ -213,7 +215,7 @@ class Server {
       case "ack":
       case "error":
       case "oack":
-        // Never answered: two servers must not be made to talk to each other.
+        // These get no reply, so that forged packets cannot start a loop between two servers.
         this.#counters.dropped.unexpected += 1;
         break;
       default:

@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/lib/clock.ts";
 import type { ServedFile } from "./served-file.ts";
 
-/** How long an open file is given to others that ask for the same path. */
+/** How long an open file is shared with other requests for the same path. */
 const sharedMs = 200;
 
 type Shared = { opening: Promise<ServedFile | undefined>; untilMs: number; users: number };
@@ -19,7 +19,7 @@ export function shareOpens(
 
   const leave = async (path: string, share: Shared, file: ServedFile): Promise<void> => {
     share.users -= 1;
-    // Until its time is over it stays open for who may still ask.
+    // The file stays open until the sharing period ends, because more requests may arrive.
     const restMs = share.untilMs - clock.nowMs();
     if (share.users > 0) return;
     if (restMs <= 0) {
@@ -29,7 +29,7 @@ export function shareOpens(
     }
     share.users += 1;
     setTimeout(() => {
-      leave(path, share, file).catch(() => undefined); // nobody waits for it, and nothing is lost
+      leave(path, share, file).catch(() => undefined); // a failed close loses no data and has no caller
     }, restMs + 1).unref();
   };
 

@@ -1,25 +1,27 @@
 import type { Clock } from "../../base/lib/clock.ts";
 
-/** What a wheel wakes; its field is the wheel's own. */
+/** An object that a timer wheel wakes. Only the wheel manages `wheelTurn`. */
 export type Sleeper = {
-  /** The turn it is to be woken in; undefined: none. */
+  /** The tick in which it will be woken, or undefined if it is not scheduled. */
   wheelTurn: number | undefined;
   wake: (nowMs: number) => void;
 };
 
-/** Turns kept apart: longer waits come by early and are put in again. */
+/**
+ * The number of ticks that the wheel covers. A sleeper with a longer delay is woken early and schedules itself again.
+ */
 const slots = 1024;
 
 /**
- * One timer for all transfers, which wakes each in the turn of its time: up to `turnMs` late, never early. Putting a
- * sleeper off, which every ACK does, costs nothing: it is woken at its old time, and says when it wants to be.
+ * Drives all transfers from one timer, with ticks of `turnMs`. A deadline fires up to one tick late. Postponing a
+ * deadline, as every ACK does, costs nothing: the sleeper is woken at the old time and then schedules the new one.
  */
 export class TimerWheel {
   readonly #clock: Clock;
   readonly #turnMs: number;
   readonly #slots: Sleeper[][] = Array.from({ length: slots }, () => []);
   #sleepers = 0;
-  /** Every turn up to this one is over. */
+  /** The last tick that has been processed. */
   #turn: number;
   #timer: NodeJS.Timeout | undefined;
   #timerTurn = 0;
@@ -30,7 +32,7 @@ export class TimerWheel {
     this.#turn = this.#turnAt(clock.nowMs());
   }
 
-  /** Wakes the sleeper at or soon after `atMs`; a time that was set before is kept when it is no later. */
+  /** Wakes the sleeper at or soon after `atMs`. If it is already scheduled for an earlier time, that time stays. */
   wakeAt(sleeper: Sleeper, atMs: number): void {
     if (this.#sleepers === 0) this.#turn = this.#turnAt(this.#clock.nowMs());
     const wanted = Math.ceil(atMs / this.#turnMs);
@@ -42,7 +44,7 @@ export class TimerWheel {
     if (this.#timer === undefined || turn < this.#timerTurn) this.#arm(turn);
   }
 
-  /** Wakes nobody any more. */
+  /** Cancels all pending wake-ups. */
   stop(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -65,11 +67,11 @@ export class TimerWheel {
     this.#timer = undefined;
     const nowMs = this.#clock.nowMs();
     const now = this.#turnAt(nowMs);
-    // After a long halt of the process every slot is due once.
+    // After a long pause of the process, each slot is processed only once.
     const last = Math.min(now, this.#turn + slots - 1);
     const due: Sleeper[] = [];
     for (let turn = this.#turn + 1; turn <= last; turn += 1) this.#takeDue(turn, due);
-    // Before anybody is woken: who goes to sleep again is put into a turn that is still to come.
+    // Advance the tick first, so that a sleeper that reschedules itself is put into a future one.
     this.#turn = Math.max(this.#turn, now);
     for (const sleeper of due) sleeper.wake(nowMs);
     const next = this.#nextTurn();
@@ -82,7 +84,7 @@ export class TimerWheel {
     this.#slots[turn % slots] = [];
     this.#sleepers -= slot.length;
     for (const sleeper of slot) {
-      if (sleeper.wheelTurn !== turn) continue; // it was given an earlier time since, or needs none
+      if (sleeper.wheelTurn !== turn) continue; // it was rescheduled earlier, or cancelled
       sleeper.wheelTurn = undefined;
       due.push(sleeper);
     }

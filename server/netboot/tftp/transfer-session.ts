@@ -21,10 +21,10 @@ import {
   wireBlock,
 } from "./transfer.ts";
 
-/** The way to one client. */
+/** Sends datagrams to one client. */
 export type Wire = {
   send: (datagram: Uint8Array) => void;
-  /** A datagram of four bytes (the number `head`) and `length` bytes of `body` from `from`. */
+  /** Sends the four-byte header `head`, followed by `length` bytes of `body` from offset `from`. */
   sendBlock: (head: number, body: PinnedBytes, from: number, length: number) => void;
 };
 
@@ -32,7 +32,7 @@ export type SessionEnd = {
   outcome: TransferOutcome;
   message: string | undefined;
   bytes: number;
-  /** Flights that were sent again. */
+  /** The number of retransmitted windows. */
   repeats: number;
 };
 
@@ -44,11 +44,11 @@ export type SessionOptions = {
   wire: Wire;
   clock: Clock;
   wheel: TimerWheel;
-  /** Once. */
+  /** Called once, when the transfer ends. */
   onEnd: (end: SessionEnd) => void;
 };
 
-/** Carries out one transfer's steps: sends its blocks, reads its file, keeps its time. */
+/** Performs the I/O for one transfer's state machine: it reads the file, sends the blocks and sets the timer. */
 export class TransferSession implements Sleeper {
   wheelTurn: number | undefined;
   readonly #options: SessionOptions;
@@ -57,7 +57,7 @@ export class TransferSession implements Sleeper {
   #state: Transfer;
   #heardAtMs: number;
   #repeats = 0;
-  /** Counts the orders to send, so that an overtaken one stops. */
+  /** Numbers the send actions, so that one that is waiting for a read stops when a newer one replaces it. */
   #order = 0;
 
   constructor(options: SessionOptions) {
@@ -69,7 +69,7 @@ export class TransferSession implements Sleeper {
     this.#state = this.#first.state;
   }
 
-  /** Sends the first answer. */
+  /** Sends the first reply: an OACK or the first block. */
   start(): void {
     this.#follow(this.#first);
   }
@@ -89,7 +89,7 @@ export class TransferSession implements Sleeper {
     this.#apply({ kind: "packet", packet, nowMs: this.#heardAtMs });
   }
 
-  /** The client's request came once more. */
+  /** Handles a retransmission of the client's read request. */
   requestRepeated(): void {
     this.#apply({ kind: "request-repeated", nowMs: this.#options.clock.nowMs() });
   }
@@ -102,7 +102,7 @@ export class TransferSession implements Sleeper {
     this.#apply({ kind: "server-stops" });
   }
 
-  /** The wheel calls: at the right time, or earlier when an answer has put it off since. */
+  /** Called by the timer wheel at the deadline, or before it if an ACK has postponed the deadline. */
   wake(nowMs: number): void {
     if (this.#state.kind === "ended") return;
     if (nowMs < this.#state.wakeAtMs) this.#options.wheel.wakeAt(this, this.#state.wakeAtMs);
@@ -119,7 +119,7 @@ export class TransferSession implements Sleeper {
   #follow(next: TransferStep): void {
     this.#state = next.state;
     for (const action of next.actions) this.#carryOut(action);
-    if (this.#state !== next.state) return; // an action failed, and that was followed already
+    if (this.#state !== next.state) return; // an action failed, and its failure has been handled
     if (this.#state.kind === "ended") this.#finish(this.#state);
     else this.#options.wheel.wakeAt(this, this.#state.wakeAtMs);
   }
@@ -141,7 +141,7 @@ export class TransferSession implements Sleeper {
     }
   }
 
-  /** Sends what is in memory in this very turn, with no promise on the way. */
+  /** Sends blocks. Those that are in memory are sent synchronously, without creating a promise. */
   #sendBlocks(from: number, flight: { to: number; probe: boolean }, order: number): void {
     try {
       for (let block = from; block <= flight.to; block += 1) {

@@ -2,7 +2,7 @@ import { assertNever } from "../../base/lib/assert.ts";
 import { type TftpPacket, errorCodes } from "./packet.ts";
 import { type Patience, type RoundTrip, isPrompt, measure, waitMs } from "./round-trip.ts";
 
-/** What one transfer is about; fixed once its options are agreed. */
+/** The parameters of a transfer, which are fixed after option negotiation. */
 export type TransferPlan = {
   sizeBytes: number;
   blockBytes: number;
@@ -15,28 +15,31 @@ export type TransferPlan = {
 export type TransferOutcome =
   /** The client acknowledged the last block. */
   | "done"
-  /** The client said that it wants no more, or went on to something else. */
+  /** The client sent an error, or requested another file. */
   | "aborted"
-  /** The client fell silent, or the file could not be read. */
+  /** The client stopped responding, or the file could not be read. */
   | "failed";
 
-/** What is under way and not answered yet. */
+/** The state of a flight: the packets that were sent together and are not acknowledged yet. */
 type Flight = {
   plan: TransferPlan;
   startedAtMs: number;
   sentAtMs: number;
-  /** When to be stepped with "wake". */
+  /** The time at which the transfer needs a "wake" event. */
   wakeAtMs: number;
   roundTrip: RoundTrip | undefined;
-  /** Times this flight was sent again for want of an answer. */
+  /** How often this flight was retransmitted after a timeout. */
   repeats: number;
-  /** Doublings of the wait; kept over the next flight until a clean measurement (Karn's rule, RFC 6298 section 5). */
+  /**
+   * How often the timeout was doubled. It carries over to later flights until a valid sample (Karn's rule, RFC 6298
+   * section 5).
+   */
   doublings: number;
-  /** Nothing in the flight was ever sent before: the answer to it may be measured. */
+  /** True if the flight contains no retransmission, so that its ACK gives a valid round-trip sample. */
   clean: boolean;
 };
 
-/** Blocks are counted from 1 without the wire's roll-over. */
+/** The state of a transfer. Its block numbers start at 1 and, unlike those in packets, do not wrap around. */
 export type Transfer =
   | (Flight & { kind: "offering" })
   | (Flight & {
@@ -45,9 +48,11 @@ export type Transfer =
       acked: number;
       /** Last block of the flight. */
       sent: number;
-      /** Last block ever sent. */
+      /** The highest block that has been sent so far. */
       highest: number;
-      /** How many blocks a flight may have: the window agreed on, fewer where blocks are lost (RFC 7440 section 6). */
+      /**
+       * The maximum number of blocks in a flight: the negotiated window, or fewer after a loss (RFC 7440 section 6).
+       */
       flightBlocks: number;
     })
   | { kind: "ended"; outcome: TransferOutcome; message: string | undefined; bytes: number };
@@ -55,9 +60,9 @@ export type Transfer =
 export type TransferEvent =
   | { kind: "packet"; packet: TftpPacket; nowMs: number }
   | { kind: "wake"; nowMs: number }
-  /** The same request came again from the same port: our first answer was lost or is late. */
+  /** The client retransmitted its request from the same UDP port, so the first reply was lost or is late. */
   | { kind: "request-repeated"; nowMs: number }
-  /** The client asks for something else by now. */
+  /** The client has requested another file. */
   | { kind: "client-left"; message: string }
   | { kind: "unreadable"; message: string }
   | { kind: "server-stops" };
@@ -65,8 +70,8 @@ export type TransferEvent =
 export type TransferAction =
   | { kind: "send-oack" }
   /**
-   * Blocks `from` to `to`, both included, and with `probe` the last of them twice. Replaces an earlier one that is not
-   * carried out yet.
+   * Sends the blocks `from` to `to` inclusive, and the last one twice if `probe` is set. It replaces an earlier send
+   * action that is still pending.
    */
   | { kind: "send-blocks"; from: number; to: number; probe: boolean }
   | { kind: "send-error"; code: number; message: string };
@@ -76,17 +81,20 @@ export type TransferStep = { state: Transfer; actions: readonly TransferAction[]
 type Sending = Extract<Transfer, { kind: "sending" }>;
 type Offering = Extract<Transfer, { kind: "offering" }>;
 
-/** Number of blocks: the last one is short, and empty where the size is a multiple (RFC 1350 section 6). */
+/**
+ * Returns the number of blocks. The last is short, or empty if the size is a multiple of the block size (RFC 1350
+ * section 6).
+ */
 export function blockCount(plan: TransferPlan): number {
   return Math.floor(plan.sizeBytes / plan.blockBytes) + 1;
 }
 
-/** The number a block has on the wire: it rolls over from 65535 to 0. */
+/** Returns the 16-bit block number for a packet, which wraps from 65535 to 0. */
 export function wireBlock(block: number): number {
   return block & 0xffff;
 }
 
-/** Whether the client has acknowledged anything; until then its request may still come again. */
+/** Returns whether the client has acknowledged anything. Until then, it may retransmit its request. */
 export function isAnswered(state: Transfer): boolean {
   // The ACK of an OACK is an acknowledgement too.
   return (
@@ -94,7 +102,7 @@ export function isAnswered(state: Transfer): boolean {
   );
 }
 
-/** The first answer to an accepted request. */
+/** Starts a transfer, and returns its initial state and first reply. */
 export function begin(plan: TransferPlan, nowMs: number): TransferStep {
   const flight: Flight = {
     plan,
@@ -109,7 +117,7 @@ export function begin(plan: TransferPlan, nowMs: number): TransferStep {
   if (plan.offersOptions) {
     return { state: withWake({ ...flight, kind: "offering" }, nowMs), actions: [{ kind: "send-oack" }] };
   }
-  // No answer yet that could be measured.
+  // No ACK has arrived yet, so there is no round trip to measure.
   return launch(
     { ...flight, clean: false },
     { acked: 0, flightBlocks: plan.windowBlocks, highest: 0 },
@@ -117,7 +125,7 @@ export function begin(plan: TransferPlan, nowMs: number): TransferStep {
   );
 }
 
-/** One event; pure. An ended transfer stays as it is. */
+/** Applies one event to a transfer, without side effects. A transfer that has ended ignores all events. */
 export function step(state: Transfer, event: TransferEvent): TransferStep {
   if (state.kind === "ended") return { state, actions: [] };
   switch (event.kind) {
@@ -128,7 +136,7 @@ export function step(state: Transfer, event: TransferEvent): TransferStep {
     case "request-repeated":
       return isAnswered(state) ? { state, actions: [] } : again(state, event.nowMs);
     case "client-left":
-      // The last ACK is easily lost with a client that leaves at once: it has every byte then.
+      // The last ACK is often lost when a client moves on immediately, so a fully sent file counts as delivered.
       return isLastFlight(state) ? end(state, "done", undefined) : end(state, "aborted", event.message);
     case "unreadable":
       return end(state, "failed", event.message, { code: errorCodes.notDefined, message: event.message });
@@ -148,7 +156,8 @@ function onPacket(state: Sending | Offering, packet: TftpPacket, nowMs: number):
         ? onOfferAnswered(state, packet.block, nowMs)
         : onAck(state, packet.block, nowMs);
     case "error":
-      // EDK2 asks for the size, then sends error 8 "User aborted the transfer" and asks again: no fault of anybody.
+      // This is not a failure: EDK2 queries the size, sends error 8 "User aborted the transfer", and requests the file
+      // again.
       return end(state, "aborted", packet.message === "" ? `error ${packet.code}` : packet.message);
     case "rrq":
     case "wrq":
@@ -167,17 +176,17 @@ function onOfferAnswered(state: Offering, block: number, nowMs: number): Transfe
 
 function onAck(state: Sending, block: number, nowMs: number): TransferStep {
   const advance = (block - state.acked) & 0xffff;
-  // Nothing is ever sent for an ACK that acknowledges nothing new: answering duplicates doubles every packet that
-  // follows (the Sorcerer's Apprentice, RFC 1123 section 4.2.3.1). The timer repeats what was really lost.
+  // A duplicate ACK gets no reply, because that would double every later packet (the Sorcerer's Apprentice syndrome,
+  // RFC 1123 section 4.2.3.1). The timer retransmits blocks that were really lost.
   if (advance === 0 || advance > state.highest - state.acked) return { state, actions: [] };
   const acked = state.acked + advance;
   if (acked === blockCount(state.plan)) return end({ ...state, acked }, "done", undefined);
-  // An ACK from inside the window tells of a gap: the next window begins right behind it (RFC 7440 section 4).
+  // An ACK from inside the window signals a lost block. The next window starts after that ACK (RFC 7440 section 4).
   const flightBlocks = acked < state.sent ? halved(state.flightBlocks) : grown(state);
   return launch(state, { acked, flightBlocks, highest: state.highest }, nowMs);
 }
 
-/** Sends what follows the acknowledged blocks; measures the way when what was answered had been sent only once. */
+/** Sends the next flight. It also samples the round-trip time, unless the acknowledged flight had a retransmission. */
 function launch(
   before: Flight,
   { acked, flightBlocks, highest }: { acked: number; flightBlocks: number; highest: number },
@@ -187,7 +196,7 @@ function launch(
   const roundTrip = clean ? measure(before.roundTrip, nowMs - before.sentAtMs) : before.roundTrip;
   const doublings = clean || isPrompt(before.roundTrip, nowMs - before.sentAtMs) ? 0 : before.doublings;
   const sent = Math.min(acked + flightBlocks, blockCount(plan));
-  // Written out: this is done for every block, and a copy of the state by spreading costs more than all the rest.
+  // The fields are listed explicitly because this runs for every block, and an object spread would dominate its cost.
   const next: Sending = {
     kind: "sending",
     plan,
@@ -207,8 +216,9 @@ function launch(
 }
 
 /**
- * A client acknowledges whole windows and the last block, so after a shorter flight it would wait for more. A block that
- * comes twice is one out of order to it, which it answers at once with what it has (RFC 7440 section 4).
+ * Returns the action that sends a flight. A client acknowledges only full windows and the final block, so a shorter
+ * flight repeats its last block. The client treats the duplicate as out of order, and sends an ACK immediately (RFC
+ * 7440 section 4).
  */
 function sendFlight({ plan, acked, sent }: Sending): TransferAction {
   const probe = sent - acked < plan.windowBlocks && sent < blockCount(plan);
@@ -219,7 +229,10 @@ function halved(flightBlocks: number): number {
   return Math.max(1, Math.floor(flightBlocks / 2));
 }
 
-/** Back to the whole window in eight flights or fewer: what overflows in a switch may have come from many clients. */
+/**
+ * Grows the flight back to the full window within eight flights, since other clients may have caused the loss in a
+ * switch.
+ */
 function grown({ flightBlocks, plan: { windowBlocks } }: Sending): number {
   return Math.min(windowBlocks, flightBlocks + Math.ceil(windowBlocks / 8));
 }
@@ -242,8 +255,9 @@ function onWake(state: Sending | Offering, nowMs: number): TransferStep {
 }
 
 /**
- * The last block of what is repeated. Some clients, when their ACK was lost, answer nothing but the last block they have:
- * so the flight comes again whole, then all that was ever sent, then a few blocks, as a burst may be what gets lost.
+ * Returns the last block to retransmit. After a lost ACK, some clients respond only to the last block they received.
+ * Retransmissions therefore cycle through three sizes: the whole flight, all unacknowledged blocks, and only a few
+ * blocks in case bursts are being dropped.
  */
 function repeatUpTo({ acked, sent, highest, flightBlocks }: Sending, repeats: number): number {
   if (repeats % 3 === 1) return sent;

@@ -17,15 +17,15 @@ import type { TimerWheel } from "./timer-wheel.ts";
 import { type SessionEnd, TransferSession } from "./transfer-session.ts";
 import type { TransferOutcome } from "./transfer.ts";
 
-/** `number`: its address, as the ports name it. */
+/** A client. `number` is its address in the numeric form that the datagram ports use. */
 export type Peer = { address: Ip; number: number; port: number };
 
-/** One request as it ended. */
+/** The result of one request. */
 export type Fetch = {
-  /** As the client wrote it, with slashes for backslashes. */
+  /** The requested path, with backslashes replaced by slashes. */
   path: string;
   peer: Ip;
-  /** Acknowledged by the client. */
+  /** The number of bytes that the client acknowledged. */
   bytes: number;
   durationMs: number;
   /** "refused": nothing was sent, because there is no such file or it may not be read. */
@@ -44,9 +44,9 @@ export type TransfersOptions = {
   limits: AdmissionLimits & QueueLimits & NegotiationLimits;
   patience: Patience;
   counters: TftpCounters;
-  /** Answers from the port the request came to: for refusals, which need no transfer. */
+  /** Replies from the request port. Refusals use this, because they need no transfer. */
   reply: (peer: Peer, packet: TftpPacket) => void;
-  /** Reads a client's datagram; undefined: dropped and counted. */
+  /** Decodes a client's datagram. Returns undefined for a malformed one, which is dropped and counted. */
   read: (bytes: Uint8Array) => TftpPacket | undefined;
 };
 
@@ -90,7 +90,7 @@ export class Transfers {
     return this.#queue.length;
   }
 
-  /** A read request came. */
+  /** Handles a read request. */
   request(request: ReadRequest, peer: Peer): void {
     const { counters, clock } = this.#options;
     if (this.#stopped) return;
@@ -104,7 +104,7 @@ export class Transfers {
       earlier.session?.requestRepeated();
       return;
     }
-    // Boot ROMs that always use one port begin their next file before the end of the last was heard.
+    // Boot ROMs with a fixed source port may request their next file before the last ACK of the previous one arrives.
     if (earlier !== undefined) this.#leave(earlier);
     const waits = !this.#admission.enter(peer.address);
     const entry: Entry = {
@@ -129,7 +129,7 @@ export class Transfers {
     else this.#begin(entry);
   }
 
-  /** A datagram came to a transfer's port; false: it belongs to no transfer. */
+  /** Handles a datagram on a data port. Returns false if it belongs to no transfer. */
   datagram(portIndex: number, bytes: Uint8Array, address: number, port: number): boolean {
     const entry = this.#entries.get(keyOf(address, port));
     if (entry?.session === undefined || entry.port?.index !== portIndex) return false;
@@ -140,7 +140,7 @@ export class Transfers {
     return true;
   }
 
-  /** Ends all of them and waits until their files are closed. */
+  /** Ends all transfers, and waits until their files are closed. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#queue.clear();
@@ -256,7 +256,7 @@ export class Transfers {
     return !this.#stopped && this.#entries.get(entry.key) === entry;
   }
 
-  /** True: the entry was in the table until now. */
+  /** Removes an entry and frees its transfer slot. Returns false if it had already been removed. */
   #release(entry: Entry): boolean {
     if (this.#entries.get(entry.key) !== entry) return false;
     this.#entries.delete(entry.key);
@@ -284,7 +284,7 @@ export class Transfers {
   }
 }
 
-/** One number for an address and a port. */
+/** Combines an address and a UDP port into one numeric key. */
 function keyOf(address: number, port: number): number {
   return address * 0x1_0000 + port;
 }

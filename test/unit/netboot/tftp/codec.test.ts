@@ -35,7 +35,7 @@ const golden: Record<string, TftpPacket> = {
 };
 
 for (const [name, packet] of Object.entries(golden)) {
-  test(`golden ${name} is read, and written the same`, () => {
+  test(`golden packet ${name} decodes as expected and encodes to the same bytes`, () => {
     const bytes = goldenPacket(name);
     assert.deepEqual(decode(bytes), packet);
     assert.equal(Buffer.from(encode(packet)).toString("hex"), Buffer.from(bytes).toString("hex"));
@@ -78,7 +78,7 @@ function short(packet: TftpPacket): boolean {
   return encode(packet).length <= 1472;
 }
 
-test("every packet survives being written and read", () => {
+test("every packet survives encoding and decoding", () => {
   fc.assert(
     fc.property(anyPacket.filter(short), (packet) => {
       assert.deepEqual(decode(encode(packet)), packet);
@@ -86,7 +86,7 @@ test("every packet survives being written and read", () => {
   );
 });
 
-test("every shorter prefix is refused, or is a packet of its own that is written the same", () => {
+test("a truncated packet is rejected, or decodes as a shorter valid packet", () => {
   const packets = [...Object.keys(golden).map(goldenPacket), ...fc.sample(anyPacket, 30).map(encode)];
   for (const bytes of packets) {
     for (let length = 0; length < bytes.length; length += 1) {
@@ -119,7 +119,7 @@ test("random bytes give a packet or a DecodeError, nothing else", () => {
   );
 });
 
-test("what is wrong with a packet is said", () => {
+test("each kind of malformed packet has the expected error code", () => {
   assert.equal(codeOf(bytesOf("")), "truncated");
   assert.equal(codeOf(bytesOf("\x00")), "truncated");
   assert.equal(codeOf(bytesOf("\x00\x07rest")), "unsupported");
@@ -139,7 +139,7 @@ test("the options of a request end at the first malformed one", () => {
     );
 });
 
-test("clients that pad their packets, or leave an error's last zero byte out, are understood", () => {
+test("padded packets and error messages without a final NUL are accepted", () => {
   assert.deepEqual(decode(bytesOf("\x00\x01file\x00octet\x00\x00\x00\x00\x00")), rrq("file", {}));
   assert.deepEqual(decode(bytesOf("\x00\x04\x00\x07\x00\x00\x00\x00")), { kind: "ack", block: 7 });
   assert.deepEqual(decode(bytesOf("\x00\x05\x00\x03full")), { kind: "error", code: 3, message: "full" });
@@ -150,6 +150,6 @@ test("clients that pad their packets, or leave an error's last zero byte out, ar
   });
 });
 
-test("a zero byte in a text cannot be written", () => {
+test("a string that contains a NUL cannot be encoded", () => {
   assert.throws(() => encode({ kind: "error", code: 0, message: "a\x00b" }), RangeError);
 });

@@ -51,7 +51,7 @@ async function blockOf(source: BlockSource, block: number): Promise<{ bytes: Buf
   };
 }
 
-test("the blocks of a file, put together, are the file", async () => {
+test("a file's blocks concatenate to its content, for any file and block size", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.integer({ min: 0, max: 300_000 }),
@@ -71,7 +71,7 @@ test("the blocks of a file, put together, are the file", async () => {
   );
 });
 
-test("a file is read in large pieces, each once, also when a window is sent again", async () => {
+test("each chunk of a file is read once, even when a window is retransmitted", async () => {
   const file = onDisk(numbered(1024 * 1024));
   const source = new BlockSource(file, 1024, cacheOf());
   for (let block = 1; block <= 1024; block += 16) {
@@ -82,13 +82,13 @@ test("a file is read in large pieces, each once, also when a window is sent agai
   assert.equal(file.reads, (1024 * 1024) / chunkStepBytes);
 });
 
-test("what is in memory is given at once", async () => {
+test("a block whose chunk is in memory is returned synchronously", async () => {
   const source = new BlockSource(onDisk(numbered(5000)), 512, cacheOf());
   assert.equal((await blockOf(source, 1)).atOnce, false);
   assert.equal((await blockOf(source, 2)).atOnce, true);
 });
 
-test("a read that fails is told, and tried again the next time", async () => {
+test("a failed read is reported and not cached", async () => {
   let broken = true;
   const file: ServedFile = {
     sizeBytes: 10,
@@ -114,7 +114,7 @@ test("a file that became shorter is never sent as if it were whole", async () =>
   await assert.rejects(async () => new BlockSource(later, 512, cacheOf()).chunkOf(1), /truncated/);
 });
 
-test("many clients of one file cost one read of it, whatever their block size", async () => {
+test("concurrent clients with different block sizes share one read of each chunk", async () => {
   const bytes = numbered(300_000);
   const files = Array.from({ length: 20 }, () => Object.assign(onDisk(bytes), { identity: "kernel" }));
   const cache = cacheOf(1_000_000, 1468);
@@ -131,7 +131,7 @@ test("many clients of one file cost one read of it, whatever their block size", 
   assert.equal(cache.misses, reads);
 });
 
-test("a file is told that its client goes on, also where the cache has all of it, and not what is sent again", async () => {
+test("onProgress is called once per chunk, also for cached chunks, but not for retransmissions", async () => {
   const cache = cacheOf(1_000_000, 1024);
   for (const _client of ["first", "second"]) {
     let progress = 0;
@@ -161,7 +161,7 @@ test("a file that was replaced is never mixed with the one before", async () => 
   }
 });
 
-test("what is kept is bounded: what was used longest ago goes first", async () => {
+test("the chunk cache stays within its limit by evicting the least recently used chunk", async () => {
   const cache = cacheOf(3 * chunkStepBytes, 0);
   const file = Object.assign(onDisk(numbered(5 * chunkStepBytes)), { identity: "big" });
   for (const index of [0, 1, 2, 0, 3]) await cache.chunk(file, index);
@@ -173,7 +173,7 @@ test("what is kept is bounded: what was used longest ago goes first", async () =
   assert.equal(file.reads, 5);
 });
 
-test("one client's broken file is not another's", async () => {
+test("a failed read by one transfer does not fail another transfer of the same file", async () => {
   const cache = cacheOf(1_000_000, 512);
   const good = Object.assign(onDisk(numbered(1000)), { identity: "same" });
   const closed: ServedFile = { ...good, read: () => Promise.reject(new Error("file closed")) };
@@ -204,7 +204,7 @@ function fails(fault: Error): OpenFile {
   };
 }
 
-test("a request's mode decides the form of the file", async () => {
+test("octet mode serves the file unchanged, and netascii mode converts it", async () => {
   const file = onDisk(Buffer.from("one\ntwo\n"));
   const octet = await openRequested(request("OCTET"), peer, opens(file));
   assert.ok(octet.kind === "opened" && octet.file === file);
@@ -214,7 +214,7 @@ test("a request's mode decides the form of the file", async () => {
   assert.equal(file.closed, 1);
 });
 
-test("a request is refused with the code that fits", async () => {
+test("each reason for refusing a request maps to its TFTP error code", async () => {
   const cases = [
     [await openRequested(request("octet"), peer, opens(undefined)), 1, false],
     [await openRequested(request("octet"), peer, fails(new AppError("not-found", "gone"))), 1, false],
@@ -231,7 +231,7 @@ test("a request is refused with the code that fits", async () => {
   assert.equal(busy.kind, "later");
 });
 
-test("a large file is not turned into netascii, and is closed", async () => {
+test("a file that is too large for netascii is refused and closed", async () => {
   const file = { ...onDisk(new Uint8Array(0)), sizeBytes: 2 * 1024 * 1024 };
   let closed = 0;
   file.close = () => {
@@ -244,7 +244,7 @@ test("a large file is not turned into netascii, and is closed", async () => {
   assert.equal(closed, 1);
 });
 
-test("admission counts in all and by client, and forgets a client that left", () => {
+test("admission limits transfers in total and per client, and frees the slot of a finished one", () => {
   const admission = new Admission({ transfers: 3, transfersPerClient: 2 });
   const other = "10.77.0.10" as Ipv4;
   assert.deepEqual(

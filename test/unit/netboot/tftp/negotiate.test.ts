@@ -22,11 +22,11 @@ function answer(options: Record<string, string>, sizeBytes = 1000): string {
     .join(" ");
 }
 
-test("without options nothing is acknowledged and RFC 1350 holds", () => {
+test("a request without options gets no OACK and the defaults of RFC 1350", () => {
   assert.deepEqual(agree({}), { blockBytes: 512, windowBlocks: 1, timeoutMs: undefined, oack: [] });
 });
 
-test("real firmware gets what it asks for", () => {
+test("captured firmware requests get the options that they ask for", () => {
   const cases = [
     ["ipxe-rom-rrq", 108_847, "blksize=1432 tsize=108847"],
     ["edk2-probe-rrq", 284_672, "blksize=1468 tsize=284672 windowsize=4"],
@@ -41,21 +41,21 @@ test("real firmware gets what it asks for", () => {
   }
 });
 
-test("iPXE's answer is byte for byte what another server gave it", () => {
+test("the OACK for iPXE is identical to one captured from another server", () => {
   const packet = decode(goldenPacket("ipxe-rom-rrq"));
   assert.ok(packet.kind === "rrq");
   const { oack } = negotiate(packet.options, 108_847, limits);
   assert.deepEqual(Buffer.from(encode({ kind: "oack", options: oack })), goldenPacket("ipxe-rom-oack"));
 });
 
-test("the order of the answer does not depend on the order of the question", () => {
+test("the order of the OACK's options does not depend on their order in the request", () => {
   const one = answer({ windowsize: "4", tsize: "0", timeout: "3", blksize: "1024" });
   const other = answer({ timeout: "3", blksize: "1024", windowsize: "4", tsize: "0" });
   assert.equal(one, "blksize=1024 timeout=3 tsize=1000 windowsize=4");
   assert.equal(other, one);
 });
 
-test("names are read without case and answered as written", () => {
+test("option names are case-insensitive, and are echoed as the client wrote them", () => {
   assert.equal(answer({ BlkSize: "600", TSIZE: "0" }), "BlkSize=600 TSIZE=1000");
 });
 
@@ -63,7 +63,7 @@ test("unknown options are ignored", () => {
   assert.equal(answer({ multicast: "", rollover: "0", utimeout: "100000" }), "");
 });
 
-test("blksize: 8 to 65464, never more than a frame holds", () => {
+test("blksize accepts 8 to 65464, and is reduced to fit one frame", () => {
   for (const [asked, expected] of [
     ["7", ""],
     ["8", "blksize=8"],
@@ -82,19 +82,19 @@ test("blksize: 8 to 65464, never more than a frame holds", () => {
   assert.equal(agree({ blksize: "7" }).blockBytes, 512);
 });
 
-test("timeout: 1 to 255 seconds, answered the same", () => {
+test("timeout accepts 1 to 255 seconds, and is echoed unchanged", () => {
   assert.equal(answer({ timeout: "0" }), "");
   assert.equal(answer({ timeout: "255" }), "timeout=255");
   assert.equal(answer({ timeout: "256" }), "");
   assert.equal(agree({ timeout: "7" }).timeoutMs, 7000);
 });
 
-test("tsize: the size, also of an empty file, whatever number the client sent", () => {
+test("tsize returns the file's size, even 0, whatever value the client sent", () => {
   assert.equal(answer({ tsize: "0" }, 0), "tsize=0");
   assert.equal(answer({ tsize: "512" }, 5_000_000_000), "tsize=5000000000");
 });
 
-test("windowsize: 1 to 65535, bounded in blocks and in bytes", () => {
+test("windowsize accepts 1 to 65535, and is limited in blocks and in bytes", () => {
   assert.equal(answer({ windowsize: "0" }), "");
   assert.equal(answer({ windowsize: "1" }), "windowsize=1");
   assert.equal(answer({ windowsize: "65535" }), "windowsize=64");
@@ -104,7 +104,7 @@ test("windowsize: 1 to 65535, bounded in blocks and in bytes", () => {
   assert.equal(agree({ windowsize: "9", blksize: "1468" }, 1, { windowBytes: 100 }).windowBlocks, 1);
 });
 
-test("an option given twice counts once, the first time", () => {
+test("only the first occurrence of a repeated option is used", () => {
   const twice = [
     { name: "blksize", value: "1024" },
     { name: "blksize", value: "8" },
@@ -114,7 +114,7 @@ test("an option given twice counts once, the first time", () => {
   assert.equal(blockBytes, 1024);
 });
 
-test("whatever is asked, the terms stay within the RFCs' ranges and our limits", () => {
+test("negotiated values always stay within the RFC ranges and the server's limits", () => {
   const option = fc.record({
     name: fc.oneof(fc.constantFrom("blksize", "TIMEOUT", "tsize", "windowsize"), fc.string()),
     value: fc.oneof(fc.integer({ min: -10, max: 70_000 }).map(String), fc.string()),

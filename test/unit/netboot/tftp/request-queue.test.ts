@@ -22,7 +22,7 @@ function all(queue: RequestQueue<string>, mayBegin: (client: Ip) => boolean = an
   }
 }
 
-test("clients take turns, however many requests one of them has", () => {
+test("clients are served round-robin, however many requests one of them has", () => {
   const { queue } = queueOf();
   for (const item of ["1a", "1b", "1c"]) queue.add(one, item, 0);
   queue.add(two, "2a", 0);
@@ -32,7 +32,7 @@ test("clients take turns, however many requests one of them has", () => {
   assert.equal(queue.length, 0);
 });
 
-test("there is room for so many, and for so many of one client", () => {
+test("the queue limits its length in total and per client", () => {
   const { queue } = queueOf();
   const added = Array.from({ length: 5 }, (_, index) => queue.add(one, `1${index}`, 0));
   assert.deepEqual(added, [true, true, true, true, false]);
@@ -42,7 +42,7 @@ test("there is room for so many, and for so many of one client", () => {
   );
 });
 
-test("a client that has its share is passed over, and keeps its turn", () => {
+test("a client at its transfer limit is skipped, and keeps its queued request", () => {
   const { queue } = queueOf();
   queue.add(one, "1a", 0);
   queue.add(two, "2a", 0);
@@ -53,7 +53,7 @@ test("a client that has its share is passed over, and keeps its turn", () => {
   assert.deepEqual(all(queue), ["1a"]);
 });
 
-test("a client that does not ask again is dropped, also to make room", () => {
+test("a request that is not retransmitted expires, which frees space in a full queue", () => {
   const { queue, dropped } = queueOf();
   queue.add(one, "1a", 0);
   queue.add(two, "2a", 0);
@@ -68,7 +68,7 @@ test("a client that does not ask again is dropped, also to make room", () => {
   assert.equal(queue.length, 1);
 });
 
-test("one that asks for something else is taken out", () => {
+test("a queued request can be removed, and removing it again has no effect", () => {
   const { queue } = queueOf();
   queue.add(one, "1a", 0);
   queue.add(one, "1b", 0);

@@ -67,7 +67,7 @@ async function anotherClient(t: TestContext, server: TftpServer): Promise<RawCli
   return client;
 }
 
-test("a loader as iPXE fetches it", async (t) => {
+test("a loader is downloaded with iPXE's options, and the transfer is reported and counted", async (t) => {
   // Nothing is late, however busy this machine is.
   const { server, client, fetched } = await scene(t, { clock: { nowMs: () => 0 } });
   assert.deepEqual(await client.fetch("snponly.efi", { blksize: "1432", tsize: "0" }), loader);
@@ -90,7 +90,7 @@ test("a loader as iPXE fetches it", async (t) => {
   );
 });
 
-test("every transfer has a port of its own, which is not the server's", async (t) => {
+test("consecutive transfers use different data ports, separate from the request port", async (t) => {
   const { server, client } = await scene(t);
   const other = await anotherClient(t, server);
   client.request("exact");
@@ -101,7 +101,7 @@ test("every transfer has a port of its own, which is not the server's", async (t
   assert.notEqual(client.transferPort, server.port());
 });
 
-test("with a single port everything comes from it, and transfers are told apart all the same", async (t) => {
+test("in single-port mode, all packets come from the request port and transfers stay separate", async (t) => {
   const { server, client } = await scene(t, { singlePort: true });
   const other = await anotherClient(t, server);
   client.request("exact");
@@ -120,7 +120,7 @@ test("with a single port everything comes from it, and transfers are told apart 
   assert.ok(server.counters().dropped.unexpected >= 1);
 });
 
-test("a client's next transfer has another port, so that what is late is not taken for its", async (t) => {
+test("a client's next transfer uses another port, so late packets of the previous one are dropped", async (t) => {
   const { server, client, fetched } = await scene(t);
   assert.deepEqual(await client.fetch("exact"), loader.subarray(0, 1024));
   const first = client.transferPort;
@@ -139,7 +139,7 @@ test("a client's next transfer has another port, so that what is late is not tak
   assert.equal(server.counters().dropped.stray, 2);
 });
 
-test("requests above the limits wait, fairly between clients; what waits is bounded", async (t) => {
+test("requests above the transfer limit are queued, and refused when the queue is full", async (t) => {
   const limits = { transfers: 1, queued: 2, queuedPerClient: 2 };
   const { server, client, fetched } = await scene(t, { limits });
   const others = await Promise.all([1, 2, 3].map(() => anotherClient(t, server)));
@@ -168,7 +168,7 @@ test("requests above the limits wait, fairly between clients; what waits is boun
   assert.equal(server.counters().waiting, 0);
 });
 
-test("files of every shape, with and without options", async (t) => {
+test("empty, block-aligned and large files download correctly, with and without options", async (t) => {
   const { client } = await scene(t);
   assert.deepEqual(await client.fetch("empty"), Buffer.alloc(0));
   assert.deepEqual(await client.fetch("exact"), loader.subarray(0, 1024));
@@ -176,7 +176,7 @@ test("files of every shape, with and without options", async (t) => {
   assert.deepEqual(await client.fetch("snponly.efi", { windowsize: "16", blksize: "1468" }), loader);
 });
 
-test("block numbers roll over on the wire", async (t) => {
+test("a file of more than 65,535 blocks downloads correctly", async (t) => {
   const long = Buffer.from(Uint8Array.from({ length: 8 * 66_000 }, (_, index) => (index * 31) % 241));
   const { client } = await scene(t, { open: () => Promise.resolve(fileInMemory(long)) });
   assert.deepEqual(await client.fetch("long", { blksize: "8", windowsize: "64" }), long);
@@ -201,14 +201,14 @@ test("EDK2 probes the size, aborts, and asks again", async (t) => {
   assert.equal(server.counters().failed, 0);
 });
 
-test("a block larger than a frame is cut down to it", async (t) => {
+test("a requested block size is reduced to fit one frame", async (t) => {
   const { client } = await scene(t, { limits: { blockBytes: 1468 } });
   client.request("snponly.efi", { blksize: "65464" });
   const answer = await client.next();
   assert.deepEqual(answer, { kind: "oack", options: [{ name: "blksize", value: "1468" }] });
 });
 
-test("netascii turns line ends", async (t) => {
+test("netascii mode converts line endings, and tsize reports the converted size", async (t) => {
   const { client } = await scene(t, { open: () => Promise.resolve(fileInMemory(Buffer.from("a\nb\n"))) });
   client.request("menu.cfg", { tsize: "0" }, "NetASCII");
   assert.deepEqual(await client.next(), { kind: "oack", options: [{ name: "tsize", value: "6" }] });
@@ -225,7 +225,7 @@ async function refusal(client: RawClient, path: string, mode?: string): Promise<
   return packet.code;
 }
 
-test("missing files, escapes and unknown modes are refused, each with its code", async (t) => {
+test("missing files, paths outside the root and unknown modes are refused with their error codes", async (t) => {
   const { server, client, fetched } = await scene(t);
   assert.equal(await refusal(client, "autoexec.ipxe"), 1);
   const missing = await fetched();
@@ -238,7 +238,7 @@ test("missing files, escapes and unknown modes are refused, each with its code",
   assert.equal(server.counters().active, 0);
 });
 
-test("a fault while a file is opened is told to the client and logged", async (t) => {
+test("an internal error while opening a file is sent to the client and logged", async (t) => {
   const logged: string[] = [];
   const log = { ...silentLog, error: (_fields: object, message: string) => void logged.push(message) };
   const open = async () => {
@@ -255,7 +255,7 @@ test("a fault while a file is opened is told to the client and logged", async (t
   assert.deepEqual(logged, ["template boot.hbs: line 3: unknown name"]);
 });
 
-test("writing is refused", async (t) => {
+test("a write request is refused", async (t) => {
   const { server, client } = await scene(t);
   client.raw(encode({ kind: "wrq", path: "snponly.efi", mode: "octet", options: [] }));
   const packet = await client.next();
@@ -301,7 +301,7 @@ test("hostile packets are dropped and counted, and the server goes on serving", 
   assert.equal(active, 0);
 });
 
-test("random datagrams do no harm", async (t) => {
+test("the server still serves files after receiving random datagrams", async (t) => {
   const { client } = await scene(t);
   for (const bytes of fc.sample(fc.uint8Array({ maxLength: 300 }), 300)) client.raw(bytes);
   const opcodeFirst = fc
@@ -321,7 +321,7 @@ function watched(bytes: Uint8Array): { file: ServedFile; closed: () => number } 
   return { file: { ...fileInMemory(bytes), close }, closed: () => closed };
 }
 
-test("a request that arrives twice is one transfer", { timeout: 60_000 }, async (t) => {
+test("a retransmitted request does not start a second transfer", { timeout: 60_000 }, async (t) => {
   const { server, client } = await scene(t);
   client.request("exact", { tsize: "0" });
   client.request("exact", { tsize: "0" });
@@ -334,7 +334,7 @@ test("a request that arrives twice is one transfer", { timeout: 60_000 }, async 
   assert.deepEqual({ active, requests, duplicates }, { active: 1, requests: 3, duplicates: 2 });
 });
 
-test("a client that asks for another file from the same port has left the first", async (t) => {
+test("a request for another file from the same UDP port aborts the first transfer", async (t) => {
   const { client, fetched } = await scene(t);
   client.request("snponly.efi");
   await client.next();
@@ -344,7 +344,7 @@ test("a client that asks for another file from the same port has left the first"
   assert.equal((await client.next()).kind, "oack");
 });
 
-test("a client has so many transfers at a time; one more is answered when its turn comes", async (t) => {
+test("a request above the per-client limit is served when that client's transfer ends", async (t) => {
   const { server, client, fetched } = await scene(t, { limits: { transfersPerClient: 1 } });
   const other = await anotherClient(t, server);
   client.request("exact");
@@ -364,7 +364,7 @@ test("a client has so many transfers at a time; one more is answered when its tu
   assert.deepEqual({ waited, busy }, { waited: 1, busy: 0 });
 });
 
-test("a client that falls silent is given up, with the blocks counted that it has", async (t) => {
+test("a transfer fails when the client stops responding, and reports the acknowledged bytes", async (t) => {
   const { file, closed } = watched(loader);
   const patience = { floorMs: 1, initialMs: 1, ceilingMs: 2, repeats: 4 };
   const { server, client, fetched } = await scene(t, { open: () => Promise.resolve(file), patience });
@@ -380,7 +380,7 @@ test("a client that falls silent is given up, with the blocks counted that it ha
   assert.equal(closed(), 1);
 });
 
-test("lost acknowledgements are made up for by the server alone", async (t) => {
+test("the server retransmits blocks whose ACKs are lost", async (t) => {
   const { server, client, fetched } = await scene(t, { patience: { floorMs: 5, initialMs: 5 } });
   client.request("exact");
   // Every block is answered only when it has come a second time.
@@ -399,7 +399,7 @@ test("lost acknowledgements are made up for by the server alone", async (t) => {
   assert.ok(server.counters().repeats >= 3);
 });
 
-test("a stranger who writes to a transfer's port disturbs nothing", async (t) => {
+test("packets from another client to a data port do not affect the transfer", async (t) => {
   const { server, client } = await scene(t);
   const stranger = await anotherClient(t, server);
   client.request("exact");
@@ -430,7 +430,7 @@ test("a disk that fails in the middle ends the transfer with an error", async (t
 });
 
 test(
-  "stop tells the clients, closes the files and does not wait for an open that hangs",
+  "stop sends clients an error, closes the files, and does not wait for a hanging open",
   { timeout: 60_000 },
   async (t) => {
     const { file, closed } = watched(loader);
@@ -450,7 +450,7 @@ test(
   },
 );
 
-test("a port that is taken and a device that is none are said", async (t) => {
+test("start fails with a clear error if the UDP port is in use or the device does not exist", async (t) => {
   const { server } = await scene(t);
   const second = createTftpServer({ ...plainOptions, port: server.port() });
   await assert.rejects(

@@ -25,7 +25,7 @@ function scene(content: () => string | undefined = () => "text") {
   return { open, counts, pass: (ms: number) => (nowMs += ms) };
 }
 
-test("a burst opens a file once; it is closed when its time is over and the last has left", async (t) => {
+test("a burst of requests opens a file once, and it is closed after the sharing period and its last user", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { open, counts, pass } = scene();
   const files = await Promise.all(Array.from({ length: 50 }, () => open("kernel")));
@@ -41,7 +41,7 @@ test("a burst opens a file once; it is closed when its time is over and the last
   assert.equal(counts.closed, 1);
 });
 
-test("each of those who share a file tells of its own progress", async () => {
+test("each user of a shared file has its own progress callback", async () => {
   const { open, counts } = scene();
   const told: string[] = [];
   const files = await Promise.all(["n1", "n2"].map((node) => open("initrd", () => told.push(node))));
@@ -50,7 +50,7 @@ test("each of those who share a file tells of its own progress", async () => {
   for (const file of files) await file?.close();
 });
 
-test("what nobody asks for again is closed by itself", async (t) => {
+test("an unused shared file is closed when the sharing period ends", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { open, counts, pass } = scene();
   await (await open("kernel"))?.close();
@@ -62,7 +62,7 @@ test("what nobody asks for again is closed by itself", async (t) => {
   assert.equal(counts.closed, 1);
 });
 
-test("a moment later the file is opened anew, as it may be another", async () => {
+test("after the sharing period the file is opened again, because it may have been replaced", async () => {
   let text = "old";
   const { open, counts, pass } = scene(() => text);
   const before = await open("kernel");
@@ -81,7 +81,7 @@ test("a moment later the file is opened anew, as it may be another", async () =>
   assert.equal(counts.opened, 2);
 });
 
-test("neither a missing file nor a fault is remembered", async () => {
+test("neither a missing file nor an error is cached", async () => {
   const disk: { text?: string } = {};
   const { open } = scene(() => disk.text);
   assert.deepEqual(await Promise.all([open("kernel"), open("kernel")]), [undefined, undefined]);

@@ -31,7 +31,7 @@ function wheelOf(t: TestContext) {
   };
 }
 
-test("wakes each at its time, never early, a turn late at most", (t) => {
+test("each sleeper is woken once, shortly after its deadline and never before it", (t) => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 4000 }), { minLength: 1, maxLength: 40 }), (waits) => {
       const { wheel, nowMs, pass, sleeper } = wheelOf(t);
@@ -53,7 +53,7 @@ test("wakes each at its time, never early, a turn late at most", (t) => {
   );
 });
 
-test("a later time costs nothing: it is woken at the old one; an earlier one holds", (t) => {
+test("a sleeper with two deadlines is woken once, at the earlier one", (t) => {
   const { wheel, nowMs, pass, sleeper } = wheelOf(t);
   const startMs = nowMs();
   const putOff = sleeper();
@@ -68,7 +68,7 @@ test("a later time costs nothing: it is woken at the old one; an earlier one hol
   assert.deepEqual([putOff.wokenAtMs.length, hurried.wokenAtMs.length], [1, 1]);
 });
 
-test("a time beyond the wheel comes by early, and not late after a long halt", (t) => {
+test("a deadline beyond the wheel's range fires early, and overdue ones fire after a long pause", (t) => {
   const { wheel, nowMs, pass, jump, sleeper } = wheelOf(t);
   const far = sleeper();
   wheel.wakeAt(far, nowMs() + 60_000);
@@ -81,7 +81,7 @@ test("a time beyond the wheel comes by early, and not late after a long halt", (
   assert.deepEqual([near.wokenAtMs.length, far.wokenAtMs.length], [1, 2]);
 });
 
-test("who goes to sleep again after a long halt is woken again", (t) => {
+test("a sleeper that reschedules itself after a long pause is woken again", (t) => {
   const { wheel, nowMs, pass, jump } = wheelOf(t);
   const sleepers = [10, 400, 5000].map((waitMs) => {
     const wokenAtMs: number[] = [];
@@ -100,7 +100,7 @@ test("who goes to sleep again after a long halt is woken again", (t) => {
   for (const wokenAtMs of sleepers) assert.equal(wokenAtMs.length, 4);
 });
 
-test("one that is woken may go to sleep again, and nobody is woken after the end", (t) => {
+test("a woken sleeper can reschedule itself, and none is woken after stop", (t) => {
   const { wheel, pass, nowMs } = wheelOf(t);
   let woken = 0;
   const often: Sleeper = {

@@ -77,7 +77,7 @@ function slowFile(sizeBytes: number): { file: ServedFile; arrive: () => void; fa
   };
 }
 
-test("what is in memory leaves in the same turn", (t) => {
+test("blocks that are in memory are sent synchronously", (t) => {
   const { session, sent, ends } = scene(t, fileInMemory(new Uint8Array(1000)), 4);
   session.start();
   assert.deepEqual(sent(), ["data 1", "data 2"]);
@@ -85,7 +85,7 @@ test("what is in memory leaves in the same turn", (t) => {
   assert.deepEqual(ends, [{ outcome: "done", message: undefined, bytes: 1000, repeats: 0 }]);
 });
 
-test("a disk that is slower than the timer makes no second copy of a block", async (t) => {
+test("a disk read that outlasts the retransmission timeout does not duplicate the block", async (t) => {
   const { file, arrive } = slowFile(600);
   const { session, sent, pass } = scene(t, file, 1);
   session.start();
@@ -130,7 +130,7 @@ test("a read that fails ends the transfer once, whether it fails at once or late
   assert.equal(later.ends.length, 1);
 });
 
-test("the timer follows the transfer: later after an answer, sooner once the way is measured", async (t) => {
+test("the retransmission timer restarts after each ACK, and shortens once the round trip is measured", async (t) => {
   const { session, sent, pass, ends } = scene(t, fileInMemory(new Uint8Array(5000)), 1, true);
   session.start();
   assert.deepEqual(sent(), ["oack"]);

@@ -95,7 +95,7 @@ function shown(next: TransferStep): string[] {
   });
 }
 
-test("a file of three blocks, block by block", () => {
+test("a file of three blocks is sent one block per ACK", () => {
   const transfer = new Transcript({ sizeBytes: 1200 }).expect("1");
   transfer.at(1).ack(1).expect("2").at(2).ack(2).expect("3").at(3).ack(3).expect();
   transfer.expectEnd("done", 1200);
@@ -105,19 +105,19 @@ test("an empty file is one empty block", () => {
   new Transcript({ sizeBytes: 0 }).expect("1").ack(1).expect().expectEnd("done", 0);
 });
 
-test("a size that is a multiple of the block ends with an empty block", () => {
+test("a file whose size is a multiple of the block size ends with an empty block", () => {
   assert.equal(blockCount(planOf({ sizeBytes: 1024 })), 3);
   assert.equal(blockCount(planOf({ sizeBytes: 1023 })), 2);
   new Transcript({ sizeBytes: 512 }).expect("1").ack(1).expect("2").ack(2).expectEnd("done", 512);
 });
 
-test("options are offered first; their ACK starts the data", () => {
+test("the OACK is sent first, and only the ACK of block 0 starts the data", () => {
   const transfer = new Transcript({ sizeBytes: 600, offersOptions: true }).expect("oack");
   transfer.ack(1).expect(); // only block 0 acknowledges an OACK
   transfer.ack(0).expect("1").ack(1).expect("2").ack(2).expectEnd("done", 600);
 });
 
-test("EDK2's size probe: offer, error 8, no failure", () => {
+test("EDK2's error 8 after its size query aborts the transfer, and is not a failure", () => {
   const transfer = new Transcript({ sizeBytes: 284_672, offersOptions: true }).expect("oack");
   transfer.packet({ kind: "error", code: 8, message: "User aborted the transfer" }).expect();
   transfer.expectEnd("aborted", 0, /User aborted/);
@@ -129,7 +129,7 @@ test("a lost OACK is sent again, and starts the data when it is answered", () =>
   transfer.ack(0).expect("1");
 });
 
-test("a request that comes again gets its first answer again, until the client has answered", () => {
+test("a retransmitted request gets the first reply again, until the client has sent an ACK", () => {
   const again: TransferEvent = { kind: "request-repeated", nowMs: 5 };
   const offered = new Transcript({ sizeBytes: 10, offersOptions: true });
   offered.feed(again).expect("oack").ack(0).expect("1").feed(again).expect();
@@ -137,14 +137,14 @@ test("a request that comes again gets its first answer again, until the client h
   plain.ack(1).expect("2").feed(again).expect();
 });
 
-test("lost data is sent again after the measured time, not after a second", () => {
+test("a lost block is retransmitted after a timeout based on the measured round trip", () => {
   const transfer = new Transcript({ sizeBytes: 5000 }).at(8).ack(1).expect("2");
   // A round trip of 8 ms, so the floor holds.
   transfer.expectWaitMs(50).sleep().expect("2");
   assert.equal(transfer.nowMs, 58);
 });
 
-test("a slow client is given its time: mean and four times the variation", () => {
+test("the timeout for a slow client is the mean round trip plus four times its variation", () => {
   const transfer = new Transcript({ sizeBytes: 50_000 }).at(400).ack(1).expect("2");
   transfer.expectWaitMs(400 + 4 * 200);
   transfer
@@ -153,7 +153,7 @@ test("a slow client is given its time: mean and four times the variation", () =>
     .expectWaitMs(400 + 4 * 150);
 });
 
-test("the wait doubles with every silence, and keeps doubled until an unambiguous answer (Karn)", () => {
+test("each timeout doubles the next one, until an ACK gives an unambiguous sample (Karn's rule)", () => {
   const transfer = new Transcript({ sizeBytes: 5000 }).at(1).ack(1).expectWaitMs(50);
   transfer.sleep().expect("2").expectWaitMs(100).sleep().expect("2").expectWaitMs(200);
   transfer
@@ -168,7 +168,7 @@ test("the wait doubles with every silence, and keeps doubled until an unambiguou
     .expectWaitMs(50);
 });
 
-test("an answer that comes promptly after a repeat ends the longer wait: the first was lost, not late", () => {
+test("a prompt ACK of a retransmission resets the backoff, because the original was lost", () => {
   const transfer = new Transcript({ sizeBytes: 5000 }).at(1).ack(1).expectWaitMs(50);
   transfer.sleep().expect("2").expectWaitMs(100).sleep().expect("2").expectWaitMs(200);
   transfer
@@ -178,7 +178,7 @@ test("an answer that comes promptly after a repeat ends the longer wait: the fir
     .expectWaitMs(50);
 });
 
-test("the answer to blocks that were sent before is not measured: it may belong to the first time", () => {
+test("the ACK of retransmitted blocks is not used as a round-trip sample", () => {
   const transfer = new Transcript({ sizeBytes: 512 * 40, windowBlocks: 8 }).at(1).ack(8).expectWaitMs(50);
   transfer.at(2).ack(11).expect("12-15 probe").at(502).ack(15).expect("16-20 probe").expectWaitMs(50);
   // Block 16 was in the second flight.
@@ -188,18 +188,18 @@ test("the answer to blocks that were sent before is not measured: it may belong 
   assert.ok(transfer.state.kind === "sending" && transfer.state.wakeAtMs - transfer.nowMs > 300);
 });
 
-test("a doubled ACK makes no second block (no Sorcerer's Apprentice)", () => {
+test("a duplicate ACK does not cause a duplicate block (Sorcerer's Apprentice syndrome)", () => {
   const transfer = new Transcript({ sizeBytes: 5000 }).at(1).ack(1).expect("2");
   transfer.ack(1).expect().ack(1).expect().ack(0).expect();
   transfer.ack(2).expect("3").ack(1).expect().ack(2).expect();
 });
 
-test("an ACK of what was never sent is ignored", () => {
+test("an ACK of a block that was never sent is ignored", () => {
   const transfer = new Transcript({ sizeBytes: 5000 }).ack(2).expect().ack(40_000).expect();
   transfer.ack(1).expect("2");
 });
 
-test("windows: one ACK for each, the last is short", () => {
+test("each ACK of a full window sends the next window, and the last one may be short", () => {
   const transfer = new Transcript({ sizeBytes: 512 * 9, windowBlocks: 4 }).expect("1-4");
   transfer
     .ack(4)
@@ -210,7 +210,7 @@ test("windows: one ACK for each, the last is short", () => {
     .expectEnd("done", 512 * 9);
 });
 
-test("an ACK from inside the window goes back to the gap, with half as many blocks, then one more each time", () => {
+test("an ACK from inside the window resumes at the gap with half the window, which then grows again", () => {
   const transfer = new Transcript({ sizeBytes: 512 * 40, windowBlocks: 8 }).expect("1-8");
   // A client acknowledges whole windows: the last block twice makes it answer fewer.
   transfer.at(1).ack(3).expect("4-7 probe").ack(3).expect().at(2).ack(7).expect("8-12 probe");
@@ -219,41 +219,41 @@ test("an ACK from inside the window goes back to the gap, with half as many bloc
   transfer.ack(33).expect("34-41");
 });
 
-test("gap after gap ends at one block and its probe", () => {
+test("repeated losses shrink the flight to one block, which is sent twice", () => {
   const transfer = new Transcript({ sizeBytes: 512 * 40, windowBlocks: 16 }).expect("1-16");
   transfer.ack(1).expect("2-9 probe").ack(2).expect("3-6 probe").ack(3).expect("4-5 probe");
   transfer.ack(4).expect("5 probe").ack(5).expect("6-8 probe");
 });
 
-test("what was sent before the flight became smaller may be acknowledged all the same", () => {
+test("an ACK of blocks that were sent before the flight shrank is accepted", () => {
   const transfer = new Transcript({ sizeBytes: 512 * 40, windowBlocks: 8 }).ack(3).expect("4-7 probe");
   // Block 4 was not lost, only late: the client has 4 to 8 by now.
   transfer.ack(8).expect("9-13 probe");
 });
 
-test("a window that is lost whole comes again whole, every third time only its beginning, and the next is smaller", () => {
+test("a lost window is retransmitted whole, every third time only its start, and the next one is smaller", () => {
   const transfer = new Transcript({ sizeBytes: 512 * 40, windowBlocks: 8 }).at(1).ack(8).expect("9-16");
   transfer.sleep().expect("9-16").sleep().expect("9-16").sleep().expect("9 probe").sleep().expect("9 probe");
   transfer.sleep().expect("9-16").ack(16).expect("17-18 probe");
 });
 
-test("a client that answers only the last block it has is answered to: all that was sent comes again", () => {
+test("the second retransmission includes every unacknowledged block, for clients that answer only their last one", () => {
   const transfer = new Transcript({ sizeBytes: 512 * 40, windowBlocks: 8 }).at(1).ack(3).expect("4-7 probe");
   // It has all up to 8, and the ACK that said so was lost.
   transfer.sleep().expect("4-7 probe").sleep().expect("4-8 probe").ack(8).expect("9-10 probe");
 });
 
-test("no probe at the end of the file: its last block is acknowledged by itself", () => {
+test("the file's final block is not sent twice, because clients always acknowledge it", () => {
   const transfer = new Transcript({ sizeBytes: 512 * 10, windowBlocks: 8 }).ack(8).expect("9-11");
   transfer.sleep().expect("9-11").ack(9).expect("10-11").ack(11).expectEnd("done", 5120);
 });
 
-test("a window of one block is never probed", () => {
+test("with a window size of 1, no block is sent twice as a probe", () => {
   const transfer = new Transcript({ sizeBytes: 5000 }).at(1).ack(1).expect("2");
   transfer.sleep().expect("2").sleep().expect("2").sleep().expect("2").ack(2).expect("3");
 });
 
-test("a late ACK of an earlier window does not move the later one", () => {
+test("a late ACK of an earlier window is ignored", () => {
   const transfer = new Transcript({ sizeBytes: 512 * 30, windowBlocks: 8 }).ack(8).ack(16).expect("17-24");
   transfer.ack(8).expect().ack(12).expect().ack(24).expect("25-31");
 });
@@ -266,7 +266,7 @@ test("block numbers roll over from 65535 to 0", () => {
   transfer.expectEnd("done", sizeBytes);
 });
 
-test("a window across the roll-over", () => {
+test("a window can span the wrap-around of block numbers", () => {
   const transfer = new Transcript({ sizeBytes: 8 * 65_600, blockBytes: 8, windowBlocks: 64 });
   for (let block = 64; block <= 65_472; block += 64) transfer.ack(block);
   transfer
@@ -277,7 +277,7 @@ test("a window across the roll-over", () => {
   transfer.ack(65_601 & 0xffff).expectEnd("done", 8 * 65_600);
 });
 
-test("a client that vanishes is given up after a bounded number of repeats", () => {
+test("a transfer to a silent client fails after 11 retransmissions", () => {
   const transfer = new Transcript({ sizeBytes: 5000 }).at(1).ack(1);
   let repeats = 0;
   while (transfer.state.kind !== "ended" && repeats < 100) {
@@ -290,13 +290,13 @@ test("a client that vanishes is given up after a bounded number of repeats", () 
   assert.ok(transfer.nowMs > 20_000 && transfer.nowMs < 35_000, `${transfer.nowMs} ms`);
 });
 
-test("a last block that is never acknowledged is a failure that says so", () => {
+test("a transfer whose last block is never acknowledged fails with that reason", () => {
   const transfer = new Transcript({ sizeBytes: 600 }).at(1).ack(1).expect("2");
   while (transfer.state.kind !== "ended") transfer.sleep();
   transfer.expectEnd("failed", 512, /last block/);
 });
 
-test("a client that acknowledges ever so slowly cannot hold a transfer for ever", () => {
+test("a very slow transfer fails at the total time limit", () => {
   const patience: Patience = { ...defaultPatience, totalMs: 60_000 };
   const transfer = new Transcript({ sizeBytes: 500_000, patience });
   for (let block = 1; transfer.state.kind !== "ended"; block += 1) {
@@ -307,7 +307,7 @@ test("a client that acknowledges ever so slowly cannot hold a transfer for ever"
   transfer.expectEnd("failed", 66 * 512, /too long/);
 });
 
-test("a client that goes on to something else is gone, or finished when only its last ACK is missing", () => {
+test("a new request aborts the transfer, or completes it if only the last ACK was missing", () => {
   const left: TransferEvent = { kind: "client-left", message: "the client asked for something else" };
   new Transcript({ sizeBytes: 5000 })
     .ack(1)
@@ -322,7 +322,7 @@ test("a client that goes on to something else is gone, or finished when only its
     .expectEnd("aborted", 0, /something else/);
 });
 
-test("an error of the client ends the transfer without an answer", () => {
+test("an error packet from the client ends the transfer without a reply", () => {
   const transfer = new Transcript({ sizeBytes: 5000 }).ack(1);
   transfer.packet({ kind: "error", code: 3, message: "disk full" }).expect();
   transfer.expectEnd("aborted", 512, /disk full/);
@@ -331,7 +331,7 @@ test("an error of the client ends the transfer without an answer", () => {
     .expectEnd("aborted", 0, /error 0/);
 });
 
-test("a file that cannot be read, and a server that stops, are told to the client", () => {
+test("a read error or a server shutdown sends an error packet to the client", () => {
   const unreadable: TransferEvent = { kind: "unreadable", message: "disk trouble" };
   new Transcript({ sizeBytes: 5000 })
     .feed(unreadable)
@@ -344,7 +344,7 @@ test("a file that cannot be read, and a server that stops, are told to the clien
     .expectEnd("failed", 0, /shutting down/);
 });
 
-test("packets that make no sense here change nothing, and an ended transfer stays ended", () => {
+test("unexpected packets are ignored, and an ended transfer stays ended", () => {
   const transfer = new Transcript({ sizeBytes: 5000 });
   transfer.packet({ kind: "data", block: 1, data: new Uint8Array(3) }).expect();
   transfer.packet({ kind: "rrq", path: "x", mode: "octet", options: [] }).expect();
@@ -473,7 +473,7 @@ function simulate(
   return dataPackets;
 }
 
-test("over a network that loses, doubles and reorders, every transfer arrives", () => {
+test("every transfer completes over a network that loses, duplicates and reorders packets", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 60_000 }),
@@ -497,7 +497,7 @@ test("over a network that loses, doubles and reorders, every transfer arrives", 
   );
 });
 
-test("block by block, doubled packets cost nothing: no more data packets than blocks without loss", () => {
+test("with a window size of 1, duplicated packets cause no extra data packets", () => {
   const plan = planOf({ sizeBytes: 512 * 300 });
   assert.equal(simulate(plan, chanceOf(7), 0, 0.5), blockCount(plan));
 });
