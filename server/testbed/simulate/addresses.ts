@@ -3,13 +3,13 @@ import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { type Ipv4, ipv4ToNumber } from "../../base/lib/ipv4.ts";
 import { execa } from "../../base/os/execa.ts";
 
-/** Lets further requests for addresses come in before ip(8) is started for all of them. */
+/** Address changes are collected for this long, so that one ip(8) process applies them all. */
 const gatherMs = 5;
 
-/** Gives an interface the addresses that simulated machines have got, and takes them away again. */
+/** Adds the addresses of simulated machines to an interface, and removes them afterwards. */
 export class Addresses {
   readonly #device: string;
-  /** What the interface had before stays. */
+  /** The addresses that the interface already had. They are never removed. */
   readonly #own: ReadonlySet<string | null>;
   readonly #held = new Map<string, Promise<void>>();
   /** The number of machines that use each address. The first address of a subnet has one more, because Linux removes all others with it. */
@@ -23,7 +23,7 @@ export class Addresses {
     this.#own = new Set(networkInterfaces()[device]?.map(({ cidr }) => cidr));
   }
 
-  /** Resolves when sockets can be bound to it. */
+  /** Adds an address, and resolves when sockets can bind to it. */
   async add(ip: string, bits: number): Promise<void> {
     const cidr = `${ip}/${bits}`;
     if (this.#own.has(cidr)) return;
@@ -44,7 +44,7 @@ export class Addresses {
       await this.#change(`address delete ${cidr} dev ${this.#device}`);
   }
 
-  /** As it was before. */
+  /** Removes all addresses that the simulation has added. */
   async removeAll(): Promise<void> {
     const lines = [...this.#held.keys()].map((cidr) => `address delete ${cidr} dev ${this.#device}`);
     this.#held.clear();

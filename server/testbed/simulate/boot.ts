@@ -65,7 +65,7 @@ function* loadByTftp(machine: Machine, address: Address, dhcp: DhcpProfile, tftp
   yield* note(`${bytes} bytes in ${blocks} blocks of ${blockBytes} bytes, window size ${window}`, file);
 }
 
-/** The loader itself is fetched, whichever it is; what it does then is walked as iPXE does it. */
+/** Adds a note if the loader is not iPXE. Any loader is downloaded, but the following steps always simulate iPXE. */
 function* noteOtherLoader(file: string): Walk {
   const isOne = (...names: string[]): boolean => names.some((name) => file.endsWith(`/${name}`));
   const isPxelinux = isOne(pxelinux.bios);
@@ -75,7 +75,7 @@ function* noteOtherLoader(file: string): Walk {
   );
 }
 
-/** iPXE looks for a script of the user's beside itself before it asks by DHCP; where there is none it goes on. */
+/** Requests `autoexec.ipxe` from the loader's directory, as iPXE does before DHCP. A missing file is not an error. */
 function* lookForAutoexec(address: Address): Walk {
   const file = bootFileOf(address.ack).replace(/[^/]*$/, "autoexec.ipxe");
   try {
@@ -87,7 +87,7 @@ function* lookForAutoexec(address: Address): Walk {
 
 const edk2Headers = { "User-Agent": "UefiHttpBoot/1.0", Accept: "*/*", Connection: "keep-alive" };
 
-/** HttpBootDxe asks for the length, then for the file; without a length it does not know how much memory to take. */
+/** Downloads the loader as EDK2's HttpBootDxe does: a HEAD request for the size of its buffer, then a GET. */
 function* loadByHttp(machine: Machine, url: string): Walk {
   yield* phase("loader");
   yield* noteOtherLoader(url);
@@ -100,7 +100,7 @@ function* loadByHttp(machine: Machine, url: string): Walk {
   checkReply(url, reply);
 }
 
-/** The boot file of an answer: option 67, else the header's field. */
+/** Returns the boot file of a reply: option 67 if present, otherwise the `file` field. */
 export function bootFileOf(packet: DhcpPacket): string {
   return textOf(packet, option.bootFile) ?? packet.file;
 }
@@ -109,12 +109,12 @@ function hasBootFile(packet: DhcpPacket): boolean {
   return bootFileOf(packet) !== "" && textOf(packet, option.vendorClass) !== "HTTPClient";
 }
 
-/** UEFI 2.10 section 24.7.3: only what says `HTTPClient`. */
+/** HTTP Boot accepts only offers with the vendor class `HTTPClient` (UEFI 2.10 section 24.7.3). */
 function isHttpOffer(packet: DhcpPacket): boolean {
   return textOf(packet, option.vendorClass)?.startsWith("HTTPClient") === true && bootFileOf(packet) !== "";
 }
 
-/** PXE firmware takes `siaddr`; where it is empty, option 66 if that is an address. */
+/** Returns the TFTP server as PXE firmware chooses it: `siaddr`, then an address in option 66, then the DHCP server. */
 function bootServerOf({ ack, server }: Address): Ipv4 {
   if (ack.siaddr !== noAddress) return ack.siaddr;
   return parseIpv4(textOf(ack, option.tftpServer) ?? "") ?? server;

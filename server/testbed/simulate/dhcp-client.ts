@@ -13,13 +13,13 @@ import { macToBytes } from "../../base/lib/mac.ts";
 import type { DhcpProfile, ProfileMachine } from "./dhcp-profiles.ts";
 import { BootFailure, type Event, pause, type Walk } from "./effects.ts";
 
-/** What a client has after its ACK. */
+/** The address that a client has obtained, with the ACK that granted it. */
 export type Address = { ip: Ipv4; bits: number; server: Ipv4; ack: DhcpPacket };
 
-/** A NAK sends the client back to DISCOVER; after so many it is no use. */
+/** Each NAK restarts the client at DISCOVER. It gives up after this many. */
 const nakLimit = 3;
 
-/** DISCOVER to ACK, repeated as this client repeats. @throws BootFailure when it gives up */
+/** Runs a DHCP exchange with the profile's retransmission times. @throws BootFailure if the client gives up */
 export function* acquire(
   profile: DhcpProfile,
   machine: ProfileMachine,
@@ -115,7 +115,7 @@ function message(
     hops: 0,
     xid,
     secs: profile.secs(attempt),
-    // Whatever the real one says: it has an Ethernet address of its own to be answered at.
+    // Always request a broadcast reply: unlike a real client, a simulated one has no NIC with its MAC address.
     flags: broadcastFlag,
     ciaddr: noAddress,
     yiaddr: noAddress,

@@ -1,35 +1,35 @@
 import { option, optionOf } from "../../state/dhcp-options/option-table.ts";
 import { type Mac, macToBytes } from "../../base/lib/mac.ts";
 
-/** How one kind of DHCP client talks: what its messages hold, and when it loses patience. */
+/** The behavior of one kind of DHCP client: the options that it sends, and its timeouts. */
 export type DhcpProfile = {
-  /** For the transcript. */
+  /** The client's name in the transcript and in errors. */
   name: string;
-  /** `secs` of the n-th message, the first being 0. */
+  /** Returns the `secs` field of the n-th message, counted from 0. */
   secs: (message: number) => number;
-  /** Until a DISCOVER is repeated, one entry an attempt; after the last the client gives up. */
+  /** The timeout of each DISCOVER attempt. The client gives up after the last one. */
   discoverWaitsMs: readonly number[];
   requestWaitsMs: readonly number[];
-  /** Between an OFFER and its REQUEST: firmware collects further offers. */
+  /** The delay between an OFFER and the REQUEST, during which firmware collects other offers. */
   chooseMs: number;
   discover: (machine: ProfileMachine) => readonly Entry[];
-  /** Besides the server's identifier and the address asked for. */
+  /** Returns the options of a REQUEST, other than the server identifier and the requested address. */
   request: (machine: ProfileMachine) => readonly Entry[];
 };
 
-/** `uuid`: option 97 as on the wire, 17 bytes. */
+/** `uuid` is the 17-byte value of option 97. */
 export type ProfileMachine = { mac: Mac; uuid: Uint8Array };
 
 type Entry = readonly [number, Uint8Array];
 
-/** PXE 2.1 section 2.2.4, and EDK2's DHCP4_CALLBACK defaults: 4, 8, 16 and 32 s. */
+/** The timeouts of PXE 2.1 section 2.2.4, which are also EDK2's DHCP4_CALLBACK defaults. */
 const pxeWaitsMs = [4000, 8000, 16_000, 32_000];
 
-/** ipxe/dhcp.h: DISCOVER after 1 s and up to 10 s, REQUEST at once and up to 10 s, each doubled. */
+/** iPXE's timeouts double up to 10 s. They start at 1 s for DISCOVER, and at 0.25 s for REQUEST (ipxe/dhcp.h). */
 const ipxeDiscoverWaitsMs = [1000, 2000, 4000, 8000, 10_000];
 const ipxeRequestWaitsMs = [250, 500, 1000, 2000, 4000, 8000];
 
-/** Without jitter, RFC 2131 section 4.1 (sd-dhcp-client.c). */
+/** The backoff of RFC 2131 section 4.1 as in sd-dhcp-client.c, without jitter. */
 const systemWaitsMs = [2000, 4000, 8000, 16_000, 32_000];
 
 const pxeVendorParameters = [128, 129, 130, 131, 132, 133, 134, 135];
@@ -39,7 +39,7 @@ const edk2Parameters = [1, 2, 3, 4, 5, 6, 12, 13, 15, 17, 18, 22, 23, 28, 40, 41
 const ipxeParameters = [1, 3, 6, 7, 12, 15, 17, 26];
 const ipxeBootParameters = [43, 60, 66, 67, 119, ...pxeVendorParameters, 175, 203];
 
-/** Options of RFC 4578, as every PXE and HTTP Boot firmware sends them. */
+/** Returns the options of RFC 4578, which all PXE and HTTP Boot firmware sends. */
 function firmware(
   machine: ProfileMachine,
   transport: string,
@@ -57,7 +57,7 @@ function firmware(
   ];
 }
 
-/** The ROM of a network card as Intel's boot agent talks; `undi`: UNDI 2.1. */
+/** A NIC's PXE ROM, modeled on the Intel Boot Agent with UNDI 2.1. */
 const romPxe: DhcpProfile = {
   name: "PXE ROM",
   secs: () => 4,
@@ -90,7 +90,9 @@ const romPxe: DhcpProfile = {
   request: (machine) => romPxe.discover(machine),
 };
 
-/** OVMF's PXE client (pcap uefi-ovmf-pxe-snponly): 3.6 s between OFFER and REQUEST, and 65280 in the REQUEST. */
+/**
+ * OVMF's PXE client (pcap uefi-ovmf-pxe-snponly). Its REQUEST comes 3.6 s after the OFFER, and has 65280 in option 57.
+ */
 const edk2Pxe: DhcpProfile = {
   name: "EDK2 PXE",
   secs: () => 0,
@@ -134,7 +136,7 @@ function ipxeOptions(
   return [
     optionOf(option.maxMessageBytes, 1472),
     optionOf(option.clientId, Uint8Array.of(1, ...macToBytes(machine.mac))),
-    // The bare text, without the lengths of RFC 3004.
+    // iPXE sends the user class as plain text, without the length prefix of RFC 3004.
     [option.userClass.code, Buffer.from("iPXE")],
     optionOf(option.ipxe, new Map(features)),
     optionOf(option.parameters, [...ipxeParameters, ...(efi ? [42] : []), ...ipxeBootParameters]),
@@ -142,7 +144,7 @@ function ipxeOptions(
   ];
 }
 
-/** Features by number, as ipxe/features.h has them: all of value 1 but 16, whose value is 2. */
+/** Returns iPXE's feature suboptions (ipxe/features.h). Each has the value 1, except feature 16, which has 2. */
 function features(busId: string, codes: readonly number[]): Entry[] {
   return [
     [177, Buffer.from(busId, "hex")],
@@ -151,10 +153,13 @@ function features(busId: string, codes: readonly number[]): Entry[] {
   ];
 }
 
-/** undionly.kpxe (pcap bios-ipxe-rom-2019): a REQUEST at once, since our offers carry `no-pxedhcp`. */
+/**
+ * undionly.kpxe (pcap bios-ipxe-rom-2019). It sends its REQUEST immediately, because the head's offers have
+ * `no-pxedhcp`.
+ */
 const ipxeBios: DhcpProfile = {
   name: "iPXE (BIOS)",
-  // Four and up: some switches forward only what has waited (ipxe/dhcp.c).
+  // iPXE starts at 4, because some switches relay only requests with a high enough `secs` (ipxe/dhcp.c).
   secs: (message) => 4 + 6 * message,
   discoverWaitsMs: ipxeDiscoverWaitsMs,
   requestWaitsMs: ipxeRequestWaitsMs,
@@ -178,7 +183,10 @@ const ipxeEfi: DhcpProfile = {
   request: (machine) => ipxeEfi.discover(machine),
 };
 
-/** systemd-networkd in the initrd, which takes an ACK for an answer to its DISCOVER (RFC 4039). */
+/**
+ * systemd-networkd in the initrd. It sends the rapid commit option, which allows an ACK in reply to DISCOVER (RFC
+ * 4039).
+ */
 const networkd: DhcpProfile = {
   name: "systemd-networkd",
   secs: () => 1,

@@ -3,7 +3,7 @@ import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { TftpPacket } from "../../netboot/tftp/packet.ts";
 
-/** A boot's steps as a simulated node goes through them, in order. */
+/** The phases of a simulated boot, in order. */
 export const walkPhases = [
   "address",
   "loader",
@@ -22,26 +22,26 @@ export const walkPhases = [
 export type WalkPhase = (typeof walkPhases)[number];
 
 /**
- * What a simulated machine does next. Everything it decides, it decides in generators that yield these and are resumed
- * with what came of it: no sockets, no clock. Durations are milliseconds.
+ * The next action of a simulated machine. Its logic is written as generators that yield effects and are resumed with
+ * the resulting events, so it needs no sockets or clock. Durations are in milliseconds.
  */
 export type Effect =
-  /** Broadcasts a message, then waits for one to this machine; without `packet` for what remains of the last wait. */
+  /** Broadcasts a message and waits for a reply. Without `packet`, it waits for the rest of the previous timeout. */
   | { kind: "dhcp"; packet: DhcpPacket; waitMs: number }
   | { kind: "dhcp"; packet?: undefined }
   /**
-   * `server`: to port 69 from a new port of its own. `transfer`: to where the transfer's last packet came from. Sends
-   * unless `packet` is absent, then waits; not at all where `waitMs` is 0.
+   * Sends `packet`, if present, and waits up to `waitMs` for a reply; 0 does not wait. With `server`, the packet goes
+   * to UDP port 69 from a new source port. With `transfer`, it goes to the server's port for the current transfer.
    */
   | { kind: "tftp"; to: "server" | "transfer"; server: Ipv4; packet?: TftpPacket; waitMs: number }
   | { kind: "http"; request: HttpRequest; waitMs: number }
-  /** From now on the machine has this address. */
+  /** Assigns this address to the machine. */
   | { kind: "address"; ip: Ipv4; bits: number }
   /** `firmware`: a delay built into the firmware. `script`: a `sleep` in the boot script. */
   | { kind: "pause"; ms: number; why: "firmware" | "script" }
   /** The exchanges that follow belong to this phase. */
   | { kind: "phase"; phase: WalkPhase }
-  /** For people: what the machine makes of what it got. */
+  /** A remark for the transcript on how the machine interprets what it received. */
   | { kind: "note"; text: string; title?: string };
 
 export type HttpRequest = {
@@ -51,36 +51,36 @@ export type HttpRequest = {
   body?: string;
   /** If set, the request uses TLS, and this certificate verifies the head. */
   authority?: string;
-  /** Of the answer's body, what is wanted: `count` only takes it in. */
+  /** How to return the response body. `count` reads it, but keeps only its length. */
   want: "text" | "bytes" | "count";
 };
 
 export type HttpReply = {
   kind: "http";
   status: number;
-  /** Of the body as announced; absent where the head did not say. */
+  /** The Content-Length header, if the response had one. */
   lengthBytes?: number;
-  /** That came. */
+  /** The number of body bytes received. */
   bytes: number;
-  /** Empty unless asked for. */
+  /** The body. It is empty for a successful request with `want: "count"`. */
   body: Uint8Array;
 };
 
-/** What came of an effect. */
+/** The result of an effect. */
 export type Event =
   | { kind: "dhcp"; packet: DhcpPacket }
   | { kind: "tftp"; packet: TftpPacket }
   | HttpReply
-  /** Nothing came in time. */
+  /** No reply arrived in time. */
   | { kind: "timeout" }
-  /** The network said no: a refused connection, a broken one. */
+  /** A network error, such as a refused or reset connection. */
   | { kind: "broken"; message: string }
   | { kind: "done" };
 
-/** A part of a boot. */
+/** A generator that simulates a part of a boot. */
 export type Walk<Result = void> = Generator<Effect, Result, Event>;
 
-/** Why a machine did not get further, and what to do about it. The only thing a walk throws. */
+/** The reason why a simulated boot stopped, with a hint for fixing it. A `Walk` throws no other error. */
 export class BootFailure extends Error {
   readonly hint: string | undefined;
 
@@ -94,23 +94,23 @@ export class BootFailure extends Error {
 export const walkFirmwares = ["bios", "uefi", "http"] as const;
 export type WalkFirmware = (typeof walkFirmwares)[number];
 
-/** Who a simulated machine is, and how it bears what happens to it. */
+/** The identity of a simulated machine, and how it handles delays and failures. */
 export type Machine = {
   mac: Mac;
   firmware: WalkFirmware;
-  /** SMBIOS UUID as on the wire: option 97. */
+  /** The SMBIOS UUID, encoded as in option 97. */
   uuid: Uint8Array;
   /** SMBIOS serial number. */
   serial: string;
-  /** Transaction numbers of the firmware, the loader and the system. */
+  /** The DHCP transaction IDs of the firmware, the loader and the operating system. */
   xids: readonly [number, number, number];
-  /** What it proves itself with once it is up; 64 hexadecimal digits. */
+  /** The credential with which its agent authenticates: 64 hexadecimal digits. */
   credential: string;
-  /** It gives up once the head's scripts have made it sleep so long. */
+  /** The machine gives up when boot scripts have made it sleep this long in total. */
   patienceMs: number;
-  /** True: it gives up at the first file that it cannot get, where a real machine would try again for ever. */
+  /** If true, the first failed download ends the boot. A real machine would retry forever. */
   firstFailureEnds: boolean;
-  /** False: loader, kernel and initrd are asked about, not fetched. */
+  /** If false, the loader, kernel and initrd are not downloaded; only their sizes are requested. */
   files: boolean;
 };
 
@@ -126,7 +126,7 @@ export function* pause(ms: number, why: "firmware" | "script"): Walk {
   if (ms > 0) yield { kind: "pause", ms, why };
 }
 
-/** One request. @throws BootFailure when no whole answer comes */
+/** Sends one HTTP request. @throws BootFailure if no complete response arrives */
 export function* http(request: HttpRequest, waitMs = 60_000): Walk<HttpReply> {
   const event = yield { kind: "http", request, waitMs };
   if (event.kind === "http") return event;

@@ -1,13 +1,13 @@
 import { BootFailure } from "./effects.ts";
 
-/** One command of a line, and when it runs: always the first, the others after success (`&&`) or failure (`||`). */
+/** One command of a script line. The first always runs; the others run after a success (`&&`) or a failure (`||`). */
 export type Command = { when: "first" | "&&" | "||"; words: readonly string[] };
 
 export type ScriptLine = { line: number; text: string; label?: string; commands: readonly Command[] };
 
 export type Script = { lines: readonly ScriptLine[]; labels: ReadonlyMap<string, number> };
 
-/** The commands that our templates use, with how many arguments they take at least and at most. */
+/** The commands that the boot templates use, with their minimum and maximum number of arguments. */
 const arities: Readonly<Record<string, readonly [number, number]>> = {
   echo: [0, Number.POSITIVE_INFINITY],
   goto: [1, 1],
@@ -22,12 +22,12 @@ const arities: Readonly<Record<string, readonly [number, number]>> = {
 /** The only variable that our templates use. */
 export const serialVariable = "${smbios/serial:uristring}";
 
-/** Larger is no script of ours. */
+/** The head never renders a script with more lines than this. */
 const maxLines = 10_000;
 
 /**
- * Reads an iPXE script as iPXE does: words between blanks, no quotes, `||` and `&&` between commands. What our templates
- * do not use is not known here: BootFailure names the line.
+ * Parses an iPXE script as iPXE does: arguments are separated by spaces and have no quoting, and `||` and `&&` separate
+ * commands. Syntax that the boot templates do not use causes a BootFailure that names the line.
  */
 export function parseScript(text: string): Script {
   const rows = text.split(/\r?\n/);
@@ -82,7 +82,7 @@ function checkCommand(words: readonly string[], line: number, text: string): voi
   }
 }
 
-/** The arguments of a command that fetches: its options, the URL, and what follows it. */
+/** Parses a download command into its options, its URL and the remaining arguments. */
 export function readFetch(words: readonly string[]): {
   name?: string;
   replace: boolean;

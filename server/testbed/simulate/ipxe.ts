@@ -18,16 +18,16 @@ export type Loaded = {
   initrds: readonly LoadedFile[];
 };
 
-/** `content`: only of the overlay, which is read. */
+/** A downloaded file. Only the overlay has `content`, because the simulation reads no other file. */
 export type LoadedFile = { name: string; url: string; bytes: number; content: Uint8Array };
 
 const headers = { "User-Agent": "iPXE/1.21.1", Connection: "keep-alive" };
 
-/** Steps of scripts without a file fetched, and files fetched without a moment slept: they will never end. */
+/** Limits that detect an endless script: steps without a download, and downloads without a sleep. */
 const idleStepLimit = 10_000;
 const fetchLimit = 200;
 
-/** Fetches the boot script and does what it says, and what the scripts say that it leads to. */
+/** Fetches and runs the boot script, and every script that it chains to. */
 export function* runScripts(machine: Machine, firstUrl: string): Walk<Loaded> {
   const run = new ScriptRun(machine);
   let url = firstUrl;
@@ -50,7 +50,7 @@ class ScriptRun {
   #sleptMs = 0;
   #kernel: (Loaded["kernel"] & { args: string }) | undefined;
   #initrds: LoadedFile[] = [];
-  /** What the script said since it last slept, and the last thing that went wrong. */
+  /** The lines that the script has printed since its last sleep. */
   #echoes: string[] = [];
   #lastFailure: BootFailure | undefined;
   #idleSteps = 0;
@@ -125,7 +125,7 @@ class ScriptRun {
     return "ok";
   }
 
-  /** A failure is what `||` is for, unless this machine is to stop at the first. */
+  /** Runs a download command. A failure is left to the script's `||`, unless the machine stops at its first failure. */
   *#fetch(name: string, words: readonly string[]): Walk<Step> {
     this.#idleSteps = 0;
     this.#fetches += 1;
@@ -209,14 +209,14 @@ function* fetchScript(url: string): Walk<string> {
 }
 
 function* fetchFile(machine: Machine, url: string, want: "count" | "bytes"): Walk<HttpReply> {
-  // The overlay is fetched in any case: the node's token is in it.
+  // The overlay is always downloaded, because it contains the node's token.
   const method = machine.files || want === "bytes" ? "GET" : "HEAD";
   const reply = yield* http({ method, url, headers, want });
   checkReply(url, reply);
   return reply;
 }
 
-/** Only a whole 200 will do: a loader can do nothing with anything else. */
+/** Throws unless the response is complete and has status 200, because a loader cannot use any other. */
 export function checkReply(url: string, { status, body, bytes, lengthBytes }: HttpReply): void {
   if (status !== 200) {
     const said = Buffer.from(body).toString("utf8").trim().slice(0, 300);

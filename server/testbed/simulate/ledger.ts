@@ -1,6 +1,6 @@
 import type { Effect, Event, WalkPhase } from "./effects.ts";
 
-/** What one machine's boot cost, counted from its effects as they are carried out. */
+/** Adds up the time, bytes and retransmissions of one machine's boot. */
 export class Ledger {
   phase: WalkPhase = "address";
   readonly phaseMs: Partial<Record<WalkPhase, number>> = {};
@@ -8,7 +8,7 @@ export class Ledger {
   bytes = 0;
   repeats = 0;
 
-  /** `tookMs`: from the effect to its event. */
+  /** Records one effect. `tookMs` is the time from the effect to its event. */
   count(effect: Effect, event: Event, tookMs: number): void {
     if (effect.kind === "phase") {
       this.phase = effect.phase;
@@ -20,7 +20,7 @@ export class Ledger {
     }
     if (event.kind === "http") this.bytes += event.bytes;
     if (event.kind === "tftp" && event.packet.kind === "data") this.bytes += event.packet.data.length;
-    // A packet that got no answer is sent again, or it was the last try.
+    // Each timeout counts as a retransmission, including that of the last attempt.
     if (event.kind === "timeout" && (effect.kind === "dhcp" || effect.kind === "tftp")) this.repeats += 1;
   }
 }

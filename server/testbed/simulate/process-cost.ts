@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 
-/** What a process has used so far: all of its threads. */
+/** The resources that all threads of a process have used so far. */
 export type ProcessUse = { cpuMs: number; residentBytes: number; residentPeakBytes: number };
 
-/** The kernel counts for programs in hundredths of a second (USER_HZ), whatever its own clock. */
+/** /proc reports CPU time in hundredths of a second (USER_HZ), whatever the kernel's tick rate. */
 const tickMs = 10;
 
 /** Reads /proc/PID/stat (fields 14 and 15) and /proc/PID/status (proc(5)). */

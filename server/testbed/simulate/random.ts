@@ -1,4 +1,4 @@
-/** Numbers from 0 to 1 that are the same for the same seed (mulberry32). For simulated chance, never for secrets. */
+/** Returns a seeded generator of numbers from 0 to 1 (mulberry32). It is for simulations, and not safe for secrets. */
 export function randomFrom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -9,12 +9,12 @@ export function randomFrom(seed: number): () => number {
   };
 }
 
-/** An unsigned 32-bit number. */
+/** Returns a random unsigned 32-bit integer. */
 export function random32(random: () => number): number {
   return Math.floor(random() * 2 ** 32) >>> 0;
 }
 
-/** When each of `count` machines is switched on, in milliseconds: all at once, or a Poisson process. */
+/** Returns the power-on times of `count` machines in milliseconds: all at once, or as a Poisson process. */
 export function arrivalsMs(
   arrival: { kind: "all" } | { kind: "poisson"; perSecond: number },
   count: number,

@@ -8,27 +8,27 @@ export type SimulationReport = {
   up: number;
   failed: number;
   firmware: Readonly<Record<WalkFirmware, number>>;
-  /** The same seed gives the same machines, arrivals and numbers. */
+  /** The same seed reproduces the same machines, power-on times and random values. */
   seed: number;
-  /** First power-on to last end. */
+  /** The time from the first power-on until the last boot ends. */
   durationMs: number;
   machinesPerSecond: number;
   bytes: number;
   bytesPerSecond: number;
-  /** Packets sent again because nothing came. */
+  /** The number of packets that were retransmitted after a timeout. */
   repeats: number;
-  /** Machines that the head's scripts made wait, and how long. */
+  /** How many machines the boot scripts made wait, and for how long. */
   told: { machines: number } & Distribution;
-  /** Waiting for the head, by phase. */
+  /** The time spent waiting for the head, by phase. */
   phases: readonly ({ phase: WalkPhase; count: number } & Distribution)[];
-  /** Power on to up, the firmware's own pauses included; of machines that came up. */
+  /** The time from power-on to `up` for successful boots, including firmware delays. */
   total: Distribution;
   failures: readonly { phase: WalkPhase; message: string; hint?: string; machines: string; count: number }[];
-  /** What the machines' own process cost. */
+  /** The CPU time of the simulator process. */
   walkerCpuMs: number;
-  /** Absent for a head that is somewhere else. */
+  /** The head's resource use. It is measured only for a sandbox head. */
   head?: HeadCost;
-  /** What was not as on the rack. */
+  /** The ways in which the simulation differed from a real boot. */
   notes: readonly string[];
 };
 
@@ -36,12 +36,12 @@ export type Distribution = { p50Ms: number; p99Ms: number; maxMs: number };
 
 export type HeadCost = {
   cpuMs: number;
-  /** For each machine that came up. */
+  /** The head's CPU time per machine that came up. */
   cpuMsPerMachine: number;
   residentBeforeBytes: number;
   residentPeakBytes: number;
   residentBytesPerMachine: number;
-  /** Machines whose boot the head itself has on record with all its steps, and those that it has not. */
+  /** `onRecord` counts the machines for which the head recorded every boot step. `notOnRecord` names the others. */
   onRecord: number;
   notOnRecord: string;
 };
@@ -93,7 +93,7 @@ export function reportOf(input: ReportInput): SimulationReport {
   };
 }
 
-/** Of one processor: from here on packets wait for the process that plays the machines, not for the head. */
+/** Above this share of one CPU, packets wait for the simulator process rather than for the head. */
 const busyShare = 0.8;
 
 function saturation(walkerCpuMs: number, durationMs: number): string[] {
@@ -119,7 +119,7 @@ function headCost(head: NonNullable<ReportInput["head"]>, up: readonly WalkOutco
   };
 }
 
-/** The same fault of many machines is one line: their own names and addresses in it are left out of the comparison. */
+/** Groups machines with the same failure into one entry. Names and addresses in the messages are ignored for that. */
 function failuresOf(outcomes: readonly WalkOutcome[]): SimulationReport["failures"] {
   const failed = outcomes.filter(({ failure }) => failure !== undefined);
   const groups = Map.groupBy(
@@ -145,7 +145,7 @@ function impersonal(message: string): string {
   return message.replaceAll(/[0-9a-f]{2}([:-][0-9a-f]{2}){5}|\b[0-9a-f]{16}\b|\b[a-z]*\d[\w.]*/gi, "*");
 }
 
-/** By nearest rank; zeros where there is nothing. */
+/** Returns nearest-rank percentiles, or zeros for an empty list. */
 export function distributionOf(values: readonly number[]): Distribution {
   const sorted = [...values].sort((left, right) => left - right);
   const at = (share: number): number => sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? 0;

@@ -4,7 +4,7 @@ import { renderConfigFile } from "../../state/config/template.ts";
 /** Paths that the sandbox head does not share with the real head. */
 export type SandboxPaths = { stateDirectory: string; socket: string };
 
-/** The network of machines that are made up: room for 60,000, and not the rack's. */
+/** The network of generated machines. It has space for 60,000, and is separate from the real cluster's. */
 export const inventedNetwork = {
   interface: "sim0",
   address: "10.77.0.1",
@@ -12,7 +12,7 @@ export const inventedNetwork = {
   pool: "10.77.0.100-10.77.0.250",
 } as const;
 
-/** The first of the machines that are made up. */
+/** The IP and MAC address of the first generated machine. */
 export const inventedFirst = { ip: "10.77.1.1+", mac: "52:54:00:77:00:00+" } as const;
 export const inventedLimit = 60_000;
 
@@ -29,7 +29,7 @@ export function sandboxConfig(text: string, places: SandboxPaths): string {
   return document.toString();
 }
 
-/** Settings that say something about the rack's network, which the machines that are made up are not in. */
+/** The keys that describe the real cluster's network. They do not apply to generated machines. */
 const networkSettings = [
   "router",
   "dns",
@@ -41,7 +41,10 @@ const networkSettings = [
   "switches",
 ];
 
-/** A configuration for machines that are made up: the head's own, if there is one, in all that is not the network's. */
+/**
+ * Returns a configuration for generated machines. It keeps the real head's settings, if any, except those of the
+ * network.
+ */
 export function inventedConfig(
   text: string | undefined,
   places: SandboxPaths & {

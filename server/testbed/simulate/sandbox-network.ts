@@ -2,26 +2,26 @@ import { formatSubnet, type Subnet, ipv4FromNumber, ipv4ToNumber } from "../../b
 
 /** The two ends of the veth pair between the sandbox head and the simulated machines. */
 export type SandboxNetwork = {
-  /** Network namespaces. */
+  /** The network namespaces of the head and of the machines. */
   head: string;
   machines: string;
-  /** The head's interface, called as in its configuration. */
+  /** The head's interface, with the name that its configuration gives it. */
   device: string;
   address: string;
-  /** Every network of the wire, the interface's own first. */
+  /** All subnets of the L2 segment, starting with that of the head's interface. */
   subnets: readonly [Subnet, ...Subnet[]];
 };
 
 /** The machines' interface. */
 export const machinesDevice = "eth0";
 
-/** The machines' end as a next hop: link-local, so it can be in no rack's network. */
+/** The next-hop address of the machines' side. It is link-local, so it cannot collide with a cluster's subnet. */
 const nextHop = "169.254.77.2";
 
 /**
- * Makes the namespaces of head and machines with a cable between them, whose ends are born inside: this machine sees
- * neither. The head reaches all machines through one next hop, since the kernel's table of neighbours has room for 1,024,
- * in all namespaces together (neigh/default/gc_thresh3). Command lines, in order.
+ * Returns the commands that create the two namespaces and the veth pair between them. Both ends are created inside the
+ * namespaces, so the host sees neither. The head reaches all machines through one next hop, because the kernel's
+ * neighbor table holds only 1,024 entries for all namespaces together (neigh/default/gc_thresh3).
  */
 export function networkCommands({ head, machines, device, address, subnets }: SandboxNetwork): string[][] {
   const [own, ...others] = subnets;
@@ -54,15 +54,15 @@ export function networkCommands({ head, machines, device, address, subnets }: Sa
     [...atHead, "address", "add", `${address}/${own.bits}`, "brd", "+", "dev", device],
     [...atHead, "link", "set", device, "up"],
     [...atMachines, "link", "set", machinesDevice, "up"],
-    // Of link scope: it is no source for the machines' first DHCP messages, which come from 0.0.0.0.
+    // Link scope keeps the kernel from using this address as the source of DHCP messages, which must come from 0.0.0.0.
     [...atMachines, "address", "add", `${nextHop}/32`, "scope", "link", "dev", "lo"],
-    // By this, machines whose addresses are of another network of the wire reach the head too.
+    // This route lets machines in the segment's other subnets reach the head too.
     [...atMachines, "route", "add", `${address}/32`, "dev", machinesDevice],
     ...[...halves(own), ...others.map(formatSubnet)].map((network) => [...toMachines, network, ...byNextHop]),
   ];
 }
 
-/** More specific than the interface's own route, and together the same. */
+/** Splits a subnet in two. Routes to the halves cover it, and take precedence over the interface's own route. */
 function halves({ base, bits }: Subnet): string[] {
   const size = 2 ** (31 - bits);
   return [base, ipv4FromNumber(ipv4ToNumber(base) + size)].map((half) => `${half}/${bits + 1}`);

@@ -29,18 +29,18 @@ import { networkCommands } from "./sandbox-network.ts";
  */
 export type Sandbox = {
   config: Config;
-  /** Of its API. */
+  /** The path of its API socket. */
   socket: string;
   process: ProcessIdentity;
-  /** Namespace of the machines. */
+  /** The network namespace of the simulated machines. */
   machines: string;
-  /** What is not as on the rack, for people. */
+  /** Notes for the report on how the sandbox differs from the real cluster. */
   notes: readonly string[];
 };
 
 export type SandboxOptions = {
   signal: AbortSignal;
-  /** The head's own; undefined where this machine has none. */
+  /** The real head's configuration, or undefined if this machine has none. */
   config: Config | undefined;
   store:
     | { kind: "snapshot"; take: () => Promise<string> }
@@ -50,7 +50,7 @@ export type SandboxOptions = {
 
 const prefix = "provision-simulate-";
 
-/** How long its parts may take to stop. */
+/** How long the sandbox's processes may take to stop. */
 const patienceMs = 5000;
 
 type Paths = { head: string; machines: string; directory: string };
@@ -60,7 +60,7 @@ function pathsOf(pid: number, config: Config | undefined): Paths {
   return { head: name, machines: `${name}-n`, directory: path.join(placeOf(config), name) };
 }
 
-/** Beside the head's own state: on the same disk, so that what has to be on it costs the same. */
+/** Returns the parent of the real head's state directory. On the same disk, the sandbox's writes cost the same. */
 function placeOf(config: Config | undefined): string {
   return path.dirname(config?.stateDirectory ?? "/var/lib/provision");
 }
@@ -102,7 +102,7 @@ export function checkAlive(sandbox: Sandbox): void {
   );
 }
 
-/** Configuration and database. */
+/** Prepares the sandbox's database, and returns the text of its configuration. */
 async function prepareStore(
   { config, store }: SandboxOptions,
   { directory }: Paths,
@@ -206,7 +206,7 @@ async function remove(paths: Paths): Promise<void> {
   rmSync(paths.directory, { recursive: true, force: true });
 }
 
-/** Of simulations that were killed. */
+/** Removes the sandboxes of simulations that were killed. */
 async function removeRemains(config: Config | undefined): Promise<void> {
   const names = ["/run/netns", placeOf(config)].flatMap((directory) =>
     existsSync(directory) ? readdirSync(directory) : [],

@@ -8,12 +8,12 @@ import type { WalkFirmware } from "./effects.ts";
 import { randomFrom } from "./random.ts";
 import type { WalkMachine } from "./spec.ts";
 
-/** The machines that are walked, and which of the wanted are not. */
+/** The machines to simulate, and notes on the requested ones that are skipped. */
 export type Selection = { machines: readonly WalkMachine[]; notes: readonly string[] };
 
 /**
- * Nodes as machines on the wire of the head's own interface. A relay is not played, so nodes of networks behind one are
- * left out. @throws AppError("invalid") when a node has no port to boot by, or none is left
+ * Selects the nodes on the head's own L2 segment. Nodes behind a DHCP relay are skipped, because relays are not
+ * simulated. @throws AppError("invalid") if a node has neither a MAC address nor a serial number, or if no node is left
  */
 export function selectNodes(
   nodes: readonly Pick<NodeResponse, "name" | "macs" | "ip" | "serial">[],
@@ -48,7 +48,7 @@ export function selectNodes(
   };
 }
 
-/** Machines by the MACs of their ports. */
+/** Returns machines with these MAC addresses. */
 export function selectPorts(macs: readonly string[], firmware: readonly WalkFirmware[]): Selection {
   return { machines: macs.map((mac, index) => machineOf(mac, mac, firmware, index)), notes: [] };
 }
@@ -77,7 +77,7 @@ export function macOfSerial(serial: string): string {
   return `02${hash("sha256", serial).slice(0, 10).replaceAll(/../g, ":$&")}`;
 }
 
-/** The kinds of firmware in turn. */
+/** Creates a machine. The firmware types are assigned round-robin. */
 function machineOf(name: string, mac: string, firmware: readonly WalkFirmware[], index: number): WalkMachine {
   return { name, mac, firmware: firmware[index % firmware.length] ?? "bios" };
 }

@@ -21,13 +21,13 @@ import { inventedFirst, inventedLimit } from "./sandbox-config.ts";
 import { machinesDevice } from "./sandbox-network.ts";
 
 export type SimulateOptions = {
-  /** Which machines: so many that are made up, nodes of the inventory by a range, or machines by their MAC addresses or serial numbers. */
+  /** The machines to boot: generated ones, a range of inventory nodes, or a list of MAC addresses or serial numbers. */
   machines:
     | { kind: "invented"; count: number; fileBytes?: number }
     | { kind: "range"; range: string }
     | { kind: "ports"; macs: readonly string[] }
     | { kind: "serials"; serials: readonly string[] };
-  /** One for each machine in turn, over and over. */
+  /** The firmware types, which are assigned to the machines round-robin. */
   firmware: readonly WalkFirmware[];
   /** Boot from the real head on this interface's network instead of a sandbox head. */
   device?: string;
@@ -49,7 +49,7 @@ export type SimulateContext = {
   signal: AbortSignal;
   config: Config | undefined;
   connectHead: (socket: string) => SimulatedHead;
-  /** A copy of the head's database; this process takes it away. */
+  /** Copies the head's database and returns the copy's path. The simulation deletes the copy. */
   snapshot: () => Promise<string>;
   findImage: (store: string) => ImageCatalog["find"];
   /** Called with each line of output from the simulator process. */
@@ -79,7 +79,7 @@ export async function simulate(options: SimulateOptions, context: SimulateContex
   }
 }
 
-/** Against a head somewhere on the network: all that is known of it is what comes by the wire. */
+/** Boots from a real head on the network. The report has only what the simulated machines can observe. */
 async function simulateLive(
   device: string,
   options: SimulateOptions,
@@ -143,8 +143,8 @@ async function simulateInSandbox(options: SimulateOptions, context: SimulateCont
 }
 
 /**
- * A new head compiles the nodes' programs for the first files that it renders, which takes seconds and is no part of a boot.
- * What cannot be rendered is for the walk to tell.
+ * Warms up the sandbox head. Its first render compiles the nodes' programs, which takes seconds and must not count as
+ * boot time. Errors are ignored here, because the simulated boot reports them.
  */
 async function makePrograms(head: SimulatedHead, [node]: readonly string[]): Promise<void> {
   if (node !== undefined) await head.render(node).catch(() => undefined);
@@ -209,14 +209,14 @@ async function inventNodes(head: SimulatedHead, count: number): Promise<void> {
   await head.addNodes({ range, macs: [inventedFirst.mac], ip: inventedFirst.ip });
 }
 
-/** The steps that a head has on record of a boot from the first packet to the last. */
+/** The events that the head records for every complete boot. */
 const everyStep = ["offered", "script", "overlay", "starting", "root", "up"];
 const fetchedSteps = ["loader", "kernel", "initrd"];
 
-/** So many nodes' events fit into one answer. */
+/** The number of nodes whose events fit in one API response. */
 const nodesPerQuestion = 2000;
 
-/** The nodes whose boot the head's own timeline has from beginning to end. */
+/** Returns the nodes for which the head has recorded every step of the latest boot. */
 async function onRecord(
   head: SimulatedHead,
   names: readonly string[],
@@ -231,7 +231,7 @@ async function onRecord(
     for (const [name, own] of Map.groupBy(events, (event) => event.node ?? "")) {
       const last = Math.max(...own.map(({ boot }) => boot));
       const kinds = new Set<string>(own.filter(({ boot }) => boot === last).map(({ kind }) => kind));
-      // The head has recorded the first steps of a new node for an unknown machine.
+      // A new node was still an unknown machine during its first steps, so they are not recorded under its name.
       if (newNodes.has(name)) kinds.add("offered").add("loader");
       if (wanted.every((kind) => kinds.has(kind))) complete.add(name);
     }
@@ -241,7 +241,7 @@ async function onRecord(
 
 type Walked = { outcomes: WalkOutcome[]; durationMs: number; cpuMs: number };
 
-/** Runs the process that plays the machines, where their interface is. */
+/** Runs the simulator process in the network namespace of the machines' interface. */
 async function runWalker(
   prefix: readonly string[],
   spec: WalkSpec,
@@ -255,7 +255,7 @@ async function runWalker(
   const walked: Walked = { outcomes: [], durationMs: 0, cpuMs: 0 };
   let startedAtMs = 0;
   let ended = false;
-  child.stdin.on("error", () => undefined); // it ended early; its exit says why
+  child.stdin.on("error", () => undefined); // the process exited early, which is reported below
   child.stdin.write(`${JSON.stringify(spec)}\n`);
   for await (const text of createInterface({ input: child.stdout })) {
     const line = JSON.parse(text) as WalkLine;

@@ -2,21 +2,21 @@ import type { WalkFirmware, WalkPhase } from "./effects.ts";
 
 /** Input of the simulator process: one line of JSON on standard input. The process exits when the input is closed. */
 export type WalkSpec = {
-  /** The interface by which the machines are plugged in. */
+  /** The network interface that the machines use. */
   device: string;
   machines: readonly WalkMachine[];
   seed: number;
-  /** Machines under way at once. */
+  /** The maximum number of machines that boot concurrently. */
   concurrency: number;
-  /** All at once, or so many a second, at random. */
+  /** Machines are powered on all at once, or at random times with an average rate. */
   arrival: { kind: "all" } | { kind: "poisson"; perSecond: number };
   /** See Machine in effects.ts. */
   patienceMs: number;
   firstFailureEnds: boolean;
   files: boolean;
-  /** The firmware's own pauses are multiplied by this. */
+  /** The factor by which firmware delays are multiplied. */
   pace: number;
-  /** Every packet as text. */
+  /** If true, every packet is reported as text. */
   transcript: boolean;
   ports: { dhcp: number; tftp: number };
 };
@@ -29,30 +29,30 @@ export type WalkMachine = {
   isNew?: boolean;
 };
 
-/** How one machine fared. */
+/** The result of one machine's boot. */
 export type WalkOutcome = {
   name: string;
   firmware: WalkFirmware;
-  /** Where it ended; `up` is the last phase of a boot. */
+  /** The phase in which the boot ended. `up` is the last phase. */
   phase: WalkPhase;
-  /** Why it did not come up; absent: it is up. */
+  /** The reason why the boot failed. It is absent if the machine came up. */
   failure?: { message: string; hint?: string };
-  /** In each phase, without the firmware's own pauses and what the head's scripts made it sleep. */
+  /** The time spent in each phase, without firmware delays and sleeps in boot scripts. */
   phaseMs: Readonly<Partial<Record<WalkPhase, number>>>;
-  /** Slept because a script said so. */
+  /** The time spent in the `sleep` commands of boot scripts. */
   scriptWaitMs: number;
-  /** Power on to the end, everything included. */
+  /** The time from power-on to the end of the boot, including all delays. */
   totalMs: number;
-  /** Of files, scripts and answers. */
+  /** The bytes received by TFTP and HTTP. */
   bytes: number;
-  /** Packets sent again because nothing came. */
+  /** The number of packets that were retransmitted after a timeout. */
   repeats: number;
 };
 
-/** `>`: sent. `<`: came. `-`: what is made of it. */
+/** An entry of the transcript. `>` marks a sent message, `<` a received one, and `-` a remark. */
 export type TranscriptEntry = { mark: ">" | "<" | "-"; title: string; text?: string };
 
-/** What that process says, a line of JSON each. */
+/** The output of the simulator process: one JSON object per line. */
 export type WalkLine =
   | { line: "started"; atMs: number }
   | { line: "entry"; atMs: number; phase: WalkPhase; entry: TranscriptEntry }

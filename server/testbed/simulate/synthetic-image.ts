@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import path from "node:path";
 
-/** A kernel and an initrd as large as those of a Debian image, where there is no image. */
+/** The total size of the dummy kernel and initrd, which is about that of a Debian image's. */
 export const defaultFileBytes = 48 * 2 ** 20;
 
 const version = "20260101-00000000";
@@ -32,7 +32,7 @@ export function writeSyntheticImage(store: string, name: string, bytes: number, 
   symlinkSync(version, path.join(store, name, "current"));
 }
 
-/** As large as Debian's. */
+/** The dummy loaders are about as large as Debian's. */
 const loaderBytes = { "undionly.kpxe": 70_000, "snponly.efi": 260_000 } as const;
 
 export function writeSyntheticLoaders(directory: string): void {

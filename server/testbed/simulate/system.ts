@@ -62,7 +62,7 @@ function listing(files: readonly ArchiveFile[]): string {
     .join("");
 }
 
-/** Reads `/provision/boot.env`: what the initrd sources. */
+/** Parses `/provision/boot.env`, the file that the initrd's scripts source. */
 export function bootEnvironment(files: readonly ArchiveFile[]): BootEnvironment {
   const text = textOf(files, "/provision/boot.env");
   const value = (name: string): string | undefined =>
@@ -90,7 +90,7 @@ function* post(
     headers: {
       Authorization: `Bearer ${token}`,
       "Content-Type": "application/json",
-      // The initrd's reports are a shell's, a connection each; the agent keeps its own.
+      // The initrd's shell scripts open a connection for each report, whereas the agent keeps its connection open.
       Connection: step === "starting" || step === "root" ? "close" : "keep-alive",
     },
     body: JSON.stringify(content),
@@ -102,7 +102,7 @@ function* post(
   throw new BootFailure(`${url}: HTTP status ${reply.status}${said === "" ? "" : `: ${said}`}`);
 }
 
-/** What an agent says first: load, and a plain machine's hardware. */
+/** Returns the agent's first report, with the load and hardware of a generic machine. */
 function firstReport({ mac, firmware }: Machine): NodeReport {
   return {
     uptimeSeconds: 20,

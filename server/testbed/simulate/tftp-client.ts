@@ -7,20 +7,25 @@ import {
 } from "../../netboot/tftp/packet.ts";
 import { BootFailure, type Event, type Walk } from "./effects.ts";
 
-/** How one firmware's TFTP client asks. */
+/** The behavior of one firmware's TFTP client. */
 export type TftpProfile = {
   name: string;
-  /** Options of its question for the size, which it then breaks off; absent: it does not ask. */
+  /**
+   * The options of a first request that only queries the size and is then aborted. If absent, the size is not queried.
+   */
   probe?: readonly TftpOption[];
-  /** With which it breaks off. */
+  /** The error with which the client aborts the size query. */
   probeError: { code: number; message: string };
   options: readonly TftpOption[];
-  /** Waits for the next packet, and how often it says the last word again. */
+  /** How long the client waits for a packet. `tries` is how often it sends its own before it gives up. */
   timeoutMs: number;
   tries: number;
 };
 
-/** EDK2's MTFTP (pcap uefi-ovmf-pxe-snponly): both questions have the window size, of which it takes what it gets. */
+/**
+ * EDK2's MTFTP (pcap uefi-ovmf-pxe-snponly). Both requests have `windowsize`, and it accepts the value that the server
+ * returns.
+ */
 export const edk2Tftp: TftpProfile = {
   name: "EDK2",
   probe: [
@@ -37,7 +42,7 @@ export const edk2Tftp: TftpProfile = {
   tries: 6,
 };
 
-/** A PXE ROM's base code (Intel's): asks for the size, breaks off, and comes again for the file. */
+/** Intel's PXE base code. It queries the size, aborts that transfer, and then requests the file again. */
 export const romTftp: TftpProfile = {
   name: "PXE ROM",
   probe: [{ name: "tsize", value: "0" }],
@@ -49,7 +54,7 @@ export const romTftp: TftpProfile = {
 
 export type Fetched = { bytes: number; blocks: number; blockBytes: number; window: number };
 
-/** Not there, as the server says: for some files that is fine. */
+/** The server rejected a request with a TFTP error. Callers may ignore that for optional files. */
 export class TftpRefusal extends BootFailure {
   readonly code: number;
 
@@ -64,7 +69,7 @@ export class TftpRefusal extends BootFailure {
   }
 }
 
-/** The size, as the firmware asks for it before it fetches. Undefined where the server does not tell. */
+/** Queries a file's size, as firmware does before a download. Returns undefined if the server does not report it. */
 export function* probeSize(profile: TftpProfile, server: Ipv4, path: string): Walk<number | undefined> {
   const { probe } = profile;
   if (probe === undefined) return undefined;
@@ -80,7 +85,7 @@ export function* probeSize(profile: TftpProfile, server: Ipv4, path: string): Wa
   return valueOf(first.options, "tsize");
 }
 
-/** A whole file, block by block, as the firmware takes it in. The bytes are counted, not kept. */
+/** Downloads a file block by block, as firmware does. The bytes are counted and discarded. */
 export function* fetchFile(profile: TftpProfile, server: Ipv4, path: string): Walk<Fetched> {
   let packet = yield* ask(profile, server, path, profile.options);
   let blockBytes = defaultBlockBytes;
@@ -106,9 +111,9 @@ export function* fetchFile(profile: TftpProfile, server: Ipv4, path: string): Wa
         return { bytes, blocks, blockBytes, window };
       }
     }
-    // RFC 7440 section 4: an acknowledgement after a window. Any other block than the next, early or come again, is
-    // answered with where the client stands (Mtftp4Rrq.c, Mtftp4RrqHandleData): that the head does not send twice for it
-    // is the head's business (RFC 1123 section 4.2.3.1).
+    // Acknowledge each full window (RFC 7440 section 4). Like EDK2, also answer an early or duplicate block with an ACK
+    // of the last block in order (Mtftp4Rrq.c, Mtftp4RrqHandleData). The server must not retransmit for such a
+    // duplicate ACK (RFC 1123 section 4.2.3.1).
     if (unacknowledged >= window || (packet.kind === "data" && !inOrder)) {
       unacknowledged = 0;
       packet = yield* next(profile, server, path, ackOf(blocks));
@@ -122,7 +127,7 @@ function ackOf(blocks: number): TftpPacket {
   return { kind: "ack", block: blocks & 0xffff };
 }
 
-/** A read request from a new port; the server's first packet, if it is no refusal. */
+/** Sends a read request from a new UDP port, and returns the first reply. Throws if that is an error. */
 function* ask(
   profile: TftpProfile,
   server: Ipv4,
@@ -142,7 +147,7 @@ function* ask(
   throw silence(profile, server, path);
 }
 
-/** Says it, and says it again until something comes. */
+/** Sends a packet, and retransmits it until a reply arrives. */
 function* next(profile: TftpProfile, server: Ipv4, path: string, packet: TftpPacket): Walk<TftpPacket> {
   for (let attempt = 0; attempt < profile.tries; attempt += 1) {
     const event = yield { kind: "tftp", to: "transfer", server, packet, waitMs: profile.timeoutMs };
@@ -152,7 +157,7 @@ function* next(profile: TftpProfile, server: Ipv4, path: string, packet: TftpPac
   throw silence(profile, server, path);
 }
 
-/** Waits within a window; when nothing comes, says how far it is. */
+/** Waits for the next block of a window. After a timeout, it acknowledges the blocks received so far. */
 function* listen(profile: TftpProfile, server: Ipv4, path: string, packet: TftpPacket): Walk<TftpPacket> {
   const event = yield { kind: "tftp", to: "transfer", server, waitMs: profile.timeoutMs };
   if (event.kind === "tftp") return event.packet;

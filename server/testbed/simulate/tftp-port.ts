@@ -3,18 +3,18 @@ import { DecodeError } from "../../base/lib/errors.ts";
 import { decode } from "../../netboot/tftp/codec.ts";
 import type { Event } from "./effects.ts";
 
-/** One TFTP transfer's port; the first answer says which port of the server's it is with (RFC 1350 section 4). */
+/** The UDP socket of one TFTP transfer. The first reply fixes the server's port (RFC 1350 section 4). */
 export class TftpPort {
-  /** The read request that it was opened for: said again, it comes from the same port. */
+  /** The read request that the socket was opened for. Retransmissions of it use the same socket. */
   readonly asked: unknown;
-  /** Addresses are looked up at once: what is sent before `close` goes out. */
+  /** The address lookup is synchronous, so that a packet sent just before `close` still goes out. */
   readonly #socket = dgram.createSocket({
     type: "udp4",
     lookup: (address, _, found) => found(null, address, 4),
   });
   readonly #server: { address: string; port: number };
   #peerPort: number | undefined;
-  /** What came while nobody waited. */
+  /** Events that arrived while no caller was waiting. */
   readonly #came: Event[] = [];
   #take: ((event: Event) => void) | undefined;
   #closed = false;

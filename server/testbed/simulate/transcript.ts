@@ -5,7 +5,7 @@ import type { TftpPacket } from "../../netboot/tftp/packet.ts";
 import type { Effect, Event } from "./effects.ts";
 import type { TranscriptEntry } from "./spec.ts";
 
-/** An effect for people; nothing for what is only one of many of its kind. */
+/** Formats an effect for the transcript. Returns undefined for effects that are not shown, such as TFTP ACKs. */
 export function entryOfEffect(effect: Effect): TranscriptEntry | undefined {
   switch (effect.kind) {
     case "dhcp": {
@@ -36,7 +36,7 @@ export function entryOfEffect(effect: Effect): TranscriptEntry | undefined {
   }
 }
 
-/** What came of an effect, for people. */
+/** Formats the result of an effect for the transcript. */
 export function entryOfEvent(effect: Effect, event: Event, tookMs: number): TranscriptEntry | undefined {
   switch (event.kind) {
     case "dhcp":
@@ -74,7 +74,7 @@ function typeName(packet: DhcpPacket): string {
   }
 }
 
-/** Data and acknowledgements are hundreds: their total is shown at the end of a transfer. */
+/** Describes a TFTP packet. DATA and ACK packets are too many to show, so the transcript has only their total. */
 function tftpWords(packet: TftpPacket): string | undefined {
   const options = (list: readonly { name: string; value: string }[]): string =>
     list.map(({ name, value }) => ` ${name}=${value}`).join("");

@@ -6,7 +6,7 @@ import { entryOfEffect, entryOfEvent } from "./transcript.ts";
 
 export type WalkDeps = {
   perform: (effect: Effect) => Event | Promise<Event>;
-  /** Milliseconds, from anywhere. */
+  /** Returns the time in milliseconds. Only differences are used. */
   nowMs: () => number;
   /** Called once for each phase, although a machine in the boot queue enters `script` many times. */
   reached?: (phase: WalkPhase) => void;
@@ -14,7 +14,7 @@ export type WalkDeps = {
   entry?: (entry: TranscriptEntry, phase: WalkPhase) => void;
 };
 
-/** Walks one machine from power on to its end, up or not. Never rejects but with a defect. */
+/** Simulates one machine from power-on until it is up or fails. Rejects only because of a bug. */
 export async function walk(name: string, machine: Machine, deps: WalkDeps): Promise<WalkOutcome> {
   const { nowMs, entry } = deps;
   const startedMs = nowMs();

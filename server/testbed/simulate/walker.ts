@@ -10,8 +10,8 @@ import { walk } from "./walk.ts";
 import { DhcpWire, MachineWire } from "./wires.ts";
 
 /**
- * The process that plays the machines, started as `node walker.ts` where their interface is. What to do comes as a line
- * on standard input; when that ends, so does it, and takes its addresses away again.
+ * The simulator process, started as `node walker.ts` in the machines' network namespace. It reads a WalkSpec from
+ * standard input. When that input closes, it removes the addresses that it added, and exits.
  */
 
 /** How often the progress is reported. */
@@ -21,7 +21,7 @@ function say(line: WalkLine): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 
-/** The machine of a spec: all that is random about it comes from `random`. */
+/** Creates a machine from its specification. All its random values come from `random`. */
 function machineOf(
   spec: WalkSpec,
   { mac: text, firmware, serial }: WalkMachine,
@@ -29,7 +29,7 @@ function machineOf(
 ): Machine {
   const mac = parseMac(text);
   if (mac === undefined) throw new AppError("invalid", `${JSON.stringify(text)} is not a MAC address`);
-  // The UUID follows from the MAC address, so that a real head sees the same machine in every run, and no two with one UUID.
+  // The UUID is derived from the MAC address, so that it is unique and a real head sees the same one in every run.
   const uuid = Uint8Array.of(0, ...hash("sha256", mac, "buffer").subarray(0, 16));
   return {
     mac,
@@ -57,7 +57,7 @@ class Rack {
     this.#addresses = addresses;
   }
 
-  /** Switches every machine on at its time, and resolves when the last has come to its end. */
+  /** Powers on each machine at its scheduled time, and resolves when all boots have ended. */
   async run(): Promise<void> {
     const { machines, arrival, seed, concurrency } = this.#spec;
     const random = randomFrom(seed);

@@ -13,7 +13,7 @@ import type { Addresses } from "./addresses.ts";
 import type { Effect, Event, HttpReply, HttpRequest } from "./effects.ts";
 import { TftpPort } from "./tftp-port.ts";
 
-/** One DHCP socket for all simulated machines: an answer is a machine's by transaction number and hardware address. */
+/** One DHCP socket for all simulated machines. Replies are matched to machines by transaction ID and MAC address. */
 export class DhcpWire {
   readonly #socket: dgram.Socket;
   readonly #port: number;
@@ -23,7 +23,7 @@ export class DhcpWire {
     this.#socket = socket;
     this.#port = port;
     socket.on("message", (bytes) => this.#receive(bytes));
-    socket.on("error", () => undefined); // the waits run out
+    socket.on("error", () => undefined); // the waiting machines will time out
   }
 
   static async open(device: string, port: number): Promise<DhcpWire> {
@@ -37,7 +37,7 @@ export class DhcpWire {
     });
   }
 
-  /** The next message for this key; replaces any earlier listener. */
+  /** Registers the listener for a key's messages, and replaces any earlier one. */
   listen(key: string, take: (event: Event) => void): void {
     this.#waiting.set(key, take);
   }
@@ -70,14 +70,14 @@ export type MachineWireOptions = {
   addresses: Addresses;
   mac: string;
   tftpPort: number;
-  /** Firmware's own pauses are multiplied by it. */
+  /** The factor by which firmware delays are multiplied. */
   pace: number;
 };
 
-/** An answer with an error in it is kept for its text, as far as this. */
+/** About this much of an error response's body is kept for the failure message. */
 const errorTextBytes = 2048;
 
-/** Carries out one machine's effects with real sockets, from the address that it was given. */
+/** Performs one machine's effects on real sockets, from the address that DHCP assigned to it. */
 export class MachineWire {
   readonly #options: MachineWireOptions;
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 1, maxFreeSockets: 1 });
@@ -92,7 +92,7 @@ export class MachineWire {
     this.#options = options;
   }
 
-  /** Never rejects. */
+  /** Performs an effect. Never rejects: a failure is returned as an event. */
   perform(effect: Effect): Event | Promise<Event> {
     switch (effect.kind) {
       case "dhcp":
@@ -181,7 +181,9 @@ export class MachineWire {
     return event === "stale" ? this.#http(effect) : event;
   }
 
-  /** `stale`: a kept connection turned out to be closed; loaders and agents open another then. */
+  /**
+   * Sends a request once. Returns `stale` if a reused connection was closed; loaders and agents then open a new one.
+   */
   #httpOnce({ request, waitMs }: Effect & { kind: "http" }): Promise<Event | "stale"> {
     const { promise, resolve } = Promise.withResolvers<Event | "stale">();
     const { method, url, headers, body, want } = request;

@@ -12,7 +12,7 @@ const script = `
 /** Without the right to change addresses: this machine keeps its own, should the test ever fail. */
 const harmless = process.getuid?.() === 0 ? ["setpriv", "--bounding-set=-net_admin", "--"] : [];
 
-test("an address that the interface had before is neither given nor taken away", async () => {
+test("an address that the interface already had is neither added nor removed", async () => {
   const [file, ...words] = [...harmless, process.execPath, "--input-type=module", "--eval", script];
   const { exitCode, stderr } = await execa(file, words, { reject: false });
   assert.equal(exitCode, 0, stderr);

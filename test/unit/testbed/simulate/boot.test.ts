@@ -92,7 +92,7 @@ function tftp({ packet, waitMs }: Effect & { kind: "tftp" }): Event {
 }
 
 for (const firmware of ["bios", "uefi", "http"] as const) {
-  test(`${firmware}: from power on to up, through every phase`, async () => {
+  test(`a machine with ${firmware} firmware passes through every phase from power-on to up`, async () => {
     const head = new Head();
     let clock = 0;
     const reached: string[] = [];
@@ -119,7 +119,7 @@ for (const firmware of ["bios", "uefi", "http"] as const) {
   });
 }
 
-test("the transcript has each packet by its options' names, the script, and the kernel's command line", async () => {
+test("the transcript shows packets with option names, the script and the kernel command line", async () => {
   const entries: TranscriptEntry[] = [];
   await walk("n001", machineOf("uefi"), {
     perform: new Head().perform,
@@ -143,7 +143,7 @@ test("the transcript has each packet by its options' names, the script, and the 
   assert.doesNotMatch(text, /t0ken|PROVISION_TOKEN/);
 });
 
-test("where a boot ends, the outcome says in which phase and why", async () => {
+test("the outcome of a failed boot names the phase and the reason", async () => {
   const head = new Head({ "/k": textReply("the image debian-13 is not in the store\n", 404) });
   const outcome = await walk("n001", machineOf("bios", { firstFailureEnds: true }), {
     perform: head.perform,
@@ -153,7 +153,7 @@ test("where a boot ends, the outcome says in which phase and why", async () => {
   assert.match(outcome.failure?.message ?? "", /HTTP status 404: the image debian-13 is not in the store/);
 });
 
-test("an overlay is read as the kernel unpacks it, and one that is cut off or lacks the token ends in words", () => {
+test("an overlay is unpacked like an initramfs, and a truncated one or one without boot.env is rejected", () => {
   const files = readArchive(archive);
   assert.deepEqual(
     files.map(({ path, mode }) => [path, mode]),

@@ -44,7 +44,7 @@ const goldens: readonly (readonly [string, DhcpProfile])[] = [
 ];
 
 for (const [name, profile] of goldens) {
-  test(`${profile.name} says what real firmware said when ${name} was captured`, () => {
+  test(`the ${profile.name} profile sends the same options as the captured ${name} packets`, () => {
     const [discover, request] = ["discover", "request"].map((message) =>
       decode(goldenPacket(`${name}-${message}`)),
     );
@@ -75,7 +75,7 @@ for (const [name, profile] of goldens) {
   });
 }
 
-test("a machine that hears nothing asks four times, 4, 8, 16 and 32 s apart, and gives up in words", () => {
+test("without a reply, a machine sends four DISCOVERs with timeouts of 4, 8, 16 and 32 s, then fails with a hint", () => {
   const waits: number[] = [];
   const failure = failureOf(() =>
     drive(acquire(dhcpProfiles.edk2Pxe, machine, 7), (effect) => {
@@ -89,7 +89,7 @@ test("a machine that hears nothing asks four times, 4, 8, 16 and 32 s apart, and
   assert.match(failure.hint ?? "", /check that the head is running/);
 });
 
-test("a lost OFFER and a lost ACK are survived, with the transaction's own number throughout", () => {
+test("a machine retransmits after a lost OFFER or ACK, with the same transaction ID", () => {
   const lost = new Set([0, 2]);
   const sent: DhcpPacket[] = [];
   const { result } = drive(acquire(dhcpProfiles.romPxe, machine, 0xabcdef01), (effect) => {
@@ -104,7 +104,7 @@ test("a lost OFFER and a lost ACK are survived, with the transaction's own numbe
   assert.equal(`${result.ip}/${result.bits} from ${result.server}`, "10.77.0.11/24 from 10.77.0.1");
 });
 
-test("offers of other servers are passed over while firmware waits for one that it can boot from", () => {
+test("firmware skips offers that have no usable boot file", () => {
   let messages = 0;
   const { result } = drive(
     acquire(dhcpProfiles.edk2Pxe, machine, 7, (packet) => packet.file !== ""),
@@ -130,7 +130,7 @@ test("offers of other servers are passed over while firmware waits for one that 
   assert.match(String(failure), /no boot file that this firmware accepts/);
 });
 
-test("after a NAK a machine begins anew, and after the third it is told so", () => {
+test("a machine restarts at DISCOVER after a NAK, and fails after the third", () => {
   let requests = 0;
   const failure = failureOf(() =>
     drive(acquire(dhcpProfiles.networkd, machine, 7), (effect) => {

@@ -42,7 +42,7 @@ const files = { "/kernel": textReply("k".repeat(1000)), "/initrd": textReply("i"
 const sleeps = (effects: readonly Effect[]): number[] =>
   effects.flatMap((effect) => (effect.kind === "pause" ? [effect.ms] : []));
 
-test("the boot script is followed to the kernel, with its command line and every initrd", () => {
+test("running the boot script loads the kernel, its command line and every initrd", () => {
   const { result, effects } = drive(
     runScripts(machineOf("bios"), scriptUrl),
     web({ ...files, "/boot/script.ipxe": textReply(bootScript), "/overlay": textReply("archive") }),
@@ -78,7 +78,7 @@ test("a script that names a rack cache loads the kernel from there", () => {
   assert.equal(result.kernel.bytes, 2);
 });
 
-test("a script that makes the machine wait and ask again is obeyed, until the head has something else to say", () => {
+test("a machine sleeps and retries as the script specifies, until it gets a boot script", () => {
   const busy = textReply(
     `#!ipxe\necho busy, come again\nsleep 7\nchain --replace ${scriptUrl} || goto nowhere\n`,
   );
@@ -89,7 +89,7 @@ test("a script that makes the machine wait and ask again is obeyed, until the he
   assert.deepEqual(sleeps(effects), [7000, 7000]);
 });
 
-test("patience ends with what the machine was told last", () => {
+test("a machine that waits too long fails with the script's last message", () => {
   const wait = templates.render("wait.ipxe", {
     head: base,
     scriptUrl,
@@ -109,7 +109,7 @@ test("patience ends with what the machine was told last", () => {
   assert.match(failure.message, /after waiting 10 s/);
 });
 
-test("a file that cannot be had goes the script's own way round, or ends the walk of one that is to stop there", () => {
+test("a failed download follows the script's error handling, or ends the boot with firstFailureEnds", () => {
   const pages = (): Record<string, Event | Event[]> => ({
     "/boot/script.ipxe": textReply(bootScript),
     "/kernel": [textReply("the image is gone\n", 404), textReply("k")],
@@ -124,7 +124,7 @@ test("a file that cannot be had goes the script's own way round, or ends the wal
   assert.match(String(failure), /kernel: HTTP status 404: the image is gone/);
 });
 
-test("a file that comes short is no file", () => {
+test("a truncated download fails the boot", () => {
   const short: Event = { kind: "http", status: 200, lengthBytes: 100, bytes: 60, body: new Uint8Array() };
   const failure = failureOf(() =>
     drive(
@@ -135,7 +135,7 @@ test("a file that comes short is no file", () => {
   assert.match(String(failure), /expected 100 bytes, received 60/);
 });
 
-test("without files only the overlay is fetched, since the node's token is in it", () => {
+test("with files: false, only the script and the overlay with the node's token are downloaded", () => {
   const asked: string[] = [];
   const answer = web({ ...files, "/boot/script.ipxe": textReply(bootScript), "/overlay": textReply("a") });
   drive(runScripts(machineOf("bios", { files: false }), scriptUrl), (effect) => {
@@ -166,7 +166,7 @@ const wrong: readonly (readonly [string, string, RegExp])[] = [
   ["a failure that nobody catches", `#!ipxe\nkernel ${base}/none\n`, /stops at line 2, .*HTTP status 404/],
 ];
 for (const [what, text, message] of wrong) {
-  test(`a script with ${what} ends in words, with its line`, () => {
+  test(`a faulty script (${what}) fails with an explanatory message`, () => {
     const failure = failureOf(() =>
       drive(runScripts(machineOf("bios"), scriptUrl), web({ "/boot/script.ipxe": textReply(text) })),
     );
@@ -175,7 +175,7 @@ for (const [what, text, message] of wrong) {
   });
 }
 
-test("whatever a script says, a walk ends by booting or by its own error", () => {
+test("any script either boots or throws a BootFailure", () => {
   const words = fc.constantFrom(
     ..."#!ipxe echo goto :a a :b b sleep 1 0 imgfree kernel initrd chain boot --name --replace || && # ${x} ! \\ http://10.77.0.1:8080/kernel http://10.77.0.1:8080/boot/script.ipxe".split(
       " ",
@@ -198,7 +198,7 @@ test("whatever a script says, a walk ends by booting or by its own error", () =>
   );
 });
 
-test("every template of ours is understood", () => {
+test("the boot and no-image templates are parsed", () => {
   assert.equal(parseScript(bootScript).labels.size, 2);
   const text = templates.render("no-image.ipxe", {
     head: base,

@@ -26,7 +26,7 @@ test("percentiles are values that occurred, by nearest rank", () => {
   assert.deepEqual(distributionOf(hundred), { p50Ms: 50, p99Ms: 99, maxMs: 100 });
 });
 
-test("a storm in figures: what each machine cost, and the same fault of many machines as one", () => {
+test("the report sums up the machines' costs, and groups identical failures", () => {
   const lost = (name: string, mac: string): WalkOutcome =>
     outcome(name, {
       phase: "kernel",
@@ -74,14 +74,14 @@ test("a storm in figures: what each machine cost, and the same fault of many mac
   );
 });
 
-test("a report says when it was the machines' own process that was too slow", () => {
+test("the report has a note if the simulator process was the bottleneck", () => {
   const notesAt = (walkerCpuMs: number): readonly string[] =>
     reportOf({ outcomes: [outcome("n1")], seed: 1, durationMs: 10_000, walkerCpuMs, notes: ["one"] }).notes;
   assert.deepEqual(notesAt(5000), ["one"]);
   assert.match(notesAt(9000).join(), /one,.*used 90 % of a CPU/);
 });
 
-test("the same seed gives the same arrivals, and the rate is kept", () => {
+test("the same seed gives the same power-on times, at the requested average rate", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 2 ** 32 - 1 }),

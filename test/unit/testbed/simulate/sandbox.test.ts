@@ -40,7 +40,7 @@ test("the sandbox's configuration differs only in its paths, the NFS server, the
   });
 });
 
-test("machines that are made up have a network of their own and the head's other settings", () => {
+test("generated machines get a separate network and the head's other settings", () => {
   const more = {
     ...places,
     sharedDirectory: "/s",
@@ -56,7 +56,7 @@ test("machines that are made up have a network of their own and the head's other
   assert.equal(parseConfig(inventedConfig(undefined, more), "sandbox.yaml").interface, "sim0");
 });
 
-test("both ends of the cable are born inside, and the head has one next hop for every address of its subnet", () => {
+test("the veth pair is created inside the namespaces, and the head routes its subnets through one next hop", () => {
   const [subnet, second] = [parseSubnet("10.0.0.0/23"), parseSubnet("10.9.0.0/24")];
   assert.ok(subnet !== undefined && second !== undefined);
   const commands = networkCommands({
@@ -86,7 +86,7 @@ test("both ends of the cable are born inside, and the head has one next hop for 
   }
 });
 
-test("a made-up image is one for the store, as large as told", (t) => {
+test("a synthetic image is found in the image store, and has the requested size", (t) => {
   const store = join(temporaryDirectory(t), "images");
   mkdirSync(store);
   writeSyntheticImage(store, "debian-13", 4_000_001);

@@ -18,7 +18,7 @@ const networks = [
 
 const node = (name: string, ip: string, ...macs: string[]) => ({ name, ip, macs });
 
-test("nodes of the head's own wire take the kinds of firmware in turn; those behind a relay are named", () => {
+test("local nodes get firmware types round-robin, and nodes behind a relay are skipped with a note", () => {
   const { machines, notes } = selectNodes(
     [
       node("n1", "10.0.1.11", "52:54:00:00:00:01", "52:54:00:00:01:01"),
@@ -35,7 +35,7 @@ test("nodes of the head's own wire take the kinds of firmware in turn; those beh
   assert.deepEqual(notes, ["skipped n2: nodes behind a DHCP relay are not simulated"]);
 });
 
-test("what cannot be walked is refused with its name and what to do", () => {
+test("a node that cannot be simulated is rejected with its name and the reason", () => {
   assert.throws(() => selectNodes([node("n1", "10.0.1.11")], ["bios"], [...networks]), {
     code: "invalid",
     hint: "provision set-node n1 --mac …",
@@ -46,7 +46,7 @@ test("what cannot be walked is refused with its name and what to do", () => {
   );
 });
 
-test("ports are called by their MACs", () => {
+test("machines that are selected by MAC address are named after it", () => {
   assert.deepEqual(selectPorts(["52:54:00:00:00:09"], ["http"]).machines, [
     { name: "52:54:00:00:00:09", mac: "52:54:00:00:00:09", firmware: "http" },
   ]);

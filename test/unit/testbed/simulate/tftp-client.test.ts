@@ -105,7 +105,7 @@ test("block numbers start over after 65,535", () => {
   assert.deepEqual(result, { bytes: 8 * 70_000, blocks: 70_001, blockBytes: 8, window: 1 });
 });
 
-test("whatever is lost, as long as something comes through in the end, the file arrives whole", () => {
+test("a file arrives complete despite any finite packet loss", () => {
   const patient = { ...edk2Tftp, tries: 300 };
   fc.assert(
     fc.property(
@@ -121,7 +121,7 @@ test("whatever is lost, as long as something comes through in the end, the file 
   );
 });
 
-test("a block that comes again is acknowledged again at once: its acknowledgement was lost", () => {
+test("a duplicate block is acknowledged again immediately", () => {
   let answered = 0;
   const data = new Uint8Array(512);
   const sequence: Event[] = [1, 1, 1, 2].map((block) => ({
@@ -136,7 +136,7 @@ test("a block that comes again is acknowledged again at once: its acknowledgemen
   assert.deepEqual(acks, [1, 1, 1, 2]);
 });
 
-test("each firmware asks for the size as it was captured, and breaks off with its own error", () => {
+test("each firmware queries the size as in its capture, and aborts with its own error", () => {
   const asked = (profile: TftpProfile): unknown[] => {
     const oack: Event = {
       kind: "tftp",
@@ -164,7 +164,7 @@ test("each firmware asks for the size as it was captured, and breaks off with it
   assert.equal(asked(romTftp)[0], 173_792);
 });
 
-test("a refusal and a silent server are told apart", () => {
+test("a TFTP error and a timeout produce different failures", () => {
   const refused = failureOf(() =>
     drive(fetchFile(romTftp, head, "undionly.kpxe"), () => ({
       kind: "tftp",
