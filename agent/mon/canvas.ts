@@ -1,22 +1,22 @@
-/** How a character looks: one letter, so that a line's looks are a string as long as its text. */
+/** The style of a character. It is one letter, so that a line's styles form a string as long as its text. */
 export type Look =
-  | " " // as it comes
-  | "b" // bold: headings, the picture's name
+  | " " // the default style
+  | "b" // bold: headings, the chart's name
   | "d" // faint: hints, rulers
-  | "r" // reversed: the node that is chosen
-  | "o" // a node's own work
-  | "g" // work of others
+  | "r" // reverse video: the selected node
+  | "o" // local work
+  | "g" // remote jobs
   | "m" // memory in use
   | "f" // memory free
-  | "u" // use of processors
+  | "u" // CPU utilisation
   | "s" // speed
-  | "a" // aged
+  | "a" // stale data
   | "x"; // dead, failed
 
-/** As many characters in `text` as in `looks`, each as wide as one column. */
+/** One row of the screen. `text` and `looks` have one character for each column. */
 export type Line = { text: string; looks: string };
 
-/** Text that is put anywhere and never leaves the edges. */
+/** A grid of characters. Text can be drawn at any position, and is clipped at the edges. */
 export class Canvas {
   readonly width: number;
   readonly height: number;
@@ -32,7 +32,7 @@ export class Canvas {
     this.#looks = Array.from({ length: this.height }, () => Array<Look>(this.width).fill(" "));
   }
 
-  /** What lies beyond an edge is left out. */
+  /** Draws text from column `x`, clipped to the canvas. */
   put(x: number, y: number, text: string, look: Look = " "): void {
     const row = this.#text[y];
     const looks = this.#looks[y];
@@ -47,7 +47,7 @@ export class Canvas {
     }
   }
 
-  /** Ends at the column before `x`. */
+  /** Draws right-aligned text that ends just before column `x`. */
   putRight(x: number, y: number, text: string, look: Look = " "): void {
     this.put(x - text.length, y, text, look);
   }
@@ -57,15 +57,17 @@ export class Canvas {
   }
 }
 
-/** The signs that the pictures are drawn with. */
+/** The box-drawing and block characters that the charts use. */
 const drawn = /[\u2500-\u259F]/;
-/** Scripts of which every sign is one column wide: Latin, Greek, Cyrillic; not the soft hyphen, not combining signs. */
+/**
+ * Latin, Greek and Cyrillic characters that are one column wide, which excludes the soft hyphen and combining marks.
+ */
 const narrow =
   /[\u00A1-\u00AC\u00AE-\u02FF\u0370-\u0377\u037A-\u037F\u0384-\u0482\u048A-\u052F\u1E00-\u1EFF]/;
 
 /**
- * One column for each UTF-16 unit, whatever the text: names and commands come from elsewhere, and a control sequence in them would
- * be obeyed by the terminal.
+ * Replaces unsafe and wide characters with `?`, so that each UTF-16 unit takes one column. Names and commands come from
+ * other machines, and the terminal would execute control sequences in them.
  */
 export function printable(text: string, ascii: boolean): string {
   return Array.from(text)

@@ -1,17 +1,19 @@
 /** What a terminal can show. */
 export type Capabilities = {
-  /** Steps of a row that a bar can end at: eighths, halves, or whole rows of plain characters. */
+  /** The vertical resolution of bars: eighths of a row, half rows, or whole rows of ASCII characters. */
   bars: "eighths" | "halves" | "ascii";
   color: boolean;
-  /** Takes ECMA-48's control sequences; a `dumb` terminal is given whole pictures one below the other. */
+  /**
+   * True if the terminal supports ECMA-48 cursor addressing. A `dumb` terminal gets whole frames, one below the other.
+   */
   addressing: boolean;
-  /** Knows DEC's private modes for a second screen and for hiding the cursor. */
+  /** True if the terminal supports the DEC private modes for the alternate screen and for hiding the cursor. */
   privateModes: boolean;
 };
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** From the environment alone, since asking the terminal would have to wait for an answer that may never come. */
+/** Derives the capabilities from the environment only, because a terminal may never reply to a query. */
 export function capabilitiesOf(env: Environment): Capabilities {
   const term = env["TERM"] ?? "";
   const locale = [env["LC_ALL"], env["LC_CTYPE"], env["LANG"]].find(
@@ -19,10 +21,10 @@ export function capabilitiesOf(env: Environment): Capabilities {
   );
   const unicode = /utf-?8/i.test(locale ?? "");
   const addressing = term !== "" && term !== "dumb";
-  // VT100 to VT320 and their relatives, and descriptions that say so: monochrome.
+  // The VT series, similar terminals, and terminal types with a `mono` or `-m` suffix are monochrome.
   const monochrome = !addressing || /^vt\d|^hp|^wy|-m(?:ono)?$|mono/.test(term);
   return {
-    // The Linux console's fonts have the half block and not the eighths.
+    // The Linux console's fonts have the half block, but not the eighth blocks.
     bars: !unicode ? "ascii" : term === "linux" ? "halves" : "eighths",
     color: !monochrome && (env["NO_COLOR"] ?? "") === "",
     addressing,
@@ -30,7 +32,7 @@ export function capabilitiesOf(env: Environment): Capabilities {
   };
 }
 
-/** For text that goes into a file or a pipe. */
+/** Returns the capabilities for output to a file or a pipe. */
 export function plainCapabilities(env: Environment): Capabilities {
   return { ...capabilitiesOf(env), color: false, addressing: false, privateModes: false };
 }

@@ -4,7 +4,7 @@ import type { Layout } from "./layout.ts";
 import { isStale, type NodeSample } from "./sample.ts";
 import { barOf, type PictureName, type Scale } from "./scale.ts";
 
-/** What the bars of a picture are drawn with. */
+/** The data and settings that are needed to draw a chart. */
 export type Chart = {
   picture: PictureName;
   nodes: readonly NodeSample[];
@@ -36,17 +36,17 @@ const asciiSigns: Signs = {
 };
 const boxSigns: Signs = { solid: "█", light: "▒", stale: "░", floor: "─", wall: "│", tick: "┤", corner: "└" };
 
-/** What a bar ends with, by the eighths of a row that are left over. */
+/** The character at the top of a bar, indexed by the remaining eighths of a row. */
 const eighths = ["", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"];
 const halves = ["", "", "", "▄", "▄", "▄", "▄", "█", "█"];
 
-/** Draws the chart's rows of bars from row `y` of the canvas on. */
+/** Draws the chart's bands (rows of bars), starting at row `y` of the canvas. */
 export function drawChart(canvas: Canvas, y: number, chart: Chart): void {
   const { layout, nodes } = chart;
   const each = layout.barRows + 1 + layout.labelRows + (layout.ageRow ? 1 : 0);
   for (let band = 0; band < layout.bands; band++) {
     const some = nodes.slice(band * layout.perBand, (band + 1) * layout.perBand);
-    // A last row without a node is no row.
+    // Empty bands after the first are not drawn.
     if (band > 0 && some.length === 0) break;
     drawBand(canvas, y + band * each, chart, some);
   }
@@ -73,7 +73,7 @@ function drawBand(canvas: Canvas, y: number, chart: Chart, nodes: readonly NodeS
   if (layout.labels === "ruler" && layout.labelRows > 0) drawRuler(canvas, floor + 1, chart, nodes);
 }
 
-/** Bars stand in the middle of their cells, at the left where there is no middle. */
+/** Returns the offset that centers a bar in its cell, rounded to the left. */
 function barOffset({ cell, bar }: Layout): number {
   return Math.floor((cell - bar) / 2);
 }
@@ -83,7 +83,7 @@ type Place = { x: number; floor: number };
 function drawBar(canvas: Canvas, { x, floor }: Place, chart: Chart, node: NodeSample, signs: Signs): void {
   const { layout, picture } = chart;
   if (node.state !== "up") {
-    // MOSIX writes DEAD from the top down.
+    // The word is written vertically, as in MOSIX.
     const word = node.state === "dead" ? "DEAD" : "QUIET";
     if (layout.barRows >= word.length) {
       const middle = x + Math.floor((layout.bar - 1) / 2);
@@ -115,12 +115,13 @@ const solidLooks: Readonly<Record<PictureName, Look>> = {
   requests: "o",
 };
 
-/** In charts lower than this, whole rows would make all bars alike. */
+/** In a chart with fewer rows than this, rounding to whole rows would make all bars look the same. */
 const lowRows = 8;
 
 /**
- * From the bottom up, in rows: the solid part to the nearest row where something stands on it, else to the eighth; the light part to the nearest
- * row, and at least one of either that is there at all. In a low chart the light part ends at the eighth too.
+ * Returns the cells of a bar, from the bottom up. A bar with only a solid part is rounded to an eighth of a row. With a
+ * light part on top, both parts are rounded to whole rows, and each visible part gets at least one. In a low chart, the
+ * light part is also rounded to an eighth.
  */
 function columnOf(bar: { solid: number; light: number }, chart: Chart, signs: Signs): readonly Cell[] {
   const { picture, bars, layout } = chart;
@@ -134,7 +135,7 @@ function columnOf(bar: { solid: number; light: number }, chart: Chart, signs: Si
   }
   if (layout.barRows < lowRows && bars !== "ascii" && picture !== "memory") {
     const whole = Math.floor(all);
-    // A light row stays below the top, which is light by its colour only.
+    // Keep one light row below the partial top cell, because only its color marks that cell as light.
     const solidRows = Math.max(0, Math.min(Math.round(bar.solid), bar.light < 0.5 ? whole : whole - 1));
     return [...fill(solidRows, solid), ...fill(whole - solidRows, light), ...topOf(all, bars, light)];
   }
@@ -143,7 +144,7 @@ function columnOf(bar: { solid: number; light: number }, chart: Chart, signs: Si
   return [...fill(solidRows, solid), ...fill(lightRows, light)];
 }
 
-/** What is left of a row on top of the whole ones. */
+/** Returns the partial cell on top of a bar's whole rows, if there is one. */
 function topOf(rows: number, bars: Capabilities["bars"], { look }: Cell): readonly Cell[] {
   const sign = (bars === "halves" ? halves : eighths)[Math.round((rows - Math.floor(rows)) * 8)] ?? "";
   return sign === "" ? [] : [{ sign, look }];
@@ -153,7 +154,10 @@ function fill(rows: number, cell: Cell): readonly Cell[] {
   return Array<Cell>(Math.max(0, Math.min(rows, 10_000))).fill(cell);
 }
 
-/** On the axis: what a node is, without colour. Below it: who it is, and how old what is known of it is. */
+/**
+ * Draws a node's state marker on the axis, readable without color. Below it go the node's label and the age of its
+ * data.
+ */
 function drawFoot(canvas: Canvas, { x, floor }: Place, chart: Chart, node: NodeSample): void {
   const { layout, chosen, staleMs } = chart;
   const middle = x + barOffset(layout) + Math.floor((layout.bar - 1) / 2);
@@ -163,7 +167,7 @@ function drawFoot(canvas: Canvas, { x, floor }: Place, chart: Chart, node: NodeS
   if (layout.labels === "digits") {
     const digits = String(node.id);
     for (let row = 0; row < layout.labelRows; row++) {
-      // One below the other, the last digits in one row.
+      // The digits are stacked vertically, with the last digits of all nodes in the same row.
       const digit = digits[digits.length - layout.labelRows + row];
       canvas.put(middle, floor + 1 + row, digit ?? " ", look);
     }
@@ -193,7 +197,7 @@ function markOf(node: NodeSample, staleMs: number, chosen: boolean): Cell | unde
   return node.swapping ? { sign: "!", look: "x" } : undefined;
 }
 
-/** Every tenth number, and the chosen one. */
+/** Labels every tenth node and the selected node with their numbers. */
 function drawRuler(canvas: Canvas, y: number, { layout, chosen }: Chart, nodes: readonly NodeSample[]): void {
   let free = 0;
   for (const [index, { id }] of nodes.entries()) {
@@ -206,7 +210,7 @@ function drawRuler(canvas: Canvas, y: number, { layout, chosen }: Chart, nodes: 
   if (index >= 0) canvas.put(layout.axisWidth + index * layout.cell, y, String(chosen), "r");
 }
 
-/** `0.4s`, `12s`, `3m`, `2h` */
+/** Formats an age, such as `0.4s`, `12s`, `3m` or `2h`. */
 export function ageText(ageMs: number): string {
   const seconds = ageMs / 1000;
   if (seconds < 9.95) return `${seconds.toFixed(1)}s`;

@@ -1,6 +1,6 @@
 import type { Canvas } from "./canvas.ts";
 
-/** What the keys do and the signs mean: the page behind `h`, and a part of `mon --help`. */
+/** Explains the keys and symbols. The `h` key shows this text, and `mon --help` includes it. */
 export const helpLines: readonly string[] = [
   "Charts",
   "  l  load: runnable tasks per core, divided by the core's speed (see s)",

@@ -20,7 +20,7 @@ const columns: readonly Column[] = [
   { title: "STATE", of: ({ state }) => state },
 ];
 
-/** Title, column heads, a job on each row; the command has what is left of the width. */
+/** Draws the jobs page: a title, column headings and one row per job. The command gets the remaining width. */
 export function drawJobs(
   canvas: Canvas,
   page: { node: number; top: number },

@@ -1,4 +1,4 @@
-/** Names of keys that are no single sign, by what terminals send for them (xterm, VT220, the Linux console, rxvt). */
+/** Names of special keys, by the escape sequence that terminals send (xterm, VT220, the Linux console, rxvt). */
 const sequences: Readonly<Record<string, string>> = {
   "[A": "up",
   "[B": "down",
@@ -33,16 +33,16 @@ const controls: Readonly<Record<string, string>> = {
   "\u001A": "ctrl-z",
 };
 
-/** The keys in what the terminal has sent, and the beginning of a sequence whose end has not come. */
+/** The keys parsed from the terminal's input. `rest` is an incomplete escape sequence at its end. */
 export type Keys = { keys: readonly string[]; rest: string };
 
-/** CSI or SS3 with its parameters and its end (ECMA-48 section 5.4). */
+/** Matches a complete CSI or SS3 sequence (ECMA-48 section 5.4). */
 const whole = /^(?:\[[\u0030-\u003F]*[\u0020-\u002F]*[\u0040-\u007E]|O[\u0020-\u007E])/;
 const begun = /^(?:\[[\u0030-\u003F]*[\u0020-\u002F]*|O)?$/;
 
 /**
- * `text`: all that is unread. `final`: nothing more came for a moment, so an ESC that stands alone is the key Escape.
- * Sequences that nobody knows are passed over whole; signs stand for themselves.
+ * Parses unread terminal input into keys. Unknown escape sequences are skipped, and printable characters are their own
+ * key names. `final` means that the input has paused, so a lone ESC is the Escape key.
  */
 export function readKeys(text: string, final: boolean): Keys {
   const keys: string[] = [];
@@ -66,7 +66,7 @@ export function readKeys(text: string, final: boolean): Keys {
     } else {
       keys.push("escape");
       at++;
-      // What began a sequence and did not end is no word of the user's.
+      // Discard an incomplete sequence, because the user did not type its characters.
       if (begun.test(after)) at = text.length;
     }
   }

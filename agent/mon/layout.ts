@@ -1,17 +1,17 @@
 import type { Numbering } from "./view.ts";
 
-/** Where the bars of a chart stand. */
+/** The positions and sizes of a chart's bars. */
 export type Layout = {
-  /** Columns left of the bars: the axis with its figures. */
+  /** The width of the vertical axis and its labels, to the left of the bars. */
   axisWidth: number;
   /** How the nodes are labelled below the bars; `ruler`: every tenth number. */
   labels: "names" | "numbers" | "digits" | "ruler";
-  /** Columns from a bar to the next, and of the bar itself. */
+  /** `cell` is the distance between two bars, and `bar` the width of one, in columns. */
   cell: number;
   bar: number;
   bands: number;
   perBand: number;
-  /** Rows of each band: bars, axis, labels, ages. */
+  /** The number of rows for the bars of each band. The axis, the labels and the ages come below them. */
   barRows: number;
   labelRows: number;
   ageRow: boolean;
@@ -21,15 +21,15 @@ export type Room = { width: number; height: number };
 export type Labelled = { id: number; name: string };
 
 const axisWidth = 6;
-/** Bars with air around them, where there are few. */
+/** The maximum distance between two bars, which applies when there are few nodes. */
 const widestCell = 12;
 
-/** Rows of bars that a band has at least, with gaps between bars and without. */
+/** The minimum height of a band's bars, with and without gaps between the bars. */
 const fewestRows = { apart: 6, tight: 4 };
 
 type Kind = { labels: Layout["labels"]; least: number };
 
-/** The same for every sample of the same nodes, so that the picture does not jump. */
+/** Chooses a layout. It does not depend on the nodes' load, so the chart does not jump between samples. */
 export function layoutOf(numbering: Numbering, nodes: readonly Labelled[], room: Room): Layout {
   const width = Math.max(1, room.width - axisWidth);
   const name = Math.max(1, ...nodes.map(({ name }) => name.length));
@@ -49,7 +49,7 @@ export function layoutOf(numbering: Numbering, nodes: readonly Labelled[], room:
   return scrolling(kinds, { width, height: room.height, digits, most });
 }
 
-/** From the widest. Without auto there is one way, however few nodes of all it shows at once. */
+/** Returns the label styles to try, widest first. Only `auto` changes the orientation to fit more nodes. */
 function kindsOf(numbering: Numbering, name: number, digits: number): readonly Kind[] {
   const names: Kind = { labels: "names", least: name + 1 };
   const numbers: Kind = { labels: "numbers", least: digits + 1 };
@@ -74,7 +74,7 @@ function layoutWith({ labels, least }: Kind, { width, height, bands, perBand, di
   const cell = wide ? Math.max(least, Math.min(widestCell, Math.floor(width / perBand))) : least;
   const each = Math.max(1, Math.floor(height / bands));
   const stacked = labels === "digits" && bands === 1;
-  // What a low screen has no room for goes: ages first, then labels.
+  // If the screen is too low, the ages are dropped first, then the labels.
   const labelRows = Math.max(0, Math.min(stacked ? digits : 1, each - 3));
   const ageRow = wide && cell >= 5 && each >= 8;
   return {
@@ -90,7 +90,7 @@ function layoutWith({ labels, least }: Kind, { width, height, bands, perBand, di
   };
 }
 
-/** More nodes than there are places. */
+/** Returns the layout for more nodes than fit on the screen. */
 function scrolling(
   kinds: readonly Kind[],
   room: Omit<Measures, "bands" | "perBand"> & { most: number },

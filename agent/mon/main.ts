@@ -11,7 +11,7 @@ import { totalsOf } from "./totals.ts";
 import { beginningAt } from "./view.ts";
 
 const usualSocket = "/run/provision/agent.sock";
-/** Of the first sample, where somebody waits for it. */
+/** How long `--once` waits for its sample. */
 const firstSampleMs = 5000;
 
 function fail(message: string, hint?: string): never {
@@ -89,7 +89,7 @@ function printOne(options: Options, source: Source): void {
   });
 }
 
-/** The newest sample, once an interval; of a recording each. An agent that comes back is gone on with. */
+/** Prints the newest sample once per interval, or every sample of a recording. It continues after an agent restart. */
 function printMany({ intervalMs }: Options, source: Source): void {
   let newest: Fresh | undefined;
   let printed = false;
@@ -144,12 +144,12 @@ function watch(options: Options, source: Source): void {
     if (session.press(key)) void terminal.leaveInOrder().then(() => process.exit(0));
   };
 
-  /** So that the shell sees what ended us. */
+  /** Restores the terminal and raises the signal again, so that the shell sees which signal ended the process. */
   const endBy = (signal: NodeJS.Signals): void =>
     void terminal.leaveInOrder().then(() => process.kill(process.pid, signal));
 
   const resume = (): void => {
-    // Node looks at the size again: while we were stopped the shell received any resize signal.
+    // Make Node read the terminal size again, because resize signals went to the shell while this process was stopped.
     process.emit("SIGWINCH", "SIGWINCH");
     terminal.enter();
     terminal.forget();
@@ -159,7 +159,7 @@ function watch(options: Options, source: Source): void {
   const stopNow = (): void => {
     process.off("SIGTSTP", suspend);
     process.kill(0, "SIGTSTP");
-    // Runs when we have been continued; at once where there is no shell that could do that, and nothing has stopped.
+    // This runs after SIGCONT. It runs immediately if no shell has job control, because the process then does not stop.
     setTimeout(() => {
       process.on("SIGTSTP", suspend);
       resume();
@@ -188,6 +188,6 @@ function watch(options: Options, source: Source): void {
   );
 }
 
-// `mon --json | head -1`: nobody reads on, which is no failure.
+// A closed pipe, as in `mon --json | head -1`, is not a failure.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => process.exit(error.code === "EPIPE" ? 0 : 1));
 main(process.argv.slice(2));

@@ -1,7 +1,9 @@
 import type { Capabilities } from "./capabilities.ts";
 import type { Line } from "./canvas.ts";
 
-/** ECMA-48 SGR parameters of each look, with and without colour: what a colour says is said by shape or sign too. */
+/**
+ * The ECMA-48 SGR parameters of each style, with and without color. Color only repeats what a shape or symbol shows.
+ */
 const colored: Readonly<Record<string, string>> = {
   b: "1",
   d: "2",
@@ -17,12 +19,12 @@ const colored: Readonly<Record<string, string>> = {
 };
 const plain: Readonly<Record<string, string>> = { b: "1", d: "2", r: "7", a: "2", f: "2", x: "1" };
 
-/** Unchanged signs between two changes that are cheaper written again than jumped over. */
+/** Up to this many unchanged characters are cheaper to write again than to skip with a cursor movement. */
 const jumpCost = 8;
 
 /**
- * What has to be written for `after` to stand where `before` stood; everything, where `before` is undefined. Rows count from the top.
- * Never writes into the last column of the last row's successor: nothing scrolls.
+ * Returns the output that changes the screen from `before` to `after`, or redraws all of it if `before` is undefined.
+ * Rows count from the top. It never writes past the last row, so the screen does not scroll.
  */
 export function paint(
   before: readonly Line[] | undefined,
@@ -34,14 +36,14 @@ export function paint(
 }
 
 function paintLine(before: Line | undefined, after: Line, y: number, capabilities: Capabilities): string {
-  // A cleared screen has blanks.
+  // After the screen is cleared, the old line consists of spaces.
   const old = before ?? blank(after.text.length);
   let written = "";
   let at = -1;
   let look = " ";
   for (let x = 0; x < after.text.length; x++) {
     if (old.text[x] === after.text[x] && old.looks[x] === after.looks[x]) continue;
-    // A short gap is written through, a long one jumped over.
+    // A short run of unchanged characters is written again, and a long one is skipped.
     const from = at >= 0 && x - at <= jumpCost ? at : x;
     if (from !== at) written += `\u001B[${y + 1};${x + 1}H`;
     for (let column = from; column <= x; column++) {
@@ -64,7 +66,7 @@ function blank(width: number): Line {
   return { text: " ".repeat(width), looks: " ".repeat(width) };
 }
 
-/** Without looks, for files, pipes and terminals that can nothing. */
+/** Returns the lines without styles, for files, pipes and dumb terminals. */
 export function plainText(lines: readonly Line[]): string {
   const texts = lines.map(({ text }) => text.trimEnd());
   const last = texts.findLastIndex((text) => text !== "");

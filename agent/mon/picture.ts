@@ -10,27 +10,27 @@ import { barOf, scaleOf, unitOf } from "./scale.ts";
 import { staleAfterMs, type Totals, totalsOf } from "./totals.ts";
 import type { Field, View } from "./view.ts";
 
-/** Everything that a picture is made of. */
+/** All inputs for drawing one frame. */
 export type Scene = {
-  /** None has come yet. */
+  /** Undefined until the first sample arrives. */
   sample: Sample | undefined;
   view: View;
   size: Room;
   capabilities: Capabilities;
-  /** Of the node whose jobs are shown. */
+  /** The job list of the node on the jobs page. */
   jobs?: JobList;
-  /** What is wrong at the moment: shown in the last row, in place of the keys. */
+  /** A current error, which replaces the key hints in the last row. */
   trouble?: string;
-  /** Now, by the clock of the samples. */
+  /** The current time on the clock that the samples use. */
   nowMs: number;
-  /** For paper: without the row of keys. */
+  /** If true, the frame is printed once and has no key hints. */
   once?: boolean;
 };
 
-/** `first`: of the nodes shown, the first that is on the screen. */
+/** A drawn frame. `first` is the index of the first node on the screen. */
 export type Picture = { lines: readonly Line[]; field: Field; first: number };
 
-/** The whole screen, as many lines as it has rows and each as long as it is wide; and what it means for the next key. */
+/** Draws the whole screen, and returns its lines together with the geometry that navigation keys need. */
 export function drawPicture(scene: Scene): Picture {
   const { size, capabilities, view } = scene;
   const canvas = new Canvas(size.width, size.height, capabilities.bars === "ascii");
@@ -62,7 +62,7 @@ function planOf(sample: Sample, view: View, size: Room): Plan {
 
 const totalsRows = 3;
 
-/** Besides the heading and the last row. */
+/** Returns the rows that are left for the chart after the heading, the totals and the last row. */
 function chartRows({ height }: Room, { totals }: View): number {
   return Math.max(1, height - 2 - (totals && height >= totalsRows + 8 ? totalsRows : 0));
 }
@@ -80,7 +80,7 @@ function fieldOf({ view, jobs, size }: Scene, { shown, layout, perPage }: Plan):
     perBand: layout.perBand,
     perPage,
     lines,
-    // Heading, column titles, keys.
+    // The jobs page needs three rows for its title, column headings and key hints; the help page needs one.
     linesPerPage: Math.max(1, size.height - (view.page.kind === "help" ? 1 : 3)),
     ...(highest === undefined ? {} : { highest: highest.id }),
   };
@@ -120,7 +120,7 @@ function drawChartPage(
   if (view.totals && size.height >= totalsRows + 8) drawTotals(canvas, size.height - 1 - totalsRows, totals);
 }
 
-/** `load (tasks per standard core)      14 of 14 up   highest 3.20 (n014)   mean 0.41   ages 0.4s to 1.1s` */
+/** Draws the top row: the chart's name and unit on the left, and summary figures such as `14 of 14 up` on the right. */
 function drawHeading(
   canvas: Canvas,
   view: View,
@@ -135,7 +135,7 @@ function drawHeading(
     ...(totals.requestsPerSecond === undefined ? [] : [`${totals.requestsPerSecond} req/s`]),
     `age ${ageText(totals.medianAgeMs)}, oldest ${ageText(totals.oldestMs)}`,
   ];
-  // The unit goes before a fact does, the last facts before the first.
+  // If the row is too narrow, the unit is dropped first, then the figures from the right.
   let room = canvas.width - view.picture.length - 3;
   const fitting = facts.filter((fact) => (room -= fact.length + 3) >= -3);
   const text = fitting.join("   ");
@@ -181,10 +181,10 @@ function drawTotals(canvas: Canvas, y: number, totals: Totals): void {
   }
 }
 
-/** The last row: what is wrong, else the chosen node, else the keys. */
+/** Draws the last row: an error if there is one, otherwise the selected node's details, otherwise the key hints. */
 function drawLast(canvas: Canvas, { trouble, view, sample }: Scene): void {
   const y = canvas.height - 1;
-  // A screen of one row shows the bars' heading.
+  // A screen with only one row shows the heading instead.
   if (y < 1) return;
   const chosen = view.page.kind === "chart" ? sample?.nodes.find(({ id }) => id === view.chosen) : undefined;
   if (trouble !== undefined) canvas.put(0, y, trouble, "x");

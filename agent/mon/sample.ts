@@ -2,9 +2,9 @@ import { isRecord } from "../local/client.ts";
 
 /** What mon draws: the load of every member at one moment, as this machine's agent knows it. */
 export type Sample = {
-  /** Of the sample, by the clock of the machine that took it. */
+  /** When the sample was taken, on the clock of the machine that took it. */
   atMs: number;
-  /** By number. */
+  /** The nodes, sorted by number. */
   nodes: readonly NodeSample[];
 };
 
@@ -13,40 +13,41 @@ export type NodeSample = {
   id: number;
   name: string;
   role: "node" | "head";
-  /** `quiet`: a member that has not been seen since this agent began. */
+  /** A `quiet` member has not been seen since the local agent started. */
   state: "up" | "dead" | "quiet";
-  /** Has not answered lately, and is asked after by way of others. */
+  /** True if the node has not replied recently, and is being probed through other nodes. */
   suspect: boolean;
-  /** Takes jobs of other nodes: neither blocked nor drained. */
+  /** True if the node accepts remote jobs: it is neither blocked nor drained. */
   takesGuests: boolean;
   drained: boolean;
   /** How long ago the node measured this. */
   ageMs: number;
-  /** Tasks that want a processor. */
+  /** The number of runnable tasks. */
   runnable: number;
   cores: number;
-  /** Of one core; 1 is the reference. */
+  /** The speed of one core, relative to the reference core. */
   speed: number;
   memoryTotalMiB: number;
   memoryAvailableMiB: number;
-  /** Pages go to the swap space or come from it. */
+  /** True if the node is swapping pages in or out. */
   swapping: boolean;
-  /** Jobs of other nodes here, and of this node here. */
+  /** The number of remote jobs on this node. `jobsOwn` counts its local jobs. */
   jobsGuest: number;
   jobsOwn: number;
   freeSlots: number;
   /** Share of processor time in use, 0 to 1. */
   busy: number;
-  /** Requests that the HTTP front end sends it. Absent: it is not a backend. */
+  /** The rate of requests from the HTTP front end. It is absent if the node is not a backend. */
   requestsPerSecond?: number;
 };
 
-/** A sample that is none; `message` says where. */
+/** A malformed sample. The message names the invalid field. */
 export class SampleError extends Error {}
 
 /**
- * Reads the answer of the agent to `load`, or a line that `mon --json` wrote: `{atMs, members: [...]}`, a member with its LoadEntry's fields
- * beside its own (runnable and speed in hundredths), `ageMs` and `state`; what is not known of it is absent.
+ * Parses the agent's response to `load`, or a line from `mon --json`: `{atMs, members: [...]}`. A member has its own
+ * fields, those of its LoadEntry (`runnable` and `speed` in hundredths), `ageMs` and `state`. Unknown values are
+ * absent.
  * @throws SampleError
  */
 export function decodeSample(value: unknown): Sample {
@@ -81,7 +82,7 @@ function decodeNode(value: unknown, index: number): NodeSample {
     ageMs: amount(value["ageMs"]),
     runnable: amount(value["runnable"]) / 100,
     cores: Math.max(1, amount(value["cores"])),
-    // 0: not measured yet.
+    // A speed of 0 means that it has not been measured yet.
     speed: Math.max(0.01, (amount(value["speed"]) || 100) / 100),
     memoryTotalMiB,
     memoryAvailableMiB: Math.min(memoryTotalMiB, amount(value["memoryAvailableMiB"])),
@@ -94,23 +95,25 @@ function decodeNode(value: unknown, index: number): NodeSample {
   };
 }
 
-/** MOSIX's load: 1 is a standard processor that one task keeps busy, so faster nodes and those with more cores show less. */
+/**
+ * Returns the load as MOSIX defines it: 1 is one task on one reference core. Faster or more cores give a lower load.
+ */
 export function loadOf(node: NodeSample): number {
   return node.runnable / (node.cores * node.speed);
 }
 
-/** What is known of it may be no longer so. */
+/** Returns true if the node's data may be out of date. */
 export function isStale(node: NodeSample, staleMs: number): boolean {
   return node.suspect || node.ageMs > staleMs;
 }
 
-/** Of a node's work, how much other nodes sent: 0 to 1. */
+/** Returns the share of a node's work that consists of remote jobs, from 0 to 1. */
 export function guestShare(node: NodeSample): number {
   const all = Math.max(node.runnable, node.jobsGuest + node.jobsOwn);
   return all === 0 ? 0 : node.jobsGuest / all;
 }
 
-/** What is not known, or cannot be, counts as nothing. */
+/** Returns 0 for a missing or implausible value. */
 function amount(value: unknown): number {
   return typeof value === "number" && value > 0 && value < 1e12 ? value : 0;
 }

@@ -3,10 +3,10 @@ import { guestShare, loadOf, type NodeSample } from "./sample.ts";
 export const pictureNames = ["load", "memory", "utilisation", "speed", "requests"] as const;
 export type PictureName = (typeof pictureNames)[number];
 
-/** The height of a node's bar, from the bottom: `solid`, then `light`, in the picture's unit. */
+/** The heights of a bar's lower (`solid`) and upper (`light`) part, in the chart's unit. */
 export type Bar = { solid: number; light: number };
 
-/** What a picture says of a node: of load and utilisation, its own work and that of guests; of memory, what is used and free. */
+/** Returns a node's bar. Load and utilisation are split into local and remote work, and memory into used and free. */
 export function barOf(picture: PictureName, node: NodeSample): Bar {
   switch (picture) {
     case "load":
@@ -29,21 +29,21 @@ function split(value: number, guests: number): Bar {
   return { solid: value - light, light };
 }
 
-/** The upright axis: from 0 to `top`, with a figure at each of `ticks`, whose row counts from 1 at the bottom. */
+/** The vertical axis, from 0 to `top`. Each tick has a label, and a row that counts from 1 at the bottom. */
 export type Scale = { top: number; ticks: readonly { row: number; text: string }[] };
 
-/** Steps that people count in. */
+/** Round values for the distance between two ticks. */
 const steps = [
   0.25, 0.5, 1, 2, 5, 10, 20, 25, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 20_000, 50_000, 100_000,
 ];
 
-/** A tick every third row at the closest. */
+/** Chooses the vertical axis, with at most one tick for every three rows. */
 export function scaleOf(picture: PictureName, highest: number, rows: number): Scale {
   const least = picture === "utilisation" ? 100 : 1;
   const wanted = Math.max(least, picture === "utilisation" ? 100 : highest);
   const most = Math.max(1, Math.floor(rows / 3));
   const step = steps.find((each) => Math.floor(wanted / each) <= most) ?? wanted;
-  // The top is finer than the ticks, or a low chart would be half empty.
+  // The top is rounded to a quarter of a step, because a low chart could otherwise be half empty.
   const top = Math.max(step, (Math.ceil((wanted / step) * 4 - 1e-9) * step) / 4);
   const digits = step < 0.5 ? 2 : step < 1 || (picture !== "utilisation" && top < 10) ? 1 : 0;
   const ticks = Array.from({ length: Math.floor(top / step + 1e-9) }, (_, index) => {
@@ -53,7 +53,7 @@ export function scaleOf(picture: PictureName, highest: number, rows: number): Sc
   return { top, ticks: ticks.filter(({ row }) => row >= 1) };
 }
 
-/** What the axis counts. */
+/** The unit of each chart's vertical axis. */
 export const unitOf: Readonly<Record<PictureName, string>> = {
   load: "tasks per standard core",
   memory: "GiB, + is free",

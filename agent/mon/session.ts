@@ -6,7 +6,7 @@ import type { Sample } from "./sample.ts";
 import type { Source } from "./source.ts";
 import { beginningAt, type Field, press, type View } from "./view.ts";
 
-/** What a session needs of the terminal and of the clock. */
+/** The data source, terminal and clock that a session uses. */
 export type SessionContext = {
   source: Source;
   capabilities: Capabilities;
@@ -15,7 +15,7 @@ export type SessionContext = {
   nowMs: () => number;
 };
 
-/** One user looking: keys and samples go in, pictures come out. */
+/** An interactive session, which turns key presses and samples into frames. */
 export class Session {
   readonly #around: SessionContext;
   #view: View;
@@ -33,14 +33,14 @@ export class Session {
     this.#startAt = startAt;
   }
 
-  /** Shown at the next `draw`. */
+  /** Stores a sample for the next `draw`. */
   got(sample: Sample): void {
     const first = this.#sample === undefined;
     this.#sample = sample;
     this.#receivedMs = this.#around.nowMs();
     this.#trouble = undefined;
     if (this.#startAt !== undefined) this.#begin(this.#startAt);
-    // Nobody waits for an interval to see anything at all.
+    // Draw the first sample immediately, so that the user does not wait a whole interval.
     if (first) this.draw();
   }
 
@@ -55,7 +55,7 @@ export class Session {
     this.#view = beginningAt(this.#view, number, this.#field);
   }
 
-  /** True when it was the last key. */
+  /** Handles a key press. Returns true if the key quits the program. */
   press(key: string): boolean {
     const { view, quit } = press(this.#view, key, this.#field);
     if (view.page.kind === "jobs" && this.#jobs?.node !== view.page.node) this.#jobs = undefined;
@@ -64,7 +64,7 @@ export class Session {
     return quit;
   }
 
-  /** Once an interval, and after a key. */
+  /** Redraws the screen and refreshes the job list. It is called once per interval, and after each key press. */
   tick(): void {
     this.draw();
     const { page } = this.#view;
@@ -94,13 +94,13 @@ export class Session {
       ...(this.#trouble === undefined ? {} : { trouble: this.#trouble }),
     });
     this.#field = field;
-    // What is not there any more cannot be scrolled to.
+    // Keep the clamped scroll position, because nodes may have disappeared.
     this.#view = { ...this.#view, first };
     show(lines);
   }
 }
 
-/** What was heard then, now. */
+/** Returns the sample with the age of every node increased by `byMs`. */
 function aged(sample: Sample, byMs: number): Sample {
   if (byMs === 0) return sample;
   return { ...sample, nodes: sample.nodes.map((node) => ({ ...node, ageMs: node.ageMs + byMs })) };

@@ -5,23 +5,23 @@ import { ask, isRecord } from "../local/client.ts";
 import { type JobList, listJobs } from "../local/job-list.ts";
 import { decodeSample, type Sample } from "./sample.ts";
 
-/** A sample as it is drawn, and as it came. */
+/** A parsed sample, with the JSON that it came from. */
 export type Fresh = { sample: Sample; raw: Readonly<Record<string, unknown>> };
 
 /** Where samples come from. */
 export type Source = {
-  /** Calls one of the two for as long as it is open; `lost` with the reason why there are none at the moment. */
+  /** Calls `got` for each sample until the source is closed, and `lost` with a reason when no samples are available. */
   follow: (got: (fresh: Fresh) => void, lost: (reason: string) => void) => void;
-  /** Never rejects. */
+  /** Lists a node's jobs. Never rejects: an error is returned in `problem`. */
   jobsOf: (node: { id: number; name: string }) => Promise<JobList>;
-  /** True where samples are of another time: they do not age while one looks at them. */
+  /** True for a recording, whose samples do not age while they are displayed. */
   recorded: boolean;
   close: () => void;
 };
 
 const reconnectMs = 1000;
 
-/** The agent of this machine, by its local socket. */
+/** Reads samples from the local agent's socket, and reconnects when the connection is lost. */
 export class AgentSource implements Source {
   readonly recorded = false;
   readonly #path: string;
@@ -68,14 +68,14 @@ export class AgentSource implements Source {
   }
 }
 
-/** What `mon --json` wrote, one sample after the other, one at each interval; stays at the last one. */
+/** Replays the output of `mon --json`, one sample per interval, and stops at the last one. */
 export class Recording implements Source {
   readonly recorded = true;
   readonly #samples: readonly Fresh[];
   readonly #intervalMs: number;
   #timer: NodeJS.Timeout | undefined;
 
-  /** @throws Error with file and line */
+  /** @throws Error that names the file and line of an invalid sample */
   constructor(file: string, intervalMs: number) {
     const lines = readFileSync(file, "utf8").split("\n");
     this.#samples = lines.flatMap((line, index) => {

@@ -5,23 +5,23 @@ import type { Capabilities } from "./capabilities.ts";
 import { readKeys } from "./keys.ts";
 import { paint, plainText } from "./paint.ts";
 
-/** xterm's second screen, without the lines above it, and the cursor (DECTCEM) hidden. */
+/** Switches to xterm's alternate screen, which has no scrollback, and hides the cursor (DECTCEM). */
 const enterModes = "\u001B[?1049h\u001B[?25l";
 const leaveModes = "\u001B[?25h\u001B[?1049l";
 
-/** A key that begins with ESC comes in one piece, even by a slow line. */
+/** The rest of an escape sequence arrives within this time, even on a slow serial line. */
 const escapeMs = 100;
-/** Written at once at most: so much of a picture still comes after `q` on a slow line. */
+/** The size of one write. On a slow line, this much output can still arrive after the user presses `q`. */
 const portionBytes = 1024;
-/** How long the end waits for a terminal that takes nothing. */
+/** How long the program waits at exit for a terminal that accepts no output. */
 const lastPortionMs = 1000;
 const busyMs = 20;
 
 type Listeners = { key: (key: string) => void; resize: () => void; gone: () => void };
 
 /**
- * The terminal on standard input and output. Pictures are written by a thread of their own, one portion after the other: Node's streams
- * would stop the whole program until a slow terminal has taken everything.
+ * The terminal on standard input and output. Frames are written in portions from the thread pool, because Node's
+ * streams would block the whole program until a slow terminal has accepted everything.
  */
 export class Terminal {
   readonly #capabilities: Capabilities;
@@ -46,7 +46,7 @@ export class Terminal {
     if (this.#reads) this.#listen();
   }
 
-  /** A serial line knows no size: 80 by 24 then. */
+  /** Returns the terminal's size, or 80 by 24 if it reports none, as on a serial line. */
   size(): { width: number; height: number } {
     const { columns, rows } = process.stdout;
     return { width: columns > 0 ? columns : 80, height: rows > 0 ? rows : 24 };
@@ -60,13 +60,13 @@ export class Terminal {
     if (this.#capabilities.privateModes) writeNow(enterModes);
   }
 
-  /** At once: what the thread is writing may still come after it. */
+  /** Restores the terminal immediately. A portion that is being written may still appear afterwards. */
   leave(): void {
     if (!this.#entered) return;
     this.#entered = false;
     this.#next = undefined;
     const { addressing, privateModes } = this.#capabilities;
-    // Linux's console and GNU screen have no second screen to leave: the shell goes on below the picture.
+    // The Linux console and GNU screen have no alternate screen, so put the shell's prompt below the frame.
     const below = `\u001B[0m\u001B[${this.size().height};1H\u001B[K\r\n`;
     if (addressing) writeNow(`${below}${privateModes ? leaveModes : ""}`);
     try {
@@ -76,7 +76,10 @@ export class Terminal {
     }
   }
 
-  /** Lets the portion that is being written end first, or it would stand below the shell's prompt; unless the terminal takes nothing. */
+  /**
+   * Restores the terminal after the current write, which would otherwise appear below the prompt. The wait has a
+   * timeout.
+   */
   async leaveInOrder(): Promise<void> {
     this.#ending = true;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -92,7 +95,7 @@ export class Terminal {
     this.#shown = undefined;
   }
 
-  /** Shows the picture, unless a newer one comes before the terminal has taken the one before. */
+  /** Shows a frame. It is skipped if a newer one arrives while the previous one is still being written. */
   show(lines: readonly Line[]): void {
     if (!this.#entered || this.#ending) return;
     this.#next = lines;
@@ -133,7 +136,7 @@ export class Terminal {
   }
 }
 
-/** Cut where a control sequence begins, so that none is ever half written. */
+/** Splits output at the starts of control sequences, so that no sequence is left half written. */
 function portions(text: string): readonly string[] {
   const result: string[] = [];
   for (const [index, piece] of text.split("\u001B").entries()) {
@@ -151,7 +154,7 @@ async function writeLater(text: string, gone: () => void): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<number>();
     write(1, bytes, 0, bytes.length, null, (error, written) => {
       if (error === null) resolve(written);
-      // Somebody who shares the terminal has made it non-blocking.
+      // Another process that shares the terminal has made it non-blocking.
       else if (error.code === "EAGAIN" || error.code === "EINTR") setTimeout(resolve, busyMs, 0);
       else {
         gone();
@@ -166,6 +169,6 @@ function writeNow(text: string): void {
   try {
     writeSync(1, text);
   } catch {
-    // The terminal is gone, or takes nothing.
+    // The terminal is closed, or accepts no output.
   }
 }

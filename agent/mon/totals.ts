@@ -1,21 +1,22 @@
 import { sum } from "../../common/sum.ts";
 import { loadOf, type NodeSample, type Sample } from "./sample.ts";
 
-/** The cluster in a few figures. Loads are of nodes that are up. */
+/** Summary figures for the cluster. The loads include only nodes that are up. */
 export type Totals = {
   known: number;
   up: number;
   dead: number;
   cores: number;
-  /** Tasks that want a processor, of all nodes. */
+  /** The number of runnable tasks on all nodes. */
   runnable: number;
   meanLoad: number;
   maxLoad: number;
-  /** Who has it. */
+  /** The name of the node with the highest load. */
   maxName: string;
   /**
-   * How evenly the load lies on the nodes that take guests: the coefficient of variation, 0 for perfectly even, and the mean as a share
-   * of the greatest, 1 for perfectly even. Undefined where there is no load or less than two such nodes.
+   * How evenly the load is spread over the nodes that accept remote jobs. `variation` is the coefficient of variation
+   * (0 is even), and `efficiency` the mean divided by the maximum (1 is even). It is undefined without load, or with
+   * fewer than two such nodes.
    */
   balance: { variation: number; efficiency: number } | undefined;
   busy: number;
@@ -73,8 +74,8 @@ function balanceOf(loads: readonly number[]): Totals["balance"] {
 }
 
 /**
- * From when on what is known of a node is marked as stale. News takes longer to go round among more nodes: four times the usual
- * age, within limits.
+ * Returns the age at which a node's data is marked as stale: four times the median age, within limits. It is relative
+ * because gossip takes longer in a larger cluster.
  */
 export function staleAfterMs({ medianAgeMs }: Totals): number {
   return Math.min(10_000, Math.max(2000, 4 * medianAgeMs));

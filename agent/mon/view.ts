@@ -2,8 +2,9 @@ import type { PictureName } from "./scale.ts";
 
 export const numberings = ["auto", "wide", "vertical", "tight"] as const;
 /**
- * MOSIX's ways to write the nodes' numbers: `wide` side by side, `vertical` one digit below the other, `tight` the same without gaps
- * between bars; `auto`: the widest that shows all nodes, names where they fit, and several rows of bars where one is too short.
+ * The label layouts of MOSIX. `wide` writes node numbers horizontally, `vertical` stacks their digits, and `tight` also
+ * removes the gaps between bars. `auto` chooses the widest layout that shows all nodes, with names if they fit and
+ * several rows of bars if necessary.
  */
 export type Numbering = (typeof numberings)[number];
 
@@ -15,13 +16,13 @@ export type View = {
   /** Whether dead and never-seen nodes are shown. */
   dead: boolean;
   totals: boolean;
-  /** The first node on the screen, by its place among those shown. */
+  /** The index of the first node on the screen, in the list of displayed nodes. */
   first: number;
-  /** The number of the node that is chosen. */
+  /** The number of the selected node. */
   chosen?: number;
 };
 
-/** `help` goes back to where it was called from. */
+/** The page on the screen. The help page returns to the page in `from`. */
 export type Page =
   | { kind: "chart" }
   | { kind: "jobs"; node: number; top: number }
@@ -36,21 +37,21 @@ export const firstView: View = {
   first: 0,
 };
 
-/** What the screen as it is drawn means for keys that move. */
+/** The geometry of the drawn screen, which the navigation keys need. */
 export type Field = {
-  /** Numbers of the nodes shown, in their order; more of them than there is room for. */
+  /** The numbers of all displayed nodes in order, including those that are scrolled off the screen. */
   ids: readonly number[];
-  /** Nodes in a row of bars, and on the screen. */
+  /** The number of nodes in one row of bars. `perPage` is the number on the whole screen. */
   perBand: number;
   perPage: number;
-  /** Of a page of text: lines below its top, and how many are seen at once. */
+  /** The number of lines of a text page. `linesPerPage` is how many are visible at once. */
   lines: number;
   linesPerPage: number;
   /** The node with the highest bar. */
   highest?: number;
 };
 
-/** `+N`: with the node of this number, or the next there is. */
+/** Implements `+N`: scrolls to the node with this number, or to the next higher one. */
 export function beginningAt(view: View, number: number, { ids }: Field): View {
   const place = ids.findIndex((id) => id >= number);
   return { ...view, first: place < 0 ? ids.length : place };
@@ -60,7 +61,7 @@ export type Press = { view: View; quit: boolean };
 
 const stay = (view: View): Press => ({ view, quit: false });
 
-/** What a key does. Keys that mean nothing change nothing. */
+/** Applies a key press to the view. Keys without a function leave it unchanged. */
 export function press(view: View, key: string, field: Field): Press {
   if (key === "q" || key === "Q" || key === "ctrl-c") return { view, quit: true };
   switch (view.page.kind) {
@@ -136,7 +137,7 @@ function moveInChart(view: View, key: string, field: Field): View {
   };
   const first = pages[key];
   if (first === undefined) return view;
-  // The one that was chosen stays in sight.
+  // Move the selection if necessary, so that it stays on the screen.
   const moved = { ...view, first: Math.max(0, Math.min(last, first)) };
   const place = view.chosen === undefined ? -1 : ids.indexOf(view.chosen);
   if (place < 0 || (place >= moved.first && place < moved.first + perPage)) return moved;
@@ -144,7 +145,10 @@ function moveInChart(view: View, key: string, field: Field): View {
   return nearest === undefined ? moved : { ...moved, chosen: nearest };
 }
 
-/** The first arrow chooses a node at the edge that it comes from; the next ones move on, and the picture follows. */
+/**
+ * Moves the selection and scrolls to it. Without a selection, right and down select the first visible node, left and up
+ * the last.
+ */
 function choose(view: View, step: number, { ids, perPage }: Field): View {
   if (ids.length === 0) return view;
   const old = view.chosen === undefined ? -1 : ids.indexOf(view.chosen);

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import { readKeys } from "../../../../agent/mon/keys.ts";
 
-describe("what terminals send", () => {
+describe("parsing terminal input", () => {
   const cases: readonly (readonly [string, readonly string[]])[] = [
     ["lq", ["l", "q"]],
     ["\u001B[A\u001B[B\u001B[C\u001B[D", ["up", "down", "right", "left"]],
@@ -23,7 +23,7 @@ describe("what terminals send", () => {
     ["\u0001\u0000", []],
   ];
   for (const [text, keys] of cases)
-    it(`${JSON.stringify(text)} is ${keys.join(" ") || "nothing"}`, () =>
+    it(`${JSON.stringify(text)} is parsed as ${keys.join(" ") || "nothing"}`, () =>
       assert.deepEqual(readKeys(text, false), { keys, rest: "" }));
 
   it("a lone ESC is Escape when nothing follows", () => {
@@ -32,7 +32,7 @@ describe("what terminals send", () => {
     assert.deepEqual(readKeys("\u001B[", true), { keys: ["escape"], rest: "" });
   });
 
-  it("the same keys come out however the line cuts them", () => {
+  it("the keys are the same however the input is split", () => {
     const pieces = fc.constantFrom("l", "\u001B[A", "\u001B[5~", "\u001BOB", "\u001B[1;5C", "\r", "q");
     fc.assert(
       fc.property(fc.array(pieces), fc.array(fc.nat(40)), (words, cuts) => {
@@ -51,7 +51,7 @@ describe("what terminals send", () => {
     );
   });
 
-  it("never fails and never loses what comes after", () => {
+  it("arbitrary input is consumed completely, and yields no raw control characters", () => {
     fc.assert(
       fc.property(fc.string({ unit: "binary" }), (text) => {
         const { keys, rest } = readKeys(text, true);

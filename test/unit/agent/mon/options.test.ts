@@ -16,7 +16,7 @@ function viewOf(...words: string[]): Options["view"] {
 }
 
 describe("options of mon", () => {
-  it("are MOSIX's letters, together or apart", () => {
+  it("accept MOSIX's letters, combined or separate", () => {
     assert.equal(viewOf("-m").picture, "memory");
     assert.equal(viewOf("m").picture, "memory");
     assert.deepEqual(
@@ -28,7 +28,7 @@ describe("options of mon", () => {
     assert.equal(parseOptions(["+17"]).startAt, 17);
   });
 
-  it("have long forms, with values behind a space or =", () => {
+  it("have long forms, whose values follow a space or =", () => {
     assert.equal(parseOptions(["--once"]).mode, "once");
     assert.equal(parseOptions(["--json"]).mode, "json");
     assert.equal(parseOptions(["--once", "--json"]).mode, "once-json");
@@ -51,7 +51,7 @@ describe("options of mon", () => {
   ])
     it(`${words.join(" ")} is refused`, () => assert.throws(() => parseOptions(words), UsageError));
 
-  it("are all in the help and in the completion", () => {
+  it("all appear in the help and in the bash completion", () => {
     for (const option of longOptions) assert.ok(helpText.includes(option), option);
     for (const line of helpText.split("\n")) assert.ok(line.length <= 110, line);
     const words = (typed: string): string =>
@@ -70,14 +70,14 @@ describe("options of mon", () => {
   });
 });
 
-describe("what a terminal can", () => {
+describe("terminal capabilities", () => {
   const of = (TERM: string, rest: Readonly<Record<string, string>> = {}): string => {
     const { bars, color, addressing, privateModes } = capabilitiesOf({ TERM, LANG: "en_US.UTF-8", ...rest });
     return [bars, color ? "color" : "", addressing ? "addressing" : "", privateModes ? "modes" : ""].join(
       " ",
     );
   };
-  it("follows from TERM, NO_COLOR and the locale", () => {
+  it("are derived from TERM, NO_COLOR and the locale", () => {
     assert.equal(of("xterm-256color"), "eighths color addressing modes");
     assert.equal(of("xterm", { NO_COLOR: "1" }), "eighths  addressing modes");
     assert.equal(of("xterm", { NO_COLOR: "" }), "eighths color addressing modes");

@@ -20,8 +20,8 @@ const anyLine = fc
   }));
 const anyLines = fc.array(anyLine, { minLength: 4, maxLength: 4 });
 
-describe("what is written to the terminal", () => {
-  it("makes of the old picture the new one, whatever they are", () => {
+describe("terminal output", () => {
+  it("turns any previous frame into the new one", () => {
     fc.assert(
       fc.property(fc.array(anyLines, { minLength: 1, maxLength: 5 }), fc.boolean(), (pictures, color) => {
         const screen = new Screen(width, 4);
@@ -41,7 +41,7 @@ describe("what is written to the terminal", () => {
     );
   });
 
-  it("is nothing where nothing has changed, and little where little has", () => {
+  it("is empty for an unchanged frame, and short for a small change", () => {
     const scene = { sample: sampleOf(14), size: { width: 80, height: 24 }, capabilities: unicode, nowMs: 0 };
     const { lines } = drawPicture({ ...scene, view: firstView });
     assert.equal(paint(lines, lines, unicode), "");
@@ -51,7 +51,7 @@ describe("what is written to the terminal", () => {
     assert.ok(change < 200 && whole > 1000, `${change} of ${whole}`);
   });
 
-  it("has no colours where the terminal has none", () => {
+  it("has no colours on a monochrome terminal", () => {
     const scene = { sample: sampleOf(14), size: { width: 80, height: 24 }, nowMs: 0, view: firstView };
     const text = paint(undefined, drawPicture({ ...scene, capabilities: vt100 }).lines, vt100);
     assert.doesNotMatch(text, /\[[\d;]*3\dm/);
@@ -61,7 +61,7 @@ describe("what is written to the terminal", () => {
     );
   });
 
-  it("is plain text for files: no spaces at the ends, no empty lines at the end", () => {
+  it("is plain text for files, without trailing spaces or empty lines", () => {
     const blank = { text: "   ", looks: "   " };
     assert.equal(
       plainText([{ text: "a  ", looks: "b  " }, blank, { text: " b ", looks: "   " }, blank]),

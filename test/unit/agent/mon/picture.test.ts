@@ -58,10 +58,10 @@ const jobs = decodeJobs([
   },
 ]);
 
-describe("pictures of mon", () => {
+describe("golden frames of mon", () => {
   // UPDATE_GOLDEN=1 writes them anew; look at them before committing.
   const golden = (name: string, scene: Scene): void => {
-    it(`${name} is as it was found to read well`, () => {
+    it(`${name} matches its golden file`, () => {
       const file = join(import.meta.dirname, "golden", `${name}.txt`);
       const text = textOf(scene);
       if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(file, text);
@@ -96,8 +96,8 @@ describe("pictures of mon", () => {
   golden("help", sceneOf(sampleOf(14), { width: 80, height: 40 }, { page: help }, vt100));
 });
 
-describe("a picture", () => {
-  it("has one high bar when all work is on one node, and an even row when it has spread", () => {
+describe("a chart", () => {
+  it("has one high bar when all work is on one node, and equal bars when it is spread evenly", () => {
     const rows = (members: readonly object[]): readonly string[] =>
       textOf(sceneOf(decodeSample({ atMs: 1, members }), { width: 80, height: 24 }, {}, vt100)).split("\n");
     const idle = membersOf(10).map((member) => ({
@@ -122,7 +122,7 @@ describe("a picture", () => {
       assert.equal(line.match(/o+/g)?.length ?? 10, 10, line);
   });
 
-  it("tells guests from own work, stale from fresh, dead from idle, without colour", () => {
+  it("distinguishes remote from local work, stale from fresh data and dead from idle nodes without colour", () => {
     const text = textOf(sceneOf(sampleOf(14), { width: 80, height: 24 }, { dead: true }, vt100));
     assert.match(text, /###/);
     assert.match(text, /ooo/);
@@ -130,13 +130,13 @@ describe("a picture", () => {
     assert.match(text, /~.*B.*D.*x.*\?/); // on the axis
   });
 
-  it("shows ages, of each node and in the heading", () => {
+  it("shows the age of the data for each node and in the heading", () => {
     const text = textOf(sceneOf(sampleOf(14), { width: 80, height: 24 }, {}, vt100));
     assert.match(text, /age 0\.\ds, oldest 9\.0s/);
     assert.match(text, /^ +(?:\d\.\ds +){11}\d\.\ds$/m);
   });
 
-  it("waits when there are no samples yet, and says what is wrong", () => {
+  it("shows a waiting message and the current error before the first sample", () => {
     const scene: Scene = {
       sample: undefined,
       view: firstView,
@@ -226,8 +226,8 @@ const anyJobs = fc.record({
     .map(decodeJobs),
 });
 
-describe("any picture", () => {
-  it("has exactly the terminal's rows and columns, and no sign that is wider or does something", () => {
+describe("every frame", () => {
+  it("has exactly the terminal's size, and no wide or control characters", () => {
     const anyScene = fc.record({
       sample: fc.oneof(anySample, manyNodes),
       view: anyView,
@@ -252,7 +252,7 @@ describe("any picture", () => {
     );
   });
 
-  it("shows every node where auto has room for it", () => {
+  it("fits up to 1,000 nodes on a 200 by 50 screen with the automatic layout", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 1000 }), (nodes) => {
         const scene = sceneOf(sampleOf(nodes), { width: 200, height: 50 }, { dead: true }, unicode);

@@ -40,7 +40,7 @@ async function listen(answer: Answer): Promise<Server> {
 
 const view = (count: number): string => JSON.stringify({ atMs: sampleAtMs, members: membersOf(count) });
 
-describe("samples from the agent", { timeout: 60_000 }, () => {
+describe("the agent source", { timeout: 60_000 }, () => {
   const open: { close: () => unknown }[] = [];
   afterEach(() => {
     for (const each of open.splice(0)) each.close();
@@ -57,7 +57,7 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
     return await promise;
   };
 
-  it("come one after the other, however the stream is cut", async () => {
+  it("delivers samples in order, however the stream is split", async () => {
     open.push(
       await listen((request, socket) => {
         assert.deepEqual(request, { kind: "load", requestRates: true });
@@ -75,7 +75,7 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
     assert.deepEqual(counts, [3, 14]);
   });
 
-  it("come again when the agent has been started anew", async () => {
+  it("reconnects after the agent restarts", async () => {
     const said: string[] = [];
     const { promise, resolve } = Promise.withResolvers<void>();
     let server = await listen((_, socket) => {
@@ -97,7 +97,7 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
     assert.deepEqual([said[0], said[1], said.at(-1)], ["3 nodes", "the local agent has stopped", "4 nodes"]);
   });
 
-  it("do not come where there is no agent, it refuses, or it says nonsense: each with its reason", async () => {
+  it("reports the reason if the agent is missing, refuses or sends invalid data", async () => {
     assert.equal(await firstLoss(source()), `no agent is running on this machine (${path})`);
     const answers: [Answer, RegExp][] = [
       [(_, socket) => socket.end(frame(23, "not for you")), /^not for you$/],
@@ -120,7 +120,7 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
     }
   });
 
-  it("bring the jobs of a node", async () => {
+  it("lists the jobs of a node", async () => {
     const job = {
       id: "n001:7",
       node: "n003",
@@ -147,7 +147,7 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
     });
   });
 
-  it("says why there is no list of jobs", async () => {
+  it("reports why a job list is unavailable", async () => {
     assert.match((await source().jobsOf({ id: 3, name: "n003" })).problem ?? "", /no agent is running/);
     open.push(
       await listen((_, socket) => {
@@ -161,7 +161,7 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
 });
 
 describe("a recording", () => {
-  it("is refused with file and line where it is none", () => {
+  it("is rejected if it is missing, empty or invalid, with the line of an invalid sample", () => {
     const file = join(tmpdir(), `mon-${process.pid}.jsonl`);
     writeFileSync(file, `${view(2)}\nnonsense\n`);
     assert.throws(() => new Recording(file, 1000), /\.jsonl:2: .*JSON/);

@@ -31,7 +31,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     rmSync(scratch, { recursive: true });
   });
 
-  it("is driven by keys, and leaves the terminal as it was", async () => {
+  it("responds to keys, and restores the terminal on exit", async () => {
     const terminal = open(`${mon} --from ${recording}; ${after_}`);
     const lines = await terminal.untilShown(/^load .* 12 of 14 up[^]*end of recording/);
     assert.match(lines.join("\n"), /▒▒▒▒/);
@@ -61,7 +61,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     assert.match(output, /\[\?25h.\[\?1049lstatus 0\r\nstate icanon echo \r\n$/);
   });
 
-  it("follows the size of the terminal, down to one row and one column", async () => {
+  it("adapts to the terminal's size, down to one row and one column", async () => {
     const terminal = open(`${mon} -t --from ${recording}; ${after_}`);
     await terminal.untilShown(/^load/);
     for (const [width, height] of [
@@ -95,7 +95,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     ["INT", 130],
     ["HUP", 129],
   ] as const) {
-    it(`leaves the terminal as it was when SIG${signal} comes`, async () => {
+    it(`restores the terminal on SIG${signal}`, async () => {
       const script = `bash -c 'echo "pid $$"; exec ${mon} --from ${recording}'; ${after_}`;
       const terminal = open(script);
       await terminal.untilShown(/^load/);
@@ -107,7 +107,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     });
   }
 
-  it("leaves the terminal as it was when it crashes, and says why", async () => {
+  it("restores the terminal and prints the error when it crashes", async () => {
     const bomb = `process.on("SIGUSR2", () => { throw new Error("boom"); })`;
     const node = `${process.execPath} --import 'data:text/javascript,${encodeURIComponent(bomb)}'`;
     writeFileSync(
@@ -121,7 +121,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     assert.match(await terminal.end(), /\[\?1049lmon: [^]*Error: boom[^]*status 1\r\nstate icanon echo /);
   });
 
-  it("stops on Ctrl-Z with the terminal as it was, and draws itself anew, in the new size, when it goes on", async () => {
+  it("restores the terminal on Ctrl-Z, and redraws at the new size when it resumes", async () => {
     const terminal = open(
       `set -m; ${mon} --from ${recording}; echo "stopped $?"; echo "state $(${state})"; read -r; stty rows 12 cols 40; fg; ${after_}`,
     );
@@ -138,7 +138,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     assert.match(await terminal.end(), /status 0\r\nstate icanon echo /);
   });
 
-  it("leaves the shell the last row where there is no second screen", async () => {
+  it("leaves the last row to the shell if the terminal has no alternate screen", async () => {
     const terminal = open(`${mon} --from ${recording}; echo "$ "`, { TERM: "linux" });
     const before = await terminal.untilShown(/^load [^]*end of recording/);
     terminal.type("q");
@@ -146,7 +146,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     assert.deepEqual(terminal.screen().text(), [...before.slice(0, -1), "$".padEnd(80)]);
   });
 
-  it("a VT100 gets neither colours, nor private modes, nor signs it does not have", async () => {
+  it("sends a VT100 no colours, private modes or non-ASCII characters", async () => {
     const terminal = open(`${mon} --from ${recording}; ${after_}`, { TERM: "vt100", LC_ALL: "C" });
     await terminal.untilShown(/^load [^]*ooo[^]*end of recording/);
     terminal.type("q");
@@ -157,7 +157,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     assert.match(drawn.replaceAll("\u001B", ""), /^[ -~\r\n]*$/);
   });
 
-  it("a dumb terminal gets pictures one below the other", async () => {
+  it("prints frames one below the other on a dumb terminal", async () => {
     const terminal = open(`${mon} --from ${recording}; ${after_}`, { TERM: "dumb", LC_ALL: "C" });
     await terminal.until((output) => output.includes("end of recording"));
     terminal.type("m");
@@ -168,7 +168,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     assert.match(output, /status 0\r\nstate icanon echo /);
   });
 
-  it("reads nothing when standard input is no terminal", async () => {
+  it("does not read standard input if it is not a terminal", async () => {
     const terminal = open(`printf 'qqq' | (${mon} --once --from ${recording} >/dev/null; cat; echo)`);
     assert.match(await terminal.end(), /^qqq\r$/m);
     // Nor does the picture end by what somebody else is to read.
@@ -178,7 +178,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     assert.match(await running.end(), /status 143\r\nstate icanon echo /);
   });
 
-  it("prints one picture where the output is no terminal", () => {
+  it("prints one chart if the output is not a terminal", () => {
     const [node = "", file = ""] = mon.split(" ");
     const text = execFileSync(node, [file, "--from", recording], {
       encoding: "utf8",
@@ -190,7 +190,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     assert.ok(text.split("\n").every((line) => line.length <= 100));
   });
 
-  it("prints one picture that begins with the node that was asked for", () => {
+  it("starts the printed chart at the node given by +NUMBER", () => {
     const [node = "", file = ""] = mon.split(" ");
     const words = [file, "--once", "+3", "-w", "--from", recording];
     const env = { LC_ALL: "C.UTF-8", COLUMNS: "30", LINES: "12" };

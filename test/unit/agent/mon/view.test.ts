@@ -25,7 +25,7 @@ function pressAll(keys: readonly string[], from: Partial<View> = {}, nodes = 200
 }
 
 describe("keys of mon", () => {
-  it("choose the picture, the numbering and what is shown, as MOSIX's do", () => {
+  it("select the chart, the label layout, dead nodes and totals, as in MOSIX", () => {
     assert.equal(pressAll(["m"]).picture, "memory");
     assert.equal(pressAll(["m", "u"]).picture, "utilisation");
     assert.equal(pressAll(["s"]).picture, "speed");
@@ -39,7 +39,7 @@ describe("keys of mon", () => {
     assert.equal(pressAll(["t"]).totals, true);
   });
 
-  it("scroll when there are more nodes than places, by one and by the page", () => {
+  it("scroll by node and by page when not all nodes fit on the screen", () => {
     assert.equal(pressAll(["right"], { numbering: "tight" }).chosen, 1);
     assert.equal(pressAll(["left"], { numbering: "tight" }).chosen, 76);
     const right = pressAll(Array<string>(80).fill("right"), { numbering: "tight" });
@@ -51,7 +51,7 @@ describe("keys of mon", () => {
     assert.equal(pressAll(["right", "page-down"], { numbering: "tight" }).chosen, 77);
   });
 
-  it("enter shows the jobs of the chosen node, or of the highest bar, and Escape goes back", () => {
+  it("Enter shows the jobs of the selected node or the highest bar, and Escape goes back", () => {
     assert.deepEqual(pressAll(["right", "right", "enter"]).page, { kind: "jobs", node: 2, top: 0 });
     assert.deepEqual(pressAll(["enter"]).page, { kind: "jobs", node: 200, top: 0 });
     assert.deepEqual(pressAll(["enter", "left"]).page, { kind: "jobs", node: 199, top: 0 });
@@ -60,7 +60,7 @@ describe("keys of mon", () => {
     assert.equal(pressAll(["right", "enter", "escape", "escape"]).chosen, undefined);
   });
 
-  it("help comes over anything and goes by any key but those that scroll it", () => {
+  it("help opens from any page, and any key that does not scroll closes it", () => {
     const help = pressAll(["enter", "h"]);
     assert.deepEqual(help.page, { kind: "help", top: 0, from: { kind: "jobs", node: 200, top: 0 } });
     assert.equal(pressAll(["h", "down"]).page.kind, "help");
@@ -69,7 +69,7 @@ describe("keys of mon", () => {
     assert.deepEqual(pressAll(["h", "m"]), firstView);
   });
 
-  it("q and Ctrl-C quit from everywhere", () => {
+  it("q and Ctrl-C quit from every page", () => {
     fc.assert(
       fc.property(anyView, fc.constantFrom("q", "Q", "ctrl-c"), (view, key) => {
         const field = { ids: [], perBand: 1, perPage: 1, lines: 0, linesPerPage: 1 };
@@ -78,7 +78,7 @@ describe("keys of mon", () => {
     );
   });
 
-  it("any key in any state leads to a state that can be drawn, with the chosen node in sight", () => {
+  it("any key in any state leads to a drawable state, and arrow keys keep the selection visible", () => {
     const keys = [
       ..."lmusdtwvVahH?qxyz0+".split(""),
       "left",
