@@ -15,7 +15,7 @@ static const char session_variables[] =
     "MODULEPATH* MODULESHOME MODULES_* __MODULES_* LMOD_* _LMFILES_ SSL_CERT_* *_CA_BUNDLE *_CA_CERTS "
     "MAKEFLAGS MFLAGS MAKEOVERRIDES MAKE_TERM* CARGO_MAKEFLAGS PARALLEL* MPMAKE_* PROVISION_*";
 
-/* Programs keep only their own files there, so any directory at that path will do. */
+/* Programs keep only private files there, so any directory at that path will do. */
 static const char temporary_directories[] = "TMPDIR TMP TEMP TEMPDIR";
 
 static const char program_variables[] = "CC CXX CPP FC F77 AS LD AR RUSTC PYTHON PERL";
