@@ -4,8 +4,6 @@ import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";
 import type { User } from "../shared/fingerprints.ts";
 import { isComparablePath } from "../shared/path-comparison.ts";
-import type { RunRequest } from "./run-request.ts";
-import type { Selection } from "./selection.ts";
 
 const kinds = [
   // The path must mean the same on the node.
@@ -36,6 +34,8 @@ export type Ties = {
   onStay?: (reason: string) => void;
 };
 
+type Options = { nodes?: string; all: boolean; migratable: boolean; recipe: boolean; verbose: boolean };
+
 const maxTies = 4096;
 
 /**
@@ -44,8 +44,8 @@ const maxTies = 4096;
  */
 export function tiesOf(
   { ties = [], stay, descriptor }: LocalRequest,
-  { nodes, all, migratable, recipe, verbose }: RunRequest,
-  { names, runsAtHome }: Selection,
+  { nodes, all, migratable, recipe, verbose }: Options,
+  { names, runsAtHome }: { names: readonly string[] | null; runsAtHome: boolean },
   { connection, home }: { connection: LocalConnection; home: string },
 ): { ties?: Ties } | { refusal: string } {
   if (!Array.isArray(ties) || ties.length > maxTies || !ties.every(isTie))
