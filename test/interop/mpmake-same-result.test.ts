@@ -181,6 +181,83 @@ describe("a recipe's result on a node", { timeout: 600_000 }, () => {
     await assertStays("tool >program; stat -c %a program; cat program", "differs", "750\nhome");
   });
 
+  it("restores the files that a discarded attempt has changed", async () => {
+    const list =
+      "stat -c '%N %a %h %y' file other moved link out; stat -c %a mode; cksum file other moved out";
+    await bash(
+      "seq 3000 >file; ln file other; printf 'a\\0b' >moved; ln -s file link; touch mode; echo old >out",
+    );
+    const original = (await bash(list)).stdout;
+    const changes =
+      "seq 2 >file; chmod 400 file mode; seq 2 >t; mv t moved; ln -s moved t; mv -T t link; rm $@";
+    await assertStays(`test -e $(L)/names/only-home || { ${changes}; }`, "only-home differs", "");
+    assert.equal((await bash(list)).stdout, original);
+  });
+
+  it("loses no large file without an error", async () => {
+    const fallback = "test -e $(L)/names/only-home || seq 2 >";
+    await bash("truncate -s 2M large out");
+    await assertStays(`${fallback}large; wc -c <large`, "cannot be repeated", "2097152");
+    await assertRemote("seq 2 >$@");
+    writeFileSync(join(work, "Makefile"), `out:\n\t@${fallback}$@\n`);
+    const { exitCode, stderr } = await bash("truncate -s 2M out; mpmake -B --force-remote");
+    assert.equal(exitCode, 2);
+    assert.match(stderr, /a discarded attempt on a node overwrote out/);
+  });
+
+  it("leaves no directory that would change the repeated line", async () => {
+    await assertStays("test -d a || { mkdir -p a && tool >a/f; }; cat a/f", "cannot be repeated", "home");
+    await assertStays("perl -e 'mkdir q(b) or die' && tool", "differs", "home");
+    await assertRemote("mkdir -p c/d && seq 2 >c/d/f");
+  });
+
+  it("appends to no file twice", async () => {
+    const reason = "cannot be repeated";
+    await bash("echo 'int a;' >a.c; echo a >file; mkdir userdb; echo 'echo x >>\"$1\"' >append");
+    await assertStays("cc -c a.c && echo a.o >>objects; tool; cat objects", reason, "home\na.o");
+    await assertStays("grep -c a a.c; sh append log; tool; cat log", reason, "1\nhome\nx");
+    await assertStays("ln file alias && echo b >>alias; tool; cat file", reason, "home\na\nb");
+    await assertStays("echo x >>userdb/log; tool; cat userdb/log", reason, "home\nx");
+    await assertRemote("cc $$(echo -O) -c a.c && sh append wrapper-log");
+    await assertRemote("sh append cache/stats; true", "mkdir cache; CCACHE_DIR=$PWD/cache build");
+  });
+
+  it("takes no lock on a node, and keeps the lock file", async () => {
+    await assertStays("flock . echo locked", "uses a device, service", "locked");
+    await assertStays("ls lock; flock lock true", "uses a device, service", "lock");
+  });
+
+  it("does not count if the line hides a failure that the node has caused", async () => {
+    const temporary = "t=$$(mktemp) && echo x >$$t; cat $$t; rm -f $$t";
+    await assertStays(temporary, "failed on a node", "x", "TMPDIR=$L/tmp build </dev/null");
+    await assertStays(temporary, "differs", "x", "mkdir $L/out/new-tmp; TMPDIR=$L/out/new-tmp build");
+    const kill = "build & until test -s pid; do sleep 0.05; done; touch again; kill -9 $(cat pid); wait $!";
+    await assertStays(
+      "sh -c 'test -e again || { echo $$$$ >pid; exec sleep 100; }; echo whole' | cat",
+      "failed on a node",
+      "whole",
+      kill,
+    );
+  });
+
+  it("does not count if a program starts a thread that cannot be traced, as LeakSanitizer does", async () => {
+    writeFileSync(
+      join(work, "a.c"),
+      `#define _GNU_SOURCE
+      #include <sched.h>
+      #include <sys/wait.h>
+      #include <unistd.h>
+      static char stack[65536];
+      static int look(void *path) { return access(path, F_OK) != 0; }
+      int main(void) {
+        int status = 1;
+        waitpid(clone(look, stack + sizeof stack, CLONE_UNTRACED | SIGCHLD, "."), &status, 0);
+        return status != 0;
+      }`,
+    );
+    await assertStays("./a.out && echo PASS || echo FAIL", "cannot be traced", "PASS", "cc a.c; build");
+  });
+
   it("does not depend on the node's processor", async () => {
     await bash(
       "echo 'int a;' >a.c; echo -O2 -march=native >flags; printf '#!/bin/sh\\nexec cc -mtune=native \"$@\"\\n' >cc; chmod +x cc",

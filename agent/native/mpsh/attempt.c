@@ -143,27 +143,3 @@ bool attempt_print(const struct attempt *attempt) {
   const bool has_written = write_all(STDOUT_FILENO, output, length);
   return write_all(STDERR_FILENO, attempt->errors.data, attempt->errors.length) && has_written;
 }
-
-/* An overwritten file keeps its mode and its links, and is older than any prerequisite until it is written again. */
-static void outdate(const char *path) { utimensat(AT_FDCWD, path, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = 1}}, 0); }
-
-/* The records of a node that has failed may be missing. A target that an earlier line of the recipe has written must not be lost. */
-static void undo_target(const char *target, const struct attempt *attempt) {
-  struct stat now;
-  const struct stat *before = &attempt->target_before;
-  if (lstat(target, &now) != 0 || S_ISDIR(now.st_mode)) return;
-  if (!attempt->had_target || now.st_ino != before->st_ino) unlink(target);
-  else if (now.st_mtim.tv_sec != before->st_mtim.tv_sec || now.st_mtim.tv_nsec != before->st_mtim.tv_nsec) outdate(target);
-}
-
-void attempt_undo(const struct line *line, const struct attempt *attempt) {
-  const char *records = (const char *)attempt->records.data;
-  /* The records are taken from the last to the first, so that a directory is empty when its turn comes. */
-  for (size_t end = attempt->records.length; end > 0;) {
-    const char *before = memrchr(records, '\0', end - 1), *record = before == NULL ? records : before + 1;
-    if (record[0] == RECORD_CREATED) remove(record + 1);
-    if (record[0] == RECORD_TRUNCATED && truncate(record + 1, 0) == 0) outdate(record + 1);
-    end = (size_t)(record - records);
-  }
-  if (!attempt->is_complete && attempt->loss->node[0] != '\0') undo_target(line->target, attempt);
-}

@@ -29,8 +29,11 @@ struct attempt attempt_run(const struct line *line, const struct recipe *recipe,
 /* Writes the line's output. Returns false if that fails. */
 bool attempt_print(const struct attempt *attempt);
 
-/* Removes what the attempt has written to the shared directories, so that the line can run again. */
+/* Undoes what the attempt has changed in the shared directories, so that the line can run again. Exits if a file cannot be restored. */
 void attempt_undo(const struct line *line, const struct attempt *attempt);
+
+/* Returns true if the target exists, and no undone attempt has emptied it. */
+bool is_intact(const char *target);
 
 /* Returns why the attempt may not have given the result that it would give here, or STAY_NONE. Sets the question's `detail`. */
 enum stay attempt_verify(const struct line *line, const struct attempt *attempt, struct question *question);

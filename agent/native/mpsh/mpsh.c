@@ -133,6 +133,17 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
   return STAY_NO_NODE;
 }
 
+/* A large target is not saved before an attempt, so the line's result is right only if it writes the target here too. */
+static int repeat_here(const struct line *line, struct question *question, bool has_lost_target) {
+  const int status = child_run(become, line);
+  if (status != 0) end_as(status);
+  question->kind = QUESTION_ONLY_HERE;
+  if (question->stay == STAY_FAILED) question_send(line->build->socket, question);
+  if (!has_lost_target || is_intact(line->target)) return 0;
+  fprintf(stderr, "mpmake: a discarded attempt on a node overwrote %s, and the recipe did not write it again; list it in " HOME_VARIABLE "\n", line->target);
+  return 1;
+}
+
 static int run_recipe(const struct line *line, const char *path, int holder) {
   const struct recipe recipe = recipe_read(line->arguments, line->make);
   const char *socket_name = line->build->socket;
@@ -146,13 +157,11 @@ static int run_recipe(const struct line *line, const char *path, int holder) {
   const struct answer answer = question_send(socket_name, &question);
   if (question.stay == STAY_JOBSERVER) return become_recursive(line, path, getpid());
   if (!answer.is_remote) return become(line);
+  const bool had_target = is_intact(line->target);
   question.stay = run_remotely(line, &recipe, &question, answer.excluded);
+  const bool has_lost_target = had_target && !is_intact(line->target);
   question_send(socket_name, &question);
-  if (question.stay != STAY_FAILED) return become(line);
-  const int status = child_run(become, line);
-  question.kind = QUESTION_ONLY_HERE;
-  if (status == 0) question_send(socket_name, &question);
-  end_as(status);
+  return question.stay == STAY_FAILED || has_lost_target ? repeat_here(line, &question, has_lost_target) : become(line);
 }
 
 int mpsh_main(int argc, char **argv) {

@@ -85,7 +85,7 @@ static bool does_nothing(const char *script) {
 struct reading {
   struct recipe recipe;
   const char *make;
-  bool expects_command, has_compile_option, has_source;
+  bool expects_command, is_utility, has_compile_option, has_source;
 };
 
 static void read_word(struct reading *reading, const char *word) {
@@ -93,11 +93,12 @@ static void read_word(struct reading *reading, const char *word) {
   const char *name = last_part(word), *suffix = strrchr(name, '.');
   const bool is_make = strcmp(name, reading->make) == 0 || is_listed("make gmake mpmake $MAKE ${MAKE}", name);
   recipe->names_make |= is_make;
-  reading->has_compile_option |= is_listed("-c -S -E", word);
+  reading->has_compile_option |= !reading->is_utility && is_listed("-c -S -E", word);
   reading->has_source |= suffix != NULL && is_listed("c C cc cpp cxx c++ m mm s S f F f90 F90 f95 cu", suffix + 1);
   if (native_option_in(word) != NULL) snprintf(recipe->native, sizeof recipe->native, "%.63s", word);
   if (!reading->expects_command || *word == '\0' || is_assignment(word) || is_listed(opening, word)) return;
   reading->expects_command = false;
+  reading->is_utility = standard_kind(name) == PROGRAM_PLAIN;
   recipe->runs_make |= is_make;
   if (recipe->command[0] == '\0' && !is_listed(trivial, name)) snprintf(recipe->command, sizeof recipe->command, "%.31s", name);
 }
@@ -118,6 +119,8 @@ struct recipe recipe_read(char **arguments, const char *make) {
   for (char **each = arguments; script == NULL && *each != NULL; each++) read_word(&reading, *each);
   for (const char *at = script, *next; at != NULL && (next = next_word(at, word, sizeof word)) != NULL; at = next) {
     reading.expects_command |= begins_command(at);
+    /* After a command substitution, the words belong to the enclosing command again. */
+    if (strcspn(at, ")`") < strspn(at, SEPARATORS)) reading.is_utility = false;
     read_word(&reading, word);
   }
   reading.recipe.compiles = reading.has_compile_option && reading.has_source;

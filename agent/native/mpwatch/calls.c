@@ -7,6 +7,7 @@
 #include <linux/audit.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <sched.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,7 +26,7 @@
 #include "changes.h"
 #include "uses.h"
 
-enum action { OPEN, LOOKUP, READ_LINK, EXECUTE, LIST, CREATE, LINK, MKDIR, REMOVE, RENAME, ATTRIBUTES, TRUNCATE, CREAT, CONNECT, SIGNAL, MACHINE, UNAVAILABLE };
+enum action { OPEN, LOOKUP, READ_LINK, EXECUTE, LIST, CREATE, LINK, MKDIR, REMOVE, RENAME, ATTRIBUTES, TRUNCATE, CREAT, CONNECT, SIGNAL, LOCK, UNTRACED, MACHINE, UNAVAILABLE };
 
 /* `path` is the position of the path among the arguments. With `is_relative`, the argument before it is a directory's descriptor.
  * `flags` is the position of flags in which AT_EMPTY_PATH means that the call has no path, or 0. */
@@ -59,7 +60,7 @@ static const struct call calls[] = {
     PLAIN(connect, CONNECT), PLAIN(bind, CONNECT), PLAIN(kill, SIGNAL), PLAIN(ptrace, MACHINE), PLAIN(mount, MACHINE), PLAIN(umount2, MACHINE), PLAIN(chroot, MACHINE),
     PLAIN(unshare, MACHINE), PLAIN(setns, MACHINE), PLAIN(reboot, MACHINE), PLAIN(init_module, MACHINE), PLAIN(finit_module, MACHINE), PLAIN(delete_module, MACHINE),
     PLAIN(sethostname, MACHINE), PLAIN(clock_settime, MACHINE), PLAIN(settimeofday, MACHINE), PLAIN(swapon, MACHINE), PLAIN(swapoff, MACHINE), PLAIN(msgget, MACHINE),
-    PLAIN(semget, MACHINE), PLAIN(shmget, MACHINE),
+    PLAIN(semget, MACHINE), PLAIN(shmget, MACHINE), PLAIN(flock, LOCK), PLAIN(clone, UNTRACED),
     /* These reach files in ways that are not observed. Programs fall back to the other calls, as on an older kernel. */
     PLAIN(io_uring_setup, UNAVAILABLE), PLAIN(openat2, UNAVAILABLE)};
 #define CALL_COUNT (sizeof calls / sizeof *calls)
@@ -83,7 +84,13 @@ bool calls_trap(const struct watch *watch) {
   for (const struct call *call = calls; call < calls + CALL_COUNT; call++) {
     /* gcc resolves every directory of every system header in this way, only to shorten the names that it prints. */
     if (call->action == READ_LINK && watch->compiles) continue;
-    *rule++ = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, (uint32_t)call->number, 0, call->flags == 0 ? 1 : 4);
+    *rule++ = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, (uint32_t)call->number, 0, call->flags == 0 && call->action != UNTRACED ? 1 : 4);
+    /* LeakSanitizer starts a thread with this flag, in which every observed call would fail. */
+    if (call->action == UNTRACED) {
+      *rule++ = LOAD(offsetof(struct seccomp_data, args));
+      *rule++ = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, CLONE_UNTRACED, 1, 0);
+      *rule++ = RETURN(SECCOMP_RET_ALLOW);
+    }
     if (call->flags != 0) {
       *rule++ = LOAD(offsetof(struct seccomp_data, args) + 8 * call->flags);
       *rule++ = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, AT_EMPTY_PATH, 0, 1);
@@ -182,6 +189,7 @@ static void examine_connect(struct watch *watch, pid_t pid, unsigned long long a
 
 static void examine_signal(struct watch *watch, int receiver) {
   char pid[16];
+  watch->has_sent_signal = true;
   snprintf(pid, sizeof pid, "%lld", llabs(receiver));
   if (receiver != 0 && path_entry(&watch->processes, pid)->flags == 0) watch_stop(watch, STAY_MACHINE, "a signal to another process");
 }
@@ -204,8 +212,7 @@ static void examine_path(struct watch *watch, pid_t pid, const struct call *call
       if (has_second) change_rename(watch, path, second, call->number == SYS_renameat2 ? (unsigned)argument[3] : 0);
       break;
     case LINK:
-      use_path(watch, pid, path, true);
-      if (has_second) change_create(watch, second);
+      if (has_second) change_link(watch, pid, path, second);
       break;
     default: use_path(watch, pid, path, false);
   }
@@ -222,6 +229,8 @@ void calls_examine(struct watch *watch, pid_t pid) {
   }
   const struct call *call = &calls[index];
   if (call->action == MACHINE) watch_stop(watch, STAY_MACHINE, call->name);
+  else if (call->action == UNTRACED) watch_stop(watch, STAY_MACHINE, "a program that cannot be traced");
+  else if (call->action == LOCK) change_lock(watch, read_descriptor(pid, (int)arguments[0], path) > 0 ? path : "a lock");
   else if (call->action == CONNECT) examine_connect(watch, pid, arguments[1], (socklen_t)arguments[2]);
   else if (call->action == SIGNAL) examine_signal(watch, (int)arguments[0]);
   else if (call->action != LIST) examine_path(watch, pid, call, arguments + call->path);

@@ -10,8 +10,11 @@
 
 /* `flags` are those of open(2). */
 void change_open(struct watch *watch, pid_t pid, const char *path, int flags);
-/* A link or a special file is created. */
+/* A symbolic link or a special file is created. */
 void change_create(struct watch *watch, const char *path);
+void change_link(struct watch *watch, pid_t pid, const char *from, const char *to);
+/* A process calls flock(2), which excludes only the processes of one machine if a server has the file on a disk of its own. */
+void change_lock(struct watch *watch, const char *path);
 void change_mkdir(struct watch *watch, pid_t pid, const char *path, mode_t mode);
 void change_remove(struct watch *watch, const char *path);
 /* `flags` are those of renameat2(2). */

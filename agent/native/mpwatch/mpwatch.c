@@ -150,6 +150,12 @@ static void catch_signals(void) {
   setitimer(ITIMER_REAL, &(struct itimerval){tick, tick}, NULL);
 }
 
+/* Returns true if the node may have killed a process: for lack of memory or of space, or because its processor lacks an instruction. */
+static bool is_killed_by_node(const struct watch *watch, int status) {
+  const int number = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
+  return number == SIGILL || number == SIGBUS || (number == SIGKILL && !watch->has_sent_signal);
+}
+
 /* Follows the line until all its processes have ended. Returns the wait status of the first one. */
 static int follow_line(struct watch *watch, pid_t first, int placeholder) {
   int result = 0, status, lingering = -1;
@@ -161,6 +167,8 @@ static int follow_line(struct watch *watch, pid_t first, int placeholder) {
       result = status;
       lingering = 0;
     }
+    /* A pipeline or a test driver would hide this failure. */
+    if (pid > 0 && is_killed_by_node(watch, status)) watch_stop(watch, STAY_FAILED, "");
     if (has_ticked) {
       has_ticked = 0;
       use_pending(watch);
@@ -181,6 +189,8 @@ int mpwatch_main(int argc, char **argv) {
     return 2;
   }
   resolve_target(&watch, argv[2]);
+  watch.may_log = watch.compiles;
+  for (int i = 4; i < argc; i++) watch.may_log &= strstr(argv[i], ">>") == NULL && strstr(argv[i], "tee ") == NULL;
   const int placeholder = create_placeholder(&watch);
   const pid_t first = placeholder < 0 ? -1 : start_line(&watch, placeholder, descriptors, argv + 3);
   int status = 0;

@@ -25,7 +25,11 @@ enum record_type {
   RECORD_UTILITY = 'P',   /* the path of a standard utility, a newline, and the name of the program to which it resolves */
   RECORD_LINK = 'L',      /* a local path that the line has read as a symbolic link, a newline, and the link's text */
   RECORD_CREATED = 'C',   /* a shared file or directory that has to be removed before the line is repeated */
-  RECORD_TRUNCATED = 'T', /* a shared file that existed, and that the line has overwritten */
+  RECORD_TRUNCATED = 'T', /* a shared file that existed, and that the line has overwritten without saving it */
+  RECORD_CONTENT = 'D',   /* a part of the file of the next RECORD_SAVED, in hexadecimal */
+  RECORD_SAVED = 'B',     /* a shared file before its change: the octal mode, inode, seconds and nanoseconds of its time, and path */
+  RECORD_ATTRIBUTES = 'M', /* the same fields, for a file whose content stays */
+  RECORD_LOCK = 'K',      /* a lock file, which other lines may be holding by the time that this one is undone */
   RECORD_STOPPED = 'S',   /* the line cannot run on a node: 'A' plus the number of an enum stay, then the detail */
   RECORD_END = 'E',       /* the report is complete */
 };

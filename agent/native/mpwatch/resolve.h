@@ -13,7 +13,9 @@ enum path_flag {
   PATH_READ = 16,      /* the line has opened the file for reading */
   PATH_OWNED = 32,     /* the line has created or overwritten the file, so all of its content comes from the line */
   PATH_LOCAL = 64,     /* the line has created the file outside the shared directories */
-  PATH_REMOVABLE = 128 /* the line has created the directory, and no other line can be using it */
+  PATH_REMOVABLE = 128, /* the line has created the directory, which is removed if the line is undone */
+  PATH_MISSED = 256,   /* the line has looked for the resolved path and not found it */
+  PATH_ALIAS = 512,    /* the line has created this name as a hard link to a file that is not its own */
 };
 
 struct resolved {

@@ -13,7 +13,9 @@
 /* These differ between any two machines: caches, the accounts that nodes get from the head, and the translations of messages. */
 static const char *const always_ignored[] = {
     "/etc/ld.so.cache", "/etc/nsswitch.conf", "/etc/passwd", "/etc/group", "/etc/selinux/*", "*/userdb", "*/userdb/*", "/*/nscd/*", "/var/lib/sss/*",
-    "/usr/share/locale*", "/usr/lib*/gconv/*", "*/__pycache__*", "*/.ccache", "*/.ccache/*", "*/.cache/ccache*", "*/ccache-tmp*", NULL};
+    "/usr/share/locale*", "/usr/lib*/gconv/*", NULL};
+
+static const char *const caches[] = {"*/__pycache__*", "*/.ccache", "*/.ccache/*", "*/.cache/ccache*", "*/ccache-tmp*", NULL};
 
 /* A process learns about itself and sizes its thread pools from these. */
 static const char *const harmless_virtual[] = {
@@ -30,10 +32,19 @@ static bool matches(const char *text, const char *const *patterns) {
   return false;
 }
 
+static bool is_in_ccache(const char *path) {
+  const char *directory = getenv("CCACHE_DIR");
+  size_t length = directory == NULL ? 0 : strlen(directory);
+  while (length > 0 && directory[length - 1] == '/') length--;
+  return length > 0 && strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
+}
+
+bool is_disposable(const struct watch *watch, const char *path) { return matches(path, caches) || is_in_ccache(path) || matches_any(path, watch->ignored); }
+
 bool is_ignored(const struct watch *watch, const char *path) {
   /* The locale affects only a compiler's messages, but the order and the formats of other programs. */
   if ((watch->compiles || watch->has_plain_locale) && strncmp(path, "/usr/lib/locale/", 16) == 0) return true;
-  return matches(path, always_ignored) || matches_any(path, watch->ignored);
+  return matches(path, always_ignored) || is_disposable(watch, path);
 }
 
 static bool is_utility(const char *path) {
@@ -102,6 +113,7 @@ void use_pending(struct watch *watch) {
   else if (watch->pending_is_read && S_ISFIFO(resolved.mode) && (entry->flags & PATH_OWNED) == 0) watch_stop(watch, STAY_MACHINE, resolved.path);
   else use_resolved(watch, watch->pending, &resolved);
   if (watch->pending_is_read && resolved.mode != 0) entry->flags |= PATH_READ;
+  if (resolved.mode == 0) entry->flags |= PATH_MISSED;
   watch->pending[0] = '\0';
 }
 

@@ -4,8 +4,10 @@
 
 #include "resolve.h"
 
-/* Returns true if the line may use and change the path freely, because its result does not depend on it. */
+/* Returns true if the line may use the path freely, because its result does not depend on it. */
 bool is_ignored(const struct watch *watch, const char *path);
+/* Returns true if the line may also change the path freely. */
+bool is_disposable(const struct watch *watch, const char *path);
 
 /* Notes that a process looks up an absolute path, or opens it for reading. */
 void use_path(struct watch *watch, pid_t pid, const char *path, bool is_read);

@@ -14,6 +14,8 @@
 struct watch {
   const char *marker, *ignored, *shared;
   bool compiles, any_architecture, has_plain_locale;
+  bool may_log;         /* the line is a compilation, and only the programs that it starts append to files */
+  bool has_sent_signal;
   char target[PATH_MAX]; /* resolved */
   struct stat placeholder; /* the file that stands in for the descriptors that the line inherits at home */
   struct path_table paths, processes;
