@@ -222,6 +222,11 @@ describe("a recipe's result on a node", { timeout: 600_000 }, () => {
     await assertRemote("sh append cache/stats; true", "mkdir cache; CCACHE_DIR=$PWD/cache build");
   });
 
+  it("is not awaited once the line has used a file that differs", async () => {
+    const waits = "seq 2 >>$@; until test -e $(L)/names/only-home; do sleep 0.1; done; cat $@";
+    await assertStays(waits, "only-home differs", "1\n2");
+  });
+
   it("takes no lock on a node, and keeps the lock file", async () => {
     await assertStays("flock . echo locked", "uses a device, service", "locked");
     await assertStays("ls lock; flock lock true", "uses a device, service", "lock");
@@ -310,6 +315,25 @@ describe("a recipe's result on a node", { timeout: 600_000 }, () => {
     assert.equal(stderr.match(/warning/g)?.length, 1, stderr);
     // The three remote slots are taken before the first failure is known, and once more before the second.
     assert.ok((await jobNumber()) - first - 1 <= 6);
+  });
+});
+
+describe("the caller's settings", { timeout: 120_000 }, () => {
+  it("may ignore SIGCHLD", async () => {
+    await assertRemote(
+      "seq 2",
+      "perl -e '$SIG{CHLD} = q(IGNORE); exec @ARGV' mpmake --force-remote --summary",
+    );
+  });
+
+  it("may limit the size of files", async () => {
+    const { stdout, stderr } = await build("seq 1", "ulimit -f 100; mpmake");
+    assert.equal(stdout, "1");
+    assert.match(stderr, /ulimit -f/);
+  });
+
+  it("may give a long option a value that looks like options", async () => {
+    await assertRemote("seq 2", "build --eval '-include project.mk'");
   });
 });
 

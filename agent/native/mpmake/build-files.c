@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -54,6 +55,12 @@ static void read_shared_list(char *list) {
 
 struct build_state *build_files_create(int *listener) {
   char path[PROC_PATH_BYTES];
+  struct rlimit size;
+  /* The limit applies to files in memory too, and the kernel would kill this process. */
+  if (getrlimit(RLIMIT_FSIZE, &size) == 0 && size.rlim_cur < sizeof(struct build_state)) {
+    fputs("mpmake: warning: the file size limit (ulimit -f) is too low for a distributed build; building on this machine\n", stderr);
+    return NULL;
+  }
   const int file = create_file("", 0, path);
   struct build_state *build = file < 0 || ftruncate(file, sizeof *build) != 0 ? MAP_FAILED : mmap(NULL, sizeof *build, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
   if (build == MAP_FAILED) return NULL;

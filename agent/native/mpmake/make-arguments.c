@@ -27,11 +27,16 @@ static bool is_long(const char *word, const char *name) {
   return length >= 4 && strncmp(word, name, length) == 0 && length <= strlen(name);
 }
 
-static void read_long(struct make_arguments *found, const char *word) {
+/* Returns true if the option takes the next argument as its value. */
+static bool read_long(struct make_arguments *found, const char *word) {
   static const char *const passive[] = {"--just-print", "--dry-run", "--recon", "--question", "--touch", "--version", "--help"};
+  static const char *const with_value[] = {"--directory", "--eval", "--file", "--makefile", "--include-dir", "--old-file", "--assume-old", "--what-if", "--new-file", "--assume-new"};
   for (size_t i = 0; i < sizeof passive / sizeof *passive; i++)
     if (is_long(word, passive[i])) found->passive = true;
   if (is_long(word, "--silent") || is_long(word, "--quiet")) found->silent = true;
+  for (size_t i = 0; i < sizeof with_value / sizeof *with_value; i++)
+    if (is_long(word, with_value[i])) return strchr(word, '=') == NULL;
+  return false;
 }
 
 /* Copies a group of short options, such as -kj4, but leaves out -j and its number. Returns true if the last option in the group takes
@@ -78,7 +83,7 @@ struct make_arguments make_arguments_read(int argc, char **argv) {
       found.jobs = equals != NULL ? number(equals + 1) : is_number(next) ? number(argv[++i]) : 0;
       continue;
     }
-    if (strncmp(word, "--", 2) == 0) read_long(&found, word);
+    if (strncmp(word, "--", 2) == 0) takes_next = read_long(&found, word);
     else if (word[0] == '-' && word[1] != '\0') {
       char *copy = calloc(1, strlen(word) + 2);
       if (copy == NULL) abort();

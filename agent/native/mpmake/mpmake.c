@@ -115,6 +115,8 @@ static int serve(struct driver *driver) {
 
 static int run_build(struct driver *driver, char **words) {
   sigset_t taken, before;
+  /* If the caller ignores SIGCHLD, the kernel would not report that make has exited. */
+  signal(SIGCHLD, SIG_DFL);
   sigemptyset(&taken);
   for (size_t i = 0; i < 5; i++) sigaddset(&taken, (int[]){SIGCHLD, SIGINT, SIGTERM, SIGHUP, SIGQUIT}[i]);
   sigprocmask(SIG_BLOCK, &taken, &before);

@@ -25,6 +25,7 @@ struct job {
   struct run_loss *loss;
   char marker[MARKER_BYTES + 1];
   int output, errors;
+  bool *is_cancelled;
 };
 
 /* Removes -j from a variable, because a make on another node has no jobserver to limit its jobs. */
@@ -84,15 +85,15 @@ static bool is_same_file(int one, int other) {
 
 /* Returns the content of a file in memory, or NULL if it is empty. */
 static const char *map_file(int file, size_t *length) {
-  const off_t size = file < 0 ? 0 : lseek(file, 0, SEEK_END);
-  *length = size > 0 ? (size_t)size : 0;
+  struct stat status;
+  *length = fstat(file, &status) == 0 ? (size_t)status.st_size : 0;
   const char *bytes = *length == 0 ? NULL : mmap(NULL, *length, PROT_READ, MAP_PRIVATE, file, 0);
   return bytes == MAP_FAILED ? must(NULL) : bytes;
 }
 
 static void separate_records(struct attempt *attempt, const struct job *job) {
   size_t length;
-  const char *at = map_file(job->errors, &length), *end = at == NULL ? NULL : at + length;
+  const char *start = map_file(job->errors, &length), *at = start, *end = at == NULL ? NULL : at + length;
   while (at != end) {
     const char *marker = memmem(at, (size_t)(end - at), job->marker, MARKER_BYTES);
     const char *record = marker == NULL ? end : marker + MARKER_BYTES, *last = memchr(record, '\0', (size_t)(end - record));
@@ -102,6 +103,20 @@ static void separate_records(struct attempt *attempt, const struct job *job) {
     attempt->is_complete |= record[0] == RECORD_END;
     at = last + 1;
   }
+  if (start != NULL) munmap((void *)start, length);
+}
+
+/* A line that has used a file which differs would otherwise run twice in full, or wait for ever for a file that only this machine gets. */
+static bool is_futile(const void *context) {
+  const struct job *job = context;
+  struct attempt so_far = {0};
+  struct question question = {0};
+  separate_records(&so_far, job);
+  snprintf(question.node, sizeof question.node, "%.127s", job->loss->node);
+  *job->is_cancelled = attempt_compare(job->line, &so_far, &question) == STAY_DIFFERENT;
+  free(so_far.errors.data);
+  free(so_far.records.data);
+  return *job->is_cancelled;
 }
 
 /* The descriptor is above 2 even if make's own standard descriptors are closed. */
@@ -115,11 +130,12 @@ struct attempt attempt_run(const struct line *line, const struct recipe *recipe,
   const bool is_merged = is_same_file(STDOUT_FILENO, STDERR_FILENO);
   struct job job = {.line = line, .recipe = recipe, .inherited = inherited, .loss = loss, .output = is_merged ? -1 : create_file("output"), .errors = create_file("errors")};
   struct attempt attempt = {.loss = loss, .output = job.output};
+  job.is_cancelled = &attempt.is_cancelled;
   attempt.had_target = lstat(line->target, &attempt.target_before) == 0;
   /* The child clears this when it has reached the agent. */
   loss->declined = true;
   if (job.errors < 0 || (!is_merged && job.output < 0) || !create_marker(job.marker)) return attempt;
-  attempt.status = child_run(run_job, &job);
+  attempt.status = child_run(run_job, is_futile, &job);
   separate_records(&attempt, &job);
   close(job.errors);
   return attempt;

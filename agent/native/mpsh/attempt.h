@@ -16,6 +16,7 @@ struct attempt {
   struct buffer errors;  /* the error output without mpwatch's records */
   struct buffer records; /* each is a letter of enum record_type, a text and a NUL */
   bool is_complete;      /* mpwatch has sent its last record */
+  bool is_cancelled;     /* mpsh has ended the line, because it had used a file that differs */
   bool had_target;
   struct stat target_before;
 };
@@ -37,5 +38,8 @@ bool is_intact(const char *target);
 
 /* Returns why the attempt may not have given the result that it would give here, or STAY_NONE. Sets the question's `detail`. */
 enum stay attempt_verify(const struct line *line, const struct attempt *attempt, struct question *question);
+
+/* Does the same for the files that the attempt has reported so far. */
+enum stay attempt_compare(const struct line *line, const struct attempt *attempt, struct question *question);
 
 #endif

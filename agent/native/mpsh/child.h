@@ -4,8 +4,9 @@
 
 #include <stdbool.h>
 
-/* Calls `run` in a child, to which make's signals are forwarded, and returns the child's wait status. */
-int child_run(int (*run)(const void *context), const void *context);
+/* Calls `run` in a child, to which make's signals are forwarded, and returns the child's wait status. `is_futile` may be NULL. It is
+ * called at growing intervals, and the child gets SIGTERM once it returns true. */
+int child_run(int (*run)(const void *context), bool (*is_futile)(const void *context), const void *context);
 
 /* Returns the signal with which the user or make has interrupted a child, or 0. */
 int child_interruption(void);

@@ -86,7 +86,7 @@ static enum stay first_reason(const struct line *line, const struct recipe *reci
 
 /* Returns the signal with which somebody has ended the attempt on purpose, or 0. The kernel sends the others, as for lack of memory. */
 static int ending_signal(const struct attempt *attempt) {
-  const int number = WIFSIGNALED(attempt->status) ? WTERMSIG(attempt->status) : 0;
+  const int number = WIFSIGNALED(attempt->status) && !attempt->is_cancelled ? WTERMSIG(attempt->status) : 0;
   if (child_interruption() != 0) return child_interruption();
   return number == SIGTERM || number == SIGINT || number == SIGHUP || number == SIGQUIT ? number : 0;
 }
@@ -120,7 +120,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
     }
     strcpy(question->node, loss->node);
     const enum stay stay = attempt_verify(line, &attempt, question);
-    if (stay != STAY_NONE || attempt.status != 0) {
+    if (stay != STAY_NONE || attempt.status != 0 || attempt.is_cancelled) {
       attempt_undo(line, &attempt);
       return stay == STAY_NONE || (!attempt.is_complete && WIFSIGNALED(attempt.status)) ? STAY_FAILED : stay;
     }
@@ -135,7 +135,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
 
 /* A large target is not saved before an attempt, so the line's result is right only if it writes the target here too. */
 static int repeat_here(const struct line *line, struct question *question, bool has_lost_target) {
-  const int status = child_run(become, line);
+  const int status = child_run(become, NULL, line);
   if (status != 0) end_as(status);
   question->kind = QUESTION_ONLY_HERE;
   if (question->stay == STAY_FAILED) question_send(line->build->socket, question);

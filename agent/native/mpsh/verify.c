@@ -81,15 +81,18 @@ static enum stay compare_absent(const char *path, struct question *question) {
 }
 
 enum stay attempt_verify(const struct line *line, const struct attempt *attempt, struct question *question) {
-  static struct batch batch;
-  enum stay stay = STAY_NONE;
-  batch.count = batch.paths.length = 0;
   FOR_EACH_RECORD(record, attempt) {
     if (record[0] != RECORD_STOPPED) continue;
     snprintf(question->detail, sizeof question->detail, "%.255s", record[1] == '\0' ? "" : record + 2);
     return record[1] > 'A' && record[1] < 'A' + STAY_REASONS ? (enum stay)(record[1] - 'A') : STAY_MACHINE;
   }
-  if (!attempt->is_complete) return STAY_UNWATCHED;
+  return attempt->is_complete ? attempt_compare(line, attempt, question) : STAY_UNWATCHED;
+}
+
+enum stay attempt_compare(const struct line *line, const struct attempt *attempt, struct question *question) {
+  static struct batch batch;
+  enum stay stay = STAY_NONE;
+  batch.count = batch.paths.length = 0;
   FOR_EACH_RECORD(record, attempt) {
     if (record[0] == RECORD_UTILITY || record[0] == RECORD_LINK) stay = compare_name(record, question);
     if (record[0] == RECORD_ABSENT) stay = compare_absent(record + 1, question);

@@ -172,6 +172,7 @@ static int follow_line(struct watch *watch, pid_t first, int placeholder) {
     if (has_ticked) {
       has_ticked = 0;
       use_pending(watch);
+      report_flush();
       check_placeholder(watch, placeholder);
       if (lingering >= 0 && ++lingering > LINGER_TICKS) watch_stop(watch, STAY_BACKGROUND, "");
     }
