@@ -60,8 +60,10 @@ export function placementRequest(
   names: readonly string[] | null,
   uid: number,
 ): PlacementRequest & { ties?: Ties } {
-  const { cores, memoryMiB, best, architecture, ties } = request;
+  const { cores, memoryMiB, best, architecture, ties, ticket } = request;
   return {
+    ...(ticket === undefined ? {} : { ticket }),
+    ...(request.now && { wait: "now" }),
     ...(ties === undefined ? {} : { ties }),
     cores,
     ...(memoryMiB === undefined ? {} : { memoryMiB }),

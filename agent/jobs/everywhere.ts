@@ -1,10 +1,14 @@
+import { constants } from "node:os";
+import { foldNames } from "../../common/fold-names.ts";
 import { foldOutputs, OutputCollector } from "../../common/fold-outputs.ts";
 import { decodeExit, frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
-import { orRefused } from "./client.ts";
-import type { JobHome, Placer } from "./home.ts";
+import { giveBack, orRefused, placementRequest } from "./client.ts";
+import type { JobHome } from "./home.ts";
+import type { Placer } from "./placer.ts";
 import type { JobPort, JobWords } from "./sending.ts";
 import type { RunRequest } from "./run-request.ts";
+import type { Selection } from "./selection.ts";
 
 /** Of one node's output no more is kept, in bytes. */
 const outputLimit = 4 << 20;
@@ -19,6 +23,8 @@ type Said = {
   bytes: number;
   isCut: boolean;
   status: number;
+  /** How the command failed on this node; absent if it succeeded. */
+  failure?: string;
   /** What may still be kept of all nodes, in bytes. */
   room: { left: number };
 };
@@ -28,7 +34,7 @@ export async function runEverywhere(
   home: JobHome,
   place: Placer,
   connection: LocalConnection,
-  { request, names, job }: { request: RunRequest; names: readonly string[]; job: JobWords },
+  { request, selection, job }: { request: RunRequest; selection: Selection; job: JobWords },
 ): Promise<void> {
   const controller = new AbortController();
   const ports = new Set<JobPort>();
@@ -51,17 +57,15 @@ export async function runEverywhere(
       status: 255,
       room,
     };
-    const wanted = {
-      cores: request.cores,
-      nodes: [name],
-      architecture: request.architecture ?? "any",
-      best: true,
-      uid: job.owner.uid,
-      home: "allow",
-    } as const;
+    const wanted = placementRequest({ ...request, best: true }, [name], job.owner.uid);
     const where = await place(wanted, { signal: controller.signal, directory });
     if (where.kind === "nowhere") {
       said.errors.add(Buffer.from(`mexec: ${where.message}\n`));
+      said.failure = "skipped";
+      return said;
+    }
+    if (controller.signal.aborted) {
+      giveBack(where);
       return said;
     }
     const { promise, resolve } = Promise.withResolvers<Said>();
@@ -73,6 +77,7 @@ export async function runEverywhere(
       },
       lost: (message) => {
         said.errors.add(Buffer.from(`mexec: ${message}\n`));
+        said.failure = "lost the job";
         resolve(said);
       },
     });
@@ -83,12 +88,31 @@ export async function runEverywhere(
     return await promise;
   };
   const { signal } = controller;
-  const all = await orRefused(Promise.all(names.map(one)), { connection, signal });
+  const all = await orRefused(Promise.all((selection.names ?? []).map(one)), { connection, signal });
   if (all === undefined) return;
   connection.send(frame.text, foldOutputs(all.map(({ name, out }) => out.outputOf(name))));
-  connection.send(frame.note, foldOutputs(all.map(({ name, errors }) => errors.outputOf(name))));
-  connection.send(frame.done, Uint8Array.of(Math.max(0, ...all.map(({ status }) => status))));
+  const down = (selection.down ?? []).map((name) => ({
+    name,
+    status: 255,
+    failure: "skipped: down or unreachable",
+  }));
+  const results = [...all, ...down];
+  const errors = foldOutputs(all.map(({ name, errors }) => errors.outputOf(name)));
+  connection.send(frame.note, `${errors}${summaryOf(results)}`);
+  connection.send(frame.done, Uint8Array.of(Math.max(0, ...results.map(({ status }) => status))));
   connection.hangUp();
+}
+
+/** Returns one line for each kind of failure, with the nodes that had it. */
+function summaryOf(results: readonly Pick<Said, "name" | "failure">[]): string {
+  return [...Map.groupBy(results, ({ failure }) => failure)]
+    .filter(([failure]) => failure !== undefined)
+    .map(([failure, nodes]) => `mexec: ${foldNames(nodes.map(({ name }) => name))}: ${failure}\n`)
+    .join("");
+}
+
+function signalName(number: number): string {
+  return Object.entries(constants.signals).find(([, value]) => value === number)?.[0] ?? `signal ${number}`;
 }
 
 /** True when it was the last. */
@@ -105,10 +129,13 @@ function keep(said: Said, type: number, payload: Uint8Array, port: JobPort | und
     port?.send(frame.grant, granted);
   } else if (type === frame.error) {
     said.errors.add(Buffer.from(`mexec: ${Buffer.from(payload).toString()}\n`));
+    said.failure = "could not start the command";
     return true;
   } else if (type === frame.exit) {
     const { ended } = decodeExit(Buffer.from(payload));
     said.status = ended.by === "status" ? ended.status : 128 + ended.signal;
+    if (ended.by === "signal") said.failure = `killed by ${signalName(ended.signal)}`;
+    else if (ended.status !== 0) said.failure = `exited with status ${ended.status}`;
     if (said.isCut) {
       const mebibytes = Number((said.bytes / 2 ** 20).toFixed(1));
       said.errors.add(Buffer.from(`mexec: output truncated after ${mebibytes} MiB\n`));

@@ -1,21 +1,22 @@
 import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
-import { frame, FrameError } from "../local/frames.ts";
+import { frame, FrameError, twoTexts } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { answer, type LocalRequest, refuse } from "../local/server.ts";
 import type { Peers } from "../peers/channel.ts";
-import type { PlacementRequest } from "../placement/request.ts";
 import {
   abortOnClose,
+  type Asker,
   type FollowedJob,
   followJob,
   giveBack,
   orRefused,
   placementRequest,
 } from "./client.ts";
-import { type HeldPlace, type JobHost, noPlace } from "./host.ts";
+import { type JobHost, noPlace } from "./host.ts";
 import { MemberRangeError } from "./member-range.ts";
 import type { LazyMigration } from "./migration.ts";
+import type { Placer } from "./placer.ts";
 import { decodeProcessSpec } from "./process-spec.ts";
 import {
   type JobListener,
@@ -27,19 +28,9 @@ import {
 } from "./sending.ts";
 import { type Selection, selectMembers } from "./selection.ts";
 import { parseRunRequest, type RunRequest } from "./run-request.ts";
-import { type Ties, tiesOf } from "./ties.ts";
-
-/** Rejects when the signal aborts. */
-export type Placer = (
-  request: PlacementRequest & { ties?: Ties },
-  options: {
-    signal: AbortSignal;
-    command?: string;
-    waits?: (line: string) => void;
-    /** The job's working directory. `required`: never select a node that does not share it. */
-    directory?: { path: string; required: boolean };
-  },
-) => Promise<Place>;
+import type { SubmittedJob } from "./submitted-job.ts";
+import type { SubmittedJobs } from "./submitted.ts";
+import { tiesOf } from "./ties.ts";
 
 export type HomeDeps = {
   /** Our own name. */
@@ -54,8 +45,7 @@ export type HomeDeps = {
   allMembers: () => readonly Member[];
   /** Returns true if other nodes may have this directory too. */
   isShared: (directory: string) => boolean;
-  /** Keeps the place up to date with what the process has taken, and ends it when that is no more. */
-  watchProcess: (pid: number, place: HeldPlace) => void;
+  submitted: SubmittedJobs;
   migration: LazyMigration;
 };
 
@@ -74,7 +64,7 @@ export class JobHome {
   run(
     connection: LocalConnection,
     words: LocalRequest,
-    all: (request: RunRequest, names: readonly string[], job: JobWords) => void,
+    all: (request: RunRequest, selection: Selection, job: JobWords) => void,
   ): void {
     const parsed = parseRunRequest(words);
     if ("faults" in parsed) {
@@ -89,7 +79,7 @@ export class JobHome {
       refuse(connection, tied.refusal);
       return;
     }
-    const request = { ...parsed, architecture, ...tied };
+    const request: RunRequest = { ...parsed, architecture, ...tied };
     if (note !== undefined) connection.send(frame.note, `mexec: ${note}\n`);
     if (request.only) {
       void this.#why(connection, request, names);
@@ -102,7 +92,8 @@ export class JobHome {
       try {
         const spec = decodeProcessSpec(bytes);
         const job: JobWords = { owner: connection.caller, spec, bytes };
-        if (request.all) all(request, names ?? [], job);
+        if (!request.recipe) request.ticket = this.#ticket(connection, request, job);
+        if (request.all) all(request, selection, job);
         else if (request.migratable)
           void answer(
             () => this.#deps.migration.load().submit(connection, request, selection, job),
@@ -135,6 +126,16 @@ export class JobHome {
     }
   }
 
+  #ticket(connection: LocalConnection, { verbose, terminal }: RunRequest, { spec }: JobWords): SubmittedJob {
+    const notify = (line: string): void => connection.send(frame.note, `mexec: ${line}\n`);
+    const { command, detached } = spec;
+    return this.#deps.submitted.create(connection, {
+      command,
+      detached,
+      ...((verbose || terminal) && { notify }),
+    });
+  }
+
   /** Returns undefined after it has refused the request. */
   #select(connection: LocalConnection, request: RunRequest): Selection | undefined {
     const { node, members, allMembers } = this.#deps;
@@ -153,7 +154,7 @@ export class JobHome {
     names: readonly string[] | null,
   ): Promise<void> {
     const signal = abortOnClose(connection);
-    const wanted = placementRequest(request, names, connection.caller.uid);
+    const wanted = { ...placementRequest(request, names, connection.caller.uid), wait: "never" as const };
     const place = await orRefused(this.#deps.place(wanted, { signal }), { connection, signal });
     if (place === undefined) return;
     giveBack(place);
@@ -170,24 +171,23 @@ export class JobHome {
   ): Promise<void> {
     const { isShared, node } = this.#deps;
     const { directory, command } = job.spec;
-    if (names === null && runsAtHome && !request.best && !isShared(directory)) {
-      goHome(connection, `${directory} is not shared with other nodes`);
+    const signal = abortOnClose(connection);
+    const mayStay = names === null && runsAtHome;
+    if (mayStay && !request.best && !isShared(directory)) {
+      await this.#stay({ connection, signal }, request, `${directory} is not shared with other nodes`);
       return;
     }
-    const signal = abortOnClose(connection);
     const wanted = placementRequest(request, names, job.owner.uid);
     const name = request.command ?? nameOf(command);
     const learning: JobWords = {
       ...job,
       ended: (peakMiB) => this.#deps.learn(job.owner.uid, name, peakMiB),
     };
-    const waits = (line: string): void => connection.send(frame.note, `mexec: ${line}\n`);
     for (let tried = 1; ; tried += 1) {
       const options = {
         signal,
         command: name,
         directory: { path: directory, required: request.nodes === undefined && runsAtHome && !request.best },
-        ...(request.verbose ? { waits } : {}),
       };
       const place = await orRefused(this.#deps.place(wanted, options), { connection, signal });
       if (place === undefined) return;
@@ -197,13 +197,14 @@ export class JobHome {
       }
       if (request.why && tried === 1) connection.send(frame.note, `${place.why().join("\n")}\n`);
       if (place.kind === "nowhere") {
-        if (names === null && runsAtHome) goHome(connection, place.message);
+        // Without --memory, only a guess of the job's size can have excluded the home node.
+        if (request.recipe || (mayStay && request.memoryMiB === undefined))
+          await this.#stay({ connection, signal }, request, place.message);
         else refuse(connection, place.message);
         return;
       }
       if (place.kind === "home") {
-        this.#deps.watchProcess(connection.caller.pid, place.place);
-        goHome(connection, place.reason ?? `${node} is the best node for this job`);
+        this.#goHome(connection, request, place, place.reason ?? `${node} is the best node for this job`);
         return;
       }
       const followed: FollowedJob = {
@@ -215,11 +216,38 @@ export class JobHome {
       if ((await followJob({ connection, signal }, followed)) === "done") return;
     }
   }
-}
 
-function goHome(connection: LocalConnection, reason: string): void {
-  connection.send(frame.home, reason);
-  connection.hangUp();
+  /** Runs a job at home as soon as a slot is free there. */
+  async #stay(asker: Asker, request: RunRequest, reason: string): Promise<void> {
+    const { connection, signal } = asker;
+    if (request.recipe) return this.#goHome(connection, request, undefined, reason);
+    const { ties: _, ...wanted } = placementRequest(request, [this.#deps.node], connection.caller.uid);
+    const place = await orRefused(this.#deps.place(wanted, { signal }), asker);
+    if (place === undefined) return;
+    if (signal.aborted) giveBack(place);
+    else if (place.kind === "nowhere" && request.memoryMiB !== undefined)
+      refuse(connection, `${place.message}; ${reason}`);
+    else this.#goHome(connection, request, place, reason);
+  }
+
+  /** Lets the client run the job. There is no slot for it if the agent has not measured its own load yet. */
+  #goHome(
+    connection: LocalConnection,
+    { ticket }: RunRequest,
+    place: Place | undefined,
+    reason: string,
+  ): void {
+    const { submitted } = this.#deps;
+    if (ticket !== undefined && place?.kind === "home") {
+      submitted.runAtHome(ticket, place.place);
+      connection.send(frame.home, twoTexts(reason, submitted.idOf(ticket)));
+    } else {
+      // mpmake has its own slots for recipe lines at home.
+      if (place !== undefined) giveBack(place);
+      connection.send(frame.home, reason);
+    }
+    connection.hangUp();
+  }
 }
 
 function nameOf(command: readonly string[]): string {

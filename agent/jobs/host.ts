@@ -80,6 +80,12 @@ export class JobHost {
     return this.#running.size;
   }
 
+  /** Returns the number for the ID of a new job on this machine. */
+  nextNumber(): number {
+    this.#last += 1;
+    return this.#last;
+  }
+
   /** A channel of kind `job`: the process is its first message. */
   take(channel: Channel, bytes: Uint8Array, from: Member): void {
     const hello = parseJobHello(bytes);
@@ -167,8 +173,7 @@ export class JobHost {
       listener(frame.error, Buffer.from(`${node} cannot start jobs: mexecd is not running`));
       return undefined;
     }
-    this.#last += 1;
-    const number = this.#last;
+    const number = this.nextNumber();
     const id = `${node}:${number}`;
     listener(frame.started, twoTexts(id, node));
     const job = maker.spawn(owner, bytes, (type, payload) =>

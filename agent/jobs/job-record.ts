@@ -1,4 +1,4 @@
-/** A job that runs on a node, as `mps` lists it. */
+/** A job that runs on a node or waits there, as `mps` lists it. */
 export type JobRecord = {
   /** `n003:117`: the node, and its number there. A migratable job keeps its ID when it moves: `n003:m4f2a9c`. */
   id: string;
@@ -11,7 +11,7 @@ export type JobRecord = {
   command: readonly string[];
   /** Unix time by the node's clock. */
   startedAtMs: number;
-  state: "running" | "moving";
+  state: "running" | "moving" | "waiting";
   cpuSeconds: number;
   /** 0 where the node's kernel does not count it. */
   memoryBytes: number;

@@ -11,10 +11,12 @@ import type { Channel, Peers } from "../peers/channel.ts";
 import type { JobHost } from "./host.ts";
 import { MemberRangeError, namesInRange } from "./member-range.ts";
 import type { LazyMigration } from "./migration.ts";
+import type { SubmittedJobs } from "./submitted.ts";
 
 export type ListingDeps = {
   node: string;
   host: JobHost;
+  submitted: SubmittedJobs;
   migration: LazyMigration;
   peers: Peers;
   /** Those that may be alive. */
@@ -80,7 +82,7 @@ export class JobListing {
   }
 
   async kill(connection: LocalConnection, request: LocalRequest): Promise<void> {
-    const { node, host, members } = this.#deps;
+    const { node, members } = this.#deps;
     const { uid } = connection.caller;
     const job = textOf(request["job"]);
     const deps = /^(?<name>.+):(?<number>\d{1,15})$/.exec(job)?.groups;
@@ -93,7 +95,7 @@ export class JobListing {
       refusal = `invalid signal ${signal}: expected 1 to 64`;
     else if (member === undefined || isMigratableId(job))
       refusal = await this.#deps.migration.load().signal(job, signal, uid);
-    else if (member.name === node) refusal = host.signal(number, signal, uid);
+    else if (member.name === node) refusal = this.#signal(number, signal, uid);
     else
       refusal =
         (await this.#ask(member, "kill", { number, signal, uid })) ?? `${member.name} did not respond`;
@@ -120,8 +122,14 @@ export class JobListing {
   }
 
   async #here(): Promise<JobRecord[]> {
-    const { host, migration } = this.#deps;
-    return (await Promise.all([host.list(), migration.loaded()?.list() ?? []])).flat();
+    const { host, submitted, migration } = this.#deps;
+    const hosted = await Promise.all([host.list(), migration.loaded()?.list() ?? []]);
+    return [...hosted.flat(), ...submitted.list()];
+  }
+
+  #signal(number: number, signal: number, uid: number): string | undefined {
+    const { host, submitted } = this.#deps;
+    return (submitted.has(number) ? submitted : host).signal(number, signal, uid);
   }
 
   async #answerJobs(channel: Channel): Promise<void> {
@@ -131,11 +139,7 @@ export class JobListing {
 
   #answerKill(channel: Channel, bytes: Uint8Array): void {
     const hello = JSON.parse(Buffer.from(bytes).toString()) as Record<string, unknown>;
-    const refusal = this.#deps.host.signal(
-      Number(hello["number"]),
-      Number(hello["signal"]),
-      Number(hello["uid"]),
-    );
+    const refusal = this.#signal(Number(hello["number"]), Number(hello["signal"]), Number(hello["uid"]));
     channel.send(answerKind, Buffer.from(refusal ?? ""));
     channel.end();
   }
@@ -183,17 +187,18 @@ function shownTo(uid: number, all: boolean, job: JobRecord): JobRecord[] {
 export function jobTable(jobs: readonly JobRecord[], nowMs: number): string {
   const anyMigratable = jobs.some(({ moves }) => moves !== undefined);
   const ifMigratable = (...cells: string[]): string[] => (anyMigratable ? cells : []);
-  const rows = jobs.map(({ id, node, home, user, startedAtMs, cpuSeconds, memoryBytes, moves, command }) =>
-    [
-      id,
-      user,
-      home,
-      formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
-      formatClockDuration(cpuSeconds),
-      memoryBytes === 0 ? "-" : `${Math.ceil(memoryBytes / 2 ** 20)}M`,
-      ...ifMigratable(node, `${moves ?? "-"}`),
-      command.join(" "),
-    ].map(escapeControls),
+  const rows = jobs.map(
+    ({ id, node, home, user, state, startedAtMs, cpuSeconds, memoryBytes, moves, command }) =>
+      [
+        id,
+        user,
+        home,
+        formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
+        state === "waiting" ? "waiting" : formatClockDuration(cpuSeconds),
+        memoryBytes === 0 ? "-" : `${Math.ceil(memoryBytes / 2 ** 20)}M`,
+        ...ifMigratable(node, `${moves ?? "-"}`),
+        command.join(" "),
+      ].map(escapeControls),
   );
   const all = [
     ["JOB", "USER", "FROM", "ELAPSED", "CPU", "MEMORY", ...ifMigratable("NODE", "MOVES"), "COMMAND"],

@@ -1,5 +1,6 @@
 import { type JobArchitecture, parseJobArchitecture } from "../../common/architecture.ts";
 import type { LocalRequest } from "../local/server.ts";
+import type { SubmittedJob } from "./submitted-job.ts";
 import type { Ties } from "./ties.ts";
 
 /** What mexec asks for, besides the process. */
@@ -19,6 +20,10 @@ export type RunRequest = {
   detach: boolean;
   migratable: boolean;
   verbose: boolean;
+  /** The job must not wait for a slot. */
+  now: boolean;
+  /** The client's standard error is a terminal. */
+  terminal: boolean;
   /** A line of make, of this target. */
   recipe: boolean;
   target?: string;
@@ -26,6 +31,8 @@ export type RunRequest = {
   command?: string;
   /** Absent if the user has chosen other machines, or for a recipe. */
   ties?: Ties;
+  /** Added by the agent, except for a recipe. */
+  ticket?: SubmittedJob;
 };
 
 const coresMost = 4095;
@@ -74,6 +81,8 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { faults: s
     detach: flag("detach"),
     migratable: flag("migratable"),
     verbose: flag("verbose"),
+    now: flag("now"),
+    terminal: flag("terminal"),
     recipe: flag("recipe"),
   };
   return faults.length > 0 ? { faults } : parsed;

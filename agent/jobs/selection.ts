@@ -1,5 +1,6 @@
 /** Decides which members a job may run on, from the options of mexec. */
 import { architectureOfMember, canRun, type JobArchitecture } from "../../common/architecture.ts";
+import { foldNames } from "../../common/fold-names.ts";
 import type { Member } from "../../common/membership.ts";
 import { MemberRangeError, namesInRange } from "./member-range.ts";
 import type { RunRequest } from "./run-request.ts";
@@ -12,6 +13,8 @@ export type Selection = {
   runsAtHome: boolean;
   /** Tells the user of nodes that are left out for their architecture. */
   note?: string;
+  /** With --all: the nodes that would run the job if they were up. */
+  down?: readonly string[];
 };
 
 export type KnownMembers = {
@@ -43,8 +46,10 @@ export function selectMembers(options: Options, known: KnownMembers): Selection 
     const skipped = new Set(others.map(({ name }) => name));
     const names = (ranged ?? pool.map(({ name }) => name)).filter((name) => !skipped.has(name));
     const count = `${others.length} ${others.length === 1 ? "node" : "nodes"}`;
-    const note = `skipped ${count} of another architecture than ${architecture}; use --architecture any to run on all`;
-    return { ...selection, names, ...(isImplied && { note }) };
+    const hint = isImplied ? "; use --architecture any to run on all" : "";
+    const note = `skipped ${count} of another architecture than ${architecture} (${foldNames([...skipped])})${hint}`;
+    const down = downNodes(nodes, architecture, known);
+    return { ...selection, names, ...(others.length > 0 && { note }), ...(down.length > 0 && { down }) };
   }
   const names = ranged ?? (exclude.length === 0 ? null : known.live.map(({ name }) => name));
   // The only node of an architecture runs its own jobs as a matter of course, but the head is there to submit them.
@@ -54,6 +59,14 @@ export function selectMembers(options: Options, known: KnownMembers): Selection 
     names: names?.filter((name) => !exclude.includes(name)) ?? null,
     ...(warns && { note: `running locally: ${missing}` }),
   };
+}
+
+function downNodes(range: string | undefined, architecture: JobArchitecture, known: KnownMembers): string[] {
+  const live = new Set(known.live.map(({ name }) => name));
+  const named = range === undefined ? undefined : new Set(namesInRange(range, known.all, known.all));
+  return known.all
+    .filter((member) => (named?.has(member.name) ?? member.role === "node") && canRun(member, architecture))
+    .flatMap(({ name }) => (live.has(name) ? [] : [name]));
 }
 
 /**

@@ -46,13 +46,15 @@ export async function sendJob(
     ended ||= type === frame.exit || type === frame.error;
     const peakMiB = type === frame.exit ? peakOf(payload) : undefined;
     if (peakMiB !== undefined) learn?.(peakMiB);
+    // The client's next job may come before the channel has closed.
+    if (ended) place.end();
     listener.frame(type, payload);
     if (ended) channel.end();
   };
   channel.onClose = (error) => {
+    if (ended) return;
     place.end();
-    if (!ended)
-      listener.lost(error?.message ?? `${place.name} closed the job without reporting an exit status`);
+    listener.lost(error?.message ?? `${place.name} closed the job without reporting an exit status`);
   };
   channel.send(frame.process, bytes);
   return {

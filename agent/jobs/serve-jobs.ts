@@ -5,12 +5,14 @@ import type { ExportedDirectory } from "../shared/mount-table.ts";
 import { PathComparison } from "../shared/path-comparison.ts";
 import { SharedDirectories } from "../shared/shared-directories.ts";
 import { runEverywhere } from "./everywhere.ts";
-import { JobHome, type Placer } from "./home.ts";
+import { JobHome } from "./home.ts";
+import type { Placer } from "./placer.ts";
 import { type HeldPlace, JobHost } from "./host.ts";
 import { JobListing } from "./listing.ts";
 import type { LazyMigration, Sharing } from "./migration.ts";
 import { comparePaths, listShared } from "./path-requests.ts";
 import { inSharedDirectory } from "./shared-placement.ts";
+import { SubmittedJobs } from "./submitted.ts";
 
 export type ServeJobsDeps = {
   /** This machine's name. */
@@ -31,7 +33,6 @@ export type ServeJobsDeps = {
   /** The directories that this machine exports to others. */
   shared: readonly ExportedDirectory[];
   userName: (uid: number) => string;
-  watchProcess: (pid: number, place: HeldPlace) => void;
   sleep: (ms: number) => Promise<unknown>;
   /** Unix time. */
   nowMs: () => number;
@@ -40,12 +41,18 @@ export type ServeJobsDeps = {
 };
 
 /** Serves mexec, mps and mkill: handles jobs submitted on this machine and jobs sent here by other nodes. */
-export function serveJobs(deps: ServeJobsDeps): JobHost {
+export function serveJobs(deps: ServeJobsDeps): { host: JobHost; submitted: SubmittedJobs } {
   const { node, local, peers, members, allMembers, learn, say, nowMs, sleep } = deps;
   const shared = new SharedDirectories({ peers, exported: deps.shared, say });
   const comparison = new PathComparison({ peers, shared });
-  const place = inSharedDirectory(deps.place, { node, shared, comparison, allMembers });
-  const host = new JobHost({
+  const submitted = new SubmittedJobs({
+    node,
+    nextNumber: () => host.nextNumber(),
+    userName: deps.userName,
+    nowMs,
+  });
+  const place = submitted.tracking(inSharedDirectory(deps.place, { node, shared, comparison, allMembers }));
+  const host: JobHost = new JobHost({
     node,
     native: () => local.native,
     claim: deps.claim,
@@ -68,20 +75,31 @@ export function serveJobs(deps: ServeJobsDeps): JobHost {
     members,
     allMembers,
     isShared: (directory) => shared.isShared(directory),
-    watchProcess: deps.watchProcess,
+    submitted,
     migration,
   });
-  const listing = new JobListing({ node, host, migration, peers, members, allMembers, sleep, nowMs });
+  const listing = new JobListing({
+    node,
+    host,
+    submitted,
+    migration,
+    peers,
+    members,
+    allMembers,
+    sleep,
+    nowMs,
+  });
   peers.handle("job", (channel, hello, from) => host.take(channel, hello, from));
   local.handle("run", (connection, words) =>
-    home.run(connection, words, (request, names, job) => {
-      void runEverywhere(home, place, connection, { request, names, job });
+    home.run(connection, words, (request, selection, job) => {
+      void runEverywhere(home, place, connection, { request, selection, job });
     }),
   );
   local.handle("shared", (connection) => listShared(connection, shared));
   local.handle("compare", (connection, request) =>
     comparePaths(connection, request, { comparison, allMembers }),
   );
+  local.handle("detach", (connection, request) => submitted.detach(connection, request));
   local.handle("jobs", (connection, request) => listing.list(connection, request));
   local.handle("kill", (connection, request) => listing.kill(connection, request));
   peers.handle("migration", (channel, hello, from) => migration.load().take(channel, hello, from));
@@ -92,5 +110,5 @@ export function serveJobs(deps: ServeJobsDeps): JobHost {
     else loaded.answer(channel, hello);
   });
   local.handle("migrate", (connection, request) => migration.load().migrate(connection, request));
-  return host;
+  return { host, submitted };
 }

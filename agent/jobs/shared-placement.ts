@@ -1,7 +1,7 @@
 import type { Member } from "../../common/membership.ts";
 import type { PathComparison } from "../shared/path-comparison.ts";
 import type { SharedDirectories } from "../shared/shared-directories.ts";
-import type { Placer } from "./home.ts";
+import type { Placer } from "./placer.ts";
 import type { Place } from "./sending.ts";
 import { type NodeCheck, tieCheck } from "./tie-check.ts";
 

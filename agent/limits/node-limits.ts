@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf, orUndefined } from "../../common/errors.ts";
 import { type FileCleanup, fileCleanupFile, limitsScript } from "../../common/limits.ts";
-import { UserNames } from "../jobs/machine.ts";
+import { UserNames } from "../jobs/user-names.ts";
 import { listOrEmpty, readJson, readText } from "../lib/files.ts";
 import { runProgram } from "../storage/command.ts";
 import { FileCleaner } from "./file-cleaner.ts";

@@ -8,10 +8,11 @@ import {
   encodeAsk,
   encodeRelease,
 } from "../placement/ask-codec.ts";
+import type { Excess } from "../placement/request.ts";
 import type { Reply, JobAsk } from "../placement/reserve.ts";
 
 /** Kinds of message on a channel `ask` (placement/ask-codec.ts). */
-const kinds = { ask: 1, answer: 2, release: 3, architecture: 4 } as const;
+const kinds = { ask: 1, answer: 2, release: 3, architecture: 4, exceeds: 5 } as const;
 
 /** So long a question waits for its connection, or what others have promised meanwhile would run out (reservationMs). The next may find it there. */
 const connectionLimitMs = 3000;
@@ -34,8 +35,10 @@ export type AskDeps = {
 
 type Asked = { resolve: (answer: Reply) => void; reject: (error: Error) => void };
 
-/** `architecture` comes from the message before this one. */
-type Message = { kind: number; bytes: Uint8Array; architecture: JobArchitecture | undefined };
+/** The fields of a request that arrive in messages of their own before it. */
+type Preface = { architecture?: JobArchitecture; exceeds?: Excess };
+
+type Message = { kind: number; bytes: Uint8Array; preface: Preface };
 
 /** One channel to a member, for all questions to it. */
 type Conversation = { channel: Promise<Channel>; asked: Map<number, Asked>; usedMs: number };
@@ -51,11 +54,14 @@ export class Asks {
     this.#deps = deps;
     deps.peers.handle("ask", (channel, _hello, from) => {
       channel.awaited = false;
-      let architecture: JobArchitecture | undefined;
+      let preface: Preface = {};
       channel.onMessage = (kind, bytes) => {
-        if (kind !== kinds.architecture) this.#heard(channel, from.id, { kind, bytes, architecture });
-        architecture =
-          kind === kinds.architecture ? parseJobArchitecture(Buffer.from(bytes).toString()) : undefined;
+        if (kind === kinds.architecture || kind === kinds.exceeds) {
+          preface = { ...preface, ...prefaceOf(kind, Buffer.from(bytes).toString()) };
+          return;
+        }
+        this.#heard(channel, from.id, { kind, bytes, preface });
+        preface = {};
       };
     });
   }
@@ -77,6 +83,7 @@ export class Asks {
       if (!asked.has(number)) return;
       cancel();
       opened.awaited = true;
+      if (ask.exceeds !== undefined) opened.send(kinds.exceeds, Buffer.from(ask.exceeds));
       if (ask.architecture !== undefined) opened.send(kinds.architecture, Buffer.from(ask.architecture));
       opened.send(kinds.ask, question);
       cancel = within(answerLimitMs, "response");
@@ -163,7 +170,7 @@ export class Asks {
     else if (reply.answer.kind === "accepted") this.release(member, reply.answer.reservation);
   }
 
-  #heard(channel: Channel, from: number, { kind, bytes, architecture }: Message): void {
+  #heard(channel: Channel, from: number, { kind, bytes, preface }: Message): void {
     if (kind === kinds.release) {
       const reservation = decodeRelease(bytes);
       if (reservation !== undefined) this.#deps.release(reservation, from);
@@ -171,9 +178,15 @@ export class Asks {
     }
     const asked = kind === kinds.ask ? decodeAsk(bytes) : undefined;
     if (asked === undefined) return;
-    const answer = this.#deps.answer({ ...asked.ask, ...(architecture && { architecture }) }, from);
+    const answer = this.#deps.answer({ ...asked.ask, ...preface }, from);
     // Without a reply the requester would wait for its timeout.
     if (answer === undefined) channel.destroy("the node has not measured its load yet");
     else channel.send(kinds.answer, encodeReply(asked.number, answer));
   }
+}
+
+function prefaceOf(kind: number, text: string): Preface {
+  if (kind === kinds.exceeds) return text === "default" || text === "any" ? { exceeds: text } : {};
+  const architecture = parseJobArchitecture(text);
+  return architecture === undefined ? {} : { architecture };
 }

@@ -8,12 +8,13 @@ import { type Roster, rosterOf } from "../gossip/membership.ts";
 import { LoadSampler } from "../gossip/sample.ts";
 import { GossipServer } from "../gossip/server.ts";
 import { BestSpeed, measuredAgainMs, measureSpeed } from "../gossip/speed.ts";
-import type { Placer } from "../jobs/home.ts";
+import type { Placer } from "../jobs/placer.ts";
 import type { HeldPlace, JobHost } from "../jobs/host.ts";
 import type { LazyMigration, Migration, Sharing } from "../jobs/migration.ts";
 import type { Place } from "../jobs/sending.ts";
-import { ProcessWatch, UserNames } from "../jobs/machine.ts";
+import { UserNames } from "../jobs/user-names.ts";
 import { serveJobs } from "../jobs/serve-jobs.ts";
+import type { SubmittedJobs } from "../jobs/submitted.ts";
 import { followLoad, type LoadView, loadView } from "../local/load-view.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest, LocalServer } from "../local/server.ts";
@@ -66,8 +67,7 @@ export class ClusterMember {
   readonly #sampler: LoadSampler;
   readonly #rates: RequestRateTable;
   readonly #host: JobHost;
-  /** Jobs that run at home. */
-  readonly #watch = new ProcessWatch();
+  readonly #submitted: SubmittedJobs;
   readonly #unsubscribe: () => void;
   #gossip: { server: GossipServer; boot: number } | undefined;
   #migration: Migration | undefined;
@@ -110,7 +110,7 @@ export class ClusterMember {
       isBackend: () => members.byId(own.id)?.serves === true,
     });
     const users = new UserNames();
-    this.#host = serveJobs({
+    const { host, submitted } = serveJobs({
       node: own.name,
       local,
       peers,
@@ -122,12 +122,13 @@ export class ClusterMember {
       refusal: (uid) => this.#refusal(uid),
       shared,
       userName: (uid) => users.name(uid),
-      watchProcess: (pid, place) => this.#watch.watch(pid, place),
       sleep: (ms) => sleep(ms, undefined, { ref: false }),
       nowMs: Date.now,
       say,
       migration: (placement) => this.#lazyMigration(placement, users),
     });
+    this.#host = host;
+    this.#submitted = submitted;
     this.#rates = new RequestRateTable(peers, bootClockMs);
     local.handle("load", (connection, request) => this.#followLoad(connection, request));
     this.#startGossip();
@@ -161,7 +162,7 @@ export class ClusterMember {
     this.#gossip?.server.stop({ leaving });
   }
 
-  /** mpmake sets `ownArchitecture`, to count only the members that may run its recipes. */
+  /** mpmake sets `ownArchitecture`, to count only the members that may run its recipes, and `build`, to be listed as a job. */
   async #followLoad(connection: LocalConnection, request: LocalRequest): Promise<void> {
     const { own, members } = this.#deps;
     const needsRates = (): boolean =>
@@ -187,9 +188,14 @@ export class ClusterMember {
       const isAlone = first !== undefined && !nodes.some((node) => canRun(node, architecture));
       return isAlone ? { nodeArchitecture: architectureOfMember(first), ...view } : view;
     };
+    const { build } = request;
+    const unlist = typeof build === "string" ? this.#submitted.addBuild(connection, build) : undefined;
     followLoad(connection, view, (ms, step) => {
       const timer = setInterval(step, ms);
-      return () => clearInterval(timer);
+      return () => {
+        clearInterval(timer);
+        unlist?.();
+      };
     });
   }
 
@@ -309,7 +315,7 @@ export class ClusterMember {
     const nowMs = bootClockMs();
     if (nowMs - this.#usageAtMs < usageMs) return;
     this.#usageAtMs = nowMs;
-    this.#watch.measure();
+    this.#submitted.measure();
     if (this.#host.count > 0) void this.#host.list();
   }
 }

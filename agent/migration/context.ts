@@ -1,6 +1,6 @@
 import type { KnownLoad } from "../../common/contract.ts";
 import type { Member } from "../../common/membership.ts";
-import type { Placer } from "../jobs/home.ts";
+import type { Placer } from "../jobs/placer.ts";
 import type { HostDeps } from "../jobs/host.ts";
 import type { Sharing } from "../jobs/migration.ts";
 import type { Channel, Peers } from "../peers/channel.ts";

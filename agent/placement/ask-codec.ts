@@ -11,6 +11,8 @@ import type { Reply, JobAsk } from "./reserve.ts";
  *     3 RELEASE  reservation u32
  *     4 ARCHITECTURE  text: what the job of the next ASK may run on. It is a message of its own because older agents drop an ASK of
  *                another length, and ignore unknown kinds.
+ *     5 EXCEEDS  text: the slot limits that the job of the next ASK may exceed. It precedes ARCHITECTURE, which older agents apply only
+ *                to the message that follows it.
  */
 const refusals: readonly Refusal[] = [
   ...(["unheard", "silent", "dead", "left", "blocked", "draining", "leaving"] as const),

@@ -2,7 +2,14 @@ import { canRun, type JobArchitecture, type ProcessorArchitecture } from "../../
 import type { MemberState } from "../../common/contract.ts";
 import { type Estimate, estimateOf, fits, type NodeLoad, strained } from "./estimate.ts";
 import type { InFlight } from "./in-flight.ts";
-import { type JobNeeds, needsOf, passingRefusals, type PlacementRequest, type Refusal } from "./request.ts";
+import {
+  type Excess,
+  type JobNeeds,
+  needsOf,
+  passingRefusals,
+  type PlacementRequest,
+  type Refusal,
+} from "./request.ts";
 import { type Cost, costOf } from "./score.ts";
 
 /** A member as placement sees it: what the head says of it, and what gossip does. */
@@ -64,6 +71,8 @@ export type Chooser = {
   /** One's own id. */
   home: number;
   inFlight: InFlight;
+  /** Whether the home node has no slot for this job. */
+  isHomeFull?: boolean;
   nowMs: number;
   /** 0 to 1: puts equal nodes in an order that is not everybody's. */
   chance: () => number;
@@ -75,9 +84,10 @@ export const askedAtOnce = 3;
 /** A job elsewhere costs the way there: home is as good if nobody else is better by more than this. */
 const preferHomeFactor = 1.1;
 
-/** Without a limit of its owner a node takes so many jobs of others. */
-export function guestLimit(cores: number, jobLimit: number | undefined): number {
-  return jobLimit ?? Math.max(8, 4 * cores);
+/** Returns the number of a machine's slots for remote jobs. With no `jobLimit`, this is also the number for its own jobs. */
+export function slotLimit(cores: number, jobLimit: number | undefined, exceeds?: Excess): number {
+  if (jobLimit === undefined) return exceeds === undefined ? Math.max(8, 4 * cores) : Infinity;
+  return exceeds === "any" && jobLimit > 0 ? Infinity : jobLimit;
 }
 
 /** Ranks what is known of the cluster, and decides whom to ask. Pure; throws nothing. */
@@ -161,7 +171,8 @@ function candidateOf(
   if (load === undefined) return "unheard";
   const mine = chooser.inFlight.on(node.id, chooser.nowMs - load.ageMs);
   const estimate = node.now ?? estimateOf(load, mine, chooser.nowMs);
-  if (!home && estimate.jobsGuest >= guestLimit(estimate.cores, node.jobLimit)) return "full";
+  const limit = slotLimit(estimate.cores, node.jobLimit, request.exceeds);
+  if (home ? chooser.isHomeFull === true : estimate.jobsGuest >= limit) return "full";
   if (!home && strained(load)) return "swapping";
   // At home a job of which nothing is known may start, as it would without a cluster.
   if (!fits(estimate, needs) && !(home && request.memoryMiB === undefined)) return "memory";

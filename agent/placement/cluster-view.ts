@@ -3,7 +3,8 @@ import type { KnownLoad } from "../../common/contract.ts";
 import type { Choice, NodeView } from "./choose.ts";
 import type { PlacementDeps, PlacementMember } from "./deps.ts";
 import { type Estimate, headroomMiB } from "./estimate.ts";
-import type { PlacementRequest } from "./request.ts";
+import { passingRefusals, type PlacementRequest } from "./request.ts";
+import type { Replies } from "./why.ts";
 
 /** In a larger cluster, a choice looks at this many other nodes. The sample places jobs as well as all nodes do, at a constant cost (test/bench, placement). */
 const lookedAt = 32;
@@ -58,6 +59,18 @@ export class ClusterView {
       largestMiB = Math.max(largestMiB, load.memoryTotalMiB - headroomMiB(load.memoryTotalMiB));
       // The first node is usually large enough, so the others need not be looked at.
       if (largestMiB >= enoughMiB) return enoughMiB;
+    }
+    return largestMiB;
+  }
+
+  /** Returns the most memory, in MiB, that a job could ever get on the nodes that may accept it later. Undefined: there is no such node. */
+  capacityMiB({ ranked, excluded }: Choice, answers: Replies, nowMs: number): number | undefined {
+    let largestMiB: number | undefined;
+    for (const node of [...ranked, ...excluded]) {
+      const verdict = answers.get(node.id) ?? node;
+      if ("refusal" in verdict && !passingRefusals.has(verdict.refusal)) continue;
+      const totalMiB = this.#parts.load(node.id, nowMs)?.memoryTotalMiB;
+      if (totalMiB !== undefined) largestMiB = Math.max(largestMiB ?? 0, totalMiB - headroomMiB(totalMiB));
     }
     return largestMiB;
   }

@@ -30,11 +30,11 @@ export type PlacementDeps = {
   sleep: (ms: number, signal: AbortSignal) => Promise<unknown>;
 };
 
-/** `passes`: what may be otherwise later. `why`: the table, made when somebody asks for it. */
+/** `why`: the table, made when somebody asks for it. */
 export type Placed =
   | { kind: "home"; job: RunningJob; why: () => string[] }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: () => string[] }
-  | { kind: "nowhere"; message: string; passes: "refusals" | "failures" | undefined; why: () => string[] };
+  | { kind: "nowhere"; message: string; why: () => string[] };
 
 export type PlaceOptions = {
   signal: AbortSignal;

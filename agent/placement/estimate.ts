@@ -49,24 +49,26 @@ export type Estimate = {
  */
 export function estimateOf(load: NodeLoad, jobs: Iterable<PlacedJob>, nowMs: number): Estimate {
   const measuredAtMs = nowMs - load.ageMs;
-  let runnable = load.runnable / 100;
+  let measured = load.runnable / 100;
+  let unreported = 0;
   let memoryFreeMiB = load.memoryAvailableMiB;
   let jobsGuest = load.jobsGuest;
   for (const job of jobs) {
     const counted = job.cores * shareReported(job, measuredAtMs);
     if (job.endedAtMs === undefined) {
-      runnable += job.cores - counted;
+      unreported += job.cores - counted;
       if (job.startedAtMs > measuredAtMs) {
         memoryFreeMiB -= job.memoryMiB;
         jobsGuest += 1;
       }
     } else {
-      runnable -= counted;
+      measured -= counted;
       if (job.endedAtMs > measuredAtMs && job.startedAtMs <= measuredAtMs) jobsGuest -= 1;
     }
   }
   return {
-    runnable: Math.max(0, runnable),
+    // A job that only slept was never in the measured load, and its end must not cancel a job that has just started.
+    runnable: Math.max(0, measured) + unreported,
     cores: Math.max(1, load.cores),
     speed: load.speed > 0 ? load.speed / 100 : 1,
     memoryTotalMiB: load.memoryTotalMiB,
@@ -89,7 +91,7 @@ export function headroomMiB(memoryTotalMiB: number): number {
 }
 
 export function fits(estimate: Estimate, needs: JobNeeds): boolean {
-  return needs.memoryMiB <= estimate.memoryFreeMiB - headroomMiB(estimate.memoryTotalMiB);
+  return needs.memoryMiB <= Math.max(0, estimate.memoryFreeMiB - headroomMiB(estimate.memoryTotalMiB));
 }
 
 /** Short of memory whatever is said to be free: it swaps, or its jobs wait for memory a fifth of their time. */

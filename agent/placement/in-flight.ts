@@ -20,6 +20,12 @@ export class InFlight {
     return kept;
   }
 
+  /** Returns the cores of the jobs that run on a node. */
+  coresOn(node: number): number {
+    const jobs = this.#byNode.get(node) ?? [];
+    return jobs.reduce((sum, { cores, endedAtMs }) => sum + (endedAtMs === undefined ? cores : 0), 0);
+  }
+
   /** The function ends the job; called twice it does nothing. */
   start(node: number, job: Omit<PlacedJob, "endedAtMs">): (nowMs: number) => void {
     const placed: PlacedJob = { ...job };

@@ -7,29 +7,28 @@ import {
   type Candidate,
   type Choice,
   choose,
-  guestLimit,
   scoreOf,
+  slotLimit,
   withoutBusyHome,
 } from "./choose.ts";
 import { ClusterView } from "./cluster-view.ts";
 import { CommandMemory } from "./command-memory.ts";
 import { type Estimate, fits } from "./estimate.ts";
 import { InFlight } from "./in-flight.ts";
+import { type Blocked, retryDelayMs, type WaitingJob, WaitingJobs } from "./queue.ts";
 import { type JobNeeds, type PlacementRequest, unknownJobMiB } from "./request.ts";
 import { type Reply, type Host, type JobAsk, Reservations, type RunningJob } from "./reserve.ts";
 import { costOf } from "./score.ts";
 import {
   type Replies,
   homeReason,
+  lacksMemory,
   type NodeReply,
   mayPass,
   nowhereText,
   type Outcome,
   whyTable,
 } from "./why.ts";
-
-/** A job that nobody takes looks again soon, since others' questions hold places for moments; then as often as loads change. */
-const waitMs = { first: 20, most: 250 };
 
 /** So long a job that is to go elsewhere waits for a place there rather than share a processor at home. */
 const patienceMs = 2000;
@@ -44,6 +43,8 @@ export class Placement {
   readonly #reservations = new Reservations();
   readonly #memory = new CommandMemory();
   readonly #view: ClusterView;
+  readonly #waiting: WaitingJobs;
+  #lastOrder = 0;
   /** Questions that are out. */
   #asking = 0;
   #leaving = false;
@@ -54,34 +55,23 @@ export class Placement {
     this.#parts = parts;
     const estimate = this.#reservations.estimate.bind(this.#reservations);
     this.#view = new ClusterView({ ...parts, estimate });
+    this.#waiting = new WaitingJobs(parts.sleep);
   }
 
-  /** Waits for as long as somebody may take the job later; rejects only when the signal aborts. */
-  async place(request: PlacementRequest, options: PlaceOptions): Promise<Placed> {
-    const architecture = request.architecture ?? architectureOfMember(this.#parts.member(this.#parts.own));
-    let sized = this.#sized({ ...request, architecture }, options.command);
-    const untilMs = this.#parts.nowMs() + patienceMs;
-    let patient = request.home === "avoid";
-    let amongAll = false;
-    for (let round = 0; ; round++) {
-      const choice = this.#choose(sized, amongAll);
-      const others = patient ? withoutBusyHome(choice) : choice;
-      const placed = await this.#carryOut(sized, others);
-      if (placed.kind !== "nowhere") return placed;
-      const couldFit = this.#couldFit(choice, sized);
-      if (others !== choice && !(couldFit && placed.passes === "refusals" && this.#parts.nowMs() < untilMs)) {
-        patient = false;
-        continue;
-      }
-      // A permanent rejection came from a sample of the nodes: others may accept.
-      amongAll = placed.passes === undefined && choice.unseen !== undefined;
-      if (amongAll) continue;
-      if (!couldFit || placed.passes === undefined) return placed;
-      if (round === 0) options.waits?.(`waiting: ${placed.message}`);
-      if (request.memoryMiB === undefined && this.#parts.nowMs() >= untilMs)
-        sized = this.#lowered(sized, choice);
-      await this.#parts.sleep(Math.min(waitMs.most, waitMs.first * 2 ** round), options.signal);
-    }
+  /** Waits for as long as a node may accept the job later; rejects only when the signal aborts. */
+  async place(asked: PlacementRequest, options: PlaceOptions): Promise<Placed> {
+    const architecture = asked.architecture ?? architectureOfMember(this.#parts.member(this.#parts.own));
+    const request = { ...asked, architecture };
+    const sized = this.#sized(request, options.command);
+    if (request.home === "avoid") return await this.#placeOverflow(sized, options.signal);
+    if (request.wait === "never") return (await this.#attempt(sized)).placed;
+    if (request.wait === "now") return (await this.#attemptAtOnce(request, sized)).placed;
+    const job = this.#waitingJob(request, sized, options.signal);
+    const ahead = this.#waiting.ahead(job);
+    const result = ahead === undefined || this.#isTooLarge(request) ? await job.attempt() : ahead;
+    if (result.kind !== "blocked") return result;
+    options.waits?.(`waiting: ${result.message}`);
+    return await this.#waiting.wait(job, result);
   }
 
   /** What this node answers to another. */
@@ -106,7 +96,7 @@ export class Placement {
     return this.#reservations.claim(reservation, from, this.#parts.nowMs());
   }
 
-  /** A job of this node's own that was not placed, as one that must stay at home. */
+  /** Counts a job of this node's own. */
   startOwn(needs: JobNeeds): RunningJob {
     return this.#reservations.startOwn(needs, this.#parts.own, this.#parts.nowMs());
   }
@@ -140,10 +130,88 @@ export class Placement {
     return reportOf(counted, { member: member(own), load: load(own, nowMs()), leaving: this.#leaving });
   }
 
+  #waitingJob(request: PlacementRequest, guessed: PlacementRequest, signal: AbortSignal): WaitingJob {
+    const { uid, architecture, nodes, ticket, memoryMiB } = request;
+    const untilMs = this.#parts.nowMs() + patienceMs;
+    let sized = guessed;
+    const attempt = async (): Promise<Placed | Blocked> => {
+      const { placed, choice, answers, passes } = await (ticket?.isNeeded === true
+        ? this.#attemptAtOnce(request, sized)
+        : this.#attempt(sized));
+      if (placed.kind !== "nowhere" || passes === undefined) return placed;
+      if (memoryMiB === undefined && this.#parts.nowMs() >= untilMs) sized = this.#lowered(sized, choice);
+      return { kind: "blocked", message: placed.message, lacksMemory: lacksMemory(choice, answers) };
+    };
+    this.#lastOrder += 1;
+    const order = ticket === undefined ? this.#lastOrder : (ticket.order ??= this.#lastOrder);
+    const key = `${uid} ${architecture} ${nodes?.join() ?? "*"}`;
+    return { key, nodes, order, memoryMiB: memoryMiB ?? 0, ticket, signal, attempt };
+  }
+
+  /** Places a recipe line. It gains nothing by sharing a processor at home, so it retries other nodes for a moment. */
+  async #placeOverflow(request: PlacementRequest, signal: AbortSignal): Promise<Placed> {
+    const untilMs = this.#parts.nowMs() + patienceMs;
+    for (let round = 0; ; round++) {
+      const { placed, passes } = await this.#attempt(request, withoutBusyHome);
+      if (placed.kind !== "nowhere") return placed;
+      if (passes !== "refusals" || this.#parts.nowMs() >= untilMs)
+        return (await this.#attempt(request)).placed;
+      await this.#parts.sleep(retryDelayMs(round), signal);
+    }
+  }
+
+  /** Places a job beyond the default slot limits. If that fails, it gives up the memory guess, and a needed job also exceeds other limits. */
+  async #attemptAtOnce(request: PlacementRequest, sized: PlacementRequest): Promise<Attempt> {
+    const first = await this.#attempt({ ...sized, exceeds: "default" });
+    if (first.passes === undefined) return first;
+    const exceeds = request.ticket?.isNeeded === true ? "any" : "default";
+    return await this.#attempt({ ...request, memoryMiB: request.memoryMiB ?? 0, exceeds });
+  }
+
+  async #attempt(request: PlacementRequest, narrowed = (choice: Choice): Choice => choice): Promise<Attempt> {
+    for (let amongAll = false; ; amongAll = true) {
+      const choice = narrowed(this.#choose(request, amongAll));
+      const answers = new Map<number, NodeReply>();
+      const placed = await this.#carryOut(request, choice, answers);
+      if (placed !== undefined) return { placed, choice, answers, passes: undefined };
+      const failed = this.#failed(request, choice, answers);
+      // A permanent rejection from a sample of the nodes does not speak for the others.
+      if (amongAll || failed.passes !== undefined || choice.unseen === undefined) return failed;
+    }
+  }
+
+  #failed(request: PlacementRequest, choice: Choice, answers: Replies): Attempt {
+    const { memoryMiB } = choice.needs;
+    const capacityMiB = this.#view.capacityMiB(choice, answers, this.#parts.nowMs());
+    const isTooLarge = capacityMiB !== undefined && capacityMiB < memoryMiB;
+    const message = isTooLarge
+      ? `no node can accept the job: it needs ${memoryMiB} MiB of memory, and the largest machine that may run it has ${capacityMiB} MiB for jobs`
+      : nowhereText(choice, answers);
+    const placed: Placed = { kind: "nowhere", message, why: () => whyTable(choice, { answers }) };
+    // The home node's last slot may have been taken while the replies were awaited.
+    const lostHome = request.home !== "avoid" && choice.ranked.some(({ home }) => home);
+    const passes = lostHome ? "refusals" : mayPass(choice, answers);
+    return { placed, choice, answers, passes: capacityMiB === undefined || isTooLarge ? undefined : passes };
+  }
+
+  #isTooLarge(request: PlacementRequest): boolean {
+    if (request.memoryMiB === undefined) return false;
+    const capacityMiB = this.#view.capacityMiB(this.#choose(request, false), new Map(), this.#parts.nowMs());
+    return (capacityMiB ?? 0) < request.memoryMiB;
+  }
+
+  /** mpmake has its own local slots, so its recipe lines need none. */
+  #isHomeFull({ home, exceeds }: PlacementRequest): boolean {
+    const { own, load, nowMs } = this.#parts;
+    const limit = slotLimit(load(own, nowMs())?.cores ?? 1, undefined, exceeds);
+    return home !== "avoid" && this.#reservations.own >= limit;
+  }
+
   /** In a large cluster among some; among all when nobody else of those takes the job, as one that only few nodes have the memory for. */
   #choose(request: PlacementRequest, amongAll: boolean): Choice {
     const { own, chance, nowMs } = this.#parts;
-    const chooser = { home: own, inFlight: this.inFlight, nowMs: nowMs(), chance };
+    const isHomeFull = this.#isHomeFull(request);
+    const chooser = { home: own, inFlight: this.inFlight, isHomeFull, nowMs: nowMs(), chance };
     const some = amongAll ? [] : this.#view.some(chooser.nowMs, request);
     const choice = choose(request, some, chooser);
     if (choice.ranked.some(({ home }) => !home))
@@ -163,7 +231,8 @@ export class Placement {
     if (request.memoryMiB !== undefined || command === undefined) return request;
     const expected = this.#memory.expected(request.uid, command);
     if (expected === undefined) return request;
-    const largestMiB = this.#largestMiB(request, Math.ceil(expected / mostOfNode));
+    const enoughMiB = Math.ceil(expected / mostOfNode);
+    const largestMiB = this.#view.largestRoomMiB(enoughMiB, this.#parts.nowMs(), request);
     return { ...request, memoryMiB: Math.min(expected, Math.floor(largestMiB * mostOfNode)) };
   }
 
@@ -175,46 +244,36 @@ export class Placement {
     return { ...request, memoryMiB: Math.min(choice.needs.memoryMiB, roomMiB) };
   }
 
-  #largestMiB(request: PlacementRequest, enoughMiB: number): number {
-    return this.#view.largestRoomMiB(enoughMiB, this.#parts.nowMs(), request);
-  }
-
-  #couldFit({ needs }: Choice, request: PlacementRequest): boolean {
-    return needs.memoryMiB <= this.#largestMiB(request, needs.memoryMiB);
-  }
-
-  async #carryOut(request: PlacementRequest, choice: Choice): Promise<Placed> {
+  /** Returns undefined if no node accepts the job. The replies are added to `answers`. */
+  async #carryOut(
+    request: PlacementRequest,
+    choice: Choice,
+    answers: Map<number, NodeReply>,
+  ): Promise<Placed | undefined> {
     const { decision, needs, architecture } = choice;
-    const answers = new Map<number, NodeReply>();
+    const { uid, exceeds } = request;
     if (decision.kind === "home") {
       const job = this.startOwn(needs);
       const end = this.inFlight.start(this.#parts.own, { ...needs, startedAtMs: this.#parts.nowMs() });
       return this.#atHome(choice, answers, homeReason[decision.reason], { job, end });
     }
+    const ask: JobAsk = { ...needs, uid, architecture, ...(exceeds && { exceeds }) };
+    // In a burst, the other candidates are the first choices of other jobs, and extra reservations would make all nodes look busy.
+    const isBurst = this.#asking > 0;
     // It costs no question, and those who looked idle may turn out to be busier.
-    const home = request.home === "avoid" ? undefined : choice.ranked.find((candidate) => candidate.home);
+    const home = request.home === "avoid" || isBurst ? undefined : choice.ranked.find((one) => one.home);
     // Who has refused is not asked again; those who come next are.
-    for (let first = 0; first < choice.ranked.length; first += askedAtOnce) {
-      const asked = choice.ranked.slice(first, first + askedAtOnce);
-      const winner = await this.#askAll(
-        { asked, home },
-        { ...needs, uid: request.uid, architecture },
-        request,
-        answers,
-      );
+    for (let first = 0; first < choice.ranked.length;) {
+      const asked = choice.ranked.slice(first, first + (isBurst && first === 0 ? 1 : askedAtOnce));
+      first += asked.length;
+      const winner = await this.#askAll({ asked, home }, ask, request, answers);
       if (winner === undefined) continue;
       const { job, end } = winner;
       if (job)
         return this.#atHome(choice, answers, "selected the home node: no other node is better", { job, end });
       return this.#elsewhere(choice, answers, winner);
     }
-    const message = nowhereText(choice, answers);
-    return {
-      kind: "nowhere",
-      message,
-      passes: mayPass(choice, answers),
-      why: () => whyTable(choice, { answers }),
-    };
+    return undefined;
   }
 
   #atHome(choice: Choice, answers: Replies, reason: string, started: HomeJob): Placed {
@@ -224,6 +283,7 @@ export class Placement {
     job.end = (nowMs) => {
       end(nowMs);
       started.end(nowMs);
+      this.#waiting.wake(this.#parts.member(this.#parts.own)?.name ?? "");
     };
     return { kind: "home", job, why: () => whyTable(choice, outcome) };
   }
@@ -232,12 +292,20 @@ export class Placement {
     const { candidate, reservation, end } = winner;
     const reason = `selected ${candidate.name}: lowest cost of the nodes that accepted`;
     const outcome: Outcome = { answers, winner: { id: candidate.id, reason } };
+    let hasEnded = false;
     return {
       kind: "node",
       member: candidate.id,
       name: candidate.name,
       reservation,
-      end: () => end(this.#parts.nowMs()),
+      end: () => {
+        if (hasEnded) return;
+        hasEnded = true;
+        end(this.#parts.nowMs());
+        // If the job was never sent, its reservation would occupy the slot until it expires.
+        this.#letGo(candidate.id, reservation);
+        this.#waiting.wake(candidate.name);
+      },
       why: () => whyTable(choice, outcome),
     };
   }
@@ -250,6 +318,7 @@ export class Placement {
   ): Promise<Winner | undefined> {
     const { own, nowMs } = this.#parts;
     const [first] = asked;
+    const sentBefore = new Map(asked.map(({ id }) => [id, this.inFlight.coresOn(id)]));
     // Counted before it is sure, so that what is placed in the same moment looks further.
     const unsure = first && this.#count(first.id, ask);
     this.#asking += 1;
@@ -257,13 +326,15 @@ export class Placement {
     this.#asking -= 1;
     unsure?.(nowMs());
     const heard = answered.filter((one) => one !== undefined);
-    // Of many questions at once each holds places that most of them give back: others look busier than they are.
-    const isFair = heard.length > 0 && this.#asking === 0;
-    if (home !== undefined && isFair && !asked.includes(home)) heard.push(willingHome(home));
+    if (home !== undefined && heard.length > 0 && !asked.includes(home)) heard.push(willingHome(home));
     const willing = heard
-      .map((one) => ({ ...one, now: this.#estimateOf(one) }))
-      // Home's memory may have been promised to others while answers were waited for.
-      .filter(({ candidate, now }) => !candidate.home || request.memoryMiB === undefined || fits(now, ask))
+      .map((one) => ({ ...one, now: this.#estimateOf(one, sentBefore.get(one.candidate.id) ?? 0) }))
+      // Home's slots and memory may have been given to others while the replies were awaited.
+      .filter(
+        ({ candidate, now }) =>
+          !candidate.home ||
+          (!this.#isHomeFull(request) && (request.memoryMiB === undefined || fits(now, ask))),
+      )
       .map((one) => ({
         ...one,
         score: scoreOf(costOf(one.now, ask, one.candidate.serves), one.candidate.home, request),
@@ -286,11 +357,13 @@ export class Placement {
     return this.inFlight.start(id, { ...needs, startedAtMs: this.#parts.nowMs() });
   }
 
-  /** Home is looked at once more: others may have been placed there while answers were waited for. */
-  #estimateOf({ candidate, answer }: Willing): Estimate {
+  /** Corrects a reply for the jobs that this member has placed on the node since the request, when they used `coresBefore` cores there. */
+  #estimateOf({ candidate, answer }: Willing, coresBefore: number): Estimate {
     const { own, load, nowMs } = this.#parts;
     const known = candidate.id === own ? load(own, nowMs()) : undefined;
-    return known === undefined ? answer.estimate : this.#reservations.estimate(known, nowMs());
+    if (known !== undefined) return this.#reservations.estimate(known, nowMs());
+    const runnable = answer.estimate.runnable + this.inFlight.coresOn(candidate.id) - coresBefore;
+    return { ...answer.estimate, runnable: Math.max(0, runnable) };
   }
 
   /** Home agrees always: whether it is the place for the job, its cost says. */
@@ -323,6 +396,13 @@ function willingHome(candidate: Candidate): Willing {
   return { candidate, answer: { kind: "accepted", reservation: 0, estimate: candidate.estimate } };
 }
 
+/** `passes`: why a job that got no node may get one later. Undefined: it has one, or never will. */
+type Attempt = {
+  placed: Placed;
+  choice: Choice;
+  answers: Replies;
+  passes: "refusals" | "failures" | undefined;
+};
 type Willing = { candidate: Candidate; answer: Reply & { kind: "accepted" } };
 type HomeJob = { job: RunningJob; end: (nowMs: number) => void };
 /** `job`: at home it runs already. */
@@ -344,7 +424,7 @@ function reportOf(
   const blocked = member?.guests !== true;
   const draining = leaving || member?.drained === true;
   const cores = load?.cores ?? 1;
-  const left = guestLimit(cores, member?.jobLimit) - guests;
+  const left = slotLimit(cores, member?.jobLimit) - guests;
   // As many as keep its processors busy with one more waiting for each, the more so as jobs wait for their files now and then.
   const room = Math.ceil(2 * cores - (load?.runnable ?? 0) / 100);
   const freeSlots = blocked || draining ? 0 : Math.max(0, Math.min(left, room));

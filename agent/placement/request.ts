@@ -14,9 +14,27 @@ export type PlacementRequest = {
   best: boolean;
   uid: number;
   home: HomeRule;
+  /** `never`: the job gets a free slot or none. `now`: it starts at once, even if all slots are in use. Absent: it waits for a slot. */
+  wait?: "never" | "now";
+  ticket?: Ticket;
+  /** Set by placement for a job that cannot wait. */
+  exceeds?: Excess;
 };
 
-/** `prefer`: home where it is as good; `avoid`: home only when nobody else takes the job. */
+/** The slot limits that a job may exceed: only the default one, or also the one that the administrator has set. */
+export type Excess = "default" | "any";
+
+/** Identifies a job through all its placements. */
+export type Ticket = {
+  /** Set by the first placement, so that a job that is placed again keeps its position among the waiting jobs. */
+  order?: number;
+  /** Whether a running job may be unable to finish until this one starts. */
+  readonly isNeeded: boolean;
+  /** Resolves when `isNeeded` becomes true. */
+  readonly needed: Promise<void>;
+};
+
+/** `prefer`: home where it is as good; `avoid`: home only when nobody else takes the job, which never waits for a slot. */
 export type HomeRule = "prefer" | "allow" | "avoid";
 
 /** Memory to count for a job of which nobody knows: a compiler on an ordinary file. */
@@ -52,7 +70,7 @@ export const refusalText: Readonly<Record<Refusal, string>> = {
   blocked: "does not accept remote jobs",
   draining: "is drained",
   leaving: "is shutting down",
-  full: "has reached its limit of remote jobs",
+  full: "has no free job slot",
   memory: "does not have enough free memory",
   swapping: "is low on memory and swapping",
   user: "does not accept jobs from this user",

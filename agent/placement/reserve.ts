@@ -1,5 +1,5 @@
 import { canRun, type JobArchitecture, type ProcessorArchitecture } from "../../common/architecture.ts";
-import { guestLimit } from "./choose.ts";
+import { slotLimit } from "./choose.ts";
 import {
   type Estimate,
   estimateOf,
@@ -9,10 +9,10 @@ import {
   strained,
   traceOf,
 } from "./estimate.ts";
-import type { JobNeeds, Refusal } from "./request.ts";
+import type { Excess, JobNeeds, Refusal } from "./request.ts";
 
 /** Without `architecture`, the job needs that of the member that asks. */
-export type JobAsk = JobNeeds & { uid: number; architecture?: JobArchitecture };
+export type JobAsk = JobNeeds & { uid: number; architecture?: JobArchitecture; exceeds?: Excess };
 
 /** `estimate`: what the node is like before this job, so that the requester can compare several replies. */
 export type Reply =
@@ -143,7 +143,7 @@ export class Reservations {
     if (host.drained) return "draining";
     if (!host.guests) return "blocked";
     if (!host.knowsUser(ask.uid) || (ask.uid === 0 && !host.rootJobs)) return "user";
-    if (estimate.jobsGuest >= guestLimit(estimate.cores, host.jobLimit)) return "full";
+    if (estimate.jobsGuest >= slotLimit(estimate.cores, host.jobLimit, ask.exceeds)) return "full";
     if (this.#reserved.size >= mostReservations) return "full";
     if (strained(host.load)) return "swapping";
     return fits(estimate, ask) ? undefined : "memory";

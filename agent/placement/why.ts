@@ -103,10 +103,16 @@ export const homeReason = {
 /** Whether what kept nodes from taking the job may pass: refusals do sooner than a connection that failed. Undefined: it stays. */
 export function mayPass(choice: Choice, answers: Replies): "refusals" | "failures" | undefined {
   if (choice.decision.kind === "nowhere" && choice.decision.wait) return "refusals";
+  if (choice.excluded.some(({ refusal }) => refusal === "full" || refusal === "memory")) return "refusals";
   const all = [...answers.values()];
   if (all.some((answer) => answer.kind === "refused" && passingRefusals.has(answer.refusal)))
     return "refusals";
   return all.some(({ kind }) => kind === "failed") ? "failures" : undefined;
+}
+
+/** Whether a node with a free slot rejected the job for its memory. */
+export function lacksMemory({ excluded }: Choice, answers: Replies): boolean {
+  return [...excluded, ...answers.values()].some((each) => "refusal" in each && each.refusal === "memory");
 }
 
 /** The three most telling reasons, each with a node. */

@@ -82,7 +82,12 @@ test("the documented commands lead from a bare head to a first job", limit, asyn
       );
       continue;
     }
-    if (command.startsWith("su ")) await soon(asAda("mexec -n n001 true"));
+    if (command.startsWith("su ")) {
+      await soon(asAda("mexec -n n001 true"));
+      // n002 stays off, so the command must name it and fail.
+      output = await head(`! ${command} 2>/tmp/skipped && grep -q 'n002: skipped' /tmp/skipped`);
+      continue;
+    }
     const answers = command.startsWith("adduser") ? String.raw`printf 'pw\npw\n\n\n\n\n\ny\n' | ` : "";
     output = await head(answers + command);
   }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import { guestLimit } from "../../agent/placement/choose.ts";
+import { slotLimit } from "../../agent/placement/choose.ts";
 import { makeAuthority } from "../../server/nodes/trust/authority.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { identity } from "../support/mesh-scene.ts";
@@ -65,7 +65,7 @@ describe("whole agents", { timeout: 160_000 }, () => {
     );
     // They share one machine's load here, so which of them looks best is luck.
     const counts = [2, 3, 4].map((id) => all.filter(({ stdout }) => places.get(stdout) === id).length);
-    const most = guestLimit(availableParallelism(), undefined);
+    const most = slotLimit(availableParallelism(), undefined);
     assert.equal(
       counts.reduce((sum, count) => sum + count),
       20,

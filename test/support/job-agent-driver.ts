@@ -1,8 +1,8 @@
 import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Placer } from "../../agent/jobs/home.ts";
+import type { Placer } from "../../agent/jobs/placer.ts";
 import type { Place } from "../../agent/jobs/sending.ts";
-import { ProcessWatch, UserNames } from "../../agent/jobs/machine.ts";
+import { UserNames } from "../../agent/jobs/user-names.ts";
 import { serveJobs } from "../../agent/jobs/serve-jobs.ts";
 import { LocalServer } from "../../agent/local/server.ts";
 import type { Member, Membership } from "../../common/membership.ts";
@@ -120,7 +120,6 @@ const local = new LocalServer({
   sleep: (ms, signal) => sleep(ms, undefined, { signal }),
 });
 const users = new UserNames();
-const watch = new ProcessWatch();
 serveJobs({
   node: me.name,
   local,
@@ -133,7 +132,6 @@ serveJobs({
   refusal: (uid) => (uid === 0 && !me.rootJobs ? "jobs of root are not run here" : undefined),
   shared: options.shared.map((path) => ({ path, location: path })),
   userName: (uid) => users.name(uid),
-  watchProcess: (pid, held) => watch.watch(pid, held),
   sleep: (ms) => sleep(ms, undefined, { ref: false }),
   nowMs: Date.now,
   migration: () => noMigration,

@@ -141,7 +141,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/problems": agent("probes", "storage/command.ts"),
   "agent/incidents": agent("probes", "storage/command.ts"),
   "agent/health": agent("probes", "problems/monitor.ts", "storage/command.ts"),
-  "agent/limits": agent("jobs/machine.ts", "storage/command.ts"),
+  "agent/limits": agent("jobs/user-names.ts", "storage/command.ts"),
   "agent/updates": agent("probes", "peers/verify.ts", "session/authorities.ts", "storage/command.ts"),
   "agent/membership": agent(...agentModules, "session"),
   "agent/main.ts": ["agent"],
@@ -196,7 +196,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   ],
   "agent/gossip": ["server.ts", "socket.ts"],
   "agent/local": ["client.ts", "native.ts"],
-  "agent/jobs": ["machine.ts"],
+  "agent/jobs": ["deadlocks.ts", "everywhere.ts", "processes.ts", "user-names.ts"],
   "agent/migration": [
     "criu.ts",
     "image-store.ts",

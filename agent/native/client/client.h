@@ -27,7 +27,7 @@ struct run_options {
   uint64_t memory_mib;    /* 0: not specified */
   unsigned cores;         /* 0: not specified */
   unsigned retries;
-  bool best, all, why, tty, detach, no_stdin, verbose, recipe, migratable;
+  bool best, all, why, tty, detach, no_stdin, verbose, recipe, migratable, now;
   char **environment;     /* NULL: this process's environment */
   char **arguments;       /* NULL-terminated; may be empty only with the option --why */
 };

@@ -23,6 +23,14 @@ static void take_started(struct run *run, const char *payload, size_t length) {
   if (run->attached_tty && isatty(STDIN_FILENO) && terminal_is_ours()) terminal_make_raw();
 }
 
+/* Agents before release 0.5.0 send no job ID after the reason. */
+static void take_home(struct run *run, const char *payload, size_t length) {
+  const size_t reason = strnlen(payload, length);
+  snprintf(run->job, sizeof run->job, "%s", reason + 1 < length ? payload + reason + 1 : "");
+  if (run->options->verbose) say("running locally: %s", payload);
+  run->outcome = OUTCOME_HOME;
+}
+
 static void take_exit(struct run *run, const uint8_t *payload, size_t length) {
   if (length < 10) return;
   run->outcome = OUTCOME_EXIT;
@@ -44,10 +52,7 @@ static void take_lost(struct run *run, const char *payload, size_t length) {
 /* Handles one frame from the agent. The caller puts a NUL after `payload`, so that it can be used as a string. */
 static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, size_t length) {
   switch (type) {
-    case FRAME_HOME:
-      if (run->options->verbose) say("running locally: %s", (const char *)payload);
-      run->outcome = OUTCOME_HOME;
-      return;
+    case FRAME_HOME: take_home(run, (const char *)payload, length); return;
     case FRAME_STARTED: take_started(run, (const char *)payload, length); return;
     case FRAME_STDOUT: run_take_output(run, 0, payload, length); return;
     case FRAME_STDERR: run_take_output(run, 1, payload, length); return;

@@ -99,7 +99,7 @@ static bool begin(struct run *run, uint64_t ignored, uint64_t blocked) {
   struct buffer request = {0}, process = {0};
   /* Clear the previous attempt's failure before connecting. If connecting fails, the command runs locally and must not count as lost. */
   run->loss->lost = run->loss->declined = false;
-  run->loss->node[0] = '\0';
+  run->loss->node[0] = run->job[0] = '\0';
   run->socket = connect_agent();
   if (run->socket < 0) return false;
   run->outcome = OUTCOME_NONE;

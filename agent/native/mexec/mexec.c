@@ -67,7 +67,7 @@ static char **chosen_environment(char **words, size_t count) {
   return environment;
 }
 
-enum long_option { OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE, OPTION_ARCHITECTURE };
+enum long_option { OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE, OPTION_ARCHITECTURE, OPTION_NOW };
 
 static const struct option mexec_options[] = {
     {"nodes", required_argument, NULL, 'n'},   {"best", no_argument, NULL, 'b'},
@@ -78,7 +78,7 @@ static const struct option mexec_options[] = {
     {"retry", required_argument, NULL, OPTION_RETRY}, {"detach", no_argument, NULL, 'd'},
     {"output", required_argument, NULL, 'o'},  {"verbose", no_argument, NULL, 'v'},
     {"migratable", no_argument, NULL, OPTION_MIGRATABLE}, {"migrate", no_argument, NULL, OPTION_MIGRATE},
-    {"architecture", required_argument, NULL, OPTION_ARCHITECTURE},
+    {"architecture", required_argument, NULL, OPTION_ARCHITECTURE}, {"now", no_argument, NULL, OPTION_NOW},
     /* Define --m and --a as short forms of --memory and --all. As abbreviations they would also match --migrate and --architecture. */
     {"m", required_argument, NULL, 'm'},       {"a", no_argument, NULL, 'a'},
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
@@ -127,6 +127,7 @@ int mexec_main(int argc, char **argv) {
       case 'm': options.memory_mib = memory_size(optarg); break;
       case OPTION_CORES: options.cores = (unsigned)whole_number("mexec", "--cores", optarg, 4095); break;
       case OPTION_ARCHITECTURE: options.architecture = architecture_parse("mexec", optarg); break;
+      case OPTION_NOW: options.now = true; break;
       case OPTION_WHY: options.why = true; break;
       case OPTION_MIGRATABLE: options.migratable = true; break;
       case OPTION_MIGRATE: return migrate_main(argc, argv);

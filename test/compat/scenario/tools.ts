@@ -48,6 +48,7 @@ export const tools: Step[] = [
   ),
   exec("mexec -n head -b -N true"),
   exec("mexec -n head --best true"),
+  exec("mexec -n head --now true"),
   exec("mexec -n head -t true"),
   exec("mexec -n head --tty true"),
   exec("mexec -a -n head true"),

@@ -43,7 +43,11 @@ test("of all nodes together no more is kept than one text can have, and each say
       why: () => [],
     }),
     connection,
-    { request, names, job: { owner: caller, spec: decodeProcessSpec(bytes), bytes } },
+    {
+      request,
+      selection: { names, architecture: "any", runsAtHome: true },
+      job: { owner: caller, spec: decodeProcessSpec(bytes), bytes },
+    },
   );
   // With the names above them.
   assert.equal((told.get(frame.text)?.length ?? 0) >> 20, 64);

@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { orRefused } from "../../../../agent/jobs/client.ts";
-import { JobHome, type Placer } from "../../../../agent/jobs/home.ts";
+import { JobHome } from "../../../../agent/jobs/home.ts";
+import type { Placer } from "../../../../agent/jobs/placer.ts";
 import { type JobHost, noPlace } from "../../../../agent/jobs/host.ts";
 import type { Place } from "../../../../agent/jobs/sending.ts";
+import { SubmittedJobs } from "../../../../agent/jobs/submitted.ts";
 import { frame, twoTexts } from "../../../../agent/local/frames.ts";
 import type { LocalConnection } from "../../../../agent/local/native.ts";
 import type { Channel } from "../../../../agent/peers/channel.ts";
@@ -51,7 +53,7 @@ function scene(place: Placer, take: (channel: Channel) => void, detached = false
     members: () => [],
     allMembers: () => [],
     isShared: () => true,
-    watchProcess: () => undefined,
+    submitted: new SubmittedJobs({ node: "n001", nextNumber: () => 1, userName: String, nowMs: Date.now }),
     learn: () => undefined,
   });
   const { connection } = connectionOf();

@@ -5,6 +5,7 @@ import { JobHost } from "../../../../agent/jobs/host.ts";
 import { encodeJobHello, parseJobHello } from "../../../../agent/jobs/job-hello.ts";
 import { JobListing } from "../../../../agent/jobs/listing.ts";
 import { decodeProcessSpec } from "../../../../agent/jobs/process-spec.ts";
+import { SubmittedJobs } from "../../../../agent/jobs/submitted.ts";
 import { frame, FrameError } from "../../../../agent/local/frames.ts";
 import type { LocalConnection, Native } from "../../../../agent/local/native.ts";
 import { answer } from "../../../../agent/local/server.ts";
@@ -39,6 +40,7 @@ function listing(said: string) {
 
 function listingOf(peers: Peers, sleep: (ms: number) => Promise<unknown>) {
   return new JobListing({
+    submitted: new SubmittedJobs({ node: "n001", nextNumber: () => 1, userName: String, nowMs: Date.now }),
     migration: noMigration,
     node: "n001",
     host: { list: async () => [], signal: () => undefined } as unknown as JobHost,
@@ -113,7 +115,7 @@ test("one connection has one job, however many it asks for", () => {
     members: () => [],
     allMembers: () => [],
     isShared: () => true,
-    watchProcess: () => undefined,
+    submitted: new SubmittedJobs({ node: "n001", nextNumber: () => 1, userName: String, nowMs: Date.now }),
     learn: () => undefined,
   });
   const { connection } = caller();

@@ -15,6 +15,8 @@ describe("a request of mexec", () => {
       best: false,
       all: false,
       why: false,
+      now: false,
+      terminal: false,
       only: false,
       detach: false,
       migratable: false,

@@ -38,19 +38,26 @@ test("a range permits another architecture only if it has no node like the home 
 test("--all skips other architectures with a note, unless they are selected", () => {
   const { names, note } = select({ all: true });
   assert.deepEqual(names, ["n001"]);
-  assert.match(note ?? "", /^skipped 1 node .* --architecture any/);
+  assert.match(note ?? "", /^skipped 1 node .* \(n002\); use --architecture any/);
   assert.deepEqual(select({ all: true, architecture: "any" }).names, ["n001", "n002"]);
   assert.deepEqual(select({ all: true, nodes: "@mixed" }).names, ["n001", "n002"]);
   assert.deepEqual(select({ all: true, architecture: "arm64" }), {
     architecture: "arm64",
     runsAtHome: false,
     names: ["n002"],
+    note: "skipped 1 node of another architecture than arm64 (n001)",
   });
   assert.deepEqual(select({ all: true }, [head, intel]), {
     architecture: "amd64",
     runsAtHome: true,
     names: ["n001"],
+    down: ["n003"],
   });
+});
+
+test("--all reports the nodes of a range that are down, unless they are excluded", () => {
+  assert.deepEqual(select({ all: true, nodes: "@mixed" }, withoutIntel).down, ["n001"]);
+  assert.deepEqual(select({ all: true, nodes: "all,!n001" }, withoutIntel).down, ["n003"]);
 });
 
 test("a head without nodes of its architecture names the option that selects them", () => {

@@ -116,7 +116,7 @@ test("a job that no node could ever take, or whose nodes are drained, does not w
   const rack = new Rack(2);
   assert.match(
     whereOf(await rack.place(1, { memoryMiB: 4096 })),
-    /^nowhere: .*n1 does not have enough free memory/,
+    /^nowhere: .*it needs 4096 MiB of memory, and the largest machine .* has 960 MiB/,
   );
   rack.set(2, { drained: true });
   assert.equal(

@@ -28,7 +28,7 @@ test("the table names every candidate with its costs, what it answered, and who 
   assert.deepEqual(lines, [
     "   NODE         COST   CPU  MEMORY  SERVING     RUNNABLE  FREE MB  SENT    AGE  RESPONSE",
     "*  n002         0.67  0.67    0.00     0.00  0.0/4 x1.50      900     0  0.3 s  accepted, 0.0 runnable",
-    "   n003         2.53  1.77    0.00     0.75        0.5/1      900     0  0.0 s  rejected: it has reached its limit of remote jobs",
+    "   n003         2.53  1.77    0.00     0.75        0.5/1      900     0  0.0 s  rejected: it has no free job slot",
     "   n001 (home)  5.25  5.10    0.15     0.00        2.0/1      400     0  0.0 s",
     "excluded n004: it is drained",
     "assumed job requirements: 1 core, 64 MiB",

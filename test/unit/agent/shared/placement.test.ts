@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Placer } from "../../../../agent/jobs/home.ts";
+import type { Placer } from "../../../../agent/jobs/placer.ts";
 import { inSharedDirectory } from "../../../../agent/jobs/shared-placement.ts";
 import type { Peers } from "../../../../agent/peers/channel.ts";
 import { PathComparison } from "../../../../agent/shared/path-comparison.ts";

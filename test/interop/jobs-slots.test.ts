@@ -1,0 +1,178 @@
+import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { execa } from "execa";
+import type { JobRecord } from "../../agent/jobs/job-record.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { until } from "../support/until.ts";
+
+/** Two whole agents with one core each. n001 has 8 slots for its own jobs, and n002 takes one remote job. Needs root and a C compiler. */
+let cluster: ClusterRack;
+const user = { uid: 64_001, gid: 64_001 };
+const slots = 9;
+
+before(async () => {
+  cluster = await createClusterRack(2, { jobLimit: 1 });
+  for (const id of [1, 2]) cluster.start(id, "/dev/null");
+  await cluster.knows(1, "1:alive 2:alive");
+  await cluster.knows(2, "1:alive 2:alive");
+  await until("n002 runs a job", async () => (await bash("mexec -n n002 true")).exitCode === 0);
+});
+
+after(async () => {
+  await cluster.dispose();
+});
+
+function bash(script: string, cwd = cluster.shared) {
+  const { env } = cluster.command(1, "mexec");
+  const options = { cwd, ...user, extendEnv: false, reject: false, stdin: "ignore" } as const;
+  return execa("bash", ["--norc", "-c", script], {
+    ...options,
+    env: { ...env, PATH: `${cluster.place}:/usr/bin:/bin` },
+  });
+}
+
+async function jobs(): Promise<JobRecord[]> {
+  return JSON.parse((await bash("mps --json")).stdout) as JobRecord[];
+}
+
+/** Waits until so many jobs run and so many wait, and returns those that wait. */
+async function untilListed(running: number, waiting: number): Promise<JobRecord[]> {
+  let waiters: JobRecord[] = [];
+  await until(`${running} jobs run and ${waiting} wait`, async () => {
+    const all = await jobs();
+    waiters = all.filter(({ state }) => state === "waiting");
+    return all.length === running + waiting && waiters.length === waiting;
+  });
+  return waiters;
+}
+
+const gateFile = (): string => join(cluster.shared, "gate");
+const gate = (): string => `until [ -e ${gateFile()} ]; do sleep 0.1; done`;
+
+/** Runs `check` while the jobs of `script` are held at the gate. Returns the script's output. */
+async function held(script: string, check: () => Promise<unknown>, cwd?: string): Promise<string> {
+  rmSync(gateFile(), { force: true });
+  const running = bash(script, cwd);
+  try {
+    await check();
+  } finally {
+    writeFileSync(gateFile(), "");
+    await running;
+  }
+  const { stdout, stderr } = await running;
+  assert.equal(stderr, "");
+  return stdout;
+}
+
+const times = (count: number, command: string): string =>
+  `for i in $(seq ${count}); do ${command} & done; wait 2>/dev/null`;
+
+describe("job slots", { timeout: 170_000 }, () => {
+  it("make further jobs wait, which can be listed, stopped and passed with --now", async () => {
+    const output = await held(times(20, `mexec -n all sh -c '${gate()}; echo ran'`), async () => {
+      const [waiter] = await untilListed(slots, 20 - slots);
+      assert.match((await bash("mps")).stdout, new RegExp(`^${waiter?.id} .* waiting `, "m"));
+      assert.equal((await bash("mexec --now echo now")).stdout, "now");
+      assert.match((await bash("mexec --now -n n002 true")).stderr, /n002 has no free job slot/);
+      assert.match((await bash("mexec --why")).stdout, /no node selected/);
+      // The shell prints the status, because script(1) can miss it.
+      const keys = `until [ -e interrupt ]; do sleep 0.1; done; printf '\\003'`;
+      const session = "trap : INT; mexec echo late; echo status $?";
+      const terminal = bash(`{ ${keys}; } | SHELL=/bin/sh script -qc '${session}' /dev/null`);
+      let shown = "";
+      terminal.stdout.on("data", (chunk: Buffer) => (shown += chunk.toString()));
+      await until("the notice", () => /waiting: .* \(job n001:\d+\)/.test(shown));
+      writeFileSync(join(cluster.shared, "interrupt"), "");
+      assert.match((await terminal).stdout, /status 130/);
+      assert.equal(shown.match(/waiting/g)?.length, 1);
+      assert.equal((await bash(`mkill ${waiter?.id}`)).exitCode, 0);
+      await untilListed(slots, 19 - slots);
+    });
+    assert.equal(output.split("\n").length, 19);
+  });
+
+  it("also limit the jobs that must stay at home", async () => {
+    await held(times(12, `mexec sh -c '${gate()}'`), () => untilListed(8, 4), "/");
+  });
+
+  it("are lent to one nested job at a time, on any machine and without an environment", async () => {
+    const clean = `env -i PROVISION_AGENT_SOCKET=$PROVISION_AGENT_SOCKET ${cluster.place}/mexec`;
+    writeFileSync(join(cluster.shared, "inner"), `${gate()}; echo ran`);
+    const allRun = "until [ $(ls | grep -c ^outer-) = 9 ]; do sleep 0.1; done";
+    // Without --nodes, the path of mexec would keep the outer jobs at home.
+    const outer = `: >outer-$$; ${allRun}; ${times(3, `${clean} /bin/sh inner`)}`;
+    const output = await held(times(slots, `mexec -n all sh -c '${outer}'`), () =>
+      untilListed(2 * slots, 2 * slots),
+    );
+    assert.equal(output.split("\n").length, 3 * slots);
+  });
+
+  // Without --nodes, /dev/zero would keep the writers at home.
+  // Each writer fills the pipes and buffers, and the readers are submitted only when the writers hold all slots.
+  const write = "mexec -n all head -c 3M /dev/zero";
+  const late = (command: string): string => `{ ${gate()}; exec ${command}; }`;
+  for (const [name, pipeline] of Object.entries({
+    "of jobs": () => `${write} | ${late("mexec cat")} | ${late("mexec wc -c")}`,
+    "with other programs": () => `${write} | tr '\\0' x | cat | ${late("mexec wc -c")}`,
+  })) {
+    it(`do not deadlock many pipelines ${name}`, async () => {
+      const output = await held(times(12, pipeline()), () => untilListed(slots, 12 - slots));
+      assert.deepEqual(output.split("\n"), Array<string>(12).fill("3145728"));
+    });
+  }
+
+  it("do not deadlock a pipeline that is longer than the number of slots", async () => {
+    for (const mexec of ["mexec", "mexec -n n002"]) {
+      const { stdout, stderr } = await bash(
+        `${mexec} head -c 3M /dev/zero ${`| ${mexec} cat `.repeat(slots + 2)} | wc -c`,
+      );
+      assert.equal(stdout, "3145728", stderr);
+    }
+  });
+});
+
+describe("jobs at home", { timeout: 100_000 }, () => {
+  it("are listed and stopped with their children, detached or not", async () => {
+    const { stdout: id } = await bash("mexec -n n001 --detach sh -c 'sleep 61401 & wait'");
+    const foreground = bash("exec mexec sh -c 'sleep 61401 & wait'", "/");
+    const sleepers = (): number => cluster.processes("sleep\u000061401").length;
+    await until("both have a child", () => sleepers() === 2);
+    const ids = (await jobs()).map((job) => job.id);
+    assert.deepEqual([ids.length, ids[0]], [2, id]);
+    const stranger = await cluster.run(2, "mkill", [id], { uid: 64_002, gid: 64_002 });
+    assert.match(stranger.stderr, /belongs to another user/);
+    assert.equal((await cluster.run(2, "mkill", ids, user)).exitCode, 0);
+    assert.equal((await foreground).signal, "SIGTERM");
+    await until("the children have exited", () => sleepers() === 0);
+    await untilListed(0, 0);
+  });
+
+  it("are refused if they need more memory than any machine has", async () => {
+    const noAgent = "PROVISION_AGENT_SOCKET=/nonexistent mexec";
+    for (const mexec of ["mexec", "mexec -C /", "mexec --all", "mexec -n n001", "mexec --now", noAgent]) {
+      const { stdout, stderr, exitCode } = await bash(`${mexec} --memory 900T echo ran`);
+      assert.deepEqual([stdout, exitCode], ["", 255], mexec);
+      assert.match(stderr, /needs 943718400 MiB of memory/);
+    }
+  });
+
+  it("keep the abbreviations of --nodes and --no-stdin", async () => {
+    assert.equal((await bash("echo input | mexec --nod n001 --no- cat")).exitCode, 0);
+  });
+});
+
+it("mexec --all names the nodes that failed or were skipped", { timeout: 100_000 }, async () => {
+  const all = async (script: string): Promise<string> => {
+    const { stderr, exitCode } = await bash(`mexec --all sh -c '${script}'`);
+    return `${exitCode} ${stderr.split("\n").at(-1)}`;
+  };
+  assert.equal(await all("ip address | grep -q 10.77.0.11/"), "1 mexec: n002: exited with status 1");
+  assert.equal(await all("kill $$"), "143 mexec: n[001-002]: killed by SIGTERM");
+  cluster.change(2, { guests: false });
+  await until("n002 is blocked", async () => (await all("true")) === "255 mexec: n002: skipped");
+  await cluster.end(2, "SIGTERM");
+  await cluster.knows(1, "2:left");
+  assert.equal(await all("true"), "255 mexec: n002: skipped: down or unreachable");
+});

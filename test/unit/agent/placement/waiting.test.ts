@@ -1,0 +1,128 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { SubmittedJob } from "../../../../agent/jobs/submitted-job.ts";
+import type { Placed } from "../../../../agent/placement/deps.ts";
+import { estimateOf } from "../../../../agent/placement/estimate.ts";
+import type { PlacementRequest } from "../../../../agent/placement/request.ts";
+import { Rack } from "./rack.ts";
+import { idleLoad } from "./views.ts";
+
+/** Submits jobs on n1 of a rack with much memory, and records where they start. */
+function scene(size: number) {
+  const rack = new Rack(size);
+  for (const { id } of rack.members)
+    rack.loads.set(id, { memoryTotalMiB: 65_536, memoryAvailableMiB: 60_000 });
+  const started: { number: number; node: string; placed: Placed }[] = [];
+  let last = 0;
+  const submit = async (count: number, request: Partial<PlacementRequest> = {}): Promise<void> => {
+    for (let index = 0; index < count; index += 1) {
+      const number = ++last;
+      void rack.place(1, request).then((placed) => {
+        if (placed.kind === "node") rack.node(placed.member).claim(placed.reservation, 1);
+        return started.push({ number, node: placed.kind === "node" ? placed.name : placed.kind, placed });
+      });
+    }
+    await turn();
+  };
+  const shares = (): number[] =>
+    [...Map.groupBy(started, ({ node }) => node).values()].map((on) => on.length);
+  const endOneAtHome = async (index: number): Promise<void> => {
+    const { placed } = started.filter(({ node }) => node === "home")[index] ?? assert.fail();
+    if (placed.kind === "home") placed.job.end(rack.nowMs);
+    await turn();
+  };
+  return { rack, started, submit, shares, endOneAtHome };
+}
+
+for (const size of [4, 8, 14]) {
+  test(`jobs and recipe lines that start together spread evenly over ${size} machines`, async () => {
+    for (const each of [1, 2, 3]) {
+      const jobs = scene(size);
+      await jobs.submit(each * size);
+      assert.deepEqual(jobs.shares(), Array<number>(size).fill(each));
+      const recipes = scene(size);
+      await recipes.submit(each * (size - 1), { home: "avoid" });
+      assert.deepEqual(recipes.shares(), Array<number>(size - 1).fill(each));
+    }
+  });
+}
+
+test("the end of a job that only slept does not hide a job that has just started", () => {
+  const slept = { cores: 1, memoryMiB: 1, startedAtMs: 0, endedAtMs: 9000 };
+  assert.equal(
+    estimateOf(idleLoad(), [slept, { cores: 1, memoryMiB: 1, startedAtMs: 9000 }], 9000).runnable,
+    1,
+  );
+});
+
+test("2,000 jobs fill the slots of every machine, and the others wait at the cost of one and start in order", async () => {
+  const { rack, started, submit, shares, endOneAtHome } = scene(4);
+  await submit(2000);
+  await rack.wake();
+  assert.deepEqual(shares(), [8, 8, 8, 8]);
+  [rack.looks, rack.asked.length] = [0, 0];
+  await rack.wake();
+  assert.ok(rack.looks < 30 && rack.asked.length <= 3, `${rack.looks} looks`);
+  for (const index of [0, 1, 2]) await endOneAtHome(index);
+  assert.deepEqual(
+    started.slice(32).map(({ number }) => number),
+    [33, 34, 35],
+  );
+});
+
+test("jobs that must stay at home wait for a slot there, and do not hold up others", async () => {
+  const { started, submit } = scene(2);
+  await submit(20, { nodes: ["n1"] });
+  await submit(1);
+  assert.deepEqual([started.length, started.at(-1)?.node], [9, "n2"]);
+});
+
+test("a job that waits for memory lets smaller ones pass, and one that can never fit is refused at once", async () => {
+  const { started, submit } = scene(1);
+  await submit(1, { memoryMiB: 61_000 });
+  await submit(9);
+  assert.equal(started.length, 8);
+  await submit(1, { memoryMiB: 70_000 });
+  assert.equal(started.at(-1)?.node, "nowhere");
+});
+
+test("the memory of a blocked or dead node is not waited for", async () => {
+  const rack = new Rack(3);
+  rack.loads.set(2, { memoryTotalMiB: 65_536 }).set(3, { memoryTotalMiB: 65_536, state: "dead" });
+  rack.set(2, { guests: false });
+  assert.equal((await rack.place(1, { memoryMiB: 4096 })).kind, "nowhere");
+});
+
+test("--now exceeds the default limit but not the administrator's, which only a needed job exceeds", async () => {
+  const { rack, started, submit } = scene(3);
+  rack.set(3, { jobLimit: 1 });
+  await submit(17);
+  await rack.wake();
+  for (const name of ["n1", "n2", "n3"]) await submit(1, { wait: "now", nodes: [name] });
+  const ticket = new SubmittedJob({ number: 1, uid: 1000, command: [], detached: false, process: undefined });
+  await submit(1, { nodes: ["n3"] });
+  await submit(1, { nodes: ["n3"], ticket });
+  assert.equal(started.length, 20);
+  ticket.markNeeded();
+  await turn();
+  assert.deepEqual(
+    started.slice(17).map(({ number, node }) => `${number} ${node}`),
+    ["18 home", "19 n2", "20 nowhere", "22 n3"],
+  );
+});
+
+test("a recipe line needs no slot at home, and does not wait behind other jobs", async () => {
+  const { started, submit } = scene(1);
+  await submit(20);
+  await submit(1, { home: "avoid" });
+  assert.deepEqual([started.at(-1)?.number, started.at(-1)?.node], [21, "home"]);
+});
+
+test("the reservation of a job that is not sent is released", async () => {
+  const rack = new Rack(2);
+  const placed = await rack.place(1, { nodes: ["n2"] });
+  assert.ok(placed.kind === "node");
+  placed.end();
+  assert.equal(rack.node(2).jobsReport().guests, 0);
+});
