@@ -3,7 +3,7 @@ import type { Refusal } from "./request.ts";
 import type { Reply, JobAsk } from "./reserve.ts";
 
 /**
- * Messages of a channel of kind `ask`, little-endian. One channel serves all questions of one member to another; `number` is the asker's.
+ * Messages of a channel of kind `ask`, little-endian. One channel carries all requests from one member to another; the requester chooses `number`.
  *
  *     1 ASK      number u32 · uid u32 · memory MiB u32 · hundredths of processors u32
  *     2 ANSWER   number u32 · refusal u8 (0: accepted) · reservation u32 · estimate: runnable f32, cores u32, speed f32, memory and
@@ -32,7 +32,7 @@ export function encodeAsk(number: number, ask: JobAsk): Uint8Array {
   return bytesOf(view);
 }
 
-/** Undefined: not such a message. */
+/** Decodes an ASK. Returns undefined if it is malformed. */
 export function decodeAsk(bytes: Uint8Array): { number: number; ask: JobAsk } | undefined {
   if (bytes.length !== askBytes) return undefined;
   const view = viewOf(bytes);
@@ -60,7 +60,7 @@ export function encodeReply(number: number, answer: Reply): Uint8Array {
   return bytesOf(view);
 }
 
-/** Undefined: not such a message, or of a node that cannot be. */
+/** Decodes an ANSWER. Returns undefined if it is malformed or its estimate has impossible values. */
 export function decodeReply(bytes: Uint8Array): { number: number; answer: Reply } | undefined {
   if (bytes.length !== answerBytes) return undefined;
   const view = viewOf(bytes);

@@ -12,23 +12,23 @@ import {
 } from "./request.ts";
 import { type Cost, costOf } from "./score.ts";
 
-/** A member as placement sees it: what the head says of it, and what gossip does. */
+/** A member as placement sees it: its settings from the head, and its state and load from gossip. */
 export type NodeView = {
   id: number;
   name: string;
   architecture?: ProcessorArchitecture;
-  /** False: the administrator lets it take no jobs of others. */
+  /** False if the administrator has blocked remote jobs on this node. */
   guests: boolean;
   drained: boolean;
-  /** Its owner's limit of jobs of others. */
+  /** The configured limit on its remote jobs. */
   jobLimit?: number;
   rootJobs: boolean;
   /** It is a backend of an HTTP service. */
   serves?: boolean;
   state: MemberState;
-  /** Absent: not heard yet. */
+  /** Absent until its first load report arrives. */
   load?: NodeLoad;
-  /** Of oneself: what is known without gossip. */
+  /** The current estimate, which does not wait for gossip. Only the local node has it. */
   now?: Estimate;
 };
 
@@ -38,18 +38,19 @@ export type Candidate = {
   home: boolean;
   serves?: boolean;
   ageMs: number;
-  /** One's own jobs that run there. */
+  /** The number of jobs from this member that are running on the candidate. */
   inFlight: number;
   estimate: Estimate;
   cost: Cost;
-  /** The cost with the preference for home or for others; the least is best. */
+  /** The cost, adjusted by the preference for or against the home node. The lowest score is best. */
   score: number;
 };
 
 export type Excluded = { id: number; name: string; refusal: Refusal };
 
 /**
- * `ask`: these, best first, which may include home. `nowhere`: nobody takes it; with `wait` somebody may take it later.
+ * Where a job should go. `ask` lists the nodes to query, best first, and may include the home node. `nowhere` means
+ * that no node can accept the job; if `wait` is set, one may later.
  */
 export type Decision =
   | { kind: "home"; reason: "first" | "best" | "alone" }
@@ -59,29 +60,32 @@ export type Decision =
 export type Choice = {
   needs: JobNeeds;
   architecture: JobArchitecture;
-  /** Best first. */
+  /** The candidates, best first. */
   ranked: readonly Candidate[];
   excluded: readonly Excluded[];
   decision: Decision;
-  /** Members that were not looked at. Absent: none. */
+  /** The number of members outside the random sample. It is absent if all were considered. */
   unseen?: number;
 };
 
 export type Chooser = {
-  /** One's own id. */
+  /** The ID of the local member, which is the job's home node. */
   home: number;
   inFlight: InFlight;
   /** Whether the home node has no slot for this job. */
   isHomeFull?: boolean;
   nowMs: number;
-  /** 0 to 1: puts equal nodes in an order that is not everybody's. */
+  /** Returns a random number from 0 to 1. It breaks ties, so that submitters do not all choose the same node. */
   chance: () => number;
 };
 
-/** So many are asked at once: more gain little, fewer herd (test/bench, placement). */
+/**
+ * The number of nodes queried at once. More gain little, and fewer make submitters pile onto one node (test/bench,
+ * placement).
+ */
 export const askedAtOnce = 3;
 
-/** A job elsewhere costs the way there: home is as good if nobody else is better by more than this. */
+/** Starting a remote job has overhead, so another node must beat the home node by more than this factor. */
 const preferHomeFactor = 1.1;
 
 /** Returns the number of a machine's slots for remote jobs. With no `jobLimit`, this is also the number for its own jobs. */
@@ -90,7 +94,7 @@ export function slotLimit(cores: number, jobLimit: number | undefined, exceeds?:
   return exceeds === "any" && jobLimit > 0 ? Infinity : jobLimit;
 }
 
-/** Ranks what is known of the cluster, and decides whom to ask. Pure; throws nothing. */
+/** Ranks the known nodes, and decides which to query. It has no side effects and never throws. */
 export function choose(request: PlacementRequest, view: Iterable<NodeView>, chooser: Chooser): Choice {
   const needs = needsOf(request);
   const { architecture = "any" } = request;
@@ -129,7 +133,7 @@ function decide(
   const home = ranked.find((candidate) => candidate.home);
   if (home !== undefined && ranked.length === 1) return { kind: "home", reason: "alone" };
   if (home !== undefined && request.home === "prefer" && !request.best) {
-    // However fast others are: nobody knows yet whether there is more to come than a moment's work.
+    // The only job stays on an idle home node even if others are faster, because it may be too short to gain from them.
     if (isIdle(home, needs) && chooser.inFlight.running === 0) return { kind: "home", reason: "first" };
   }
   if (best.home && request.home !== "avoid") return { kind: "home", reason: "best" };
@@ -137,8 +141,8 @@ function decide(
 }
 
 /**
- * The same without a home that is busy, where others take the job or may soon: nodes that are asked by many at once refuse those whom they have
- * room for a moment later. Otherwise the choice itself.
+ * Removes a busy home node from a choice if other nodes can accept the job now or soon. A node that gets many requests
+ * at once may reject a job that it can accept a moment later. In all other cases, the choice is unchanged.
  */
 export function withoutBusyHome(choice: Choice): Choice {
   const home = choice.ranked.find((candidate) => candidate.home);
@@ -174,7 +178,7 @@ function candidateOf(
   const limit = slotLimit(estimate.cores, node.jobLimit, request.exceeds);
   if (home ? chooser.isHomeFull === true : estimate.jobsGuest >= limit) return "full";
   if (!home && strained(load)) return "swapping";
-  // At home a job of which nothing is known may start, as it would without a cluster.
+  // A job with unknown memory needs may always start on its home node, as it would without a cluster.
   if (!fits(estimate, needs) && !(home && request.memoryMiB === undefined)) return "memory";
   const cost = costOf(estimate, needs, node.serves);
   return {
@@ -190,7 +194,7 @@ function candidateOf(
   };
 }
 
-/** What does not depend on the job. A node's own jobs may always run at home. */
+/** Returns the reason why a node's state or settings exclude it. They never exclude the home node. */
 function stateRefusal(node: NodeView, home: boolean, uid: number): Refusal | undefined {
   if (home) return undefined;
   if (node.state === "suspect") return "silent";
@@ -201,13 +205,13 @@ function stateRefusal(node: NodeView, home: boolean, uid: number): Refusal | und
   return uid === 0 && !node.rootJobs ? "user" : undefined;
 }
 
-/** The cost, as home is preferred or avoided. */
+/** Returns the cost, adjusted for whether the request prefers or avoids the home node. */
 export function scoreOf(cost: Cost, home: boolean, request: Pick<PlacementRequest, "home" | "best">): number {
   if (home && request.home === "avoid") return cost.total + 1e9;
   return !home && request.home === "prefer" && !request.best ? cost.total * preferHomeFactor : cost.total;
 }
 
-/** Fisher and Yates. */
+/** Shuffles the candidates in place (Fisher-Yates). */
 function shuffle(candidates: Candidate[], chance: () => number): void {
   for (let last = candidates.length - 1; last > 0; last--) {
     const other = Math.floor(chance() * (last + 1));

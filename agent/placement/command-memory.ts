@@ -1,15 +1,15 @@
-/** What jobs of each command took at most, so that the next one of it is not sent where it does not fit. */
+/** Remembers the peak memory of each command's recent jobs, so that the next one goes to a node with enough memory. */
 export class CommandMemory {
-  /** In order of their last use. */
+  /** The recent peaks by user and command, least recently updated first. */
   readonly #peaks = new Map<string, number[]>();
 
-  /** In MiB; undefined: no such command has been seen. A little more than the most of its last jobs. */
+  /** Returns the expected memory in MiB: 10% above the highest recent peak, or undefined for an unknown command. */
   expected(uid: number, command: string): number | undefined {
     const peaks = this.#peaks.get(keyOf(uid, command));
     return peaks === undefined ? undefined : Math.ceil(Math.max(...peaks) * 1.1);
   }
 
-  /** A job of this command has ended, and this is the most that it took. */
+  /** Records the peak memory of a job that has ended. */
   remember(uid: number, command: string, peakMiB: number): void {
     const key = keyOf(uid, command);
     const peaks = [...(this.#peaks.get(key) ?? []), peakMiB].slice(-lastJobs);
@@ -23,7 +23,7 @@ export class CommandMemory {
 const lastJobs = 16;
 const mostCommands = 1000;
 
-/** The program's name without its directory. Users' commands of one name may be quite different ones. */
+/** The key is the user and the program's base name, because different users' programs may share a name. */
 function keyOf(uid: number, command: string): string {
   return `${uid} ${command.slice(command.lastIndexOf("/") + 1)}`;
 }

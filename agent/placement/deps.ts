@@ -2,7 +2,7 @@ import type { KnownLoad } from "../../common/contract.ts";
 import type { NodeView } from "./choose.ts";
 import type { Reply, JobAsk, RunningJob } from "./reserve.ts";
 
-/** What the head says of a member, as far as placement needs it. */
+/** The settings of a member, from the head, that placement needs. */
 export type PlacementMember = Pick<
   NodeView,
   "id" | "name" | "guests" | "drained" | "jobLimit" | "rootJobs" | "serves" | "architecture"
@@ -15,22 +15,22 @@ export type PlacementDeps = {
   own: number;
   members: () => readonly PlacementMember[];
   member: (id: number) => PlacementMember | undefined;
-  /** By the clock of `nowMs`. */
+  /** Returns a member's last known load, with its age at `nowMs`. */
   load: (id: number, nowMs: number) => KnownLoad | undefined;
   /** Returns the loads of `count` other members, chosen at random. */
   some: (count: number, nowMs: number) => readonly KnownLoad[];
-  /** Rejects when the node cannot be reached or does not answer in time. */
+  /** Requests a reservation from a member. Rejects if it is unreachable or does not reply in time. */
   ask: (member: number, ask: JobAsk) => Promise<Reply>;
   release: (member: number, reservation: number) => void;
   knowsUser: (uid: number) => boolean;
   nowMs: () => number;
-  /** 0 to 1. */
+  /** Returns a random number from 0 to 1. */
   chance: () => number;
   /** Rejects when the signal aborts. */
   sleep: (ms: number, signal: AbortSignal) => Promise<unknown>;
 };
 
-/** `why`: the table, made when somebody asks for it. */
+/** The result of a placement. `why` builds the table for `mexec --why` on demand. */
 export type Placed =
   | { kind: "home"; job: RunningJob; why: () => string[] }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: () => string[] }
@@ -38,13 +38,13 @@ export type Placed =
 
 export type PlaceOptions = {
   signal: AbortSignal;
-  /** What the job is, to expect of it what jobs of its name took. */
+  /** The job's command, whose earlier jobs give an estimate of its memory. */
   command?: string;
   /** Called once, when the job has to wait for a node. */
   waits?: (line: string) => void;
 };
 
-/** What gossip takes of placement. */
+/** The job counts and capacity that placement reports to gossip. */
 export type LocalJobsReport = {
   jobsGuest: number;
   jobsOwn: number;

@@ -1,7 +1,10 @@
 import { type KnownLoad, runnableSmoothingMs } from "../../common/contract.ts";
 import type { JobNeeds } from "./request.ts";
 
-/** The part of a load entry that placement looks at. What is available is less what jobs that run have been promised and not yet taken. */
+/**
+ * The fields of a load entry that placement uses. Available memory excludes what running jobs have reserved but not yet
+ * used.
+ */
 export type NodeLoad = Pick<
   KnownLoad,
   | "ageMs"
@@ -24,20 +27,20 @@ export type PlacedJob = {
   cores: number;
   memoryMiB: number;
   startedAtMs: number;
-  /** Absent while it runs. */
+  /** Absent while the job is running. */
   endedAtMs?: number;
 };
 
-/** What a node is taken to be like at this moment. */
+/** The estimated current state of a node. */
 export type Estimate = {
-  /** Jobs that want a processor. */
+  /** The number of runnable tasks. */
   runnable: number;
   cores: number;
-  /** 1: the reference. */
+  /** The speed of one core, relative to the reference core. */
   speed: number;
   memoryTotalMiB: number;
   memoryFreeMiB: number;
-  /** Processors busy with serving others' requests. */
+  /** The number of cores that are busy serving requests from other machines. */
   serving: number;
   jobsGuest: number;
 };
@@ -78,14 +81,20 @@ export function estimateOf(load: NodeLoad, jobs: Iterable<PlacedJob>, nowMs: num
   };
 }
 
-/** One job that is in every run queue measured from now on as much as all of these together, which have ended: a build has thousands. */
+/**
+ * Merges ended jobs into one with the same effect on all later load measurements, because a build has thousands of
+ * them.
+ */
 export function traceOf(ended: readonly PlacedJob[]): PlacedJob {
   const lastMs = Math.max(...ended.map(({ endedAtMs = -Infinity }) => endedAtMs));
   const cores = ended.reduce((sum, job) => sum + job.cores * shareReported(job, lastMs), 0);
   return { cores, memoryMiB: 0, startedAtMs: -Infinity, endedAtMs: lastMs };
 }
 
-/** Memory that is never given away: for the system, its page cache and what jobs take beyond their word. */
+/**
+ * Returns the memory that is never reserved. It is left for the system, the page cache and jobs that exceed their
+ * estimate.
+ */
 export function headroomMiB(memoryTotalMiB: number): number {
   return Math.max(64, Math.round(memoryTotalMiB / 16));
 }
@@ -94,12 +103,17 @@ export function fits(estimate: Estimate, needs: JobNeeds): boolean {
   return needs.memoryMiB <= Math.max(0, estimate.memoryFreeMiB - headroomMiB(estimate.memoryTotalMiB));
 }
 
-/** Short of memory whatever is said to be free: it swaps, or its jobs wait for memory a fifth of their time. */
+/**
+ * Returns true if a node is short of memory despite its free amount: it swaps, or tasks stall on memory 20% of the
+ * time.
+ */
 export function strained(load: Pick<NodeLoad, "swapping" | "psiMemory">): boolean {
   return load.swapping || load.psiMemory >= 20;
 }
 
-/** How much of the job is in the run queue that was reported, 0 to 1: as much as the moments count in which it ran. */
+/**
+ * Returns the share of a job, from 0 to 1, that the reported load includes. That load is an exponential moving average.
+ */
 function shareReported({ startedAtMs, endedAtMs = Infinity }: PlacedJob, measuredAtMs: number): number {
   const before = (atMs: number): number =>
     atMs >= measuredAtMs ? 1 : Math.exp((atMs - measuredAtMs) / runnableSmoothingMs);

@@ -1,6 +1,6 @@
 import { type PlacedJob, traceOf } from "./estimate.ts";
 
-/** One's own jobs, by the node that they were sent to. */
+/** Tracks the jobs that this member has placed, by the node that runs them. */
 export class InFlight {
   readonly #byNode = new Map<number, PlacedJob[]>();
   #running = 0;
@@ -9,7 +9,10 @@ export class InFlight {
     return this.#running;
   }
 
-  /** Those that a load measured then may tell of, and later ones. What had ended by then becomes one: loads only get younger. */
+  /**
+   * Returns the jobs on a node that matter for a load measured at this time. Jobs that had ended by then are merged
+   * into one, which is safe because later calls never have an older measurement.
+   */
   on(node: number, measuredAtMs: number): readonly PlacedJob[] {
     const jobs = this.#byNode.get(node) ?? [];
     const hadEnded = ({ endedAtMs = Infinity }: PlacedJob): boolean => endedAtMs <= measuredAtMs;
@@ -26,7 +29,7 @@ export class InFlight {
     return jobs.reduce((sum, { cores, endedAtMs }) => sum + (endedAtMs === undefined ? cores : 0), 0);
   }
 
-  /** The function ends the job; called twice it does nothing. */
+  /** Records a job, and returns the function that ends it. Calling that function again has no effect. */
   start(node: number, job: Omit<PlacedJob, "endedAtMs">): (nowMs: number) => void {
     const placed: PlacedJob = { ...job };
     const jobs = this.#byNode.get(node);

@@ -30,10 +30,10 @@ import {
   whyTable,
 } from "./why.ts";
 
-/** So long a job that is to go elsewhere waits for a place there rather than share a processor at home. */
+/** How long a job that should run remotely waits for a remote slot before it shares a CPU on its home node. */
 const patienceMs = 2000;
 
-/** A guess never says that a job needs more of the largest node. */
+/** A memory guess is limited to this share of the largest node's memory. */
 const mostOfNode = 0.75;
 
 /** Selects nodes for jobs submitted here, and handles reservation requests from other members. */
@@ -45,7 +45,7 @@ export class Placement {
   readonly #view: ClusterView;
   readonly #waiting: WaitingJobs;
   #lastOrder = 0;
-  /** Questions that are out. */
+  /** The number of placements that are waiting for replies from other nodes. */
   #asking = 0;
   #leaving = false;
   /** Called just before the load is reported, to refresh the resource usage of running jobs. */
@@ -74,7 +74,10 @@ export class Placement {
     return await this.#waiting.wait(job, result);
   }
 
-  /** What this node answers to another. */
+  /**
+   * Handles another member's reservation request. Returns undefined if this node's own load or settings are not known
+   * yet.
+   */
   answer(ask: JobAsk, from: number): Reply | undefined {
     const host = this.#host();
     if (host === undefined) return undefined;
@@ -90,23 +93,26 @@ export class Placement {
     this.#reservations.release(reservation, from);
   }
 
-  /** A job has come from another node. Undefined: it was not promised a place, or came too late, as after the others have been ended. */
+  /**
+   * Starts a remote job on its reservation. Returns undefined if that is unknown or expired, or if this node evicts
+   * remote jobs.
+   */
   claim(reservation: number, from: number): RunningJob | undefined {
     if (this.#parts.member(this.#parts.own)?.evicts) return undefined;
     return this.#reservations.claim(reservation, from, this.#parts.nowMs());
   }
 
-  /** Counts a job of this node's own. */
+  /** Records the start of a local job. */
   startOwn(needs: JobNeeds): RunningJob {
     return this.#reservations.startOwn(needs, this.#parts.own, this.#parts.nowMs());
   }
 
-  /** A job of this command took so much at most. */
+  /** Records the peak memory of a command's job. */
   remember(uid: number, command: string, peakMiB: number): void {
     this.#memory.remember(uid, command, peakMiB);
   }
 
-  /** This node goes down: nobody is taken any more. */
+  /** Marks this node as shutting down, so that it accepts no more remote jobs. */
   leave(): void {
     this.#leaving = true;
   }
@@ -115,14 +121,14 @@ export class Placement {
     return this.#reservations.guests;
   }
 
-  /** For the head, which waits until a drained node has none. */
+  /** Returns the number of remote jobs and reservations. The head waits until a drained node has none. */
   jobsReport(): JobsReport {
     const { own, member, nowMs } = this.#parts;
     const drained = member(own)?.drained === true;
     return { guests: this.guests + this.#reservations.promised(nowMs()), drained };
   }
 
-  /** For gossip, called right before the free memory is read. */
+  /** Returns the job counts for gossip. It is called just before the free memory is read. */
   ownJobs(): LocalJobsReport {
     this.beforeLoadReport();
     const { own, member, load, nowMs } = this.#parts;
@@ -207,7 +213,10 @@ export class Placement {
     return home !== "avoid" && this.#reservations.own >= limit;
   }
 
-  /** In a large cluster among some; among all when nobody else of those takes the job, as one that only few nodes have the memory for. */
+  /**
+   * Chooses from a random sample in a large cluster. It considers all nodes if no remote node in the sample can accept
+   * the job, for example because only a few have enough memory.
+   */
   #choose(request: PlacementRequest, amongAll: boolean): Choice {
     const { own, chance, nowMs } = this.#parts;
     const isHomeFull = this.#isHomeFull(request);
@@ -226,7 +235,10 @@ export class Placement {
     return { ...member, load, leaving: this.#leaving, knowsUser };
   }
 
-  /** A guess of what a job needs must not keep it from the largest node that there is. */
+  /**
+   * Adds a memory guess from the command's earlier jobs. The guess is capped, so that it cannot exclude the largest
+   * node.
+   */
   #sized(request: PlacementRequest, command: string | undefined): PlacementRequest {
     if (request.memoryMiB !== undefined || command === undefined) return request;
     const expected = this.#memory.expected(request.uid, command);
@@ -260,9 +272,9 @@ export class Placement {
     const ask: JobAsk = { ...needs, uid, architecture, ...(exceeds && { exceeds }) };
     // In a burst, the other candidates are the first choices of other jobs, and extra reservations would make all nodes look busy.
     const isBurst = this.#asking > 0;
-    // It costs no question, and those who looked idle may turn out to be busier.
+    // The home node stays a candidate: it needs no query, and nodes that looked idle may turn out to be busier.
     const home = request.home === "avoid" || isBurst ? undefined : choice.ranked.find((one) => one.home);
-    // Who has refused is not asked again; those who come next are.
+    // Query the candidates in groups, best first, until one accepts.
     for (let first = 0; first < choice.ranked.length;) {
       const asked = choice.ranked.slice(first, first + (isBurst && first === 0 ? 1 : askedAtOnce));
       first += asked.length;
@@ -319,7 +331,7 @@ export class Placement {
     const { own, nowMs } = this.#parts;
     const [first] = asked;
     const sentBefore = new Map(asked.map(({ id }) => [id, this.inFlight.coresOn(id)]));
-    // Counted before it is sure, so that what is placed in the same moment looks further.
+    // Count the job on the best candidate provisionally, so that concurrent placements prefer other nodes.
     const unsure = first && this.#count(first.id, ask);
     this.#asking += 1;
     const answered = await Promise.all(asked.map((one) => this.#answerOf(one, ask, answers)));
@@ -345,13 +357,13 @@ export class Placement {
     if (best === undefined) return undefined;
     const { candidate, answer } = best;
     const { memoryMiB, cores } = ask;
-    // Counted in this very moment, or others that are placed in it would see a home that is still idle.
+    // Count the job synchronously, or concurrent placements would still see an idle home node.
     const job = candidate.id === own ? this.startOwn({ memoryMiB, cores }) : undefined;
     const end = this.inFlight.start(candidate.id, { memoryMiB, cores, startedAtMs: nowMs() });
     return { candidate, reservation: answer.reservation, job, end };
   }
 
-  /** Counts a job that may come to run there. */
+  /** Provisionally counts a job on a node, and returns the function that removes it again. */
   #count(id: number, needs: JobNeeds): (nowMs: number) => void {
     if (id === this.#parts.own) return this.startOwn(needs).end;
     return this.inFlight.start(id, { ...needs, startedAtMs: this.#parts.nowMs() });
@@ -366,7 +378,7 @@ export class Placement {
     return { ...answer.estimate, runnable: Math.max(0, runnable) };
   }
 
-  /** Home agrees always: whether it is the place for the job, its cost says. */
+  /** Queries a candidate and records its reply. The home node always accepts, and competes only by its cost. */
   async #answerOf(
     candidate: Candidate,
     ask: JobAsk,
@@ -405,7 +417,7 @@ type Attempt = {
 };
 type Willing = { candidate: Candidate; answer: Reply & { kind: "accepted" } };
 type HomeJob = { job: RunningJob; end: (nowMs: number) => void };
-/** `job`: at home it runs already. */
+/** The selected node. `job` is set for the home node, where the job already counts as running. */
 type Winner = {
   candidate: Candidate;
   reservation: number;
@@ -413,10 +425,10 @@ type Winner = {
   end: (nowMs: number) => void;
 };
 
-/** This node as the head and gossip know it. */
+/** This node's settings from the head, and its load from gossip. */
 type Known = { member: PlacementMember | undefined; load: KnownLoad | undefined; leaving: boolean };
 
-/** What gossip tells of this node's jobs, and of the room for others'. */
+/** Builds the gossip report of this node's jobs and its free slots for remote jobs. */
 function reportOf(
   { guests, own, owedMiB }: { guests: number; own: number; owedMiB: number },
   { member, load, leaving }: Known,
@@ -425,7 +437,7 @@ function reportOf(
   const draining = leaving || member?.drained === true;
   const cores = load?.cores ?? 1;
   const left = slotLimit(cores, member?.jobLimit) - guests;
-  // As many as keep its processors busy with one more waiting for each, the more so as jobs wait for their files now and then.
+  // Allow two runnable tasks per core, so that the cores stay busy while jobs wait for files.
   const room = Math.ceil(2 * cores - (load?.runnable ?? 0) / 100);
   const freeSlots = blocked || draining ? 0 : Math.max(0, Math.min(left, room));
   return {

@@ -1,16 +1,16 @@
 import type { JobArchitecture } from "../../common/architecture.ts";
 
-/** What is asked of the cluster for one job. */
+/** The requirements of one job. */
 export type PlacementRequest = {
-  /** Processors it keeps busy, 1 or more. */
+  /** The number of cores that the job keeps busy, at least 1. */
   cores: number;
-  /** What it will need, as its user says or as jobs of its command took before; absent: nobody knows. */
+  /** The memory that the job needs, from its user or from earlier jobs of its command. It is absent if unknown. */
   memoryMiB?: number;
-  /** Names of the only nodes to consider; absent: all. */
+  /** The names of the permitted nodes. If absent, all nodes are permitted. */
   nodes?: readonly string[];
   /** The default is the architecture of the home node. */
   architecture?: JobArchitecture;
-  /** The best node even when home would do. */
+  /** If true, the best node is chosen even if the home node is good enough. */
   best: boolean;
   uid: number;
   home: HomeRule;
@@ -34,10 +34,13 @@ export type Ticket = {
   readonly needed: Promise<void>;
 };
 
-/** `prefer`: home where it is as good; `avoid`: home only when nobody else takes the job, which never waits for a slot. */
+/**
+ * `prefer` uses the home node if it is about as good. `avoid` uses it only if no other node accepts, and never waits
+ * for a slot.
+ */
 export type HomeRule = "prefer" | "allow" | "avoid";
 
-/** Memory to count for a job of which nobody knows: a compiler on an ordinary file. */
+/** The memory that is assumed for an unknown job: about what a compiler needs for an ordinary file. */
 export const unknownJobMiB = 128;
 
 export type JobNeeds = { cores: number; memoryMiB: number };
@@ -46,7 +49,7 @@ export function needsOf(request: Pick<PlacementRequest, "cores" | "memoryMiB">):
   return { cores: Math.max(1, request.cores), memoryMiB: request.memoryMiB ?? unknownJobMiB };
 }
 
-/** Why a node is not given a job; `unheard`: its load is not known. */
+/** The reasons why a node gets no job. `unheard` means that its load is not known. */
 export type Refusal =
   | "unheard"
   | "silent"
@@ -61,7 +64,7 @@ export type Refusal =
   | "user"
   | "architecture";
 
-/** For people: after the name of the node. */
+/** The text of each refusal, which follows the node's name in messages. */
 export const refusalText: Readonly<Record<Refusal, string>> = {
   unheard: "has not reported its load",
   silent: "has not reported its load recently",
@@ -77,7 +80,7 @@ export const refusalText: Readonly<Record<Refusal, string>> = {
   architecture: "has another architecture",
 };
 
-/** Reasons that may pass by themselves while somebody waits. */
+/** The refusals that are temporary, so that a job may wait for them to end. */
 export const passingRefusals: ReadonlySet<Refusal> = new Set([
   "unheard",
   "silent",

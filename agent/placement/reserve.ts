@@ -19,9 +19,9 @@ export type Reply =
   | { kind: "accepted"; reservation: number; estimate: Estimate }
   | { kind: "refused"; refusal: Refusal; estimate: Estimate };
 
-/** What this node says of itself when it is asked. */
+/** The state and settings with which this node decides on a reservation request. */
 export type Host = {
-  /** As it was last told to gossip, in the call of `told` before. */
+  /** The load that was last reported to gossip, after the previous call of `report`. */
   load: NodeLoad;
   architecture?: ProcessorArchitecture;
   guests: boolean;
@@ -29,16 +29,16 @@ export type Host = {
   leaving: boolean;
   jobLimit?: number;
   rootJobs: boolean;
-  /** Whether the cluster's rule knows this user. */
+  /** Returns whether the cluster's user policy accepts this user. */
   knowsUser: (uid: number) => boolean;
 };
 
 /** A job that this node runs. `end` may be called twice. */
 export type RunningJob = {
   needs: JobNeeds;
-  /** Member that sent it; its own id for the node's own. */
+  /** The ID of the member that submitted the job, which is this node's for a local job. */
   from: number;
-  /** What it has taken, as far as somebody has looked. */
+  /** The job's memory use at the last measurement. */
   usedMiB: number;
   end: (nowMs: number) => void;
 };
@@ -46,20 +46,24 @@ export type RunningJob = {
 type Reserved = { needs: JobNeeds; from: number; untilMs: number };
 type Running = PlacedJob & { guest: boolean; job: RunningJob; reported: boolean };
 
-/** Much longer than the way back and forth, short enough that who died in between costs nobody a slot. */
+/**
+ * A reservation lasts much longer than a round trip, but expires soon enough that a dead submitter does not block a
+ * slot.
+ */
 export const reservationMs = 5000;
 
-/** Reservations and ended jobs that one may wait to be looked at: more would be somebody's mistake. */
+/** The maximum number of pending reservations. Only a faulty submitter would cause more. */
 const mostReservations = 4096;
 
 /**
- * What a node has promised: memory and places, to jobs that are on their way (for a limited time) and to those that run. What has been
- * promised to one job is never promised to another: a job's whole need counts from the promise on, until it has taken it.
+ * Tracks the memory and slots that a node has committed: to running jobs and, for a limited time, to jobs that have not
+ * arrived yet. Nothing is reserved twice, because a job's full requirement counts from its reservation until it uses
+ * it.
  */
 export class Reservations {
   readonly #reserved = new Map<number, Reserved>();
   readonly #running = new Set<Running>();
-  /** Ended since the load was last measured, and before as one. */
+  /** The jobs that have ended since the last load measurement. Earlier ones are merged into one entry. */
   #ended: PlacedJob[] = [];
   #last = 0;
 
@@ -75,12 +79,12 @@ export class Reservations {
     return { kind: "accepted", reservation: this.#last, estimate };
   }
 
-  /** Somebody else got the job. */
+  /** Cancels a reservation, for example because another node got the job. */
   release(reservation: number, from: number): void {
     if (this.#reserved.get(reservation)?.from === from) this.#reserved.delete(reservation);
   }
 
-  /** The job has come: it runs from now on. Undefined: there is no such promise (any more). */
+  /** Turns a reservation into a running job. Returns undefined if it is unknown, expired or another member's. */
   claim(reservation: number, from: number, nowMs: number): RunningJob | undefined {
     this.#expire(nowMs);
     const reserved = this.#reserved.get(reservation);
@@ -89,17 +93,17 @@ export class Reservations {
     return this.#start(reserved.needs, from, true, nowMs);
   }
 
-  /** The node's own job: it asks nobody. */
+  /** Starts a local job, which needs no reservation. */
   startOwn(needs: JobNeeds, own: number, nowMs: number): RunningJob {
     return this.#start(needs, own, false, nowMs);
   }
 
-  /** Jobs of others that run here. */
+  /** Returns the number of remote jobs that are running here. */
   get guests(): number {
     return [...this.#running].filter(({ guest }) => guest).length;
   }
 
-  /** Places that are promised to jobs on their way. */
+  /** Returns the number of reservations whose jobs have not arrived yet. */
   promised(nowMs: number): number {
     this.#expire(nowMs);
     return this.#reserved.size;
@@ -109,7 +113,7 @@ export class Reservations {
     return this.#running.size - this.guests;
   }
 
-  /** The node as it is now: its load as measured, with what has been started, ended and promised since. */
+  /** Returns the measured load, corrected for the jobs that have started, ended or been reserved since. */
   estimate(load: NodeLoad, nowMs: number): Estimate {
     this.#expire(nowMs);
     const promised = [...this.#reserved.values()].map(({ needs }) => ({ ...needs, startedAtMs: nowMs }));
@@ -124,8 +128,8 @@ export class Reservations {
   }
 
   /**
-   * For gossip, called right before the free memory is read (and after `usedMiB` of the jobs was): `owedMiB` is still to be taken by jobs that
-   * run, so it is subtracted from the memory reported as available.
+   * Returns the job counts for gossip. Call it after updating each job's `usedMiB`, and just before reading the free
+   * memory. `owedMiB` is reserved by running jobs but not yet used, so it is subtracted from the available memory.
    */
   report(): { guests: number; own: number; owedMiB: number } {
     let owedMiB = 0;

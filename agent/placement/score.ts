@@ -2,29 +2,29 @@ import type { Estimate } from "./estimate.ts";
 import type { JobNeeds } from "./request.ts";
 
 /**
- * What one more job costs on a node, in units of the time that it would take on an idle reference processor. Parts add up: a node is
- * dear by what it is short of.
+ * The cost of one more job on a node, where 1 is its run time on an idle reference core. The parts are added, so the
+ * resource that a node is short of dominates.
  */
 export type Cost = {
   total: number;
-  /** The job's own time and what it adds to the time of those that run there. */
+  /** The job's own run time, plus the delay that it causes to the node's other jobs. */
   cpu: number;
   memory: number;
   serving: number;
 };
 
-/** The larger the base, the later and the more steeply memory becomes dear. */
+/** The base of the exponential memory cost. With a larger one, the cost rises later and more steeply. */
 const memoryBase = 1000;
 /** The last tenth of a node's memory costs about as much as two more jobs on its processor. */
 const memoryWeight = 4;
-/** A node half busy with requests is passed over for one that is idle, not for one that has a job on every processor. */
+/** A node that is half busy with requests ranks below an idle one, but above one with a job on every core. */
 const servingWeight = 1.5;
 /**
  * A backend of an HTTP service costs this much even while it gets no requests, because a job would slow down those that come. It is
  * passed over for an idle node that is a third slower, and preferred to one that has a job on every processor.
  */
 const backendCost = 0.6;
-/** Idle nodes are alike in time; among them the one with most room is taken. */
+/** Nodes with a free core run a job equally fast, so this small weight prefers the least utilised one. */
 const utilisationWeight = 0.05;
 
 /** The marginal cost (Amir et al., An Opportunity Cost Approach for Job Assignment, 2000) of a job on a node. */
@@ -41,7 +41,7 @@ function cpuCost(node: Estimate, cores: number): number {
   return after + node.runnable * (after - before) + (utilisationWeight * node.runnable) / node.cores;
 }
 
-/** With so many that want a processor, each gets its share. */
+/** Returns the time for one unit of work when `runnable` tasks share the node's cores equally. */
 function timePerWork(node: Estimate, runnable: number): number {
   return Math.max(1, runnable / node.cores) / node.speed;
 }

@@ -5,10 +5,10 @@ import { passingRefusals, refusalText } from "./request.ts";
 export type NodeReply = Reply | { kind: "failed"; message: string };
 export type Replies = ReadonlyMap<number, NodeReply>;
 
-/** What became of a choice: who answered what, and where the job went. */
+/** The result of a choice: each node's reply, and the selected node. */
 export type Outcome = {
   answers: Replies;
-  /** Absent: nowhere. */
+  /** Absent if no node was selected. */
   winner?: { id: number; reason: string };
 };
 
@@ -81,7 +81,7 @@ function answerText(answer: NodeReply | undefined): string {
   }
 }
 
-/** Text to the left, numbers to the right. */
+/** Formats rows as columns, with text aligned left and numbers right. */
 function columns(rows: readonly (readonly string[])[]): string[] {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   return rows.map((row) =>
@@ -100,7 +100,9 @@ export const homeReason = {
   alone: "selected the home node: no other node can accept this job",
 } as const;
 
-/** Whether what kept nodes from taking the job may pass: refusals do sooner than a connection that failed. Undefined: it stays. */
+/**
+ * Returns why a retry may succeed, or undefined if it cannot. Temporary refusals end sooner than connection failures.
+ */
 export function mayPass(choice: Choice, answers: Replies): "refusals" | "failures" | undefined {
   if (choice.decision.kind === "nowhere" && choice.decision.wait) return "refusals";
   if (choice.excluded.some(({ refusal }) => refusal === "full" || refusal === "memory")) return "refusals";
@@ -115,7 +117,7 @@ export function lacksMemory({ excluded }: Choice, answers: Replies): boolean {
   return [...excluded, ...answers.values()].some((each) => "refusal" in each && each.refusal === "memory");
 }
 
-/** The three most telling reasons, each with a node. */
+/** Returns the message for a job that no node accepts, with the reasons of the first three nodes. */
 export function nowhereText(choice: Choice, answers: Replies): string {
   const refused = [...answers].flatMap(([id, answer]) => {
     const name = choice.ranked.find((one) => one.id === id)?.name ?? String(id);

@@ -45,7 +45,7 @@ const answer = fc.oneof(
   ),
 );
 
-test("what is written is what is read", () => {
+test("every message survives encoding and decoding", () => {
   const ask = fc.record({ uid: u32, memoryMiB: u32, cores: fc.integer({ min: 1, max: 4000 }) }, plain);
   fc.assert(
     fc.property(u32, ask, (number, value) => {
@@ -60,7 +60,7 @@ test("what is written is what is read", () => {
   assert.equal(decodeRelease(encodeRelease(77)), 77);
 });
 
-test("every message that is cut, longer or of a node that cannot be is refused", () => {
+test("truncated or overlong messages, and those with impossible values, are rejected", () => {
   const node = {
     runnable: 0,
     cores: 1,

@@ -30,14 +30,14 @@ test("the first job stays at home, however fast others are", () => {
   assert.deepEqual(chosen(view).decision, { kind: "home", reason: "first" });
 });
 
-test("the best node takes even the first job when that is asked for", () => {
+test("with best, even the first job goes to the best node", () => {
   const view = [nodeView(1), nodeView(2, { speed: 400 }), nodeView(3)];
   const { decision } = chosen(view, { best: true });
   assert.equal(decision.kind, "ask");
   assert.equal(decision.kind === "ask" && decision.ids[0], 2);
 });
 
-test("home is preferred while it is as good, and no longer", () => {
+test("the home node is preferred only while it is as good as the others", () => {
   const inFlight = busy();
   assert.deepEqual(chosen([nodeView(1), nodeView(2)], {}, { inFlight }).decision, {
     kind: "home",
@@ -47,19 +47,19 @@ test("home is preferred while it is as good, and no longer", () => {
   assert.deepEqual(chosen(view, {}, { inFlight }).decision, { kind: "ask", ids: [2, 1] });
 });
 
-test("home that is to be avoided is the last resort", () => {
+test("with home: avoid, the home node is the last resort", () => {
   const view = [nodeView(1), nodeView(2, { runnable: 500 })];
   assert.deepEqual(chosen(view, { home: "avoid" }).decision, { kind: "ask", ids: [2, 1] });
   const alone = [nodeView(1), nodeView(2, {}, { drained: true })];
   assert.deepEqual(chosen(alone, { home: "avoid" }).decision, { kind: "home", reason: "alone" });
 });
 
-test("three are asked, the best first", () => {
+test("the three best nodes are queried, the best first", () => {
   const view = [1, 2, 3, 4, 5].map((id) => nodeView(id, { runnable: 100 * (6 - id) }));
   assert.deepEqual(chosen(view, {}, { inFlight: busy() }).decision, { kind: "ask", ids: [5, 4, 3] });
 });
 
-test("jobs of one's own that are not told yet count, and those that have ended do not", () => {
+test("a submitter's jobs count before gossip reports them, and stop counting when they end", () => {
   const inFlight = new InFlight();
   const end = inFlight.start(2, { cores: 1, memoryMiB: 100, startedAtMs: 9900 });
   const view = [nodeView(2, { ageMs: 1000 }), nodeView(3, { ageMs: 1000, runnable: 50 })];
@@ -76,7 +76,7 @@ test("jobs of one's own that are not told yet count, and those that have ended d
   assert.equal(chosen(full, {}, { inFlight: measured }).ranked[0]?.id, 2);
 });
 
-test("whoever cannot take a job is left out, with the reason", () => {
+test("each node that cannot accept a job is excluded with its reason", () => {
   const view = [
     nodeView(1),
     nodeView(2, {}, { drained: true }),
@@ -110,7 +110,7 @@ test("root's jobs go only where they are allowed", () => {
   );
 });
 
-test("a node that is named counts alone, and one that is drained is not waited for", () => {
+test("only the named nodes are considered, and a job does not wait for a drained one", () => {
   const view = [nodeView(1), nodeView(2, { runnable: 900 }), nodeView(3, {}, { drained: true })];
   assert.deepEqual(chosen(view, { nodes: ["n002"] }).decision, { kind: "ask", ids: [2] });
   assert.deepEqual(chosen(view, { nodes: ["n003"] }).decision, { kind: "nowhere", wait: false });
@@ -137,7 +137,7 @@ test("an idle backend of an HTTP service is used after other idle nodes, and bef
   );
 });
 
-test("memory becomes dear before it is short", () => {
+test("a node that is low on memory ranks below a slightly loaded one, even if the job fits", () => {
   const view = [nodeView(2, { memoryAvailableMiB: 250 }), nodeView(3, { runnable: 30 })];
   assert.equal(chosen(view, { memoryMiB: 150 }).ranked[0]?.id, 3);
 });

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { measureMakespan, measureMemory, measureSlowdown } from "../../../simulate-cluster/job-measures.ts";
 
-test("one submitter's jobs are done in little more than the least time", async () => {
+test("one submitter's jobs finish within 10% of the optimal time", async () => {
   const options = { nodes: 14, policy: "ours", seed: 1 } as const;
   const { ratio } = await measureMakespan(options, { jobs: 2000, atATime: 28, meanMs: 2000 });
   assert.ok(ratio >= 1 && ratio <= 1.1, `${ratio}`);
 });
 
-test("fourteen submitters slow each other down less than with the choice of two", async () => {
+test("fourteen submitters slow each other down less than with the two-choices policy", async () => {
   const work = { jobs: 1500, meanMs: 340, busy: 0.7 };
   const [own = 0, two = 0] = await Promise.all(
     (["ours", "two choices"] as const).map(
@@ -18,7 +18,7 @@ test("fourteen submitters slow each other down less than with the choice of two"
   assert.ok(own >= 1 && own <= 1.45 && own < two * 0.75, `${own}, ${two}`);
 });
 
-test("no node's memory is promised to more than fits, home's neither while others are asked", async () => {
+test("no node's memory is overcommitted, including the home node's while other nodes are queried", async () => {
   const work = { jobs: 1000, meanMs: 1000, memoryMiB: 2048, share: 0.8 };
   const { overcommitted, fullest, ended } = await measureMemory({ nodes: 14, policy: "ours", seed: 1 }, work);
   assert.deepEqual([overcommitted, ended], [0, 1000]);

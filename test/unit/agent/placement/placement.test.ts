@@ -9,7 +9,7 @@ function whereOf(placed: Placed): string {
   return placed.kind === "home" ? "home" : `nowhere: ${placed.message}`;
 }
 
-test("the first job stays at home without a question, the next goes to another node, which keeps its promise", async () => {
+test("the first job stays on the home node without a query, and the second gets a reservation on another node", async () => {
   const rack = new Rack(5);
   const first = await rack.place(1);
   assert.equal(whereOf(first), "home");
@@ -23,7 +23,7 @@ test("the first job stays at home without a question, the next goes to another n
   assert.equal(rack.node(second.member).claim(second.reservation, 1), undefined);
 });
 
-test("whoever is not taken is let go at once", async () => {
+test("reservations on the nodes that are not selected are released immediately", async () => {
   const rack = new Rack(4);
   await rack.place(1);
   const placed = await rack.place(1);
@@ -34,7 +34,7 @@ test("whoever is not taken is let go at once", async () => {
   }
 });
 
-test("jobs placed in one moment spread evenly", async () => {
+test("concurrently placed jobs spread evenly", async () => {
   const rack = new Rack(14);
   const placed = await Promise.all(Array.from({ length: 28 }, () => rack.place(1)));
   const counts = new Map<string, number>();
@@ -43,7 +43,7 @@ test("jobs placed in one moment spread evenly", async () => {
   assert.ok(Math.max(...counts.values()) <= 4, JSON.stringify([...counts]));
 });
 
-test("what the node says when it is asked decides, not what gossip said before", async () => {
+test("a node's reply takes precedence over its older load from gossip", async () => {
   const rack = new Rack(3);
   await rack.place(1, { home: "allow" });
   // Eight jobs of somebody else have come to 2 since it was measured.
@@ -51,7 +51,7 @@ test("what the node says when it is asked decides, not what gossip said before",
   assert.equal(whereOf(await rack.place(1, { home: "avoid" })), "n3");
 });
 
-test("refusals and silence lead on to the next three, and in the end home", async () => {
+test("if the first three nodes are unreachable, the next ones are queried, and finally the home node is used", async () => {
   const rack = new Rack(6);
   await rack.place(1);
   for (const id of [2, 3, 4, 5]) rack.unreachable.add(id);
@@ -71,7 +71,7 @@ async function smallRack(): Promise<Rack> {
   return rack;
 }
 
-test("jobs that small nodes refuse for others' sake, asked all at once, find their place there a moment later", async () => {
+test("jobs that small nodes reject during a burst are placed there on a retry", async () => {
   const rack = await smallRack();
   const placing = Promise.all(Array.from({ length: 6 }, () => rack.place(1, { home: "avoid" })));
   for (let round = 0; round < 4; round++) await rack.wake(50);
@@ -79,7 +79,7 @@ test("jobs that small nodes refuse for others' sake, asked all at once, find the
   assert.deepEqual(where.toSorted(), ["n2", "n2", "n3", "n3", "n4", "n4"]);
 });
 
-test("a job whose place elsewhere does not come shares the processor at home after two seconds, and takes an idle one at once", async () => {
+test("a job without a remote slot uses a busy home node after two seconds, and an idle one immediately", async () => {
   const rack = await smallRack();
   for (const id of [2, 3, 4]) rack.loads.set(id, { cores: 1, memoryTotalMiB: 464, memoryAvailableMiB: 100 });
   let where = "";
@@ -92,7 +92,7 @@ test("a job whose place elsewhere does not come shares the processor at home aft
   assert.equal(whereOf(await rack.place(1, { home: "avoid" })), "home");
 });
 
-test("a job that nobody can take now waits, says so once, and goes where room comes first", async () => {
+test("a job that no node can accept yet waits, reports that once, and starts on the first node with capacity", async () => {
   const rack = new Rack(3);
   for (const id of [1, 2, 3]) rack.loads.set(id, { memoryAvailableMiB: 200 });
   const said: string[] = [];
@@ -126,7 +126,7 @@ test("a job that no node could ever take, or whose nodes are drained, does not w
   assert.equal(whereOf(await rack.place(1, { nodes: ["n9"] })), "nowhere: no node matches the request");
 });
 
-test("a user whom the cluster's rule does not know is refused by the node, and not waited for", async () => {
+test("a job of an unknown user is rejected by the node, and does not wait", async () => {
   const rack = new Rack(2);
   const placed = await rack.place(1, { nodes: ["n2"], uid: 3000 });
   assert.equal(
@@ -135,7 +135,7 @@ test("a user whom the cluster's rule does not know is refused by the node, and n
   );
 });
 
-test("waiting ends with its signal", async () => {
+test("a waiting job is cancelled by its abort signal", async () => {
   const rack = new Rack(1);
   rack.loads.set(1, { memoryAvailableMiB: 0 });
   const stop = new AbortController();
@@ -145,7 +145,7 @@ test("waiting ends with its signal", async () => {
   await assert.rejects(placing, /gone/);
 });
 
-test("a drained node runs its own jobs and takes nobody's; so does one that goes down", async () => {
+test("a drained node still runs local jobs, and rejects remote ones like a node that is shutting down", async () => {
   const rack = new Rack(3);
   rack.set(2, { drained: true });
   const own = await rack.place(2);
@@ -164,7 +164,7 @@ test("a drained node runs its own jobs and takes nobody's; so does one that goes
   assert.equal(rack.node(2).ownJobs().draining, true);
 });
 
-test("a job that was promised a place comes too late when the node's guests have been ended", async () => {
+test("a reservation cannot be claimed once the node evicts remote jobs", async () => {
   const rack = new Rack(2);
   const placed = await rack.place(1, { nodes: ["n2"] });
   assert.ok(placed.kind === "node");
@@ -172,7 +172,7 @@ test("a job that was promised a place comes too late when the node's guests have
   assert.equal(rack.node(2).claim(placed.reservation, 1), undefined);
 });
 
-test("what jobs of a command took is expected of the next one, within what there is", async () => {
+test("a job's memory is estimated from earlier jobs of its command, up to what a node has", async () => {
   const rack = new Rack(3);
   rack.node(1).remember(1000, "/usr/bin/cc1plus", 500);
   const placed = await rack.place(1, { home: "avoid" }, { command: "cc1plus" });
@@ -182,7 +182,7 @@ test("what jobs of a command took is expected of the next one, within what there
   assert.notEqual((await rack.place(1, {}, { command: "huge" })).kind, "nowhere");
 });
 
-test("a guess of a job's memory waits for the end of other jobs, but not for an idle node", async () => {
+test("a job with a memory guess waits for other jobs to end, but the guess is lowered if the nodes are idle", async () => {
   const rack = new Rack(3);
   const small = { memoryTotalMiB: 464, memoryAvailableMiB: 351 };
   rack.loads.set(2, small);
@@ -199,7 +199,7 @@ test("a guess of a job's memory waits for the end of other jobs, but not for an 
   assert.deepEqual(where, { guessed: "n2", stated: "" });
 });
 
-test("the slots that are told are fewer by what runs, and by the owner's limit", () => {
+test("the reported free slots decrease with the load, and respect the configured limit", () => {
   const rack = new Rack(2);
   assert.equal(rack.node(1).ownJobs().freeSlots, 2);
   rack.loads.set(1, { cores: 4, runnable: 300 });
@@ -217,7 +217,7 @@ test("the slots that are told are fewer by what runs, and by the owner's limit",
   });
 });
 
-test("of a thousand nodes a choice looks at some, and at all only for a job that none of those can take", async () => {
+test("with 1,000 nodes, placement uses a sample, and considers all nodes only if none in it fits", async () => {
   const rack = new Rack(1000);
   await rack.place(1);
   rack.looks = 0;
@@ -232,14 +232,14 @@ test("of a thousand nodes a choice looks at some, and at all only for a job that
   assert.match(whereOf(await rack.place(1, { memoryMiB: 100_000 })), /^nowhere/);
 });
 
-test("of a hundred nodes that a job is confined to the best takes it, not one of the few that a draw from a thousand has", async () => {
+test("a job that is limited to 100 of 1,000 nodes gets the best of those 100, without sampling", async () => {
   const rack = new Rack(1000);
   const names = rack.members.slice(30, 130).map(({ name }) => name);
   for (const { id } of rack.members) if (id !== 100) rack.loads.set(id, { runnable: 800 });
   assert.equal(whereOf(await rack.place(1, { nodes: names })), "n100");
 });
 
-test("when all that were drawn refuse for good, the others are asked too", async () => {
+test("if every sampled node refuses permanently, the other nodes are queried too", async () => {
   const rack = new Rack(200);
   // What the members' list says of them is older than what they say themselves.
   const names = rack.members.slice(1).map(({ name }) => name);
@@ -248,7 +248,7 @@ test("when all that were drawn refuse for good, the others are asked too", async
   assert.match(whereOf(placed), /^n19[1-9]|n200$/);
 });
 
-test("of a thousand nodes that are full a job's table of reasons has the first, and the number of the others", async () => {
+test("with 1,000 drained nodes, the table of reasons lists the first few and counts the rest", async () => {
   const rack = new Rack(1000);
   for (const { id } of rack.members) rack.set(id, { drained: true });
   const lines = (await rack.place(1, { nodes: rack.members.slice(1).map(({ name }) => name) })).why();
@@ -256,7 +256,7 @@ test("of a thousand nodes that are full a job's table of reasons has the first, 
   assert.ok(lines.length < 25);
 });
 
-test("a job comes home when those that looked idle are busier than home", async () => {
+test("a job stays on its home node if the nodes that looked idle turn out to be busier", async () => {
   const rack = new Rack(6);
   await rack.place(1);
   rack.loads.set(1, { runnable: 150 });

@@ -21,7 +21,7 @@ function refused(answer: Reply): string {
   return answer.kind === "refused" ? answer.refusal : "accepted";
 }
 
-test("a promise is taken once, by whom it was made to, while it is good", () => {
+test("a reservation can be claimed only once, by its requester, and before it expires", () => {
   const node = new Reservations();
   const first = accepted(node.ask(job, 7, host(), 0));
   assert.equal(node.claim(first, 8, 1), undefined);
@@ -31,7 +31,7 @@ test("a promise is taken once, by whom it was made to, while it is good", () => 
   assert.equal(node.claim(late, 7, 1000 + reservationMs), undefined);
 });
 
-test("what somebody has promised counts in the next answer, and no longer once it is released or run out", () => {
+test("a reservation counts in later replies until it is released or expires", () => {
   const node = new Reservations();
   const first = accepted(node.ask(job, 7, host(), 0));
   const second = node.ask(job, 7, host(), 0);
@@ -44,7 +44,7 @@ test("what somebody has promised counts in the next answer, and no longer once i
   assert.equal(node.estimate(host().load, reservationMs).runnable, 0);
 });
 
-test("each reason to refuse", () => {
+test("each condition that rules out a job produces its own refusal", () => {
   const node = new Reservations();
   const reasons = [
     host({}, { leaving: true }),
@@ -60,7 +60,7 @@ test("each reason to refuse", () => {
   assert.equal(refused(node.ask({ ...job, uid: 0 }, 7, host({}, { rootJobs: true }), 0)), "accepted");
 });
 
-test("the owner's limit counts what runs and what is promised; own jobs are not guests", () => {
+test("the job limit counts running remote jobs and reservations, but not local jobs", () => {
   const node = new Reservations();
   const limited = host({}, { jobLimit: 2 });
   node.startOwn({ cores: 1, memoryMiB: 10 }, 1, 0);
@@ -73,7 +73,7 @@ test("the owner's limit counts what runs and what is promised; own jobs are not 
   assert.deepEqual([node.guests, node.own], [0, 1]);
 });
 
-test("a job that was told to gossip counts by what it has not taken yet", () => {
+test("a job's reserved but unused memory is reported to gossip, and is not subtracted twice", () => {
   const node = new Reservations();
   const running = node.claim(accepted(node.ask(job, 7, host(), 0)), 7, 0);
   assert.ok(running);
@@ -131,7 +131,7 @@ class Machine {
   }
 }
 
-test("memory is never promised twice, however stale the load and whenever jobs take what is theirs", () => {
+test("memory is never reserved twice, however stale the load is and whenever jobs allocate", () => {
   const steps = fc.array(fc.tuple(fc.nat(8), fc.nat(1000), fc.nat(2000)), {
     maxLength: 300,
     size: "max",
@@ -148,7 +148,7 @@ test("memory is never promised twice, however stale the load and whenever jobs t
   );
 });
 
-test("all the memory but the headroom is used, if jobs come for it", () => {
+test("jobs can reserve all memory except the headroom", () => {
   const machine = new Machine();
   // Asked for, sent, taken, told: forty jobs of 100 MiB, of which the last few find no room.
   for (let job = 0; job < 40; job++) {

@@ -56,7 +56,7 @@ test("the end of a job that only slept does not hide a job that has just started
   );
 });
 
-test("2,000 jobs fill the slots of every machine, and the others wait at the cost of one and start in order", async () => {
+test("2,000 jobs fill every slot, and the rest start in order, with only the oldest being retried", async () => {
   const { rack, started, submit, shares, endOneAtHome } = scene(4);
   await submit(2000);
   await rack.wake();
