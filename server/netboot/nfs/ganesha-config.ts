@@ -64,6 +64,10 @@ NFSv4 {
   RecoveryBackend = fs;
   RecoveryRoot = ${quoted(recoveryDirectory)};
 }
+MDCACHE {
+  # The head changes the exports directly, and cached directory entries would keep a renamed file's old name.
+  Dir_Chunk = 0;
+}
 LOG {
   Default_Log_Level = EVENT;
   # Otherwise TIRPC logs every closed connection.
