@@ -21,6 +21,7 @@ import { type BrokenImages, brokenImages, removeOldStores } from "../support/bro
 import { testAccounts } from "./rack/accounts.ts";
 import { testAdministration } from "./rack/administration.ts";
 import { testClock } from "./rack/clock.ts";
+import { testFiles } from "./rack/files.ts";
 import { testHealth } from "./rack/health.ts";
 import { heartbeatTests } from "./rack/heartbeats.ts";
 import { testLimits } from "./rack/limits.ts";
@@ -261,6 +262,7 @@ longTest(
 // The later tests of logins, live updates and restarts of the head then run with the new secrets.
 testRotation(rack);
 testAccounts(rack);
+testFiles(rack);
 testMounts(rack);
 testLocks(rack);
 testRoots(rack);

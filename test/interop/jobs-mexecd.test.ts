@@ -76,7 +76,7 @@ it("answers the request for a refresh with the status 0 and nothing else", async
   const request = Buffer.from('{"kind":"refresh"}');
   const client = connect(path);
   client.write(Buffer.concat([Buffer.of(request.length, 0, 0, 0, frame.request), request]));
-  assert.deepEqual([...Buffer.concat(await client.toArray())], [1, 0, 0, 0, frame.done, 0]);
+  assert.deepEqual(Buffer.concat(await client.toArray()), Buffer.of(1, 0, 0, 0, frame.done, 0));
 });
 
 it("a job has its own session keyring and can read its user's keys", { timeout: 60_000 }, async (test) => {

@@ -84,6 +84,24 @@ case_data-stays-cached() {
   same "$before" "$(there "${reads[@]}")"
 }
 
+# A job writes on this machine, and reads after its move to a node that has cached the old state. Both need CRIU.
+case_moved() {
+  local pipes job
+  pipes=$(mktemp -d) && mkfifo "$pipes"/{in,out}
+  echo first >grown
+  there sh -c 'test ! -e created && test -s grown'
+  mexec --migratable -n "$HOSTNAME" sh -c 'echo x >created; echo second >>grown; echo written; read _; stat -c %s created grown; hostname' \
+    <"$pipes/in" >"$pipes/out" &
+  {
+    read -r _ <&4
+    job=$(mps --json | grep -oE "$HOSTNAME:m[0-9a-f]+")
+    mexec --migrate "$job" "$node" >/dev/null
+    echo >&3
+    same "2 13 $node" "$(xargs <&4)"
+  } 3>"$pipes/in" 4<"$pipes/out"
+  rm -r "$pipes"
+}
+
 for name; do
   differences=$(cd "$(mktemp -d -p "$PWD")" && "case_$name" 2>&1)
   echo "$name ${differences:-ok}"

@@ -36,7 +36,7 @@ hold() {
 
 look() {
   # The attributes come first, because opening a file or a directory fetches them anyway.
-  stat -c '%n %F %s %a %.9Y' "${files[@]}" read cwd/a swapped/b 2>&1
+  stat -c '%n %F %s %a %.9Y' "${files[@]}" read cwd/a swapped/b 2>/dev/null
   for file in "${files[@]}"; do
     lines=()
     [[ $file = running/* || ! -e $file ]] || mapfile -t lines <"$file"
