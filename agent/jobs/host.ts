@@ -4,7 +4,7 @@ import { type Caller, decodeExit, decodeUsage, frame, FrameError, twoTexts } fro
 import type { Native, NativeJob } from "../local/native.ts";
 import type { Channel } from "../peers/channel.ts";
 import { type JobHello, parseJobHello } from "./job-hello.ts";
-import { decodeProcessSpec, type ProcessSpec } from "./process-spec.ts";
+import { decodeProcessSpec, peeksInput, type ProcessSpec } from "./process-spec.ts";
 
 export type Owner = Omit<Caller, "pid">;
 
@@ -175,7 +175,10 @@ export class JobHost {
     }
     const number = this.nextNumber();
     const id = `${node}:${number}`;
-    listener(frame.started, twoTexts(id, node));
+    listener(
+      frame.started,
+      Buffer.concat([twoTexts(id, node), Buffer.from(peeksInput(bytes) ? "peek" : "")]),
+    );
     const job = maker.spawn(owner, bytes, (type, payload) =>
       this.#onJobFrame(number, type, payload, listener),
     );

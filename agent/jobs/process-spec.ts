@@ -9,7 +9,7 @@ export type ProcessSpec = {
 };
 
 const version = 1;
-const flags = { tty: 1, detached: 32 } as const;
+const flags = { tty: 1, detached: 32, peekedInput: 64 } as const;
 const limitsMost = 32;
 const controlsMost = 64;
 
@@ -56,6 +56,11 @@ export function decodeProcessSpec(payload: Uint8Array): ProcessSpec {
   strings.skip(variableCount);
   if (!strings.done) throw new FrameError("process specification has trailing bytes");
   return { directory, command, tty, detached: ((bytes[1] ?? 0) & flags.detached) !== 0 };
+}
+
+/** Returns whether the client has asked to learn when the job has read its first input (agent/native/client/run-peek.c). */
+export function peeksInput(payload: Uint8Array): boolean {
+  return ((payload[1] ?? 0) & flags.peekedInput) !== 0;
 }
 
 function commandOf(strings: Strings, count: number): string[] {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
@@ -14,7 +14,12 @@ const slots = 9;
 
 before(async () => {
   cluster = await createClusterRack(2, { jobLimit: 1 });
-  for (const id of [1, 2]) cluster.start(id, "/dev/null");
+  // n001 has only the capabilities of a head's service, with which it must be able to inspect the users' processes.
+  const unit = readFileSync(join(import.meta.dirname, "../../packaging/provision.service"), "utf8");
+  const capabilities = unit.match(/(?<=^CapabilityBoundingSet=.*CAP_)\w+/gm) ?? [];
+  const bounds = capabilities.map((name) => `,+${name.toLowerCase()}`).join("");
+  cluster.start(1, "/dev/null", `set -- setpriv --bounding-set=-all${bounds} "$@"`);
+  cluster.start(2, "/dev/null");
   await cluster.knows(1, "1:alive 2:alive");
   await cluster.knows(2, "1:alive 2:alive");
   await until("n002 runs a job", async () => (await bash("mexec -n n002 true")).exitCode === 0);
@@ -130,6 +135,23 @@ describe("job slots", { timeout: 170_000 }, () => {
       );
       assert.equal(stdout, "3145728", stderr);
     }
+  });
+});
+
+describe("a remote job's input from a pipe", { timeout: 100_000 }, () => {
+  const remote = "mexec -n n002";
+
+  it("stays there for the next command, unless the job reads it", async () => {
+    const loop = await bash(`seq 3 | while read i; do ${remote} echo $i; done`);
+    assert.equal(loop.stdout, "1\n2\n3", loop.stderr);
+    const part = await bash(`seq 3 | { ${remote} sh -c 'read i; echo job $i'; cat; }`);
+    assert.equal(part.stdout, "job 1\n2\n3", part.stderr);
+  });
+
+  it("arrives whole, whether it is empty, late or large", async () => {
+    const inputs = { true: "0", "{ echo; sleep 0.2; echo; }": "2", "head -c 3M /dev/zero": "3145728" };
+    for (const [input, count] of Object.entries(inputs))
+      assert.equal((await bash(`${input} | ${remote} wc -c`)).stdout, count);
   });
 });
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "run.h"
+#include "terminal.h"
 #include "../common/node-limits.h"
 #include "../mexecd/process.h"
 

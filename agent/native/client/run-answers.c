@@ -13,6 +13,8 @@ static void take_started(struct run *run, const char *payload, size_t length) {
   snprintf(run->job, sizeof run->job, "%s", payload);
   snprintf(run->node, sizeof run->node, "%s", job + 1 < length ? payload + job + 1 : "?");
   snprintf(run->loss->node, sizeof run->loss->node, "%s", run->node);
+  run->may_peek = length > 5 && memcmp(payload + length - 5, "\0peek", 5) == 0;
+  run->peeked_length = 0;
   run->started = true;
   run_begin_outputs(run);
   if (run->options->verbose) say("running on %s as job %s", run->node, run->job);
@@ -36,6 +38,7 @@ static void take_exit(struct run *run, const uint8_t *payload, size_t length) {
   run->outcome = OUTCOME_EXIT;
   run->signalled = payload[0] == 1;
   run->value = payload[1];
+  run_consume_peeked(run, read64(payload + 2));
   run_give_back_input(run, read64(payload + 2));
 }
 
@@ -58,6 +61,7 @@ static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, si
     case FRAME_STDERR: run_take_output(run, 1, payload, length); return;
     case FRAME_STDIN_GRANT:
       if (length == 4) run->input_credit += read32(payload);
+      run_consume_peeked(run, PEEK_BYTES);
       return;
     case FRAME_STDIN_CLOSED: run->input_open = false; return;
     case FRAME_EXIT: take_exit(run, payload, length); return;

@@ -22,6 +22,7 @@ static uint8_t process_flags(const struct run *run) {
   if (run->options->detach) return PROCESS_DETACHED;
   if (run->attached_tty) return PROCESS_TTY;
   if (run->input_null) flags |= PROCESS_STDIN_NULL;
+  if (run->input_is_pipe && !run->options->migratable) flags |= PROCESS_STDIN_PEEKED;
   if (run_is_null_device(STDOUT_FILENO)) flags |= PROCESS_STDOUT_NULL;
   if (run_is_null_device(STDERR_FILENO)) flags |= PROCESS_STDERR_NULL;
   else if (is_same_file(STDOUT_FILENO, STDERR_FILENO)) flags |= PROCESS_STDERR_TO_STDOUT;

@@ -93,6 +93,7 @@ static void end_input(struct run *run) {
 
 void run_read_input(struct run *run) {
   static uint8_t bytes[CHUNK];
+  if (run->may_peek && run_peek_input(run)) return;
   const ssize_t got = read(STDIN_FILENO, bytes, run->input_credit < CHUNK ? run->input_credit : CHUNK);
   /* Try again later. A terminal returns EIO if mexec has just been moved to the background. */
   if (got < 0 && (errno == EINTR || errno == EAGAIN || (errno == EIO && run->input_is_terminal && !terminal_is_ours()))) return;
@@ -106,7 +107,7 @@ void run_read_input(struct run *run) {
 }
 
 bool run_wants_input(const struct run *run) {
-  return run->started && run->input_open && run->input_credit > 0 && run->to_agent.length < 4 * CHUNK;
+  return run->started && run->input_open && run->peeked_length == 0 && run->input_credit > 0 && run->to_agent.length < 4 * CHUNK;
 }
 
 void run_give_back_input(const struct run *run, uint64_t consumed) {
@@ -128,6 +129,7 @@ void run_look_at_input(struct run *run) {
   run->input_is_terminal = isatty(STDIN_FILENO);
   run->input_null = run->options->no_stdin || run->options->detach || fcntl(STDIN_FILENO, F_GETFD) < 0 || run_is_null_device(STDIN_FILENO);
   run->input_open = !run->input_null;
+  run->input_is_pipe = run->input_open && run_can_peek();
   run->input_start = lseek(STDIN_FILENO, 0, SEEK_CUR);
   run->input_seekable = run->input_open && run->input_start >= 0 && !run->input_is_terminal;
 }

@@ -25,6 +25,9 @@ struct run {
   off_t input_start;
   uint64_t input_sent;
   uint32_t input_credit;
+  bool input_is_pipe, may_peek; /* `may_peek`: the node obeys PROCESS_STDIN_PEEKED, and no input has been sent yet */
+  char peeked[PEEK_BYTES];      /* input that has been sent, but is still in the pipe */
+  size_t peeked_length;
   /* the job */
   bool started, attached_tty, write_failed;
   char job[128], node[128];
@@ -52,6 +55,13 @@ bool run_wants_input(const struct run *run);
 void run_read_input(struct run *run);
 /* Seeks stdin back to the first byte that the command did not read, so that the next program (as in a `while read` loop) gets it. */
 void run_give_back_input(const struct run *run, uint64_t consumed);
+
+/* Returns whether standard input is an unnamed pipe. */
+bool run_can_peek(void);
+/* Sends the first input without removing it from the pipe. Returns false if it has to be read in the usual way. */
+bool run_peek_input(struct run *run);
+/* Removes the bytes that the job has read from the pipe. */
+void run_consume_peeked(struct run *run, uint64_t count);
 
 /* Called when the job starts or is retried. Resets flow control and notifies the job of outputs that are already closed. */
 void run_begin_outputs(struct run *run);

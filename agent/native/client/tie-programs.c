@@ -8,7 +8,6 @@
 
 #include "ties.h"
 
-/* Standard utilities behave alike in every release, so a node may have another build of them. */
 /* The head and the nodes install these in different directories. */
 static const char own_commands[] = "mexec mpmake mps mkill";
 

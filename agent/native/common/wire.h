@@ -25,7 +25,7 @@ enum frame {
 
   /* From the agent to the client. FRAME_STDOUT to FRAME_EXIT are forwarded from the job. */
   FRAME_HOME = 16,         /* the client must run the job locally; text: the reason */
-  FRAME_STARTED = 17,      /* job ID, NUL, node name, NUL */
+  FRAME_STARTED = 17,      /* job ID, NUL, node name, NUL; then "peek" if the node obeys PROCESS_STDIN_PEEKED */
   FRAME_STDOUT = 18,
   FRAME_STDERR = 19,
   FRAME_STDIN_GRANT = 20,  /* u32 additional bytes of stdin that the client may send */
@@ -81,8 +81,11 @@ enum process_flag {
   PROCESS_STDERR_NULL = 8,
   PROCESS_STDERR_TO_STDOUT = 16,
   PROCESS_DETACHED = 32,
+  PROCESS_STDIN_PEEKED = 64, /* mexecd must report with a STDIN_GRANT of 0 when the job has read the first STDIN frame */
 };
 #define PROCESS_VERSION 1
+/* With PROCESS_STDIN_PEEKED, the first STDIN frame is at most this long, so that it fits in a pipe of one page. */
+#define PEEK_BYTES 4096u
 
 struct buffer {
   uint8_t *data;

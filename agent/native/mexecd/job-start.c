@@ -63,6 +63,9 @@ bool job_make_streams(struct job *job, const struct process *process, const stru
     if (!job_make_pipe(ends, 0, owner)) return false;
     streams[0] = ends[0];
     job->in.file = ends[1];
+    /* A pipe of one page becomes writable only when it is empty. */
+    job->reports_read = process->flags & PROCESS_STDIN_PEEKED;
+    if (job->reports_read) fcntl(ends[1], F_SETPIPE_SZ, PEEK_BYTES);
   }
   for (int i = 0; i < 2; i++) {
     const uint8_t null = i == 0 ? PROCESS_STDOUT_NULL : PROCESS_STDERR_NULL;

@@ -31,6 +31,17 @@ static void grant_input(struct job *job, size_t bytes) {
   job->taken = 0;
 }
 
+/* Returns true while the job has not read its first input, of which the client waits to learn. */
+static bool awaits_first_read(struct job *job) {
+  int unread = 0;
+  if (!job->reports_read || job->consumed == 0 || job->input_ends) return false;
+  if (ioctl(job->in.file, FIONREAD, &unread) == 0 && unread > 0 && fcntl(job->in.file, F_GETPIPE_SZ) <= getpagesize()) return true;
+  job->reports_read = false;
+  if (fcntl(job->in.file, F_GETPIPE_SZ) < (int)CHUNK) fcntl(job->in.file, F_SETPIPE_SZ, CHUNK);
+  tell32(FRAME_STDIN_GRANT, job->id, 0);
+  return false;
+}
+
 void job_write_input(struct job *job) {
   while (job->input.length > 0 && job->in.file >= 0) {
     const ssize_t wrote = write(job->in.file, buffer_bytes(&job->input), job->input.length);
@@ -45,7 +56,7 @@ void job_write_input(struct job *job) {
     grant_input(job, (size_t)wrote);
   }
   if (job->in.file < 0) return;
-  if (job->input.length > 0) {
+  if (job->input.length > 0 || awaits_first_read(job)) {
     watch(&job->in, EPOLLOUT);
   } else if (job->input_ends && !job->terminal) {
     char path[32];

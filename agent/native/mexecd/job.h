@@ -32,6 +32,7 @@ struct job {
   int rest; /* read end of the stdin pipe; used after the input ends, to count the bytes that the job did not read */
   struct buffer input;
   bool input_ends, terminal, reaped, killed;
+  bool reports_read;  /* the client waits to learn that the job has read its first input; the pipe holds one page until then */
   uint32_t taken;     /* bytes of stdin written to the job but not yet acknowledged to the client with STDIN_GRANT */
   uint32_t credit[2]; /* flow control: bytes of stdout and stderr that may still be sent to the client */
   uint64_t consumed;  /* bytes of stdin that the job has read: all bytes written, minus those left in the pipe at the end */

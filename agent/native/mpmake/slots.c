@@ -49,6 +49,7 @@ enum slots_choice slots_choose(struct slots *slots, struct question *question) {
     strcpy(question->node, command->last_failure.node);
     strcpy(question->detail, command->last_failure.detail);
   }
+  if (question->stay == STAY_NONE && slots->force_remote && slots->away == 0) question->stay = STAY_NO_NODE;
   const bool may_leave = question->stay == STAY_NONE && slots->away > 0;
   if (busy[CHOICE_HERE] < slots->here && !(may_leave && slots->force_remote)) return CHOICE_HERE;
   return may_leave && busy[CHOICE_AWAY] < slots->away ? CHOICE_AWAY : CHOICE_WAIT;
