@@ -18,12 +18,13 @@ const notExercised: [pattern: RegExp, reason: string][] = [
   [/^provision .*--(?:config|color|remote)$/, "one implementation for all commands, exercised on some"],
   [/^provision .* -n$/, "short form of --dry-run, which is exercised"],
   [
-    /^provision simulate --(?:inventory|interface)$/,
+    /^provision simulate --(?:inventory|interface|serial)$/,
     "each run starts a second head; the simulate tests cover them",
   ],
   [/^(?:GET \/live\/|POST \/actions\/|POST \/logout$)/, "only the dashboard's own pages request it"],
   [/^provision_dhcp_(?:send_failures|address_conflicts)_total$/, "absent until the network fails"],
   [/^provision_health_alarm_nodes$/, "absent until most nodes fail a health check"],
+  [/^provision_recovery_/, "absent until a node stays silent, which the slow clock prevents"],
   [/^provision_nat_connections_total$/, "absent until a timer has read the kernel's counter"],
 ];
 
@@ -105,7 +106,11 @@ for (const { name, interface: offered } of releases) {
     assert.notEqual(offered.configurationKeys.length, 0);
     assertCovered([
       ...missingKeys(offered.configurationKeys, keysOfFiles(/^provision\.yaml$/)),
-      ...missingKeys(offered.settings ?? [], keysOfFiles(/^(?:cluster|features)\.yaml$/), ".+\\.settings\\."),
+      ...missingKeys(
+        offered.settings ?? [],
+        keysOfFiles(/^(?:cluster|features|rack)\.yaml$/),
+        ".+\\.settings\\.",
+      ),
     ]);
   });
 

@@ -35,7 +35,7 @@ export type Action =
   /** Opens an event stream, runs `trigger`, and returns the first event. */
   | { kind: "stream"; path: string; trigger?: Action; lastEventId?: string }
   /** Sends an HTTP request from a node's address. */
-  | { kind: "node"; from: string; method: string; path: string; bearer?: string; body?: Json }
+  | { kind: "node"; from: string; method: string; path: string; bearer?: string; body?: Json; tls?: true }
   /** Fetches the iPXE script and its files. Saves `NAME.token`, `NAME.logToken` and `NAME.wipe` (the ID of a wipe order). */
   | { kind: "boot"; from: string; mac: string; name: string }
   | ({ kind: "dhcp" } & DhcpRequest)
@@ -47,8 +47,8 @@ export type Action =
   | { kind: "dns"; name: string }
   /** Serves a Redfish BMC with the certificate and key of a PEM file, until the next such step. */
   | { kind: "bmc"; file: string }
-  /** A file that starts with `#!` becomes executable. */
-  | { kind: "write"; files: Record<string, string> }
+  /** A file that starts with `#!` becomes executable. Only root can read a `secret` file. */
+  | { kind: "write"; files: Record<string, string>; secret?: true }
   | { kind: "remove"; files: string[] }
   /** Returns the paths below a directory. */
   | { kind: "list"; directory: string }
@@ -68,6 +68,8 @@ export type Step = Action & {
   save?: Record<string, string>;
   /** Only the field names and types of the JSON result are stable. */
   shapeOnly?: true;
+  /** Repeats the request until its status is 200, because it depends on a timer of the head. */
+  polls?: true;
 };
 
 export type RecordedStep = { step: Step; expected: Json };

@@ -91,7 +91,8 @@ export async function perform(action: Action, session: Session): Promise<Record<
     case "write":
       for (const [file, text] of Object.entries(action.files)) {
         mkdirSync(dirname(file), { recursive: true });
-        writeFileSync(file, text, { mode: text.startsWith("#!") ? 0o755 : 0o644 });
+        const mode = text.startsWith("#!") ? 0o755 : 0o644;
+        writeFileSync(file, text, { mode: action.secret ? mode & 0o700 : mode });
       }
       return {};
     case "remove":

@@ -1,12 +1,13 @@
 /** Runs inside the sandbox: sets up the network, runs the steps of a job and writes the outcome. */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
 import { isObject, type Json, setupSuite, type Step } from "../fixtures.ts";
 import { mountAccounts, resetAccounts } from "./accounts.ts";
 import { perform, type Session } from "./actions.ts";
 import { stopBmc } from "./bmc.ts";
 import { clockStartingAt, realNow } from "./clock.ts";
-import { checkout, configFile, headAddress, relayAddress, root } from "./layout.ts";
+import { checkout, configFile, headAddress, managementAddress, relayAddress, root } from "./layout.ts";
 import { effectsOf, normalize, readInventory } from "./observe.ts";
 import { killLeftovers, startBackend, stopHead } from "./programs.ts";
 import type { Job, Outcome } from "./run.ts";
@@ -17,7 +18,7 @@ const [jobFile = "", outcomeFile = ""] = process.argv.slice(2);
 const job = JSON.parse(readFileSync(jobFile, "utf8")) as Job;
 const routesFile = "/run/routes";
 
-/** The driver's namespace plays the nodes and the relay. A veth pair connects it to the head's namespace. */
+/** The driver's namespace plays the nodes and the relay. Veth pairs connect it to the head's namespace. */
 function createSandbox(): void {
   const script = `
     mount -t tmpfs -o mode=755,size=20g none /run
@@ -28,7 +29,7 @@ function createSandbox(): void {
     echo head >/proc/sys/kernel/hostname
     ip netns add head
     ip link add eth0 type veth peer name eth0 netns head
-    for host in 2 11 12 13 16 18 200; do ip address add 10.77.0.$host/24 dev eth0; done
+    for host in 2 3 11 12 13 16 18 19 200 210; do ip address add 10.77.0.$host/24 dev eth0; done
     ip address add ${relayAddress}/24 dev eth0
     ip link set lo up
     ip link set eth0 up
@@ -38,6 +39,9 @@ function createSandbox(): void {
     ip -n head address add fe80::1/64 dev eth0 nodad
     ip -n head link set lo up
     ip -n head link set eth0 up
+    ip link add eth1 up type veth peer name eth1 netns head
+    ip -n head address add ${managementAddress}/24 brd + dev eth1
+    ip -n head link set eth1 up
     ip -n head route add 10.77.2.0/24 via 10.77.0.2`;
   execFileSync("sh", ["-ec", script, "sh", job.checkout]);
   mountAccounts();
@@ -66,7 +70,11 @@ async function runStep(template: Step, session: Session): Promise<Json> {
   ) as Step;
   try {
     const before = step.effects ? await readInventory() : undefined;
-    const result = await perform(step, session);
+    let result = await perform(step, session);
+    for (let attempt = 0; step.polls && result["status"] !== 200 && attempt < 600; attempt += 1) {
+      await delay(100);
+      result = await perform(step, session);
+    }
     if (before !== undefined) result["effects"] = effectsOf(before, await readInventory());
     for (const [name, field] of Object.entries(step.save ?? {})) {
       variables[name] = String((result["json"] as Record<string, string | number>)[field] ?? "");

@@ -2,7 +2,9 @@
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { type RequestOptions, request as secureRequest } from "node:https";
+import type { Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
+import { connect as connectTls } from "node:tls";
 import { gunzipSync } from "node:zlib";
 import type { Json } from "../fixtures.ts";
 import { apiPort, headAddress, httpPort, socket } from "./layout.ts";
@@ -17,7 +19,7 @@ async function send(options: RequestOptions, headers: Record<string, string>, bo
       : { "content-type": "application/json", "content-length": Buffer.byteLength(text) };
   const signal = AbortSignal.timeout(60_000);
   const open = options.protocol === "https:" ? secureRequest : request;
-  const outgoing = open({ ...options, agent: false, signal, headers: { ...content, ...headers } });
+  const outgoing = open({ agent: false, ...options, signal, headers: { ...content, ...headers } });
   outgoing.end(text);
   return ((await once(outgoing, "response")) as [IncomingMessage])[0];
 }
@@ -50,16 +52,28 @@ export async function requestPage(path: string, token: string): Promise<Incoming
   return sendToListener("GET", path, { cookie: cookies.map((cookie) => cookie.split(";")[0]).join("; ") });
 }
 
-export function sendAsNode(sent: {
+export async function sendAsNode(sent: {
   from: string;
   method: string;
   path: string;
   bearer?: string;
   body?: Json;
+  tls?: true;
 }) {
-  const { from, method, path, bearer, body } = sent;
+  const { from, method, path, bearer, body, tls } = sent;
   const headers = bearer === undefined ? {} : { authorization: `Bearer ${bearer}` };
-  return send({ host: headAddress, port: httpPort, localAddress: from, method, path }, headers, body);
+  const toHead = { host: headAddress, port: httpPort, localAddress: from };
+  if (!tls) return send({ ...toHead, method, path }, headers, body);
+  const tunnel = request({
+    ...toHead,
+    method: "CONNECT",
+    path: "head.provision.invalid:443",
+    agent: false,
+  }).end();
+  const [, plain] = (await once(tunnel, "connect")) as [IncomingMessage, Socket];
+  // OpenSSL would check the dates by the real clock, but the head issues certificates by the sandbox's clock.
+  const secure = connectTls({ socket: plain, rejectUnauthorized: false });
+  return send({ ...toHead, method, path, agent: undefined, createConnection: () => secure }, headers, body);
 }
 
 /** Returns the status, the Provision-* headers and the body. */

@@ -18,6 +18,8 @@ export const storedOperations: Step[] = [
   apiAs("viewer", "GET /api/v1/rotations"),
   apiAs("viewer", "GET /api/v1/rollouts"),
   apiAs("viewer", "GET /api/v1/rollouts/1"),
+  cli("rollout status 1 --json"),
+  fails(cli("rollout status 1 --wait --json")),
   cli("rollback-image mixed --architecture arm64 --without-standby --json"),
 
   // The head knows which hardware to expect, so it notices the missing GPU.

@@ -286,8 +286,8 @@ const hex = (text: string): string => Buffer.from(text).toString("hex");
 /** The options of UEFI PXE firmware. */
 export const pxeOptions = { 60: hex("PXEClient:Arch:00007:UNDI:003016"), 93: "0007" };
 
-/** Takes a node from its boot script to `up`. */
-export function bringUp(id: number, secret = credential(id)): Step[] {
+/** Takes a node from its boot script to `up`, before its first report. */
+export function bootUp(id: number, secret = credential(id)): Step[] {
   const token = `{{n00${id}.token}}`;
   return [
     boot(id),
@@ -295,6 +295,13 @@ export function bringUp(id: number, secret = credential(id)): Step[] {
     node(id, "POST /phase", token, { phase: "root", uptimeSeconds: 5 }),
     node(id, "POST /credential", token, digestOf(secret)),
     node(id, "POST /phase", secret, { phase: "up", uptimeSeconds: 9 }),
+  ];
+}
+
+/** Takes a node from its boot script to its first report and its certificate. */
+export function bringUp(id: number, secret = credential(id)): Step[] {
+  return [
+    ...bootUp(id, secret),
     node(id, "POST /report", secret, fullReport),
     node(id, "POST /certificate", secret, { publicKey }),
   ];

@@ -8,16 +8,19 @@ import { socket } from "./socket.ts";
 import { tools } from "./tools.ts";
 import { inventoryByCli, inventoryBySocket } from "./inventory.ts";
 import { operations, storedOperations } from "./operations.ts";
+import { rack, storedRack } from "./rack.ts";
 import { setup } from "./setup.ts";
+import { setupRack } from "./setup-rack.ts";
 import { storedState } from "./stored-state.ts";
 
 export const suites: Record<string, Step[]> = {
-  [setupSuite]: setup,
+  [setupSuite]: [...setup, ...setupRack],
   "stored-state": storedState,
   "stored-features": storedFeatures,
   "stored-accounts": storedAccounts,
   "stored-backup": storedBackup,
   "stored-operations": storedOperations,
+  "stored-rack": storedRack,
   "inventory-cli": inventoryByCli,
   "inventory-socket": inventoryBySocket,
   commands,
@@ -27,4 +30,5 @@ export const suites: Record<string, Step[]> = {
   features,
   operations,
   offline,
+  rack,
 };
