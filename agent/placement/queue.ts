@@ -122,7 +122,9 @@ export class WaitingJobs {
     const next = (): Waiter | undefined => line.waiters.find(({ memoryMiB }) => memoryMiB < blockedMiB);
     for (let waiter = next(); waiter !== undefined; waiter = next()) {
       remove(waiter);
-      const result = await waiter.attempt().catch((error: unknown) => void waiter.reject(error));
+      const result = await waiter.attempt().catch((error: unknown): undefined => {
+        waiter.reject(error);
+      });
       if (result?.kind === "blocked") {
         blockedMiB = result.lacksMemory ? waiter.memoryMiB : 0;
         line.message = result.message;

@@ -150,7 +150,7 @@ static void visit_mappings(const struct scan *scan, struct holder *holder, bool 
 static void visit_process(const struct scan *scan, struct holder *holder) {
   char first;
   const bool readable = readlinkat(holder->directory, "exe", &first, 1) > 0;
-  /* Kernel threads have no program. The head's service lacks CAP_SYS_PTRACE, so it inspects a process as its user. */
+  /* Kernel threads have no program. Without CAP_SYS_PTRACE, as under an edited unit, a process is inspected as its user. */
   if (!readable && (errno != EACCES || !act_as(holder))) return;
   visit_link(scan, holder, !readable, "cwd");
   visit_link(scan, holder, !readable, "root");
