@@ -289,7 +289,7 @@ describe("a recipe's result on a node", { timeout: 600_000 }, () => {
     await assertStays("kill -0 $(P) && echo alive", reason, "alive", "build P=$$");
     await assertStays("exec 3<>fifo", reason, "", "mkfifo fifo; build");
     await assertStays("su --version >/dev/null", reason, "");
-    await assertStays("sleep 4 >/dev/null 2>&1 &", "leaves a process running", "");
+    await assertStays("sleep 20 >/dev/null 2>&1 &", "leaves a process running", "");
   });
 
   it("is repeated at home if it fails only on the node, which is named", async () => {

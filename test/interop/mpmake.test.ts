@@ -17,6 +17,7 @@ import { execa } from "execa";
 import { frame, twoTexts } from "../../agent/local/frames.ts";
 import { type LocalConnection, Native, type NativeJob } from "../../agent/local/native.ts";
 import { cachedNativeProgram } from "../support/cached-compiler.ts";
+import { until } from "../support/until.ts";
 
 /**
  * Tests mpmake with the installed make and a fake agent that runs "remote" jobs on this machine. A recipe line detects from its
@@ -378,6 +379,15 @@ describe("mpmake", { timeout: 300_000 }, () => {
     assert.equal(result.exitCode, 0, result.stderr);
     assert.ok(sentHome > 0);
     for (const target of ["a", "b", "c"]) assert.equal(where(target), "made");
+  });
+
+  it("keeps asking for a node with --force-remote", async () => {
+    alone = true;
+    const running = make(`a:\n\t@${told}\n`, ["--force-remote"]);
+    await until("the line has been refused", () => sentHome > 0);
+    alone = false;
+    assert.equal((await running).exitCode, 0);
+    assert.equal(where("a"), "away");
   });
 
   it("deletes unfinished targets on SIGTERM, as make does", async () => {

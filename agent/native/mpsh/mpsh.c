@@ -24,6 +24,9 @@
 #include "released-home.h"
 
 #define ATTEMPTS_ON_NODES 3
+/* With --force-remote, a line asks again while the nodes are full or slow to respond. */
+#define FORCED_REQUESTS 20
+#define FORCED_PAUSE_MICROSECONDS 250000
 /* The user lists the patterns of targets that must be built here. */
 #define HOME_VARIABLE "MPMAKE_HOME"
 
@@ -105,17 +108,23 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (loss == MAP_FAILED) return STAY_NO_NODE;
   strcpy(loss->nodes, excluded);
-  for (int count = 0; count < ATTEMPTS_ON_NODES; count++) {
+  for (int losses = 0, refusals = 0; losses < ATTEMPTS_ON_NODES;) {
     const struct attempt attempt = attempt_run(line, recipe, inherited, loss);
     if (ending_signal(&attempt) != 0) {
       attempt_print(&attempt);
       /* make deletes an unfinished target itself, unless it is precious. */
       signals_die_by(ending_signal(&attempt));
     }
+    if (loss->declined && line->build->force_remote && ++refusals < FORCED_REQUESTS) {
+      close(attempt.output);
+      usleep(FORCED_PAUSE_MICROSECONDS);
+      continue;
+    }
     if (loss->declined || (loss->node[0] == '\0' && excluded[0] != '\0')) break;
     if (loss->lost) {
       attempt_undo(line, &attempt);
       print_loss(line, &attempt);
+      losses++;
       continue;
     }
     strcpy(question->node, loss->node);
