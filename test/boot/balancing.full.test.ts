@@ -1,6 +1,9 @@
-import { after, before, describe } from "node:test";
-import { bootLab, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { criuImage } from "../support/criu-image.ts";
+import { asUserIn, createPrivateDirectory, installSameFiles, tools } from "../support/same-files.ts";
 import { frontendTests } from "./balancing/frontend.ts";
 import { migrationTests } from "./balancing/migration.ts";
 
@@ -18,4 +21,11 @@ before(
 after(async () => void (await lab.lab("down")));
 
 describe("the HTTP front end", { timeout: 1_200_000 }, () => frontendTests(lab));
+it("a job that has moved sees what it wrote before the move", { timeout: 900_000 }, async () => {
+  const run = (script: string): Promise<string> => lab.on("n001", asUserIn("/home/files", script));
+  await installSameFiles(lab);
+  createPrivateDirectory(join(lab.paths.home, "files"));
+  await eventually("n002 runs a job", 120, () => run("mexec -n n002 true").catch(() => undefined));
+  assert.equal(await run(`${tools}/cases.sh n002 moved`), "moved ok");
+});
 describe("migration", { timeout: 1_800_000 }, () => migrationTests(lab));
