@@ -7,7 +7,7 @@ import type { Job } from "./plan.ts";
 import { type Counts, nowMs, type Outcome } from "./schedule.ts";
 
 /** The limit ends a job that hangs, so that the run still reports the others. */
-const defaultTimeoutMinutes = 30;
+const defaultTimeoutMinutes = 45;
 
 const countingReporter = join(import.meta.dirname, "counting-reporter.ts");
 

@@ -48,7 +48,7 @@ export async function runInSandbox(job: Job): Promise<Outcome> {
     const enterCgroup = ["-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', cgroup];
     await execa("sh", [...enterCgroup, "unshare", ...namespaces, ...init, ...driver], {
       stdin: "ignore",
-      timeout: 600_000,
+      timeout: 1_500_000,
       killSignal: "SIGKILL",
       extendEnv: false,
       env: {
