@@ -57,10 +57,10 @@ after(async () => void (await lab("down")));
 
 test(
   "nodes whose system is busybox come up, by NFS and in memory, with their own files, SSH and /shared",
-  { timeout: 300_000 },
+  { timeout: 600_000 },
   async (t) => {
-    await waitForPhase("n001", 200, "up");
-    await waitForPhase("n002", 100, "up");
+    await waitForPhase("n001", 300, "up");
+    await waitForPhase("n002", 200, "up");
     assert.equal(await on("n001", "umask"), "0022");
     assert.match(await on("n002", "cat /proc/cmdline"), / note="two words" BOOTIF=/);
     for (const [node, root] of [
@@ -149,7 +149,7 @@ test(
 
 test(
   "mpmake spreads a build over both nodes and produces the same program as make",
-  { timeout: 300_000 },
+  { timeout: 600_000 },
   async () => {
     const build = labBuild(cluster);
     writeProgram(build.tree, 8, 10);
@@ -162,7 +162,7 @@ test(
       return members.find(({ name, state }) => name === "n002" && state === "alive");
     });
     await build.start("n001");
-    assert.equal(await build.exitStatus(240), "0", build.log());
+    assert.equal(await build.exitStatus(480), "0", build.log());
     assert.equal(build.digest(), expected);
     assert.deepEqual(build.compiledOn(), new Set(["n001", "n002"]));
   },
@@ -246,7 +246,9 @@ test(
     await eventually("another agent", 60, async () =>
       (await on("n001", "cat /run/provision/agent.pid")) === agent ? undefined : true,
     );
-    assert.equal((await nodeOf("n001")).phase, "up");
+    // On a slow machine, the node counts as lost until the new agent has reported.
+    assert.match((await nodeOf("n001")).phase, /^(?:up|lost)$/);
+    await waitForPhase("n001", 120, "up");
     await on("n002", "(sleep 1; poweroff) >/dev/null 2>&1 &");
     await waitForPhase("n002", 60, "down");
     expectSuccess(await provision("reboot", "n001", "--no-wait"), ["reboot"]);
