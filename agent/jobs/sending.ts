@@ -4,7 +4,7 @@ import type { HeldPlace, Owner } from "./host.ts";
 import { encodeJobHello } from "./job-hello.ts";
 import type { ProcessSpec } from "./process-spec.ts";
 
-/** Where a job is to run, as placement decided. `why`: lines of a table for people. `reason`: what ties the job to home. */
+/** The result of placement. `why` returns the lines of the --why table, and `reason` says what ties the job to its home node. */
 export type Place =
   | { kind: "home"; place: HeldPlace; reason?: string; why: () => string[] }
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: () => string[] }

@@ -1,4 +1,4 @@
-/** What ties a command to its home node, as mexec reports it (agent/native/client/ties.c). */
+/** Reads the ties between a command and its home node that mexec reports (agent/native/client/ties.c). */
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest } from "../local/server.ts";

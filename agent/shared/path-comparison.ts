@@ -15,7 +15,7 @@ import type { SharedDirectories } from "./shared-directories.ts";
 
 export type PathComparisonDeps = { peers: Peers; shared: SharedDirectories; nowMs?: () => number };
 
-/** What a path means on this machine, and so what another machine must have for it to mean the same. */
+/** Describes a path on this machine, and so the conditions under which it means the same on another. */
 export type Meaning = {
   path: string;
   /** The paths that the other machine must share with this one. */

@@ -56,7 +56,7 @@ function hasIdentifier({ client }: Lease): boolean {
  */
 type Hold = { mac: Mac; untilMs: number };
 
-/** What makes an address unavailable: a machine that holds it, or the quarantine after a DECLINE. */
+/** The reason why an address is unavailable: a machine that holds it, or the quarantine after a DECLINE. */
 export type Holder = { kind: "machine"; mac: Mac } | { kind: "quarantine" };
 
 /** The fields of a network that address allocation needs. */
