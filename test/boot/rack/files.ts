@@ -18,8 +18,7 @@ mkdir -p /srv/disk; mount -t tmpfs -o size=24M disk /srv/disk
 install -d -m 755 /srv/disk/export; install -d -m 700 -o ${uid} -g ${uid} /srv/disk/export/files
 modprobe nfsd; mountpoint -q /proc/fs/nfsd || mount -t nfsd nfsd /proc/fs/nfsd
 mkdir -p /var/lib/nfs; touch /var/lib/nfs/etab
-exportfs -o rw,sync,root_squash,subtree_check,fsid=77 10.77.0.0/24:/srv/disk/export
-exportfs -o ro,fsid=0 10.77.0.0/24:/srv/disk
+exportfs -o rw,sync,root_squash,subtree_check,fsid=0 10.77.0.0/24:/srv/disk
 rpc.mountd --no-nfs-version 3
 rpc.nfsd --no-nfs-version 3 --grace-time 10 4`;
 const stopKernelServer = "rpc.nfsd 0; exportfs -ua; pkill -x rpc.mountd; umount -l /srv/disk";
