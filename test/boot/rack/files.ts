@@ -61,25 +61,33 @@ export function testFiles(lab: BootLab): void {
     assert.equal(await run(home, `${tools}/rounds.sh n002 10`), rightRounds);
   });
 
-  test("a job and its caller see each other's changes, also to files that are in use", async () => {
-    await withGanesha((directory) => checkCases(directory, basicCases));
-  });
+  longTest(
+    "a job and its caller see each other's changes, also to files that are in use",
+    { timeout: 900_000 },
+    async () => {
+      await withGanesha((directory) => checkCases(directory, basicCases));
+    },
+  );
 
-  test("a job sees what its caller on the head has written to the export directly", async () => {
-    const runtime = dirname(paths.socket);
-    const env = {
-      PROVISION_AGENT_SOCKET: join(runtime, "agent.sock"),
-      PATH: `${join(runtime, "native/bin")}:/usr/bin:/bin`,
-      LC_ALL: "C",
-    };
-    const options = { cwd: join(paths.home, "files"), env, extendEnv: false, uid, gid: uid, reject: false };
-    await eventually("n002 runs a job of the head", 120, async () =>
-      (await execa("mexec", ["-n", "n002", "true"], options)).failed ? undefined : true,
-    );
-    const cases = ["caller-writes", "new-directory"];
-    const { stdout } = await execa(join(paths.shared, "same-files/cases.sh"), ["n002", ...cases], options);
-    assert.equal(stdout, allOk(cases));
-  });
+  longTest(
+    "a job sees what its caller on the head has written to the export directly",
+    { timeout: 900_000 },
+    async () => {
+      const runtime = dirname(paths.socket);
+      const env = {
+        PROVISION_AGENT_SOCKET: join(runtime, "agent.sock"),
+        PATH: `${join(runtime, "native/bin")}:/usr/bin:/bin`,
+        LC_ALL: "C",
+      };
+      const options = { cwd: join(paths.home, "files"), env, extendEnv: false, uid, gid: uid, reject: false };
+      await eventually("n002 runs a job of the head", 120, async () =>
+        (await execa("mexec", ["-n", "n002", "true"], options)).failed ? undefined : true,
+      );
+      const cases = ["caller-writes", "new-directory"];
+      const { stdout } = await execa(join(paths.shared, "same-files/cases.sh"), ["n002", ...cases], options);
+      assert.equal(stdout, allOk(cases));
+    },
+  );
 
   longTest("files are current with the kernel's NFS server", { timeout: 1_800_000 }, async (t) => {
     await on("n002", startKernelServer);
