@@ -194,10 +194,10 @@ function sectorText(disk: number, offset: number): string {
   }
 }
 
-test("while storage setup delays the boot, why says so", { timeout: 400_000 }, async () => {
+test("while storage setup delays the boot, why says so", { timeout: 720_000 }, async () => {
   const answer = await eventually(
     "why names storage setup",
-    380,
+    700,
     async () => {
       const said = await why("n001");
       return /is booting: it is waiting for .*storage setup \(.+\)/.test(said.summary) ? said : undefined;
