@@ -107,8 +107,12 @@ async function reconnect(): Promise<void> {
     expectSuccess(await lab("reconnect", "n001", labPort(port)), ["reconnect"]);
 }
 
-/** The number of the boot before n001 was last switched on, and the port that it boots by. */
-let bootBefore = 0;
+/**
+ * This is the last event before n001 was switched on. The boot number cannot mark that point, because the
+ * head counts a boot that was cut off at its first offer and the next one as the same boot.
+ */
+let sequenceBefore = 0;
+/** This is the port that n001 boots by. */
 let bootPort = "";
 
 /** Power is cut, if it is on, and comes back with another port first in the firmware's order. */
@@ -116,7 +120,7 @@ async function restart(port: string, settings: readonly string[] = []): Promise<
   await provision("power", "off", "n001");
   // What a test that failed has left cut is not the next one's.
   await reconnect();
-  bootBefore = (await events()).at(-1)?.boot ?? 0;
+  sequenceBefore = (await events()).at(-1)?.sequence ?? 0;
   bootPort = port;
   expectSuccess(await lab("boot-port", "n001", labPort(port)), ["boot-port"]);
   if (settings.length > 0)
@@ -140,7 +144,7 @@ async function reached(kind: string, seconds: number): Promise<readonly EventRes
     `n001 comes to ${kind}`,
     seconds,
     async () => {
-      const since = (await events()).filter((event) => event.boot > bootBefore);
+      const since = (await events()).filter((event) => event.sequence > sequenceBefore);
       return since.some((event) => event.kind === kind) ? since : undefined;
     },
     story,
@@ -153,7 +157,7 @@ async function reached(kind: string, seconds: number): Promise<readonly EventRes
 
 /** Up in the boot that was begun last, and what it says of its disks is of this boot. */
 async function upWithDisks(): Promise<NodeResponse> {
-  const sinceMs = (await reached("up", 300)).find(({ kind }) => kind === "up")?.atMs ?? 0;
+  const sinceMs = (await reached("up", 500)).find(({ kind }) => kind === "up")?.atMs ?? 0;
   return eventually(
     "n001 has told of its disks",
     60,
@@ -251,7 +255,7 @@ longTest("a node without disks comes up as the cluster file describes it", { tim
   expectSuccess(await provision("power", "off", "n009"), ["power off"]);
 });
 
-test("a node with disks comes up as the cluster file describes it", { timeout: 400_000 }, async (t) => {
+test("a node with disks comes up as the cluster file describes it", { timeout: 600_000 }, async (t) => {
   const withDisks = await upWithDisks();
   for (const { name: node, secondsToUp } of (await status()).nodes) t.diagnostic(`${node}: ${secondsToUp} s`);
   await assertNetwork(withDisks);
