@@ -8,6 +8,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { gzipSync } from "node:zlib";
+import type { BmcRecording } from "../../server/nodes/power/recording.ts";
 import { RedfishResources } from "./redfish-resources.ts";
 
 export const quirks = {
@@ -102,6 +103,8 @@ export class RedfishMock {
   /** The reset types that it lists and accepts. */
   resetTypes = ["On", "ForceOff", "GracefulShutdown", "ForceRestart", "Resume"];
   readonly resources = new RedfishResources();
+  /** If set, it serves these answers instead of its own resources. Only the login remains its own. */
+  recording: BmcRecording | undefined;
   readonly tokens = new Set<string>();
   readonly requests: string[] = [];
   readonly server = createServer();
@@ -178,10 +181,20 @@ export class RedfishMock {
       return refusal(401, "Base.1.0.NoValidSession");
     if (route === "GET /redfish/v1") return { status: 200, body: this.#root() };
     if (route === `DELETE ${sessions}/${token}`) return { status: this.tokens.delete(token) ? 204 : 404 };
-    return this.#resource(route, request, fields);
+    return this.recording === undefined ? this.#resource(route, request, fields) : this.#recorded(route);
+  }
+
+  /** Like most BMCs, it ignores the case of a path. */
+  #recorded(route: string): Reply {
+    const { status, ...bodies } = this.recording ?? {};
+    const path = Object.keys(bodies).find((each) => `GET ${each}`.toLowerCase() === route.toLowerCase());
+    if (path === undefined) return refusal(404, "Base.1.0.ResourceMissingAtURI");
+    return { status: status?.[path] ?? 200, body: bodies[path] as object };
   }
 
   #root(): object {
+    if (this.recording !== undefined)
+      return { ...this.#recorded("GET /redfish/v1").body, Links: { Sessions: link(sessions) } };
     return {
       ...link("/redfish/v1/"),
       Id: "RootService",

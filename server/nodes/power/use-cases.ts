@@ -2,14 +2,15 @@ import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
-import { startsMachine } from "../../state/model/power.ts";
+import { type PowerTarget, startsMachine } from "../../state/model/power.ts";
 import { recoveryAuthor } from "../../state/model/recovery.ts";
 import type { PowerRequest } from "../../state/model/requests.ts";
-import type { BmcInventory, BmcPart } from "../../state/model/responses/bmc.ts";
+import { type BmcInventory, type BmcPart, bmcParts } from "../../state/model/responses/bmc.ts";
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
 import type { PowerLookup } from "../../state/model/findings.ts";
 import { BmcQueue, type Turn } from "./bmc-queue.ts";
 import { fenced } from "./fenced.ts";
+import { type BmcRecording, record } from "./recording.ts";
 import { errorFields, type PowerOutcome, PowerSwitch } from "./switching.ts";
 import { inventoryMs, powerTiming, TimeLimit } from "./timing.ts";
 import type { Login, PowerDeps, PowerTargets } from "./targets.ts";
@@ -104,6 +105,7 @@ export class PowerUseCases {
     node: ClusterNode,
     parts: readonly BmcPart[],
     abandoned = new AbortController().signal,
+    onAnswer: PowerTarget["onAnswer"] = () => undefined,
   ): Promise<BmcInventory> {
     const failed = (message: string): BmcInventory => ({
       errors: Object.fromEntries(parts.map((part) => [part, message])),
@@ -114,7 +116,7 @@ export class PowerUseCases {
       using limit = new TimeLimit(inventoryMs);
       const signal = AbortSignal.any([limit.signal, stop]);
       const { driver, target } = await this.#targets.open(node, { signal, acceptCertificate: false });
-      const control = driver.control(target);
+      const control = driver.control({ ...target, onAnswer });
       try {
         return (await control.inventory?.(parts)) ?? needsRedfish;
       } catch (error) {
@@ -125,6 +127,21 @@ export class PowerUseCases {
     };
     const turn = { kind: "read", bmc: this.#targets.bmcKey(node), abandoned } as const;
     return await this.#queue.run(turn, read).catch((error: unknown) => failed(messageOf(error)));
+  }
+
+  /**
+   * Reads the whole inventory, and also returns what the BMC answered. The answers contain no login, but they do contain serial numbers,
+   * addresses and the BMC's own texts. Never rejects.
+   */
+  async recordInventory(
+    node: ClusterNode,
+    abandoned?: AbortSignal,
+  ): Promise<{ inventory: BmcInventory; recording: BmcRecording }> {
+    const recording: BmcRecording = {};
+    const inventory = await this.inventory(node, bmcParts, abandoned, (...answer) =>
+      record(recording, ...answer),
+    );
+    return { inventory, recording };
   }
 
   /** Cancels the requests that have not started, and waits until each cycle that has cut the power has restored it. */

@@ -29,6 +29,8 @@ export type PowerTarget = {
   acceptCertificate: boolean;
   /** Aborted on timeout. The driver must then stop the programs and requests that it started. */
   signal: AbortSignal;
+  /** Receives the answer to each request that reads: a Redfish path with its body and HTTP status, or an ipmitool command with its output. */
+  onAnswer?: (request: string, body: unknown, status?: number) => void;
 };
 
 /**

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { powerRequestSchema } from "../../../state/model/requests.ts";
-import { bmcInventorySchema, bmcSetupSchema } from "../../../state/model/responses/bmc.ts";
+import { bmcInventorySchema, bmcParts, bmcSetupSchema } from "../../../state/model/responses/bmc.ts";
 import { consoleOutputSchema, powerSchema } from "../../../state/model/responses/power.ts";
 import { nameSchema, rangeFilterSchema } from "../request-schemas.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
@@ -34,7 +34,7 @@ export const powerRoutes = {
     summary: "Read the firmware versions, the BIOS settings or the hardware event logs of nodes",
     role: "operator",
     slow: true,
-    request: z.strictObject({ range, part: z.enum(["firmware", "settings", "log"]) }),
+    request: z.strictObject({ range, part: z.enum(bmcParts) }),
     response: z.strictObject({ nodes: z.array(bmcInventorySchema) }),
     handler: async (request, { bmc, signal }) => ({
       nodes: await bmc.inventory(request.range, request.part, signal),

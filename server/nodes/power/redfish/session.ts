@@ -131,15 +131,21 @@ export class RedfishSession {
     return { Authorization: `Basic ${Buffer.from(login).toString("base64")}` };
   }
 
-  async #send(call: HttpCall, redirects = 0): Promise<HttpReply> {
+  async #send(call: HttpCall): Promise<HttpReply> {
+    const reply = await this.#follow(call);
+    if (call.method === "GET") this.#target.onAnswer?.(call.path, reply.body, reply.status);
+    return reply;
+  }
+
+  async #follow(call: HttpCall, redirects = 0): Promise<HttpReply> {
     const headers = { ...call.headers, ...this.#encoding };
     const reply = await this.#transport({ ...call, headers }, this.#target.signal);
     const { location } = reply.headers;
     if ([301, 302, 307, 308].includes(reply.status) && location !== undefined && redirects < 3)
-      return this.#send({ ...call, path: location }, redirects + 1);
+      return this.#follow({ ...call, path: location }, redirects + 1);
     if (reply.status !== 406 || !("Accept-Encoding" in this.#encoding)) return reply;
     this.#encoding = {};
-    return this.#send(call, redirects);
+    return this.#follow(call, redirects);
   }
 }
 

@@ -12,6 +12,8 @@ export const bmcSetupSchema = z.strictObject({
 });
 export type BmcSetupResponse = z.output<typeof bmcSetupSchema>;
 
+export const bmcParts = ["firmware", "settings", "log"] as const;
+
 const values = rows({ name: text, value: text });
 
 export const bmcInventorySchema = z.strictObject({
@@ -32,4 +34,4 @@ export const bmcInventorySchema = z.strictObject({
 export type BmcInventoryResponse = z.output<typeof bmcInventorySchema>;
 export type BmcInventory = Omit<BmcInventoryResponse, "name">;
 export type BmcEvent = NonNullable<BmcInventory["log"]>[number];
-export type BmcPart = keyof BmcInventory["errors"];
+export type BmcPart = (typeof bmcParts)[number];
