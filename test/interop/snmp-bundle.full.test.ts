@@ -24,10 +24,9 @@ test("the packaged bundle loads net-snmp on demand, and reads a switch by SNMP v
   for (const [version, text] of Object.entries(snmpSecrets)) {
     const credentials = join(directory, version);
     writeFileSync(credentials, text, { mode: 0o600 });
-    const [{ name, macs }] = await readSwitch(
-      { address: "127.0.0.1", port, credentials },
-      new AbortController().signal,
-    );
+    const {
+      ports: [{ name, macs }],
+    } = await readSwitch({ address: "127.0.0.1", port, credentials }, new AbortController().signal);
     assert.deepEqual([name, [...macs]], ["swp1", [mac]], version);
   }
 });

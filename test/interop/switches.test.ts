@@ -4,12 +4,14 @@ import { once } from "node:events";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { readSwitch } from "../../server/nodes/discovery/snmp.ts";
+import { macTableOf } from "../../server/nodes/discovery/mac-table.ts";
+import { readSwitch, recordSwitch } from "../../server/nodes/discovery/snmp.ts";
 import { collectHeadFiles } from "../../server/state/store/backups/collect.ts";
 import { sitePlaces } from "../../server/state/store/head-files.ts";
 import { discoveryScene, macOf } from "../support/discovery-scene.ts";
 import { hardwareWith, healthScene } from "../support/health-scene.ts";
 import { freeUdpPort, snmpSecrets, startSwitch } from "../support/snmp-switch.ts";
+import { replaySwitch } from "../support/snmprec.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 const never = new AbortController().signal;
@@ -29,10 +31,10 @@ async function sceneWithSwitch(t: TestContext) {
     `switches: { sw1: { address: 127.0.0.1, port: ${udpPort}, credentials: ${credentials} } }\n`,
   );
   let stop: (() => Promise<unknown>) | undefined;
-  const plug = async (ports: Record<string, number[]>): Promise<void> => {
+  const plug = async (ports: Record<string, number[]>, moreRows: string[] = []): Promise<void> => {
     await stop?.();
     const entries = Object.entries(ports).map(([name, numbers]) => [name, numbers.map(macOf)]);
-    stop = await startSwitch(t, undefined, { udpPort, ports: Object.fromEntries(entries) });
+    stop = await startSwitch(t, undefined, { udpPort, ports: Object.fromEntries(entries), moreRows });
   };
   return { ...scene, plug, credentials };
 }
@@ -46,7 +48,7 @@ test("a wrong secret, a missing table and a damaged file each get a reason that 
   });
   const read = (text: string, more = {}, limits?: object) =>
     readSwitch({ address: "127.0.0.1", port, credentials: secretsFile(t, text), ...more }, never, limits);
-  assert.deepEqual(await read(snmpSecrets.v2c, { vlans: [10] }), [
+  assert.deepEqual((await read(snmpSecrets.v2c, { vlans: [10] })).ports, [
     { name: "Gi1/0/1", aliases: ["GigabitEthernet1/0/1"], macs: new Set([macOf(1)]) },
     { name: "?[2J", aliases: ["?[2J"], macs: new Set() },
   ]);
@@ -61,7 +63,7 @@ test("a wrong secret, a missing table and a damaged file each get a reason that 
     /exceeds the limit of 1 rows/,
   );
   await fails(
-    read(snmpSecrets.v2c, { vlans: [10, 1002] }, { ...impatient, responseMs: 1000 }),
+    read(snmpSecrets.v2c, { vlans: [1002] }, { ...impatient, responseMs: 1000 }),
     /does not respond for VLAN 1002; check that this VLAN exists/,
   );
   await fails(read(`${snmpSecrets.v3}privacy: DES`), /has no valid privacy; see provision help discover/);
@@ -69,25 +71,41 @@ test("a wrong secret, a missing table and a damaged file each get a reason that 
   await fails(read("user: head\nauthPassword: s3cret"), /has no valid authPassword of at least 8 characters/);
 });
 
-test("a bridge port that the mapping omits is taken for an interface only if the switch numbers both alike", async (t) => {
-  const read = async (mapping: Record<number, number>) => {
-    const port = await freeUdpPort();
-    const moreRows = [
-      ...[3, 4, 5].map((index) => `31.1.1.1.1.${index} octet_str "swp${index}"`),
-      ...Object.entries(mapping).map(([from, to]) => `17.1.4.1.2.${from} integer ${to}`),
-      "17.4.3.1.2.82.84.0.0.0.1 integer 3",
-    ];
-    await startSwitch(t, undefined, { udpPort: port, ports: {}, moreRows });
-    const ports = await readSwitch(
-      { address: "127.0.0.1", port, credentials: secretsFile(t, snmpSecrets.v2c) },
-      never,
-    );
-    return ports.filter(({ macs }) => macs.has(macOf(1))).map(({ name }) => name);
-  };
-  assert.deepEqual(await read({ 1: 3, 2: 4, 3: 5 }), ["swp5"]);
-  assert.deepEqual(await read({ 1: 3, 2: 4 }), []);
-  assert.deepEqual(await read({ 4: 4 }), ["swp3"]);
-  assert.deepEqual(await read({}), ["swp3"]);
+test("one missing VLAN leaves the others readable, and a recording gives the same table as the switch", async (t) => {
+  const port = await freeUdpPort();
+  await startSwitch(t, undefined, { udpPort: port, table: "cisco", ports: { "Gi1/0/1": [macOf(1)] } });
+  const target = { address: "127.0.0.1", port, credentials: secretsFile(t, snmpSecrets.v2c), vlans: [10] };
+  const table = await readSwitch({ ...target, vlans: [1002, 10] }, never, { ...impatient, responseMs: 1000 });
+  assert.deepEqual([table.ports[0].macs, table.silentVlans], [new Set([macOf(1)]), [1002]]);
+  const files = await recordSwitch("sw1", target, never);
+  assert.deepEqual([...files.keys()], ["sw1.snmprec", "sw1@10.snmprec"]);
+  assert.deepEqual(macTableOf(replaySwitch(files)).ports, table.ports);
+});
+
+test("a machine on an aggregate belongs to the member port of its plan, and one on an unknown port gets a reason", async (t) => {
+  const { core, run, wait, discover, plug } = await sceneWithSwitch(t);
+  await run("add-node", "n1", "--relay-port", "sw1/Gi1/0/1");
+  await run("add-node", "n[2-3]", "--relay-port", "sw1/Gi1/0/2+", "--mac", `${macOf(2)}+`);
+  await plug({ "Gi1/0/1": [], "Gi1/0/2": [], "Gi1/0/3": [], "Gi1/0/4": [], Po1: [1], Po2: [2], Po3: [3] }, [
+    ...[10_105, 10_106, 10_107].map((index) => `2.2.1.3.${index} integer 161`),
+    "31.1.2.1.3.10105.10101 integer 1",
+    "31.1.2.1.3.10106.10104 integer 1",
+    "17.7.1.2.2.1.2.10.82.84.0.0.0.9 integer 999",
+  ]);
+  for (const number of [1, 9]) wait(number);
+  assert.deepEqual(await discover({ apply: true }), [
+    `n1: mac ${macOf(1)}, found by switch port sw1/Gi1/0/1`,
+    `${macOf(9)}! the switch sw1 has it on the port number 999, which the head cannot match to an interface; identify it by serial number or MAC address`,
+  ]);
+  const cablings = await core.useCases.discovery.cabling(core.directory.nodes());
+  assert.deepEqual(
+    cablings.map(({ seen, isMiscabled, error }) => [...seen, isMiscabled, error]),
+    [
+      ["sw1/Po1", false, undefined],
+      ["sw1/Po2", true, undefined],
+      ["sw1/Po3", false, "the node is on sw1/Po3, whose member ports the switch does not report"],
+    ],
+  );
 });
 
 test("a slow switch and one that sends garbage end with an error", async (t) => {

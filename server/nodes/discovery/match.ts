@@ -14,7 +14,7 @@ export type MatchFacts = {
     stateOf: (node: ClusterNode) => { phase: Phase };
   };
   serialReports: Pick<SerialReports, "of">;
-  switches: Pick<Switches, "plannedPort" | "lastSeen">;
+  switches: Pick<Switches, "plannedPort" | "lastSeen" | "unplacedReason">;
   identities: { rulesOf: (node: ClusterNode) => { enrolment: unknown } };
   exchanges: { hasUsedTls: (node: ClusterNode) => boolean };
 };
@@ -44,25 +44,31 @@ export function matchMachines(facts: MatchFacts): { matches: Match[]; mismatches
     const macs = [...new Set(own.map(({ machine }) => machine.mac))];
     const rivals = (byMachine.get(claim.machine) ?? []).filter((other) => other.node !== node);
     const kind = kindOf(claim, facts);
-    const message =
-      macs.length > 1
-        ? `several machines match it: ${own
-            .slice(0, 4)
-            .map(({ machine, rule }) => `${machine.mac} by ${rule}`)
-            .join(", ")}; correct the inventory, or switch off the wrong machine and wait a minute`
-        : rivals.length > 0
-          ? `${claim.machine.mac} matches more than one node: ${[claim, ...rivals]
-              .map(({ node: { name }, rule }) => `${name} by ${rule}`)
-              .toSorted()
-              .join(", ")}`
-          : obstacleOf(claim, kind, facts);
+    const message = ambiguityOf(own, rivals) ?? obstacleOf(claim, kind, facts);
     if (message === undefined) matches.push({ ...claim, kind });
     else mismatches.push({ node, macs, message });
   }
-  if (facts.directory.nodes().some(({ serial, macs }) => serial !== undefined && macs.length === 0))
-    for (const { mac } of machines.filter((machine) => !byMachine.has(machine)))
-      mismatches.push({ macs: [mac], message: unlistedText(facts.serialReports.of(mac)) });
+  const isSerialAwaited = facts.directory
+    .nodes()
+    .some(({ serial, macs }) => serial !== undefined && macs.length === 0);
+  for (const { mac } of machines.filter((machine) => !byMachine.has(machine))) {
+    if (isSerialAwaited) mismatches.push({ macs: [mac], message: unlistedText(facts.serialReports.of(mac)) });
+    const message = facts.switches.unplacedReason(mac);
+    if (message !== undefined) mismatches.push({ macs: [mac], message });
+  }
   return { matches, mismatches };
+}
+
+/** Returns a message if the claims on one node come from several machines, or if its machine has `rivals`, which are claims on other nodes. */
+function ambiguityOf(own: readonly Claim[], rivals: readonly Claim[]): string | undefined {
+  const [claim] = own as [Claim];
+  if (own.some(({ machine }) => machine.mac !== claim.machine.mac)) {
+    const machines = own.slice(0, 4).map(({ machine, rule }) => `${machine.mac} by ${rule}`);
+    return `several machines match it: ${machines.join(", ")}; correct the inventory, or switch off the wrong machine and wait a minute`;
+  }
+  if (rivals.length === 0) return undefined;
+  const nodes = [claim, ...rivals].map(({ node, rule }) => `${node.name} by ${rule}`);
+  return `${claim.machine.mac} matches more than one node: ${nodes.toSorted().join(", ")}`;
 }
 
 function serialClaims(
@@ -93,7 +99,10 @@ function portClaims(
     }
     const present = [...port.macs].flatMap((mac) => unknown.get(mac) ?? []);
     const [other] = [...port.macs].flatMap((mac) => directory.byMac(mac) ?? []);
-    const found = present.length > 0 || other !== undefined ? present : (remembered.get(port.name) ?? []);
+    const found =
+      present.length > 0 || other !== undefined
+        ? present
+        : port.names.flatMap((name) => remembered.get(name) ?? []);
     // If both nodes have serial numbers, those decide, and the cable is only in the wrong port.
     const candidates = found.filter(({ mac }) => {
       const serial = serialReports.of(mac)?.serial;
@@ -102,7 +111,7 @@ function portClaims(
       );
     });
     const macs = candidates.map(({ mac }) => mac);
-    const elsewhere = macs.find((mac) => (switches.lastSeen(mac) ?? port.name) !== port.name);
+    const elsewhere = macs.find((mac) => !port.names.includes(switches.lastSeen(mac) ?? port.name));
     const message =
       other !== undefined && (macs.length > 0 || node.macs.length === 0)
         ? `${other.name} is connected through its switch port ${port.name}; check the cables, and that this is not an uplink`

@@ -1,28 +1,20 @@
 import snmp, { type Session, type Varbind } from "net-snmp";
 import { AppError, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import { exceedsLimit } from "../../base/lib/limits.ts";
-import { type Mac, parseMac } from "../../base/lib/mac.ts";
 import { unlessAborted } from "../../base/os/timers.ts";
 import type { Config } from "../../state/config/config.ts";
 import { readCredentials, type SnmpCredentials } from "./credentials.ts";
-import type { SwitchPort } from "./switch-table.ts";
+import { hasVlanTable, macOfRow, macTableOf } from "./mac-table.ts";
+import { type MacTable, silentVlansText } from "./switch-table.ts";
+import { type Column, columns, snmprecOf, type SwitchWalk, type Walk } from "./walk.ts";
 
 // Only this file imports net-snmp, and it is loaded when a switch is first read.
 
 type Switch = Config["switches"][string];
 
-/** The columns of IF-MIB (RFC 2863), BRIDGE-MIB (RFC 4188) and Q-BRIDGE-MIB (RFC 4363). */
-const columns = {
-  ifDescr: "1.3.6.1.2.1.2.2.1.2",
-  ifName: "1.3.6.1.2.1.31.1.1.1.1",
-  dot1dBasePortIfIndex: "1.3.6.1.2.1.17.1.4.1.2",
-  dot1dTpFdbPort: "1.3.6.1.2.1.17.4.3.1.2",
-  dot1qTpFdbPort: "1.3.6.1.2.1.17.7.1.2.2.1.2",
-} as const;
-
 export type SnmpLimits = { responseMs: number; totalMs: number; rows: number };
 
-const defaultLimits: SnmpLimits = { responseMs: 3000, totalMs: 30_000, rows: 100_000 };
+const defaultLimits: SnmpLimits = { responseMs: 3000, totalMs: 60_000, rows: 100_000 };
 
 /** Some switches drop a request whose response would need more than one frame. */
 const rowsPerRequest = 32;
@@ -32,54 +24,99 @@ export async function readSwitch(
   target: Switch,
   signal: AbortSignal,
   limits = defaultLimits,
-): Promise<SwitchPort[]> {
+): Promise<MacTable> {
+  const walk = await walkSwitch(target, signal, limits, false);
+  try {
+    return macTableOf(walk, target.portNumbers);
+  } catch (error) {
+    throw new AppError("environment", messageOf(error));
+  }
+}
+
+/**
+ * Returns what a switch responds, as snmprec files by their names: `NAME.snmprec`, and `NAME@10.snmprec` for each of its `vlans` that
+ * responds. They hold MAC addresses and port names, but no secret. @throws AppError, which reveals no secret
+ */
+export async function recordSwitch(
+  name: string,
+  target: Switch,
+  signal: AbortSignal,
+  limits = defaultLimits,
+): Promise<Map<string, string>> {
+  const { main, vlans } = await walkSwitch(target, signal, limits, true);
+  return new Map([
+    [`${name}.snmprec`, snmprecOf(main)],
+    ...[...vlans].map(([vlan, walk]) => [`${name}@${vlan}.snmprec`, snmprecOf(walk)] as const),
+  ]);
+}
+
+/** Reads the given columns in turn, and adds them to the walk. */
+type Reader = (walk: Walk, ...wanted: Column[]) => Promise<void>;
+
+/** Reads the tables of a switch. Without `isComplete`, it omits those that `macTableOf` would not use. */
+async function walkSwitch(
+  target: Switch,
+  signal: AbortSignal,
+  limits: SnmpLimits,
+  isComplete: boolean,
+): Promise<SwitchWalk> {
   const credentials = await readCredentials(target.credentials);
   const deadline = AbortSignal.timeout(limits.totalMs);
   const ended = AbortSignal.any([signal, deadline]);
-  const sessions = [undefined, ...(target.vlans ?? [])].map((vlan) =>
-    openSession(target, credentials, vlan, limits),
-  );
-  const walk = (session: Session | undefined, column: keyof typeof columns): Promise<Map<string, unknown>> =>
-    walkColumn(session as Session, columns[column], limits.rows, ended);
-  let currentVlan: number | undefined;
-  try {
-    const [names, descriptions] = [await walk(sessions[0], "ifName"), await walk(sessions[0], "ifDescr")];
-    const ports = new Map<string, SwitchPort & { macs: Set<Mac> }>();
-    const portOf = (index: string): SwitchPort & { macs: Set<Mac> } => {
-      const [name = index, ...aliases] = [names, descriptions]
-        .map((each) => printable(each.get(index)))
-        .filter(Boolean);
-      const port = ports.get(index) ?? { name, aliases, macs: new Set() };
-      ports.set(index, port);
-      return port;
+  const sessions: Session[] = [];
+  const readerOf = (vlan?: number): Reader => {
+    const session = openSession(target, credentials, vlan, limits);
+    sessions.push(session);
+    return async (walk, ...wanted) => {
+      for (const column of wanted)
+        walk[column] = await walkColumn(session, columns[column], limits.rows, ended);
     };
-    for (const [position, session] of (sessions.length === 1 ? sessions : sessions.slice(1)).entries()) {
-      currentVlan = target.vlans?.[position];
-      const indexes = await walk(session, "dot1dBasePortIfIndex");
-      // Some switches number their bridge ports like their interfaces, and omit the mapping. On others, a guess would be another port.
-      const isNumberedAlike = [...indexes].every(([port, index]) => index === Number(port));
-      for (const index of indexes.values()) portOf(String(index));
-      const byVlan = await walk(session, "dot1qTpFdbPort");
-      for (const [row, port] of byVlan.size > 0 ? byVlan : await walk(session, "dot1dTpFdbPort")) {
-        const mac = parseMac(Buffer.from(row.split(".").slice(-6).map(Number)).toString("hex"));
-        // Port 0 is the switch itself.
-        if (mac === undefined || typeof port !== "number" || port === 0) continue;
-        const index = isNumberedAlike ? port : indexes.get(String(port));
-        if (typeof index === "number") portOf(String(index)).macs.add(mac);
+  };
+  const main: Walk = {};
+  const vlans = new Map<number, Walk>();
+  const silentVlans: number[] = [];
+  try {
+    const read = readerOf();
+    await read(main, "ifName", "ifDescr", "ifType", "ifPhysAddress");
+    if (target.vlans === undefined) await readBridge(read, main, isComplete);
+    for (const vlan of target.vlans ?? []) {
+      const walk: Walk = {};
+      try {
+        await readBridge(readerOf(vlan), walk, isComplete);
+        vlans.set(vlan, walk);
+      } catch (error) {
+        // The switch has accepted the credentials, so it lacks this VLAN if it ignores or rejects the first request.
+        const isFirst = walk.dot1dBasePortIfIndex === undefined;
+        if (!isFirst || !/^Request timed out|AuthorizationError/.test(messageOf(error))) throw error;
+        silentVlans.push(vlan);
       }
     }
-    if (ports.size === 0) throw new Error("it shows no MAC table; allow access to BRIDGE-MIB, or set vlans");
-    return [...ports.values()];
+    if (silentVlans.length > 0 && vlans.size === 0) throw new Error(silentVlansText(silentVlans));
+    // The links are read right after the addresses, with which they are compared.
+    await read(main, "ifOperStatus");
+    // Without these columns, only the members of aggregates are unknown.
+    for (const column of ["ifStackStatus", "dot3adAggPortAttachedAggID"] as const)
+      await read(main, column).catch(() => ended.throwIfAborted());
+    if (isComplete) await read(main, "sysDescr");
+    return { main, vlans, silentVlans };
   } catch (error) {
     throw new AppError(
       "environment",
       deadline.aborted
         ? `it is too slow: reading it ${exceedsLimit(limits.totalMs / 1000, "seconds")}`
-        : reasonOf(error, credentials, currentVlan),
+        : reasonOf(error, credentials),
     );
   } finally {
     for (const session of sessions) session.close();
   }
+}
+
+async function readBridge(read: Reader, walk: Walk, isComplete: boolean): Promise<void> {
+  await read(walk, "dot1dBasePortIfIndex", "dot1qTpFdbPort", "dot1qTpFdbStatus");
+  if (!isComplete && hasVlanTable(walk)) return;
+  await read(walk, "dot1dTpFdbPort", "dot1dTpFdbStatus");
+  const rows = [...(walk.dot1dTpFdbPort?.keys() ?? [])];
+  if (isComplete || rows.some((row) => macOfRow(row, 0) === undefined)) await read(walk, "dot1dTpFdbAddress");
 }
 
 function openSession(
@@ -143,19 +180,8 @@ async function walkColumn(
   }
 }
 
-function printable(value: unknown): string {
-  const text = Buffer.isBuffer(value) ? value.toString("latin1", 0, 64) : "";
-  return text
-    .replace(/\0+$/, "")
-    .trim()
-    .replaceAll(/[^ -~]/g, "?");
-}
-
-function reasonOf(error: unknown, credentials: SnmpCredentials, vlan: number | undefined): string {
+function reasonOf(error: unknown, credentials: SnmpCredentials): string {
   const text = messageOf(error);
-  // The switch has accepted the credentials before the first VLAN is read.
-  if (vlan !== undefined && /^Request timed out|AuthorizationError/.test(text))
-    return `it does not respond for VLAN ${vlan}; check that this VLAN exists${"community" in credentials ? "" : `, and that the user may read the context vlan-${vlan}`}`;
   // An agent ignores a request with a wrong community or a wrong key for encryption.
   if (text === "Request timed out")
     return `it does not respond; check its address, its access list and the ${"community" in credentials ? "community" : "privacy settings"}`;
@@ -163,5 +189,5 @@ function reasonOf(error: unknown, credentials: SnmpCredentials, vlan: number | u
   if (text.startsWith("Community ")) return "it responded with another community";
   if (/Digest|Unknown User|Security Level|Decryption|AuthorizationError/i.test(text))
     return `it rejects the credentials (${/^[A-Za-z ]*[A-Za-z]/.exec(text)?.[0]})`;
-  return text.replaceAll(/[^ -~]/g, "?").slice(0, 200);
+  return text.replaceAll(/[^ -~]/g, "?").slice(0, 240);
 }

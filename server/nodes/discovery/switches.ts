@@ -4,7 +4,13 @@ import type { Mac } from "../../base/lib/mac.ts";
 import type { Config } from "../../state/config/config.ts";
 import { switchPortOf } from "../../state/model/machine-identity.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import { portFinder, type SwitchPort, type SwitchTable } from "./switch-table.ts";
+import {
+  type MacTable,
+  portFinder,
+  silentVlansText,
+  type SwitchPort,
+  type SwitchTable,
+} from "./switch-table.ts";
 
 export type SwitchesDeps = {
   switches: Config["switches"];
@@ -12,8 +18,10 @@ export type SwitchesDeps = {
   isMachine: (mac: Mac) => boolean;
 };
 
-/** The port of a node's plan. `name` has the form `sw1/Gi1/0/7`, with the switch's own spelling. */
-export type PlannedPort = { name: string; macs: ReadonlySet<Mac>; error?: undefined } | { error: string };
+/** The port of a node's plan. `name` has the form `sw1/Gi1/0/7`, with the switch's own spelling. `names` adds that of its aggregate. */
+export type PlannedPort =
+  | { name: string; names: readonly string[]; macs: ReadonlySet<Mac>; error?: undefined }
+  | { error: string };
 
 const concurrentSwitches = 16;
 
@@ -42,7 +50,7 @@ export class Switches {
         Object.entries(switches),
         async ([name, target]) => {
           const table = await readSwitch(target, signal).then(
-            (ports) => ({ ports, find: portFinder(ports) }),
+            (found) => ({ ...found, find: portFinder(found.ports) }),
             (error: unknown) => ({
               error: `cannot read the switch ${name} (${target.address}): ${messageOf(error)}`,
             }),
@@ -66,6 +74,29 @@ export class Switches {
     return [...this.#tables.values()].flatMap(({ error }) => error ?? []);
   }
 
+  /** Returns what was missing the last time from switches that could be read. */
+  warnings(): string[] {
+    return this.#readable().flatMap(([name, { silentVlans }]) =>
+      silentVlans.length === 0 ? [] : `the switch ${name} was read in part: ${silentVlansText(silentVlans)}`,
+    );
+  }
+
+  /** Returns why a machine that a switch has seen is on none of its ports. */
+  unplacedReason(mac: Mac): string | undefined {
+    const [name, table] = this.#readable().find(([, { unplaced }]) => unplaced.has(mac)) ?? [];
+    if (table === undefined || this.#lastSeen.has(mac)) return undefined;
+    return `the switch ${name} has it on the port number ${table.unplaced.get(mac)}, which the head cannot match to an interface; identify it by serial number or MAC address`;
+  }
+
+  /** Returns true if `name`, as `lastSeen` returns it, is an aggregate whose members its switch does not report. */
+  hasUnknownMembers(name: string): boolean {
+    return this.#readable().some(
+      ([switchName, { ports }]) =>
+        name.startsWith(`${switchName}/`) &&
+        ports.some((port) => port.hasUnknownMembers === true && `${switchName}/${port.name}` === name),
+    );
+  }
+
   lastSeen(mac: Mac): string | undefined {
     return this.#lastSeen.get(mac);
   }
@@ -85,8 +116,12 @@ export class Switches {
     const [port, other] = table.find?.(planned) ?? [];
     if (port === undefined) {
       const examples = table.ports.slice(0, 3).map(({ name }) => name);
+      const advice =
+        table.silentVlans.length > 0
+          ? silentVlansText(table.silentVlans)
+          : `if it has a table for each VLAN, set switches.${switchName}.vlans`;
       return {
-        error: `${switchName} has no such port; its ports have names such as ${examples.join(", ")}; if it has a table for each VLAN, set switches.${switchName}.vlans`,
+        error: `${switchName} has no such port; its ports have names such as ${examples.join(", ")}; ${advice}`,
       };
     }
     if (other !== undefined)
@@ -94,7 +129,8 @@ export class Switches {
         error: `${switchName} has several ports ${planned}, such as ${port.name} and ${other.name}; use the full name`,
       };
     const name = `${switchName}/${port.name}`;
-    if (!this.#isUplink(switchName, port)) return { name, macs: port.macs };
+    const names = port.aggregate === undefined ? [name] : [name, `${switchName}/${port.aggregate}`];
+    if (!this.#isUplink(switchName, port)) return { name, names, macs: port.macs };
     return {
       error: `${name} has ${port.macs.size} MAC addresses, so it is an uplink; if it is not, raise switches.${switchName}.maxMacs`,
     };
@@ -104,11 +140,22 @@ export class Switches {
     return macs.size > (this.#deps.switches[switchName]?.maxMacs ?? 0);
   }
 
-  #edgePorts(): SwitchPort[] {
-    return [...this.#tables].flatMap(([switchName, table]) =>
-      (table.error === undefined ? table.ports : [])
-        .filter((port) => !this.#isUplink(switchName, port))
-        .map((port) => ({ ...port, name: `${switchName}/${port.name}` })),
+  #readable(): (readonly [string, MacTable])[] {
+    return [...this.#tables].flatMap(([name, table]) =>
+      table.error === undefined ? [[name, table] as const] : [],
     );
+  }
+
+  /** Returns the ports that are not uplinks. A member of an aggregate keeps only the addresses that the switch has on the member itself. */
+  #edgePorts(): { name: string; macs: ReadonlySet<Mac> }[] {
+    return this.#readable().flatMap(([switchName, { ports }]) => {
+      const byName = new Map<string | undefined, SwitchPort>(ports.map((port) => [port.name, port]));
+      return ports
+        .filter((port) => !this.#isUplink(switchName, port))
+        .map(({ name, macs, aggregate }) => ({
+          name: `${switchName}/${name}`,
+          macs: new Set(macs).difference(byName.get(aggregate)?.macs ?? new Set()),
+        }));
+    });
   }
 }

@@ -73,7 +73,10 @@ export class DiscoveryUseCases {
         changed: updated.map(({ after }) => after.name),
         unchanged: [],
         failed: failed.map((each) => ({ ...each, reason: { code: "no-match" } })),
-        lines: lines.length + failed.length === 0 ? ["no unknown machine matches a node"] : lines,
+        lines: [
+          ...(lines.length + failed.length === 0 ? ["no unknown machine matches a node"] : lines),
+          ...switches.warnings().map((message) => `warning: ${message}`),
+        ],
         changes: updated.map(({ before, after }) => diffNode(before, after, allFiles)),
       };
     });
@@ -123,8 +126,20 @@ export class DiscoveryUseCases {
       const seen = [...new Set(node.macs.flatMap((mac) => switches.lastSeen(mac) ?? []))];
       if (port === undefined) return { name: node.name, planned: undefined, seen, isMiscabled: false };
       if (port.error === undefined) {
-        const isThere = seen.includes(port.name) || node.macs.some((mac) => port.macs.has(mac));
-        return { name: node.name, planned: port.name, seen, isMiscabled: seen.length > 0 && !isThere };
+        const isThere =
+          seen.some((name) => port.names.includes(name)) || node.macs.some((mac) => port.macs.has(mac));
+        const cabling = {
+          name: node.name,
+          planned: port.name,
+          seen,
+          isMiscabled: seen.length > 0 && !isThere,
+        };
+        const aggregate = cabling.isMiscabled
+          ? seen.find((name) => switches.hasUnknownMembers(name))
+          : undefined;
+        if (aggregate === undefined) return cabling;
+        const error = `the node is on ${aggregate}, whose member ports the switch does not report`;
+        return { ...cabling, isMiscabled: false, error };
       }
       return {
         name: node.name,

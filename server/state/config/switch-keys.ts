@@ -20,6 +20,10 @@ const networkSwitch = z.strictObject({
     amount("a number of MAC addresses", 1, 1000).default(4),
     "A port with more MAC addresses is an uplink, and identifies no machine.",
   ),
+  portNumbers: described(
+    z.enum(["auto", "bridge", "interface"]).default("auto"),
+    "What the port numbers in its MAC table are: bridge ports, as the standard requires, or interface indexes. `auto` tests both against its links, and refuses the table in doubt.",
+  ),
   vlans: optional(
     z
       .array(amount("a VLAN ID", 1, 4094))
