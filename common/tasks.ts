@@ -30,12 +30,20 @@ export type BmcNetwork = {
   gateway?: string;
   /** 0 turns tagging off. If absent, the BMC keeps its VLAN. */
   vlan?: number;
-  /** The IPMI channel. Default: the first LAN channel. */
+  /** The IPMI channel. Default: the LAN channel that is in use. */
   channel?: number;
 };
 
 /** It has a secret, so the head sends it only over TLS. */
-export type BmcTask = BmcNetwork & { kind: "bmc"; password: string; enablesIpmi: boolean };
+export type BmcTask = BmcNetwork & {
+  kind: "bmc";
+  password: string;
+  enablesIpmi: boolean;
+  /** The MAC address of the NIC to prefer. */
+  mac?: string;
+  /** Set if a device responds at `address`. The node refuses the task unless that is its BMC. `mac` is unknown behind a router. */
+  responder?: { mac?: string };
+};
 
 /** Both nodes of a pair get the same `token`. The one without a `peer` listens. */
 export type NetworkTask = { kind: "network"; token: string; peer?: string };

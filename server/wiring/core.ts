@@ -5,7 +5,7 @@ import { bootUrls } from "../netboot/boot/boot-urls.ts";
 import type { Config } from "../state/config/config.ts";
 import { initializedMarker } from "../state/config/load.ts";
 import type { ActiveHead } from "../standby/member.ts";
-import { readMembership } from "../standby/membership.ts";
+import { readMembership, reservedAddresses } from "../standby/membership.ts";
 import type { Pair } from "../standby/pair.ts";
 import { withoutActiveHead } from "../standby/publisher.ts";
 import { createImageCatalog } from "../nodes/image/versions.ts";
@@ -141,7 +141,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const fence = active?.fence;
   const tasks = new NodeTasks(tracker);
   const power = createPower({ ...base, tracker, labDriver, fence, recoveryHistory });
-  const bmcs = createBmcs({ ...base, ...power, tracker, tasks });
+  const memberAddresses = () => (pair === undefined ? [] : reservedAddresses(pair.membership().roster));
+  const bmcs = createBmcs({ ...base, ...power, tracker, tasks, memberAddresses });
 
   const { slurm, registry, frontend } = createWorkload({
     ...base,

@@ -140,6 +140,32 @@ test("doctor warns about a BMC address that nothing serves, and a reservation in
   assert.equal(checks.find(({ name }) => name === "management").detail, "10.16.0.0/24 on bmcs");
 });
 
+test("the head finds the device that has an address before a BMC gets it", async () => {
+  const module = join(import.meta.dirname, "../../server/nodes/bmc/responder.ts");
+  const script = `const find = (await import("${module}")).responderFinder({
+      interface: "br0", management: { interface: "gone", subnet: { base: "10.18.0.0", bits: 24 } } });
+    const results = process.argv.slice(1).map((address) => find(address).catch((error) => error.message));
+    console.log(JSON.stringify(await Promise.all(results)))`;
+  await sh(bmc, "ip address add 10.19.0.5/32 dev lo");
+  await sh(rack.head, "ip route add 10.19.0.0/24 via 10.16.0.11");
+  const addresses = ["10.16.0.11", "10.16.0.12", "10.19.0.5", "10.19.0.6", "10.77.0.1", "10.18.0.5"];
+  const { stdout } = await rack.exec(rack.head, [
+    pinnedNode,
+    "--input-type=module",
+    "-e",
+    script,
+    ...addresses,
+  ]);
+  assert.deepEqual(JSON.parse(stdout), [
+    { mac: bmcMac },
+    null,
+    {},
+    null,
+    "it is an address of the head",
+    "the management interface gone is down",
+  ]);
+});
+
 test("losing one interface leaves the other served", async () => {
   await sh(rack.head, "ip address del 10.16.0.1/24 dev bmcs");
   await until("the loss to be noticed", async () => (await part("management-dhcp")).state === "failed");

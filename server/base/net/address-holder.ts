@@ -42,6 +42,26 @@ export async function holderOf(
   }
 }
 
+/** Returns true if an address responds to an ICMP echo, which also crosses routers. `device` is any Ethernet interface. */
+export async function respondsToEcho(
+  address: Ipv4,
+  device: string,
+  { attempts, waitMs }: { attempts: number; waitMs: number },
+): Promise<boolean> {
+  const probe = openAddressProbe(device);
+  const wanted = ipv4ToNumber(address);
+  try {
+    for (let attempt = 0; attempt < attempts; attempt += 1) {
+      probe.ask(wanted, "echo");
+      await sleep(waitMs);
+      if (probe.answers().some((reply) => reply.address === wanted)) return true;
+    }
+    return false;
+  } finally {
+    probe.close();
+  }
+}
+
 function isOwnMac(mac: string): boolean {
   return Object.values(networkInterfaces()).some((addresses) => addresses?.[0]?.mac === mac);
 }

@@ -1,11 +1,12 @@
 import type { Power } from "../power/create.ts";
+import { responderFinder } from "./responder.ts";
 import { BmcSetups, type BmcSetupsDeps } from "./setups.ts";
 import { BmcUseCases } from "./use-cases.ts";
 
 /** These set up the BMCs, and report their state. */
 export type Bmcs = { bmcSetups: BmcSetups; bmc: BmcUseCases };
 
-export function createBmcs(deps: BmcSetupsDeps & Power): Bmcs {
-  const bmcSetups = new BmcSetups(deps);
+export function createBmcs(deps: Omit<BmcSetupsDeps, "findResponder"> & Power): Bmcs {
+  const bmcSetups = new BmcSetups({ ...deps, findResponder: responderFinder(deps.config) });
   return { bmcSetups, bmc: new BmcUseCases({ ...deps, bmcSetups }) };
 }

@@ -12,10 +12,13 @@ import type { BmcSetupResponse } from "../../state/model/responses/bmc.ts";
 import { bmcOf } from "../../state/model/settings/bmc.ts";
 import type { BmcAccounts } from "../../state/store/bmc-accounts.ts";
 import type { PowerTargets } from "../power/targets.ts";
-import type { PowerUseCases } from "../power/use-cases.ts";
+import type { LoginFailure, PowerUseCases } from "../power/use-cases.ts";
 import type { NodeTasks } from "../tasks/node-tasks.ts";
+import { knownAddresses, type OwnerOf } from "./known-addresses.ts";
+import { denialCause, silenceCause } from "./login-causes.ts";
 import { generateBmcPassword } from "./password.ts";
 import { type BmcPlan, planBmc } from "./plan.ts";
+import type { FindResponder } from "./responder.ts";
 
 export type BmcSetupsDeps = {
   config: Config;
@@ -23,8 +26,11 @@ export type BmcSetupsDeps = {
   tracker: Tracker;
   bmcAccounts: BmcAccounts;
   tasks: NodeTasks;
-  power: Pick<PowerUseCases, "logIn">;
+  power: Pick<PowerUseCases, "logIn" | "admit">;
   powerTargets: Pick<PowerTargets, "sharingError">;
+  /** Returns the own addresses of two heads and their witness. */
+  memberAddresses: () => readonly string[];
+  findResponder: FindResponder;
 };
 
 /** The number of times that a node sets up its BMC in one boot. */
@@ -36,12 +42,28 @@ const retryMs = { first: 10_000, longest: 300_000 };
 /** Failed logins count as a failed setup only after this many. */
 const patientLogins = 3;
 
+/** BMCs lock an account after five refused logins, some for an hour. The head pauses before that, and for longer. */
+const lockout = { refusals: 3, pauseMs: 65 * 60_000 };
+
 /** The progress since the node's boot, its settings or the head last changed. */
-type Progress = { attempts: number; failures: number; dueMs: number; error?: string; lacksPending?: boolean };
+type Progress = {
+  attempts: number;
+  failures: number;
+  dueMs: number;
+  error?: string;
+  lacksPending?: boolean;
+  /** The number of logins that the BMC has refused since the node last set the password. */
+  refusals: number;
+  loginDueMs: number;
+  /** Set once the head has tried to correct its account with `bmc.user`. */
+  repair?: { error: string | undefined };
+};
 
 type Job = {
   node: ClusterNode;
   plan: BmcPlan | string;
+  /** The settings that `progress` belongs to. */
+  inputs: string;
   /** Identifies the machine, so that a replacement is set up too. `boot` is the boot for which it was read. */
   machine?: { boot: string; identity: string };
   progress: Progress;
@@ -59,7 +81,7 @@ export class BmcSetups {
   readonly #running = new Set<Promise<void>>();
   readonly #oneAtATime = pLimit(1);
   readonly #followInventory = reconcile({
-    inputs: () => [this.#deps.directory.revision()],
+    inputs: () => [this.#deps.directory.revision(), this.#deps.memberAddresses().join()],
     run: () => this.#oneAtATime(() => this.#planAll()),
   });
 
@@ -143,23 +165,29 @@ export class BmcSetups {
   }
 
   async #planAll(): Promise<void> {
-    const { config, directory, powerTargets, bmcAccounts } = this.#deps;
-    const ids = await mapInSlices(directory.nodes(), (node) => {
+    const { config, directory, powerTargets, bmcAccounts, memberAddresses } = this.#deps;
+    const wanted = await mapInSlices(directory.nodes(), (node) => {
       const bmc = bmcOf(node, directory);
       // If the setting is removed during a change of the password, the head must still find out which one the BMC has.
       const { password, pending } = bmcAccounts.of(node);
-      if (bmc.configure !== true && (password === undefined || pending === undefined)) return undefined;
+      const isChanging = password !== undefined && pending !== undefined;
+      return bmc.configure === true || isChanging ? { node, bmc } : undefined;
+    }).then((entries) => entries.filter((entry) => entry !== undefined));
+    const ownerOf: OwnerOf =
+      wanted.length === 0 ? () => undefined : await knownAddresses(config, directory, memberAddresses());
+    await mapInSlices(wanted, ({ node, bmc }) => {
       const plan =
         bmc.configure === true
-          ? (powerTargets.sharingError(node)?.message ?? planBmc(bmc, config, directory))
+          ? (powerTargets.sharingError(node)?.message ?? planBmc(bmc, config, (ip) => ownerOf(ip, node)))
           : "off";
-      const job = this.#jobs.get(node.id) ?? { node, plan, progress: freshProgress() };
-      if (JSON.stringify(plan) !== JSON.stringify(job.plan)) job.progress = freshProgress();
-      this.#jobs.set(node.id, Object.assign(job, { node, plan }));
-      return node.id;
+      // A corrected login or MAC address lets a failed setup try again, but does not repeat a finished one.
+      const inputs = JSON.stringify([plan, bmc.mac, bmc.user, bmc.password]);
+      const job = this.#jobs.get(node.id) ?? { node, plan, inputs, progress: freshProgress() };
+      if (inputs !== job.inputs) job.progress = freshProgress();
+      this.#jobs.set(node.id, Object.assign(job, { node, plan, inputs }));
     });
-    const wanted = new Set(ids);
-    for (const id of this.#jobs.keys()) if (!wanted.has(id)) this.#jobs.delete(id);
+    const ids = new Set(wanted.map(({ node }) => node.id));
+    for (const id of this.#jobs.keys()) if (!ids.has(id)) this.#jobs.delete(id);
   }
 
   /** The first report of a boot has the hardware. */
@@ -186,7 +214,8 @@ export class BmcSetups {
 
   /** The node need not be up, and need not have confirmed anything: it may have lost its power just after it set the password. */
   #mayLogIn({ node, progress }: Job): boolean {
-    return this.#deps.bmcAccounts.of(node).pending !== undefined && progress.lacksPending !== true;
+    if (progress.lacksPending === true || progress.loginDueMs > this.#clock.nowMs()) return false;
+    return this.#deps.bmcAccounts.of(node).pending !== undefined;
   }
 
   /** Never rejects. */
@@ -204,18 +233,24 @@ export class BmcSetups {
   }
 
   async #apply(job: Job, signal: AbortSignal): Promise<void> {
-    const { bmcAccounts, tasks } = this.#deps;
+    const { bmcAccounts, directory, findResponder, tasks } = this.#deps;
     const { node, plan, progress } = job;
     if (typeof plan === "string") return;
     const key = keyOf(job);
+    const { mac: preferred } = bmcOf(node, directory);
+    const responder = await findResponder(plan.address).catch(messageOf);
+    if (typeof responder === "string")
+      return void (progress.error = `cannot check that ${plan.address} is free: ${responder}`);
     // The BMC may have the pending password already, so it must not be replaced.
     const password = bmcAccounts.of(node).pending ?? generateBmcPassword();
     await bmcAccounts.update([node], { pending: password, applied: undefined, verified: undefined });
     progress.attempts += 1;
-    const { error, mac } = await tasks.run(node, { kind: "bmc", ...plan, password }, signal);
+    const known = { ...(preferred !== undefined && { mac: preferred }), ...(responder && { responder }) };
+    const { error, mac } = await tasks.run(node, { kind: "bmc", ...plan, ...known, password }, signal);
     progress.lacksPending = false;
     if (error !== undefined) return void (progress.error = error);
     delete progress.error;
+    Object.assign(progress, { refusals: 0, loginDueMs: 0 });
     await bmcAccounts.update([node], { applied: key, mac });
   }
 
@@ -223,8 +258,14 @@ export class BmcSetups {
     const { bmcAccounts, power } = this.#deps;
     const { node, progress } = job;
     const { pending: password = "", applied } = bmcAccounts.of(node);
-    const error = await power.logIn(node, signal, { user: bmcAccountName, password });
-    if (error === undefined) {
+    const logIn = (): Promise<LoginFailure | undefined> =>
+      power.logIn(node, signal, { user: bmcAccountName, password });
+    let failure = await logIn();
+    if (failure?.denial !== undefined && applied !== undefined && (await this.#repair(job, signal))) {
+      progress.refusals += 1;
+      failure = await logIn();
+    }
+    if (failure === undefined) {
       if (applied !== undefined) delete progress.error;
       return await bmcAccounts.update([node], {
         password,
@@ -233,15 +274,41 @@ export class BmcSetups {
         verified: applied,
       });
     }
+    if (failure.denial !== undefined) progress.refusals += 1;
+    if (progress.refusals >= lockout.refusals && failure.denial !== undefined)
+      progress.loginDueMs = this.#clock.nowMs() + lockout.pauseMs;
     // If the former login still works, further attempts with the new password could only make the BMC lock the account.
     if (applied === undefined) progress.lacksPending = (await power.logIn(node, signal)) === undefined;
-    else if (progress.failures >= patientLogins)
-      progress.error = `the node has set up its BMC, but the head's login fails: ${error}`;
+    else if (
+      progress.failures >= patientLogins ||
+      progress.refusals > 1 ||
+      progress.repair?.error !== undefined
+    )
+      progress.error = `the node has set up its BMC, but the head's login fails: ${failure.error}${await this.#causeOf(job, failure)}`;
+  }
+
+  /** Corrects the head's account with `bmc.user`. It tries once, so that a wrong password cannot lock that account. Returns true on success. */
+  async #repair({ node, progress }: Job, signal: AbortSignal): Promise<boolean> {
+    const { directory, power } = this.#deps;
+    const { user, password } = bmcOf(node, directory);
+    if (user === undefined || password === undefined || progress.repair !== undefined) return false;
+    progress.repair = { error: await power.admit(node, bmcAccountName, { user, password }, signal) };
+    return progress.repair.error === undefined;
+  }
+
+  /** Returns a clause with the likely cause of a failed login, or an empty text. */
+  async #causeOf({ plan, progress }: Job, { denial }: LoginFailure): Promise<string> {
+    if (denial !== undefined) return `; ${denialCause(denial, progress.repair)}`;
+    if (typeof plan === "string") return "";
+    return await this.#deps.findResponder(plan.address).then(
+      (responder) => `; ${silenceCause(plan.address, responder !== undefined, plan.enablesIpmi)}`,
+      (error: unknown) => `; ${messageOf(error)}`,
+    );
   }
 }
 
 function freshProgress(): Progress {
-  return { attempts: 0, failures: 0, dueMs: 0 };
+  return { attempts: 0, failures: 0, dueMs: 0, refusals: 0, loginDueMs: 0 };
 }
 
 function keyOf({ plan, machine }: Job): string {

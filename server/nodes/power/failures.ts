@@ -26,6 +26,29 @@ export function needsPowerOff(message: string): AppError {
   return failure("needs-power-off", message, undefined);
 }
 
+/** How a BMC has refused an account: at the login, at a request after it, or until the account's password is changed. */
+export type Denial = "login" | "request" | "password-change";
+
+/** The BMC has refused the user name or the password. */
+export function wrongCredentials(): AppError {
+  return new AppError("forbidden", "the BMC refused the user name or password", {
+    reason: { code: "wrong-credentials", denial: "login" },
+    hint: "check bmc.user and bmc.password",
+  });
+}
+
+/** The BMC has refused a request because of the account that sent it. */
+export function denied(message: string, denial: Denial, hint?: string): AppError {
+  return new AppError("unavailable", message, {
+    reason: { code: "refused" satisfies FailureKind, denial },
+    ...(hint === undefined ? {} : { hint }),
+  });
+}
+
+export function denialOf(error: unknown): Denial | undefined {
+  return error instanceof AppError ? (error.reason?.["denial"] as Denial | undefined) : undefined;
+}
+
 /** The caller has gone, or the head is stopping. */
 export function cancelled(): AppError {
   return new AppError("unavailable", "the request was cancelled");

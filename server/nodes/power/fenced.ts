@@ -6,12 +6,14 @@ export function fenced(control: PowerControl, fence: Fence | undefined): PowerCo
   if (fence === undefined) return control;
   const bootFromNetwork = control.bootFromNetwork?.bind(control);
   const press = control.press?.bind(control);
+  const admit = control.admit?.bind(control);
   return {
     state: () => control.state(),
     set: (state) => fence.confirm().then(() => control.set(state)),
     ...(press && { press: (button) => fence.confirm().then(() => press(button)) }),
     ...(bootFromNetwork && { bootFromNetwork: () => fence.confirm().then(bootFromNetwork) }),
     ...(control.willBootFromNetwork && { willBootFromNetwork: control.willBootFromNetwork.bind(control) }),
+    ...(admit && { admit: (user) => fence.confirm().then(() => admit(user)) }),
     close: async () => control.close?.(),
   };
 }

@@ -37,7 +37,6 @@ export class PowerSwitch {
   readonly #options: Switching;
   /** The latest state that the BMC has reported, or undefined before its first response. */
   #reading: PowerReading | undefined;
-  /** The error of the latest request, if that has failed. */
   #lastError: unknown;
   /** Whether the power has been cut. `maybe` stands for a request whose effect has not been seen. */
   #cut: "no" | "maybe" | "yes" = "no";
@@ -52,6 +51,11 @@ export class PowerSwitch {
   constructor(control: PowerControl, options: Switching) {
     this.#control = control;
     this.#options = options;
+  }
+
+  /** The error of the latest request, if that has failed. */
+  get lastError(): unknown {
+    return this.#lastError;
   }
 
   async status(): Promise<PowerOutcome> {

@@ -2,13 +2,14 @@ import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
-import { type PowerTarget, startsMachine } from "../../state/model/power.ts";
+import { type PowerControl, type PowerTarget, startsMachine } from "../../state/model/power.ts";
 import { recoveryAuthor } from "../../state/model/recovery.ts";
 import type { PowerRequest } from "../../state/model/requests.ts";
 import { type BmcInventory, type BmcPart, bmcParts } from "../../state/model/responses/bmc.ts";
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
 import type { PowerLookup } from "../../state/model/findings.ts";
 import { BmcQueue, type Turn } from "./bmc-queue.ts";
+import { type Denial, denialOf } from "./failures.ts";
 import { fenced } from "./fenced.ts";
 import { type BmcRecording, record } from "./recording.ts";
 import { errorFields, type PowerOutcome, PowerSwitch } from "./switching.ts";
@@ -22,12 +23,17 @@ type StatusOptions = {
   acceptCertificate?: boolean;
   /** Aborted when the caller has gone. */
   signal?: AbortSignal | undefined;
-  /** Replaces the user and the password of the node. */
-  login?: Login | undefined;
 };
 
+/** `denial` is set if the BMC has refused the account. IPMI does not distinguish that from a BMC that is unreachable. */
+export type LoginFailure = { error: string; denial: Denial | undefined };
+
 type Talk = StatusOptions &
-  Pick<Turn, "kind" | "staggerMs"> & { onSwitched?: (state: "on" | "off" | "reset") => void };
+  Pick<Turn, "kind" | "staggerMs"> & {
+    /** Replaces the user and the password of the node. */
+    login?: Login | undefined;
+    onSwitched?: (state: "on" | "off" | "reset") => void;
+  };
 
 /** Reads and switches the power of nodes. A BMC that fails or hangs affects only the result of its own node. */
 export class PowerUseCases {
@@ -93,11 +99,32 @@ export class PowerUseCases {
     return { nodes: await Promise.all(results) };
   }
 
-  /** Logs in to a node's BMC, by default with its usual account. Returns the error, or undefined on success. */
-  async logIn(node: ClusterNode, signal: AbortSignal, login?: Login): Promise<string | undefined> {
+  /** Logs in to a node's BMC, by default with its usual account. Returns the failure, or undefined on success. */
+  async logIn(node: ClusterNode, signal: AbortSignal, login?: Login): Promise<LoginFailure | undefined> {
     // Other drivers succeed without using the password.
-    if (!/^(?:ipmi|redfish)$/.test(this.driverOf(node) ?? "")) return "the node has no BMC with accounts";
-    return (await this.#status(node, { signal, login })).error;
+    if (!/^(?:ipmi|redfish)$/.test(this.driverOf(node) ?? ""))
+      return { error: "the node has no BMC with accounts", denial: undefined };
+    let denial: Denial | undefined;
+    const { error } = await this.#talk(node, { kind: "read", signal, login }, async (power) => {
+      const outcome = await power.status();
+      denial = denialOf(power.lastError);
+      return outcome;
+    });
+    return error === undefined ? undefined : { error, denial };
+  }
+
+  /** Uses `login` to make the account `user` an administrator that can log in. Returns the error, or undefined on success. */
+  async admit(
+    node: ClusterNode,
+    user: string,
+    login: Login,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { error } = await this.#talk(node, { kind: "read", signal, login }, async (_power, control) => {
+      await control.admit?.(user);
+      return { state: "unknown", changed: false };
+    });
+    return error;
   }
 
   /** Reads firmware versions, BIOS settings or the event log from a node's BMC. Never rejects. */
@@ -191,7 +218,7 @@ export class PowerUseCases {
   async #talk(
     node: ClusterNode,
     { signal = new AbortController().signal, acceptCertificate = false, login, onSwitched, ...turn }: Talk,
-    use: (power: PowerSwitch) => Promise<PowerOutcome>,
+    use: (power: PowerSwitch, control: PowerControl) => Promise<PowerOutcome>,
   ): Promise<PowerResult> {
     const name = this.driverOf(node);
     const subject = { name: node.name, ...(name === undefined ? {} : { driver: name }) };
@@ -207,6 +234,7 @@ export class PowerUseCases {
       try {
         return await use(
           new PowerSwitch(control, { timing: powerTiming, limit, abandoned, silenceHint, onSwitched }),
+          control,
         );
       } finally {
         await control.close?.();

@@ -7,16 +7,26 @@ import { findServerProgram, serverPrograms } from "../../state/host/server-progr
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
+import { misplacedBmcFix } from "./misplaced-bmcs.ts";
 
 type Facts = { config: Config; searchPath: string; status?: StatusResponse; ownAddress?: string | undefined };
 
 export function managementChecks(facts: Facts): Check[] {
-  const { config, status } = facts;
-  const checks = networkChecks(facts);
-  if (status?.unservedBmcs === undefined) return checks;
+  return [...networkChecks(facts), ...reservationChecks(facts), ...cablingChecks(facts)];
+}
+
+function cablingChecks({ status }: Facts): Check[] {
+  if (status?.misplacedBmcs === undefined) return [];
+  const nodes = namesText(status.misplacedBmcs.map(({ node }) => node));
+  const detail = `the BMCs of ${nodes} have requested an address on the nodes' network, which users can reach`;
+  return [warn("bmc network", detail, misplacedBmcFix)];
+}
+
+function reservationChecks({ config, status }: Facts): Check[] {
+  if (status?.unservedBmcs === undefined) return [];
   const detail = `the head gives no address to the BMCs of ${namesText(status.unservedBmcs)}, because bmc.address is in no network that it serves`;
   const fix = `correct bmc.address, or describe that network with the key management in ${config.file}; if the BMCs get their addresses elsewhere, unset bmc.mac`;
-  return [...checks, warn("bmc addresses", detail, fix)];
+  return [warn("bmc addresses", detail, fix)];
 }
 
 function networkChecks({ config: { management, file }, searchPath, ownAddress }: Facts): Check[] {

@@ -1,16 +1,29 @@
+import { systemClock } from "../../base/lib/clock.ts";
 import { isHostOf } from "../../base/lib/ipv4.ts";
-import type { Config } from "../../state/config/config.ts";
-import type { Directory } from "../../state/model/directory.ts";
-import type { FeatureFindings } from "../../state/model/findings.ts";
+import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
 import { bmcReservation } from "../../state/model/settings/bmc.ts";
+import { misplacedBmcFix, misplacedBmcs, type MisplacedBmcsDeps } from "./misplaced-bmcs.ts";
 
-export const managementFindings: FeatureFindings<{ config: Config; directory: Directory }> = {
-  status: ({ config: { dhcp, networks, management }, directory }) => {
+export const managementFindings: FeatureFindings<MisplacedBmcsDeps> = {
+  why: (why, { node, nowMs }, deps) => {
+    const [bmc] = misplacedBmcs([node], deps, nowMs);
+    if (bmc === undefined) return why;
+    const result = bmc.ip === undefined ? "" : ` and got ${bmc.ip}, which users can reach`;
+    const finding = `its BMC ${bmc.mac} has requested an address on the nodes' network${result}`;
+    return withFindings(why, [finding], [misplacedBmcFix]);
+  },
+  status: (deps) => {
+    const { dhcp, networks, management } = deps.config;
+    const nodes = deps.directory.nodes();
     const served = [dhcp.mode === "server" ? networks : [], management ?? []].flat();
-    const unserved = directory.nodes().filter((node) => {
+    const unserved = nodes.filter((node) => {
       const ip = bmcReservation(node)?.ip;
       return ip !== undefined && !served.some(({ subnet }) => isHostOf(subnet, ip));
     });
-    return unserved.length === 0 ? {} : { unservedBmcs: unserved.map(({ name }) => name) };
+    const misplaced = misplacedBmcs(nodes, deps, systemClock.nowMs());
+    return {
+      ...(unserved.length > 0 && { unservedBmcs: unserved.map(({ name }) => name) }),
+      ...(misplaced.length > 0 && { misplacedBmcs: misplaced }),
+    };
   },
 };

@@ -37,6 +37,12 @@ export class UnknownBmcs {
     if (oldest !== undefined && this.#byMac.size > mostBmcs) this.#byMac.delete(oldest);
   }
 
+  /** Returns when a client last sent a request on the management network, also if it is the BMC of a node. */
+  lastSeenOnManagement(mac: Mac): number | undefined {
+    const bmc = this.#byMac.get(mac);
+    return bmc?.network === "management" ? bmc.lastSeenMs : undefined;
+  }
+
   /** Returns those that belong to no node. The leases add the ones that have not sent a request since the head started. */
   list(
     directory: Directory,

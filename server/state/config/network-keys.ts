@@ -132,7 +132,7 @@ const managementNetwork = z.strictObject({
     "The head's address on that interface. With two heads, it moves to the active one.",
     "10.16.0.1",
   ),
-  subnet: described(subnet.clone(), "The subnet in CIDR notation.", "10.16.0.0/24"),
+  subnet: described(subnet.clone(), "The subnet in CIDR notation.", "10.16.0.0/16"),
   pool: optional(
     pool,
     "The address ranges for unknown BMCs. Without a pool, only the BMCs of nodes get addresses.",

@@ -17,7 +17,7 @@ export type Site = {
   memberAddresses?: readonly Ipv4[];
   management?: { address: Ipv4; subnet: Subnet; pool?: Network["pools"]; router?: Ipv4 };
   /** The switches that the head reads by SNMP, by name. */
-  switches?: object;
+  switches?: Readonly<Record<string, { address: Ipv4 }>>;
   dhcp: { mode: "server" | "proxy" };
 };
 

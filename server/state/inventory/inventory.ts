@@ -20,7 +20,7 @@ import {
   summaryOf,
 } from "./change.ts";
 import { LiveDirectory } from "./live-directory.ts";
-import { addressError } from "./validate/change.ts";
+import { addressError, bmcReservationError } from "./validate/change.ts";
 import { inventoryFaults } from "./validate/inventory.ts";
 import { sizeErrors } from "./validate/size.ts";
 import { storedTextErrors } from "./validate/text.ts";
@@ -113,10 +113,15 @@ export class Inventory {
     const [groups, nodes, { lineage }] = [directory.groups(), directory.nodes(), directory];
     const { site } = view();
     const addresses = await inSlices(
-      mapInSteps(nodes, ({ name, ip }) => {
-        const message = addressError(ip, site);
-        return message === undefined ? [] : [{ path: ["node", name, "ip"], message }];
-      }),
+      mapInSteps(nodes, (node) =>
+        [
+          { path: ["node", node.name, "ip"], message: addressError(node.ip, site) },
+          {
+            path: ["node", node.name, "settings", "bmc", "address"],
+            message: bmcReservationError(node, site),
+          },
+        ].flatMap(({ path, message }) => (message === undefined ? [] : [{ path, message }])),
+      ),
     );
     const found = await inSlices(inventoryFaults({ groups, nodes, site, lineage }));
     const refused = [

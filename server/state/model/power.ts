@@ -49,6 +49,8 @@ export type PowerControl = {
   willBootFromNetwork?: () => Promise<boolean>;
   /** Reads what the BMC knows about the machine. Absent if the driver cannot. */
   inventory?: (parts: readonly BmcPart[]) => Promise<BmcInventory>;
+  /** Makes another account of the BMC an administrator that can log in. Absent if the driver cannot. */
+  admit?: (user: string) => Promise<void>;
   close?: () => Promise<void>;
 };
 

@@ -18,7 +18,7 @@ const description = `Reads and switches the power of nodes by IPMI, Redfish, Wak
 
 Describe each node's BMC with the bmc setting. For example, for BMCs whose address ends like that of their node:
 
-  provision set-group compute --setting 'bmc.address=10.0.9.{ip4}' --setting bmc.user=admin --setting bmc.password=@password.txt
+  provision set-group compute --setting 'bmc.address=10.16.1.{ip4}' --setting bmc.user=admin --setting bmc.password=@password.txt
 
 A BMC that fails affects only its own node. It has 20 seconds to report the state, and 90 seconds to complete a change. Requests that fail are repeated within that time.`;
 

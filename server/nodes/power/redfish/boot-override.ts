@@ -131,25 +131,8 @@ export class BootOverride {
     }
   }
 
-  /** Some BMCs refuse their own ETag. Tries each form that one is known to want, and at last no condition at all. */
-  async #patch(path: string, fields: object): Promise<HttpReply> {
-    const current = await this.#session.get(path);
-    const tag = current.headers.etag ?? textAt(current.body, "@odata.etag") ?? "";
-    const uncompressed = tag.replace(/-gzip("?)$/, "$1");
-    const strong = uncompressed.replace(/^W\//, "");
-    const forms = tag === "" ? [] : new Set([tag, uncompressed, strong, strong.replaceAll('"', "")]);
-    const patch = (condition?: string): Promise<HttpReply> =>
-      this.#session.call({
-        method: "PATCH",
-        path,
-        body: { Boot: fields },
-        headers: condition === undefined ? {} : { "If-Match": condition },
-      });
-    for (const condition of [...forms, undefined]) {
-      const reply = await patch(condition);
-      if (reply.status !== 412 && reply.status !== 428) return reply;
-    }
-    return patch("*");
+  #patch(path: string, fields: object): Promise<HttpReply> {
+    return this.#session.patch(path, { Boot: fields });
   }
 }
 

@@ -1,6 +1,6 @@
 import type { AppError } from "../../../base/lib/errors.ts";
 import type { Bmc } from "../../../state/model/settings/bmc.ts";
-import { busy, quoted, refused } from "../failures.ts";
+import { busy, denied, quoted, refused } from "../failures.ts";
 import type { HttpReply } from "./transport.ts";
 
 /** Returns the value at a path in JSON from a BMC, which may have any shape. */
@@ -42,11 +42,13 @@ export function failure(what: string, reply: HttpReply, bmc: Bmc): AppError {
   const reason = reasonOf(reply);
   const message = `the BMC refused to ${what} (HTTP ${reply.status})${reason === "" ? "" : `: ${quoted(reason, bmc)}`}`;
   if (isBusy(reply)) return busy(message);
-  const mustChange = hasMessage(reply, /PasswordChangeRequired/);
-  return refused(
-    message,
-    mustChange ? "change the account's password on the BMC, then set bmc.password" : undefined,
-  );
+  if (hasMessage(reply, /PasswordChangeRequired/))
+    return denied(
+      message,
+      "password-change",
+      "change the account's password on the BMC, then set bmc.password",
+    );
+  return reply.status === 403 ? denied(message, "request") : refused(message);
 }
 
 /** Some BMCs send one message instead of a list. A task has its messages at the top level. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { AppError } from "../../../base/lib/errors.ts";
+import type { AppError } from "../../../base/lib/errors.ts";
 import type { PowerTarget } from "../../../state/model/power.ts";
-import { busy, noResponse } from "../failures.ts";
+import { busy, noResponse, wrongCredentials } from "../failures.ts";
 import { required } from "../required-setting.ts";
 import { failure, hasMessage, isBusy, isSuccess, textAt } from "./replies.ts";
 import type { HttpCall, HttpReply, Transport } from "./transport.ts";
@@ -65,6 +65,27 @@ export class RedfishSession {
       if (reply.status !== 202 && !/^(?:New|Starting|Running|Pending)$/.test(state)) return reply;
     }
     return accepted;
+  }
+
+  /** Some BMCs refuse their own ETag. Tries each form that one is known to want, and at last no condition at all. */
+  async patch(path: string, body: object): Promise<HttpReply> {
+    const current = await this.get(path);
+    const tag = current.headers.etag ?? textAt(current.body, "@odata.etag") ?? "";
+    const uncompressed = tag.replace(/-gzip("?)$/, "$1");
+    const strong = uncompressed.replace(/^W\//, "");
+    const forms = tag === "" ? [] : new Set([tag, uncompressed, strong, strong.replaceAll('"', "")]);
+    const patch = (condition?: string): Promise<HttpReply> =>
+      this.call({
+        method: "PATCH",
+        path,
+        body,
+        headers: condition === undefined ? {} : { "If-Match": condition },
+      });
+    for (const condition of [...forms, undefined]) {
+      const reply = await patch(condition);
+      if (reply.status !== 412 && reply.status !== 428) return reply;
+    }
+    return patch("*");
   }
 
   failure(what: string, reply: HttpReply): AppError {
@@ -151,10 +172,4 @@ export class RedfishSession {
 
 function needsLogin({ status }: HttpReply): boolean {
   return status === 401 || status === 403;
-}
-
-function wrongCredentials(): AppError {
-  return new AppError("forbidden", "the BMC refused the user name or password", {
-    hint: "check bmc.user and bmc.password",
-  });
 }

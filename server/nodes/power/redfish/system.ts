@@ -3,6 +3,7 @@ import type { PowerButton, PowerControl, PowerReading, PowerTarget } from "../..
 import type { BmcInventory, BmcPart } from "../../../state/model/responses/bmc.ts";
 import { systemId } from "../../../state/model/settings/bmc-address.ts";
 import { noResponse, refused } from "../failures.ts";
+import { admitAccount } from "./account.ts";
 import { BootOverride } from "./boot-override.ts";
 import { RedfishInventory } from "./inventory.ts";
 import { isBusy, isSuccess, textAt, valueAt } from "./replies.ts";
@@ -93,6 +94,10 @@ export class RedfishSystem implements PowerControl {
 
   async inventory(parts: readonly BmcPart[]): Promise<BmcInventory> {
     return await new RedfishInventory(this.#target, this.#session, await this.#read()).read(parts);
+  }
+
+  admit(user: string): Promise<void> {
+    return admitAccount(this.#session, user);
   }
 
   close(): Promise<void> {

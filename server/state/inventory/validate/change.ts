@@ -51,7 +51,9 @@ export function* validateChange(
     const own = below(report, ["node", after.name]);
     const message = after.ip === before?.ip ? undefined : addressError(after.ip, view.site);
     if (message !== undefined) own(["ip"], message);
-    validateBmcAddress(after, view.site, own);
+    const bmcMessage = bmcReservationError(after, view.site);
+    if (bmcMessage !== undefined && bmcMessage !== (before && bmcReservationError(before, view.site)))
+      own(["settings", "bmc", "address"], bmcMessage);
     validateChangedValues(before, after, view, own);
   });
   if (!restores) yield* validateText(change, view, proposed.lineage, report);
@@ -87,17 +89,18 @@ export function addressError(ip: Ipv4, site: Site): string | undefined {
   return ip === network.router ? `${ip} is the router's address` : undefined;
 }
 
-/** A BMC may be on a network that the head does not serve. */
-function validateBmcAddress(node: Claimant, site: Site, report: Report): void {
+/** Returns why DHCP must not give a node's BMC its reserved address. A BMC may be on a network that the head does not serve. */
+export function bmcReservationError(node: Claimant, site: Site): string | undefined {
   const ip = bmcReservation(node)?.ip;
-  if (ip === undefined) return;
+  if (ip === undefined) return undefined;
+  const [name] = Object.entries(site.switches ?? {}).find(([, { address }]) => address === ip) ?? [];
+  if (name !== undefined) return `${ip} is the address of the switch ${name}`;
   const { management: other } = site;
   const served: Site =
     other !== undefined && subnetContains(other.subnet, ip)
       ? { ...site, address: other.address, networks: [{ ...other, wire: "", pools: other.pool ?? [] }] }
       : site;
-  const message = networkOf(ip, served.networks) === undefined ? undefined : addressError(ip, served);
-  if (message !== undefined) report(["settings", "bmc", "address"], message);
+  return networkOf(ip, served.networks) === undefined ? undefined : addressError(ip, served);
 }
 
 /** Validates the values that both nodes and groups have. */

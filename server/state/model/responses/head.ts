@@ -43,6 +43,9 @@ export const statusSchema = named("Status", "The state of the head, and a summar
   unservedBmcs: texts
     .exactOptional()
     .describe("The nodes whose BMC has a DHCP reservation in no served network, if any."),
+  misplacedBmcs: rows({ node: text, mac: text, ip: optionalText })
+    .exactOptional()
+    .describe("The BMCs that belong elsewhere and have requested an address on the nodes' network, if any."),
   unknownMachines: number.describe("The number of machines that tried to boot and are not nodes."),
   leases: number.describe("The number of DHCP leases."),
   images: number.describe("The number of image versions."),

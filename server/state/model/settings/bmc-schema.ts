@@ -83,7 +83,7 @@ export const bmc = thing({
   ),
   channel: optional(
     whole(1, 11, "a channel"),
-    "For `configure`: the IPMI channel of the BMC's NIC. Default: the first LAN channel.",
+    "For `configure`: the IPMI channel of the BMC's NIC. Default: the LAN channel that is in use.",
   ),
   recordConsole: optional(
     flag,

@@ -16,7 +16,8 @@ test("passwords differ, and pass the vendors' rules", () => {
 test("a setting that would make a BMC unreachable, or take another's address or account, is never carried out", async (t) => {
   const management =
     "management: { interface: eth8, address: 10.16.0.1, subnet: 10.16.0.0/24, pool: 10.16.0.200-10.16.0.250 }";
-  const { run, write, refuse } = await serveHead(t, management);
+  const others = "switches: { sw1: { address: 10.16.0.2, credentials: /none } }\ndns: [10.16.0.53]";
+  const { run, write, refuse } = await serveHead(t, `${management}\n${others}`);
   const cases: [settings: string, expected: RegExp][] = [
     ["address=10.16.0.{ip4}", /^waiting: the node is not up/],
     ["address=10.20.0.5 prefixLength=24 gateway=10.20.0.1 vlan=7", /^waiting/],
@@ -32,6 +33,11 @@ test("a setting that would make a BMC unreachable, or take another's address or 
     ["address=10.16.0.8", /same BMC is set for n11/],
     ["address=10.16.0.9 driver=wol", /does not work with bmc.driver=wol/],
     [`address=10.16.0.10 user=provision password=@${write("password", "x")}`, /would replace the password/],
+    ["address=10.16.0.2", /^failed: .*address of the switch sw1/],
+    ["address=10.16.0.53", /address of a DNS server/],
+    ["address=10.16.0.17 gateway=10.16.0.17", /address of the gateway/],
+    ["address=10.16.0.18 port=624", /address of the BMC of n19/],
+    ["address=10.16.0.18", /address of the BMC of n18/],
   ];
   await run("add-group", "rack", "--setting", "bmc.configure=true");
   for (const [index, [settings]] of cases.entries()) {
@@ -45,4 +51,6 @@ test("a setting that would make a BMC unreachable, or take another's address or 
   assert.match(await run("power", "status", "n1", "--json"), /the BMC has not been set up yet/);
   assert.match(await refuse("bmc", "password", "n1"), /no account of its own/);
   assert.match(await refuse("set-node", "n1", "--setting", "bmc.vlan=4095"), /from 0 to 4094/);
+  const reservation = ["--setting", "bmc.mac=02:00:00:00:00:01", "--setting", "bmc.address=10.16.0.2"];
+  assert.match(await refuse("add-node", "reserved", ...reservation), /address of the switch sw1/);
 });
