@@ -28,15 +28,24 @@ const panicPrefix = "Kernel panic - not syncing: ";
 /** Matches the function in which an oops occurred. */
 const oopsLocation = /^(?:RIP: 0010:|pc : )(.+)/;
 
+/** Matches the CPU and the bank of a machine check. */
+const machineCheck = /\[Hardware Error\]: (CPU \d+: Machine Check.* Bank \d+: [\da-f]+)/;
+
+/** The driver hpwdt panics shortly before its timeout. The number is not 00 if the iLO has raised the interrupt. */
+const iloInterrupt = /^0[246]: An NMI occurred/;
+
 /** Collects the cause of a panic from the kernel's last messages. It needs constant space for any number of them. */
 export class CrashSummary {
   #oops: string | undefined;
   #location: string | undefined;
   #panic: string | undefined;
+  #machineCheck: string | undefined;
 
   add({ level, text }: Pick<KernelMessage, "level" | "text">): void {
     if (this.#panic !== undefined) return;
     if (level === 0 && text.startsWith(panicPrefix)) this.#panic = text.slice(panicPrefix.length);
+    // The kernel prints the fatal machine check last.
+    else if (machineCheck.test(text)) this.#machineCheck = machineCheck.exec(text)?.[1];
     else if (oopsHeadline.test(text)) [this.#oops, this.#location] = [text, undefined];
     else if (this.#oops !== undefined) this.#location ??= oopsLocation.exec(text)?.[1];
   }
@@ -45,13 +54,20 @@ export class CrashSummary {
   incident(): { kind: "panic" | "watchdog"; message: string } | undefined {
     const panic = this.#panic;
     if (panic === undefined) return undefined;
+    if (iloInterrupt.test(panic))
+      return {
+        kind: "watchdog",
+        message: "the iLO raised an NMI: its watchdog expired, or an administrator requested one",
+      };
     const where = this.#location === undefined ? "" : ` in ${this.#location}`;
     const hasOops = this.#oops !== undefined && /Fatal exception|Attempted to kill/.test(panic);
+    const check = /machine check/i.test(panic) ? this.#machineCheck : undefined;
+    const cause = hasOops ? `${this.#oops}${where}` : check;
     return {
       kind: /^(?:Software Watchdog Timer expired|watchdog pretimeout event)/.test(panic)
         ? "watchdog"
         : "panic",
-      message: shorten(hasOops ? `${panic} (${this.#oops}${where})` : panic, incidentLimits.message),
+      message: shorten(cause === undefined ? panic : `${panic} (${cause})`, incidentLimits.message),
     };
   }
 }

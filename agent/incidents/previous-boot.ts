@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { orUndefined } from "../../common/errors.ts";
 import { CrashSummary } from "../../common/kernel-messages.ts";
@@ -23,7 +23,12 @@ export function queuePreviousBoot(
   copyFile: string,
 ): void {
   if (queue.mark("previous-boot") !== undefined) return;
-  const stored = recordFiles(join(root, pstoreDirectory));
+  const directory = join(root, pstoreDirectory);
+  const stored = recordFiles(directory);
+  // A fatal machine check also leaves a binary record of what the kernel's log has as text.
+  const machineChecks = listOrEmpty(directory).flatMap((name) =>
+    name.startsWith("mce-") ? join(directory, name) : [],
+  );
   const dumps = dumpsOf(
     [...stored, ...recordFiles(join(root, archiveDirectory))].map((file) => readText(file) ?? ""),
   );
@@ -33,7 +38,14 @@ export function queuePreviousBoot(
     { "previous-boot": 1 },
   );
   if (dumps.length > 0) orUndefined(() => replaceFile(copyFile, `${dumps.join("\n\n")}\n`));
-  for (const file of stored) orUndefined(() => rmSync(file));
+  for (const file of [...stored, ...machineChecks]) orUndefined(() => rmSync(file));
+}
+
+/** Enterprise Linux disables this backend by default. Linux 6.9 and later can enable it at run time. A site's own kernel argument takes precedence. */
+export function enableEfiPstore(root: string): void {
+  const parameter = join(root, "sys/module/efi_pstore/parameters/pstore_disable");
+  const isChosen = /pstore[_-]disable/.test(readText(join(root, "proc/cmdline")) ?? "");
+  if (readText(parameter) === "Y" && !isChosen) orUndefined(() => writeFileSync(parameter, "N"));
 }
 
 /** Returns the kernel's log records in a directory and its subdirectories. Their names increase with their time. */

@@ -8,7 +8,7 @@ import { kernelLog } from "../probes/kernel-log.ts";
 import type { Run } from "../lib/run-program.ts";
 import { queueKernelIncidents } from "./kernel-incidents.ts";
 import { Netconsole } from "./netconsole.ts";
-import { pstoreDirectory, queuePreviousBoot } from "./previous-boot.ts";
+import { enableEfiPstore, pstoreDirectory, queuePreviousBoot } from "./previous-boot.ts";
 import type { IncidentQueue } from "./queue.ts";
 
 type WatchDeps = { url: string; root: string; stateDirectory: string; run: Run; say: (line: string) => void };
@@ -55,8 +55,10 @@ export async function watchIncidents(
 /** Does what udev and systemd do in most images. Both programs fail harmlessly if the kernel lacks the feature. */
 async function openPstore(run: Run): Promise<void> {
   const hasBackend = !["(null)", "", undefined].includes(readText("/sys/module/pstore/parameters/backend"));
-  if (!hasBackend && existsSync("/sys/firmware/efi")) await run(["modprobe", "efi-pstore"]);
-  else if (!hasBackend) return;
+  if (!hasBackend && existsSync("/sys/firmware/efi")) {
+    await run(["modprobe", "efi-pstore"]);
+    enableEfiPstore("/");
+  } else if (!hasBackend) return;
   if (readText("/proc/self/mounts")?.includes(` ${pstoreDirectory} `) !== true)
     await run(["mount", "-t", "pstore", "-o", "nosuid,nodev,noexec", "pstore", pstoreDirectory]);
 }

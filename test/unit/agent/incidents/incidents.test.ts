@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { queueKernelIncidents } from "../../../../agent/incidents/kernel-incidents.ts";
 import { Netconsole } from "../../../../agent/incidents/netconsole.ts";
-import { queuePreviousBoot } from "../../../../agent/incidents/previous-boot.ts";
+import { enableEfiPstore, queuePreviousBoot } from "../../../../agent/incidents/previous-boot.ts";
 import { IncidentQueue } from "../../../../agent/incidents/queue.ts";
 import { watchIncidents } from "../../../../agent/incidents/watch.ts";
 import { type IncidentReport, incidentText } from "../../../../common/incidents.ts";
@@ -113,6 +113,7 @@ test("pstore and the watchdog's status are reported once in a boot, and the reco
     `Panic#2 Part2\n<8>[ 1.0] Kernel panic - not syncing: false\n${oops}`,
   );
   write("sys/fs/pstore/mce-erst-1", "not a log");
+  write("sys/fs/pstore/pmsg-ramoops-0", "a site's own record");
   write("sys/class/watchdog/watchdog0/bootstatus", "0\n");
   write("sys/class/watchdog/watchdog1/bootstatus", "32\n");
   write("sys/class/watchdog/watchdog1/identity", "i6300ESB timer\n");
@@ -124,8 +125,39 @@ test("pstore and the watchdog's status are reported once in a boot, and the reco
     "kernel panic: Fatal exception (Oops: Oops: 0002 [#1] SMP in bad_init+0x9/0x20 [bad])",
     'watchdog reset: the watchdog "i6300ESB timer" reports that it caused the last reset',
   ]);
-  assert.deepEqual(readdirSync(join(root, "sys/fs/pstore")), ["mce-erst-1"]);
+  assert.deepEqual(readdirSync(join(root, "sys/fs/pstore")), ["pmsg-ramoops-0"]);
   assert.match(readFileSync(copy, "utf8"), /Fatal exception/);
+});
+
+test("a machine check names its CPU and bank, and an NMI from the iLO counts as the watchdog", async (t) => {
+  const { root, start, write, sent } = scene(t);
+  const panic = "<0>[ 9.2] Kernel panic - not syncing:";
+  const dumps = [
+    `<0>[ 9.1] mce: [Hardware Error]: CPU 7: Machine Check Exception: 5 Bank 3: fe01\n${panic} Fatal machine check`,
+    `${panic} 04: An NMI occurred.`,
+    `${panic} 00: An NMI occurred.`,
+  ];
+  for (const [index, dump] of dumps.entries())
+    write(`sys/fs/pstore/dmesg-erst-${index}`, `Panic#1 Part1\n${dump}\n`);
+  const queue = start();
+  queuePreviousBoot(queue, root, join(root, "last-crash.log"));
+  assert.deepEqual(await sent(queue), [
+    "kernel panic: Fatal machine check (CPU 7: Machine Check Exception: 5 Bank 3: fe01)",
+    "watchdog reset: the iLO raised an NMI: its watchdog expired, or an administrator requested one",
+    "kernel panic: 00: An NMI occurred.",
+  ]);
+});
+
+test("pstore in UEFI variables is enabled, unless a kernel argument has disabled it", (t) => {
+  const { root, write } = scene(t);
+  const parameter = "sys/module/efi_pstore/parameters/pstore_disable";
+  const after = (commandLine: string): string => {
+    write(parameter, "Y");
+    write("proc/cmdline", commandLine);
+    enableEfiPstore(root);
+    return readFileSync(join(root, parameter), "utf8");
+  };
+  assert.deepEqual([after("quiet"), after("efi_pstore.pstore_disable=1")], ["N", "Y"]);
 });
 
 test("an agent reports that its predecessor was killed, but not that it was stopped", async (t) => {
