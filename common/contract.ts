@@ -161,6 +161,8 @@ export type Hardware = {
   uuid?: string;
   vendor?: string;
   product?: string;
+  /** The name of the mainboard. */
+  board?: string;
   firmware: "bios" | "uefi";
   /** The serial number as the firmware has it, which may be a placeholder. */
   serial?: string;
@@ -169,10 +171,23 @@ export type Hardware = {
   bmcVersion?: string;
   /** The occupied slots, if the firmware lists them. */
   memoryModules?: readonly MemoryModule[];
+  /** Absent if no device reports the width of its link. */
+  pcieLinks?: readonly PcieLink[];
 };
 
 /** `speedMts` is in megatransfers per second. */
-export type MemoryModule = { slot: string; bytes: number; speedMts?: number; part?: string; serial?: string };
+/** `width` is the number of lanes of the narrowest link between the device and the CPU. `maxWidth` is what the device can use. */
+export type PcieLink = { name: string; pciAddress: string; pciId?: string; width: number; maxWidth: number };
+
+/** `bank` is present only on a board whose slots do not have unique names. */
+export type MemoryModule = {
+  bank?: string;
+  slot: string;
+  bytes: number;
+  speedMts?: number;
+  part?: string;
+  serial?: string;
+};
 
 export type NicReport = {
   name: string;
@@ -195,6 +210,7 @@ export type DiskReport = {
   model?: string;
   serial?: string;
   rotational: boolean;
+  usb?: true;
   /** As in /dev/disk/by-path. */
   path?: string;
 };

@@ -69,6 +69,8 @@ export type DiskFiles = {
   serials: readonly (string | undefined)[];
   /** True when it has `device`: it is hardware, and no loop, RAM disk, RAID or device-mapper volume. */
   hasDevice: boolean;
+  /** The directory that `device` leads to. */
+  devicePath?: string | undefined;
   /** Names in /dev/disk/by-path that lead here. */
   links: readonly string[];
 };
@@ -93,12 +95,13 @@ export function diskReport(files: DiskFiles): DiskReport | undefined {
       files.serials.map(shortText).find((serial) => serial !== undefined),
     ),
     rotational: files.rotational === "1",
+    ...(/\/usb\d+\//.test(files.devicePath ?? "") && { usb: true }),
     ...optional("path", path),
   };
 }
 
 /** `1af4:1000` of `0x1af4` and `0x1000`. */
-function idPair(vendor: string | undefined, device: string | undefined): string | undefined {
+export function idPair(vendor: string | undefined, device: string | undefined): string | undefined {
   const pair = [vendor, device].map((text) => /^0x([0-9a-f]{4})$/.exec(text ?? "")?.[1]);
   return pair.includes(undefined) ? undefined : pair.join(":");
 }

@@ -14,13 +14,16 @@ const systemMemory = 3;
 const maxModules = 256;
 
 /** Returns what the firmware reports about the machine. None of it changes while the kernel runs. */
-export function readFirmware(root: string): Pick<Hardware, "serial" | "biosVersion" | "memoryModules"> {
+export function readFirmware(
+  root: string,
+): Pick<Hardware, "serial" | "board" | "biosVersion" | "memoryModules"> {
   const dmi = (name: string): string | undefined => shortText(readText(join(root, "sys/class/dmi/id", name)));
-  const [serial, biosVersion] = [dmi("product_serial"), dmi("bios_version")];
+  const [serial, board, biosVersion] = [dmi("product_serial"), dmi("board_name"), dmi("bios_version")];
   const table = orUndefined(() => readFileSync(join(root, "sys/firmware/dmi/tables/DMI")));
   const memoryModules = table === undefined ? [] : parseMemoryModules(table);
   return {
     ...(serial !== undefined && { serial }),
+    ...(board !== undefined && { board }),
     ...(biosVersion !== undefined && { biosVersion }),
     ...(memoryModules.length > 0 && { memoryModules }),
   };
@@ -35,10 +38,11 @@ export function parseMemoryModules(table: Buffer): MemoryModule[] {
       .filter(({ bytes }) => bytes[0] === types.memoryArray && bytes[5] !== systemMemory)
       .map(({ bytes }) => bytes.readUInt16LE(2)),
   );
-  return all
-    .filter(({ bytes }) => bytes[0] === types.memoryDevice && !otherArrays.has(numberAt(bytes, 4, 2)))
-    .flatMap((device) => moduleOf(device) ?? [])
-    .slice(0, maxModules);
+  const slots = all.filter(
+    ({ bytes }) => bytes[0] === types.memoryDevice && !otherArrays.has(numberAt(bytes, 4, 2)),
+  );
+  const needsBank = new Set(slots.map((slot) => textAt(slot, 0x10))).size < slots.length;
+  return slots.flatMap((slot) => moduleOf(slot, needsBank) ?? []).slice(0, maxModules);
 }
 
 function structuresOf(table: Buffer): Structure[] {
@@ -55,22 +59,28 @@ function structuresOf(table: Buffer): Structure[] {
 }
 
 /** Returns undefined for an empty slot (section 7.18). */
-function moduleOf({ bytes, strings }: Structure): MemoryModule | undefined {
-  const text = (offset: number): string | undefined => shortText(strings[numberAt(bytes, offset, 1) - 1]);
+function moduleOf(device: Structure, needsBank: boolean): MemoryModule | undefined {
+  const { bytes } = device;
+  const text = (offset: number): string | undefined => textAt(device, offset);
   const size = numberAt(bytes, 0x0c, 2);
   if (size === 0 || size === 0xffff) return undefined;
   const kibibytes =
     size === 0x7fff ? numberAt(bytes, 0x1c, 4) * 1024 : size > 0x7fff ? size - 0x8000 : size * 1024;
   // The configured speed is the one in use. Older tables have only the module's highest.
   const speedMts = numberAt(bytes, 0x20, 2) || numberAt(bytes, 0x15, 2);
-  const [part, serial] = [text(0x1a), text(0x18)];
+  const [bank, part, serial] = [text(0x11), text(0x1a), text(0x18)];
   return {
+    ...(needsBank && bank !== undefined && { bank }),
     slot: text(0x10) ?? "unknown",
     bytes: kibibytes * 1024,
     ...(speedMts > 0 && speedMts < 0xffff && { speedMts }),
     ...(part !== undefined && { part }),
     ...(serial !== undefined && { serial }),
   };
+}
+
+function textAt({ bytes, strings }: Structure, offset: number): string | undefined {
+  return shortText(strings[numberAt(bytes, offset, 1) - 1]);
 }
 
 /** Returns 0 for a field that an older version of the structure does not have. */

@@ -12,13 +12,14 @@ import { type DiskFiles, diskReport, type NicFiles, nicReport, type PciIds } fro
 import { BmcVersion, readFirmware } from "./firmware.ts";
 import { GpuProbe } from "./gpus.ts";
 import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "./load.ts";
+import { readPcieLinks } from "./pcie.ts";
 import { shortText } from "./short-text.ts";
 import { readWatchdogs } from "./watchdogs.ts";
 
 /** The parts of the hardware that cannot change while the kernel runs, and so are read once. */
 type FixedHardware = Omit<
   Hardware,
-  "nics" | "infinibandLinks" | "disks" | "gpus" | "watchdogs" | "identifiers"
+  "nics" | "infinibandLinks" | "disks" | "gpus" | "watchdogs" | "identifiers" | "pcieLinks"
 >;
 
 /** The state of an InfiniBand port is a request to the card's firmware, so only one in this many outlines reads it. */
@@ -62,6 +63,7 @@ export class System {
     const watchdogs = readWatchdogs(this.#root)?.armed;
     const identifiers = hardwareIdentifiers(this.#root, this.#cpus);
     const infinibandMbps = infinibandLinks.map((link) => this.#infinibandMbps(link));
+    const pcieLinks = readPcieLinks(this.#root, gpus);
     const bmcVersion = this.#bmcVersion.get({ refresh: true });
     return {
       ...this.#fixed,
@@ -71,6 +73,7 @@ export class System {
       ...(infinibandMbps.some((speed) => speed > 0) && { infinibandMbps }),
       disks: this.disks(),
       ...(gpus.length > 0 && { gpus }),
+      ...(pcieLinks.length > 0 && { pcieLinks }),
       ...(watchdogs && { watchdogs }),
       ...(identifiers && { identifiers }),
     };
@@ -172,7 +175,8 @@ export class System {
       const at = `sys/devices/system/cpu/${name}/topology`;
       const socket = this.#text(`${at}/physical_package_id`);
       // On arm64, core_id can restart in each cluster of a socket, so a core is identified by its first thread.
-      const core = this.#text(`${at}/thread_siblings_list`)?.split(/[,-]/)[0] ?? this.#text(`${at}/core_id`);
+      // Some kernels end the list with a zero byte.
+      const core = this.#text(`${at}/thread_siblings_list`)?.match(/\d+/)?.[0] ?? this.#text(`${at}/core_id`);
       return socket === undefined || core === undefined
         ? []
         : [{ socket: Number(socket), core: Number(core) }];
@@ -232,6 +236,7 @@ export class System {
         text("device/wwid"),
       ],
       hasDevice: existsSync(join(this.#root, at, "device")),
+      devicePath: this.#target(`${at}/device`),
       links: links.get(name) ?? [],
     };
   }

@@ -50,6 +50,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
     "bmc status": async () => (await import("./commands/power/bmc.ts")).addBmcStatus,
     "bmc setup": declared(async () => (await import("../nodes/bmc/operations.ts")).bmcOperations),
     "bmc password": async () => (await import("./commands/power/bmc.ts")).addBmcPassword,
+    "bmc health": async () => (await import("./commands/power/bmc-inventory.ts")).addBmcHealth,
     "bmc firmware": async () => (await import("./commands/power/bmc-inventory.ts")).addBmcFirmware,
     "bmc settings": async () => (await import("./commands/power/bmc-inventory.ts")).addBmcSettings,
     "bmc log": async () => (await import("./commands/power/bmc-inventory.ts")).addBmcLog,

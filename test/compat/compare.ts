@@ -1,6 +1,12 @@
 /** Compares a result with a recording. Added fields are allowed; `<type>` in a recording matches any such value. */
 import { type Action, isObject, type Json, type RecordedStep } from "./fixtures.ts";
 
+/** These fields are sentences, although earlier recordings hold their text. */
+const wording = /\.errors\.(?:firmware|settings|log)$/;
+
+/** This list has an entry for each check that could not run, so a new check adds one. */
+const growingList = /\.unchecked$/;
+
 export function placeholderOf(value: Json): string {
   if (value === null) return "<null>";
   return Array.isArray(value) ? "<array>" : `<${typeof value}>`;
@@ -14,7 +20,12 @@ export function differences(expected: Json, actual: Json | undefined, known = ne
   const compare = (want: Json, got: Json | undefined, path: string): string[] => {
     if (got === undefined) return [`${path}: is missing; expected ${JSON.stringify(want)}`];
     if (want === got || want === placeholderOf(got)) return [];
-    if (Array.isArray(want) && Array.isArray(got) && want.length === got.length) {
+    if (wording.test(path) && typeof got === "string") return [];
+    if (
+      Array.isArray(want) &&
+      Array.isArray(got) &&
+      (want.length === got.length || (growingList.test(path) && want.length < got.length))
+    ) {
       return want.flatMap((item, index) => compare(item, got[index], `${path}[${index}]`));
     }
     if (!isObject(want) || !isObject(got)) {

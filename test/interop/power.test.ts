@@ -102,7 +102,13 @@ case "$1 $2" in
 esac`;
   // The key is not UTF-8, and has bytes that a shell treats specially.
   const kgKey = "ff255c2d80270a22245f6162c328fe0a";
-  const bmc = await startIpmiSimulator(t, { namespace: rack.head.namespace, chassis, serialSocket, kgKey });
+  const bmc = await startIpmiSimulator(t, {
+    namespace: rack.head.namespace,
+    chassis,
+    serialSocket,
+    kgKey,
+    hasDefects: true,
+  });
   bmc.push("--setting", "bmc.privilege=operator");
   await provision("add-node", "n1", "--mac", "52:54:00:00:00:01", ...bmc);
 
@@ -112,6 +118,11 @@ esac`;
     assert.match(await provision("power", "status", "n1"), /n1 +on/);
     const calls = readFileSync(join(directory, "calls"), "utf8");
     assert.equal(calls, "set power 1\nset boot pxe\nset power 0\nset power 1\n");
+  });
+
+  await t.test("the sensors and the event log", async () => {
+    assert.match(await provision("bmc", "health", "n1"), /n1 +critical +PS1: Failure detected/);
+    assert.match(await provision("bmc", "log", "n1"), /n1 .* critical +Memory #0x53: Uncorrectable ECC/);
   });
 
   await t.test("reset and shutdown", async () => {

@@ -21,6 +21,17 @@ net.createServer((client) => {
   attach();
 }).listen(9003, "127.0.0.1");`;
 
+const defects = [
+  "sel_enable 0x20 100 0x0a",
+  // The sensor PS1 is a power supply in the state "Failure detected". The record is that of IPMI 2.0, section 43.2.
+  "sensor_add 0x20 0 1 0x08 0x6f",
+  `main_sdr_add 0x20 0 0 0x51 2 30 0x20 0 1 10 1 0x67 0x40 0x08 0x6f 0x0f 0 0x0f 0 0x0f 0 0xc0 ${"0 ".repeat(10)}0xc3 0x50 0x53 0x31`,
+  "sensor_set_event_support 0x20 0 1 enable scanning per-state 000000000001111 000000000001111 000000000001111 000000000001111",
+  "sensor_set_bit 0x20 0 1 1 1 1",
+  // This entry is an uncorrectable memory error.
+  "sel_add 0x20 2 0 0 0 0 0x20 0 4 0x0c 0x53 0x6f 1 0xff 0xff",
+];
+
 /**
  * Runs OpenIPMI's simulated BMC on the loopback of a network namespace until the test ends. `chassis` is a shell script
  * that gets `get power`, `set power 1` and so on. `kgKey` is 16 bytes in hexadecimal. Returns the arguments of `set-node` that describe the BMC.
@@ -32,7 +43,8 @@ export async function startIpmiSimulator(
     chassis,
     serialSocket,
     kgKey,
-  }: { namespace: string; chassis: string; serialSocket: string; kgKey?: string },
+    hasDefects = false,
+  }: { namespace: string; chassis: string; serialSocket: string; kgKey?: string; hasDefects?: boolean },
 ): Promise<string[]> {
   const directory = temporaryDirectory(t);
   const write = (name: string, lines: readonly string[]): string => {
@@ -56,6 +68,7 @@ export async function startIpmiSimulator(
   const commands = write("commands", [
     "mc_setbmc 0x20",
     "mc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02",
+    ...(hasDefects ? defects : []),
     "mc_enable 0x20",
   ]);
   mkdirSync(join(directory, "state"));

@@ -21,6 +21,7 @@ export class RedfishResources {
     SetupPassword: null,
     SystemServiceTag: "7XK2Q13",
   };
+  health = "OK";
   /** Dell has the log in the manager, and most others in the system. */
   logOwner: typeof system | typeof manager = system;
   /** HPE iLO 4 lists only links to the entries. */
@@ -53,6 +54,7 @@ export class RedfishResources {
     return {
       ...(this.settings && { Bios: link(`${system}/Bios`) }),
       ...(this.logOwner === system && { LogServices: link(`${system}/LogServices`) }),
+      Status: { State: "Enabled", Health: this.health },
       Links: { ManagedBy: [link(manager)] },
     };
   }

@@ -51,7 +51,7 @@ const allowed = {
     "server/nodes/image/versions.ts",
     "server/state/store/backups/leftovers.ts",
   ],
-  "It converts the times of a BMC's log for display.": ["server/nodes/power/redfish/inventory.ts"],
+  "It converts the times of a BMC's log for display.": ["server/nodes/power/event-log.ts"],
   "They compare with times that onClockStep moves.": [
     "server/nodes/trust/registry.ts",
     "server/admin/use-cases/diagnose.ts",

@@ -106,8 +106,7 @@ function pageRoutes({ useCases, sessions, live }: Deps): Router {
   router.get("/rack-check.csv", (request, response) => {
     requireSession(request, sessions);
     const report = useCases.rackCheck.latest();
-    if (report === undefined)
-      throw new AppError("not-found", "no rack has been checked since the head started");
+    if (report === undefined) throw new AppError("not-found", "no rack has been checked yet");
     response.attachment("rack-check.csv").send(rackCheckCsv(report));
   });
   for (const page of pages) {

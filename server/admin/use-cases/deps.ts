@@ -1,3 +1,4 @@
+import type { Log } from "../../base/lib/log.ts";
 import type { BootUrls } from "../../netboot/boot/boot-urls.ts";
 import type { NodeInitrds } from "../../netboot/boot/node-initrds.ts";
 import type { RackCaches } from "../../netboot/caches/rack-caches.ts";
@@ -63,6 +64,7 @@ export type UseCaseDeps = Stores &
 
 type OtherDeps = {
   config: Config;
+  log: Log;
   /** The directories in which the head looks for programs. */
   searchPath: string;
   directory: Directory;

@@ -31,6 +31,8 @@ type Deps = {
 /** `why` waits for an event log for `wait`, and reuses it for `reuse`. After a failure it pauses longer, so that no account is locked. */
 const logMs = { wait: 5000, reuse: 60_000, afterFailure: 600_000 };
 
+const maxEventsShown = 3;
+
 type LogReading = { events: readonly BmcEvent[]; done: Promise<unknown>; dueMs: number };
 
 /** The administrator's view of BMCs: their setup, and what they report about their machines. */
@@ -93,7 +95,7 @@ export class BmcUseCases {
         const firmware = Object.entries({ BIOS, BMC }).flatMap(([name, value]) =>
           value ? { name, value } : [],
         );
-        if (part === "firmware" && power.driverOf(node) !== "redfish" && firmware.length > 0)
+        if (part === "firmware" && !power.provides(node, part) && firmware.length > 0)
           return { name: node.name, firmware, errors: {} };
         return { name: node.name, ...(await power.inventory(node, [part], signal)) };
       }),
@@ -111,14 +113,16 @@ export class BmcUseCases {
       message: `the setup of its BMC has failed: ${detail}`,
       hint: `provision bmc setup ${node.name}    (tries again, after the cause is fixed)`,
     };
-    const log = withLog && power.driverOf(node) === "redfish" ? this.#readLog(node) : undefined;
+    const log = withLog && power.provides(node, "log") ? this.#readLog(node) : undefined;
     if (log !== undefined && waits) await unlessAborted(log.done, AbortSignal.timeout(logMs.wait));
     return [
       ...(state === "failed" ? [setup] : []),
-      ...recentEvents(log?.events ?? [], Date.now()).map(({ age, severity, message }) => ({
-        message: `${age} ago, the BMC logged a hardware ${severity === "critical" ? "error" : "warning"}: ${message}`,
-        hint: `provision bmc log ${node.name}`,
-      })),
+      ...recentEvents(log?.events ?? [], Date.now())
+        .slice(0, maxEventsShown)
+        .map(({ age, severity, message }) => ({
+          message: `${age} ago, the BMC logged a hardware ${severity === "critical" ? "error" : "warning"}: ${message}`,
+          hint: `provision bmc log ${node.name}`,
+        })),
     ];
   }
 

@@ -6,15 +6,23 @@ import { signalGroup } from "../../base/os/processes.ts";
 import { quoted } from "./failures.ts";
 
 /** A command line. Passwords go in `env`, because every user of the head can read the arguments of a process. */
-export type Program = { file: string; args: readonly string[]; env: Readonly<Record<string, string>> };
+export type Program = {
+  file: string;
+  args: readonly string[];
+  env: Readonly<Record<string, string>>;
+  maxOutputBytes?: number;
+};
 
 /** `errors` is all of standard error, or the exit status if that is empty. It may contain secrets. */
 export type ProgramResult = { ok: boolean; output: string; errors: string };
 
-const maxOutputBytes = 64 * 1024;
+const defaultOutputBytes = 64 * 1024;
 
 /** Runs a program to its end. When `signal` aborts, kills it with all its children. */
-export async function runProgram({ file, args, env }: Program, signal: AbortSignal): Promise<ProgramResult> {
+export async function runProgram(
+  { file, args, env, maxOutputBytes = defaultOutputBytes }: Program,
+  signal: AbortSignal,
+): Promise<ProgramResult> {
   signal.throwIfAborted();
   const child = execa(file, args, {
     env,
@@ -56,7 +64,7 @@ export function consoleProgram(
     ended,
     write: (bytes) => {
       // Like a serial line, it loses input that nothing reads.
-      if (child.stdin.writableLength < maxOutputBytes) child.stdin.write(bytes);
+      if (child.stdin.writableLength < defaultOutputBytes) child.stdin.write(bytes);
     },
     close: async () => {
       signalGroup(child.pid, "SIGKILL");

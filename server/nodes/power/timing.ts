@@ -23,7 +23,7 @@ export const powerTiming: PowerTiming = {
   settleMs: 15_000,
 };
 
-/** The time limit for the firmware versions, BIOS settings and event log of one BMC, which take many requests. */
+/** The time limit for the inventory of one BMC, which takes many requests. */
 export const inventoryMs = 180_000;
 
 /** A deadline that can be postponed. */

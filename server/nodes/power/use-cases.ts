@@ -9,7 +9,7 @@ import { type BmcInventory, type BmcPart, bmcParts } from "../../state/model/res
 import type { PowerResponse, PowerResult } from "../../state/model/responses/power.ts";
 import type { PowerLookup } from "../../state/model/findings.ts";
 import { BmcQueue, type Turn } from "./bmc-queue.ts";
-import { type Denial, denialOf } from "./failures.ts";
+import { cancelled, type Denial, denialOf } from "./failures.ts";
 import { fenced } from "./fenced.ts";
 import { type BmcRecording, record } from "./recording.ts";
 import { errorFields, type PowerOutcome, PowerSwitch } from "./switching.ts";
@@ -18,6 +18,13 @@ import type { Login, PowerDeps, PowerTargets } from "./targets.ts";
 
 /** `why` waits this long for a BMC, and reuses its answer for as long. */
 const diagnosisMs = 5000;
+
+const driversOfPart: Readonly<Record<BmcPart, readonly string[]>> = {
+  health: ["redfish", "ipmi"],
+  log: ["redfish", "ipmi"],
+  settings: ["redfish"],
+  firmware: ["redfish"],
+};
 
 type StatusOptions = {
   acceptCertificate?: boolean;
@@ -127,25 +134,37 @@ export class PowerUseCases {
     return error;
   }
 
-  /** Reads firmware versions, BIOS settings or the event log from a node's BMC. Never rejects. */
+  /** Returns true if the driver of a node's BMC can read that part of an inventory. */
+  provides(node: ClusterNode, part: BmcPart): boolean {
+    return driversOfPart[part].includes(this.driverOf(node) ?? "");
+  }
+
+  /** Reads the health, the event logs, the BIOS settings or the firmware versions from a node's BMC. Never rejects. */
   async inventory(
     node: ClusterNode,
-    parts: readonly BmcPart[],
+    wanted: readonly BmcPart[],
     abandoned = new AbortController().signal,
     onAnswer: PowerTarget["onAnswer"] = () => undefined,
   ): Promise<BmcInventory> {
-    const failed = (message: string): BmcInventory => ({
-      errors: Object.fromEntries(parts.map((part) => [part, message])),
-    });
-    const needsRedfish = failed("it needs a BMC with bmc.driver=redfish");
-    if (this.driverOf(node) !== "redfish") return needsRedfish;
+    const parts = wanted.filter((part) => this.provides(node, part));
+    /** Gives each part that has no result an error. */
+    const completed = (inventory: BmcInventory, message: string): BmcInventory => {
+      for (const part of wanted.filter((each) => inventory[each] === undefined))
+        inventory.errors[part] ??= parts.includes(part)
+          ? message
+          : `it needs a BMC with bmc.driver=${driversOfPart[part].join(" or ")}`;
+      return inventory;
+    };
+    const failed = (message: string): BmcInventory => completed({ errors: {} }, message);
+    if (parts.length === 0) return failed("");
     const read = async (stop: AbortSignal): Promise<BmcInventory> => {
       using limit = new TimeLimit(inventoryMs);
       const signal = AbortSignal.any([limit.signal, stop]);
       const { driver, target } = await this.#targets.open(node, { signal, acceptCertificate: false });
       const control = driver.control({ ...target, onAnswer });
       try {
-        return (await control.inventory?.(parts)) ?? needsRedfish;
+        const inventory = (await control.inventory?.(parts)) ?? { errors: {} };
+        return completed(inventory, limit.signal.aborted ? limit.message() : cancelled().message);
       } catch (error) {
         return failed(limit.signal.aborted ? limit.message() : messageOf(error));
       } finally {

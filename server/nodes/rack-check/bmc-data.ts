@@ -1,78 +1,143 @@
+import { naturalOrder } from "../../../common/natural-order.ts";
 import type { Steps } from "../../base/lib/steps.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { BmcInventory } from "../../state/model/responses/bmc.ts";
-import { recentEvents } from "../bmc/events.ts";
-import { commonest } from "./compare.ts";
+import { byVersion, reportOddOnes, type Sample, usualOf } from "./compare.ts";
+import { builtInDisks, type Machine, modelOf } from "./machine.ts";
 import type { Results } from "./results.ts";
 
-export type BmcReading = { node: ClusterNode; inventory: BmcInventory };
+export type BmcReading = Machine & { inventory: BmcInventory };
 
-const checks = { firmware: "firmware", settings: "BIOS settings", log: "event log" } as const;
+/** A component or a setting of one machine. It is compared with those of the peers that have the same `key`. */
+type Item = Sample & { name: string; key: string; mixedDisks?: string };
 
-/** The names of the values that differ between correct machines. */
-const ignored = {
-  // These images are not in use.
-  firmware: /backup|redundant|golden|recovery|staging|pending/i,
-  // A serial port or a speed is not unique, but a serial number or an address is.
-  settings:
-    /serial_?(?:num|no)|service_?tag|asset_?tag|[ug]uid|(?:server|host|initiator)_?name|iqn|wwn|mac_?addr|ip(?:v[46])?_?addr|(?:system|rtc)_?(?:time|date)$|hash$|salt$/i,
-};
+/** These images are not in use. */
+const unusedImage = /backup|redundant|golden|recovery|staging|pending/i;
 
-/** Events that a machine logs while it is unpacked, mounted and cabled. */
-const handling =
-  /intrusion|chassis.* open|\bAC\b|(?:input|power|redundancy).*\blost|input.*loss|link.*(?:down|fail)/i;
+/** Some cards list an identifier of their own, such as a GUID, as a version. */
+const identifier =
+  /^(?:(?:[\da-f]{2}:){5,7}[\da-f]{2}|(?:[\da-f]{4}:){3}[\da-f]{4}|[\da-f]{8}(?:-[\da-f]{4}){4}[\da-f]{8})$/i;
 
-/** No cable affects the links and the redundancy of these parts. The event of a NIC may name its PCIe slot. */
-const innerParts =
-  /^(?!.*\b(?:network|NIC|ethernet|infiniband)\b).*\b(?:PCIe?|[UQ]PI|xGMI|NVLink|CPU\d*|processor|memory|DIMM|fans?)\b/i;
+const drive = /disk|drive(?!r)|SSD|HDD/i;
 
-/** Reports the parts that a BMC could not provide, and the recent errors in its log. */
-export function checkBmc(
-  { node, inventory: { errors, log = [] } }: BmcReading,
-  results: Results,
-  nowMs: number,
-): void {
-  const names = { ...checks, firmware: "firmware (other components)" };
-  for (const part of ["firmware", "settings", "log"] as const)
-    if (errors[part] !== undefined) results.skips(node, names[part], errors[part]);
-  const defects = log.filter(({ message }) => innerParts.test(message) || !handling.test(message));
-  if (defects.some(({ atMs }) => atMs === undefined))
-    results.skips(node, checks.log, "it has errors without a valid time; see provision bmc log");
-  for (const { age, severity, message } of recentEvents(defects, nowMs))
-    results.differs(node, {
-      check: checks.log,
-      item: severity,
-      found: `${message} (${age} ago)`,
-      expected: "no error",
-    });
-}
+/** These settings differ between correct machines. A serial port or a speed does not, but a serial number or an address does. */
+const uniqueSetting =
+  /serial_?(?:num|no)|service_?tag|asset_?tag|[ug]uid|(?:server|host|initiator|iscsi)_?name|iqn|wwn|mac_?addr|ip(?:v[46])?_?addr|(?:system|rtc)_?(?:time|date)$|hash$|salt$/i;
 
-/** Compares what the BMCs of one kind of machine report. A name that a machine lacks is not compared, because names change with versions. */
+const macAddress = /(?<![\da-z])(?:[\da-f]{12}|(?:[\da-f]{2}[:-]){5}[\da-f]{2})(?![\da-z])/gi;
+
+const namesShown = 3;
+
+/** Compares what the BMCs of one kind of machine report. Only machines of the same model have the same firmware and settings. */
 export function* compareBmcData(readings: readonly BmcReading[], results: Results): Steps<void> {
-  for (const part of ["firmware", "settings"] as const) {
-    const check = checks[part];
-    const [first, second] = readings.filter(({ inventory }) => inventory[part] !== undefined);
-    if (first !== undefined && second === undefined)
-      results.skips(first.node, check, "no peer reports it by Redfish");
-    const byName = new Map<string, { node: ClusterNode; value: string }[]>();
-    for (const { node, inventory } of readings) {
-      // Several components, such as the disks, can have the same name.
-      for (const [name, same] of Map.groupBy(inventory[part] ?? [], (each) => each.name)) {
-        const values = byName.get(name) ?? [];
-        byName.set(name, values);
-        values.push({ node, value: [...new Set(same.map(({ value }) => value))].sort().join(", ") });
-      }
-      yield;
-    }
-    for (const [item, values] of byName) {
-      if (ignored[part].test(item)) continue;
-      const usual = commonest(values.map(({ value }) => value));
+  for (const same of Map.groupBy(readings, ({ hardware }) => modelOf(hardware)).values()) {
+    const having = (part: "firmware" | "settings"): BmcReading[] =>
+      same.filter(({ inventory }) => inventory[part] !== undefined);
+    yield* compareFirmware(yield* comparable(having("firmware"), componentsOf, "firmware", results), results);
+    const check = "BIOS settings";
+    for (const items of yield* comparable(having("settings"), settingsOf, check, results)) {
       // A setting is unique by nature if no two machines share a value. Two machines are too few to tell.
-      if (part === "settings" && usual.count === 1 && values.length > 2) continue;
-      for (const { node, value } of values)
-        if (value !== usual.value)
-          results.differs(node, { check, item, found: value, expected: usual.value });
+      if (items.length === 2 || new Set(items.map(({ value }) => value)).size < items.length)
+        reportOddOnes(items, { check, item: items[0]?.name }, results);
       yield;
     }
   }
+}
+
+function* compareFirmware(groups: readonly Item[][], results: Results): Steps<void> {
+  // A BMC may not name the model of a disk, and machines with several models may have them in other bays.
+  const diskVersions = new Set(
+    groups
+      .filter(([first]) => first?.mixedDisks !== undefined)
+      .flatMap((items) => usualOf(items, byVersion))
+      .map(({ mixedDisks, value }) => `${mixedDisks} ${value}`),
+  );
+  const accepts = ({ mixedDisks, value }: Item): boolean => diskVersions.has(`${mixedDisks} ${value}`);
+  for (const items of groups) {
+    reportOddOnes(items, { check: "firmware", item: items[0]?.name, order: byVersion, accepts }, results);
+    yield;
+  }
+}
+
+/** Returns the groups of items that two or more machines have. It reports the other items, and those that a machine lacks, as not checked. */
+function* comparable(
+  readings: readonly BmcReading[],
+  itemsOf: (reading: BmcReading) => Item[],
+  check: string,
+  results: Results,
+): Steps<Item[][]> {
+  if (readings.length < 2) {
+    for (const { node } of readings) results.skips(node, check, "no peer reports it by Redfish");
+    return [];
+  }
+  const groups = new Map<string, Item[]>();
+  const keysOf = new Map<ClusterNode, Set<string>>();
+  for (const reading of readings) {
+    const items = itemsOf(reading);
+    for (const item of items) {
+      const group = groups.get(item.key) ?? [];
+      groups.set(item.key, group);
+      group.push(item);
+    }
+    keysOf.set(reading.node, new Set(items.map(({ key }) => key)));
+    yield;
+  }
+  const usual = [...groups.values()].flatMap(
+    (items) => (2 * items.length > readings.length && items[0]) || [],
+  );
+  for (const [node, keys] of keysOf) {
+    const own = [...keys].flatMap((key) => (groups.get(key)?.length === 1 && groups.get(key)) || []);
+    const lacking = usual.filter(
+      ({ key, name }) => !keys.has(key) && !own.some((item) => item.name === name),
+    );
+    if (own.length > 0) results.skips(node, check, `no peer has the same ${listed(own)}`);
+    if (lacking.length > 0) results.skips(node, check, `it lacks its peers' ${listed(lacking)}`);
+    yield;
+  }
+  return [...groups.values()].filter(({ length }) => length > 1);
+}
+
+function listed(items: readonly Item[]): string {
+  const names = [...new Set(items.map(({ name }) => name))];
+  const more = names.length - namesShown;
+  return `${names.slice(0, namesShown).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+}
+
+function componentsOf({ node, hardware, inventory: { firmware = [] } }: BmcReading): Item[] {
+  const disks = [...new Set(builtInDisks(hardware).map(({ model }) => model))].sort((one = "", other = "") =>
+    naturalOrder(one, other),
+  );
+  const inUse = firmware.filter(
+    ({ name, value, standby }) => standby !== true && !unusedImage.test(name) && !identifier.test(value),
+  );
+  // Several components, such as the disks, can have the same name.
+  return [...Map.groupBy(inUse, ({ name }) => name)].flatMap(([name, sameName]) => {
+    const models = Map.groupBy(sameName, ({ model = "" }) => model.replaceAll(macAddress, ""));
+    return Array.from(models, ([model, same]) => ({
+      node,
+      name: models.size > 1 && model !== "" ? `${name} (${model})` : name,
+      key: JSON.stringify([name, model, drive.test(name) && disks]),
+      value: [...new Set(same.map(({ value }) => value))].sort(naturalOrder).join(", "),
+      ...(drive.test(name) && disks.length > 1 && { mixedDisks: disks.join() }),
+    }));
+  });
+}
+
+/** A MAC address in a name is replaced by the number of the port, and one in a value, such as a boot option, is ignored. */
+function settingsOf({ node, inventory: { settings = [] } }: BmcReading): Item[] {
+  const compared = settings.filter(({ name }) => !uniqueSetting.test(name));
+  return [...Map.groupBy(compared, ({ name }) => name.replaceAll(macAddress, "\0"))].flatMap(
+    ([form, ports]) =>
+      ports
+        .toSorted((one, other) => (one.name < other.name ? -1 : 1))
+        .map(({ value }, index) => {
+          const name = form.replaceAll("\0", `port${index + 1}`);
+          return {
+            node,
+            name,
+            key: name,
+            value: /^\d+$/.test(value) ? value : value.replaceAll(macAddress, "MAC"),
+          };
+        }),
+  );
 }

@@ -3,9 +3,15 @@ import type { RackCheck } from "../../state/model/responses/rack-check.ts";
 
 /** Returns the result in one line: `4 nodes: 1 without findings, 2 with findings, 1 missing`. */
 export function rackCheckSummary({ nodes }: RackCheck): string {
-  const { ok = [], differs = [], missing = [] } = Object.groupBy(nodes, ({ result }) => result);
+  const {
+    ok = [],
+    differs = [],
+    missing = [],
+    "not-compared": alone = [],
+  } = Object.groupBy(nodes, ({ result }) => result);
   const total = `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}`;
-  return `${total}: ${ok.length} without findings, ${differs.length} with findings, ${missing.length} missing`;
+  const rest = alone.length === 0 ? "" : `, ${alone.length} not compared`;
+  return `${total}: ${ok.length} without findings, ${differs.length} with findings, ${missing.length} missing${rest}`;
 }
 
 /** Returns what could not be checked, with one row for the checks that share a reason and their nodes. */

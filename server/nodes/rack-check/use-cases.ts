@@ -1,24 +1,31 @@
 import type { Hardware } from "../../../common/contract.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
+import type { Log } from "../../base/lib/log.ts";
 import { eachInSteps, inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
+import { bmcParts } from "../../state/model/responses/bmc.ts";
 import type { RackCheck } from "../../state/model/responses/rack-check.ts";
 import { readSerial } from "../../state/model/serial-number.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import type { DiscoveryUseCases } from "../discovery/use-cases.ts";
 import type { PowerUseCases } from "../power/use-cases.ts";
 import type { NodeTasks } from "../tasks/node-tasks.ts";
-import { type BmcReading, checkBmc, compareBmcData } from "./bmc-data.ts";
+import { type BmcReading, compareBmcData } from "./bmc-data.ts";
+import { checkBmc } from "./bmc-state.ts";
 import { checkCabling } from "./cabling.ts";
-import { compareHardware, type Machine } from "./hardware.ts";
+import { compareHardware } from "./hardware.ts";
+import { LastReport } from "./last-report.ts";
+import { type Machine, modelOf } from "./machine.ts";
 import { Results } from "./results.ts";
 import { SpeedTests } from "./speed-tests.ts";
 
 type Deps = {
+  config: { stateDirectory: string };
+  log: Log;
   directory: Directory;
   tracker: Tracker;
   registry: { addressOf: (node: ClusterNode) => string };
@@ -39,16 +46,17 @@ const busyShare = 0.5;
 /** Compares nodes with their peers, to find the machines of a delivery that are faulty or not as ordered. */
 export class RackCheckUseCases {
   readonly #deps: Deps;
-  #latest: RackCheck | undefined;
+  readonly #last: LastReport;
   #isRunning = false;
 
   constructor(deps: Deps) {
     this.#deps = deps;
+    this.#last = new LastReport(deps.config.stateDirectory, deps.log);
   }
 
-  /** Returns the last result since the head started. */
+  /** Returns the result of the last check on this head. */
   latest(): RackCheck | undefined {
-    return this.#latest;
+    return this.#last.get();
   }
 
   /** A dry run compares only the reported hardware, and its result is not kept. @throws AppError */
@@ -65,7 +73,9 @@ export class RackCheckUseCases {
       throw new AppError("conflict", "another check is running; try again when it has ended");
     this.#isRunning = true;
     try {
-      return (this.#latest = await this.#check(nodes, request, signal));
+      const report = await this.#check(nodes, request, signal);
+      this.#last.set(report);
+      return report;
     } finally {
       this.#isRunning = false;
     }
@@ -128,19 +138,20 @@ export class RackCheckUseCases {
   }
 
   #kindsOf(machines: readonly Machine[]): Kind[] {
-    const kindOf = ({ node, hardware: { vendor, product } }: Machine): string =>
-      effectiveSettings(node, this.#deps.directory).machineKind ??
-      ([vendor, product].filter(Boolean).join(" ") || "unknown");
+    const kindOf = ({ node, hardware }: Machine): string =>
+      effectiveSettings(node, this.#deps.directory).machineKind ?? modelOf(hardware);
     return Array.from(Map.groupBy(machines, kindOf), ([name, same]) => ({ name, machines: same }));
   }
 
   async #checkBmcs({ machines }: Kind, results: Results, signal: AbortSignal): Promise<void> {
-    const read = async ({ node }: Machine): Promise<BmcReading> => ({
-      node,
-      inventory: await this.#deps.power.inventory(node, ["firmware", "settings", "log"], signal),
+    const read = async (machine: Machine): Promise<BmcReading> => ({
+      ...machine,
+      inventory: await this.#deps.power.inventory(machine.node, bmcParts, signal),
     });
     const readings = await Promise.all(await mapInSlices(machines, read));
-    await inSlices(eachInSteps(readings, (reading) => checkBmc(reading, results, Date.now())));
+    await inSlices(
+      eachInSteps(readings, ({ node, inventory }) => checkBmc(node, inventory, results, Date.now())),
+    );
     await inSlices(compareBmcData(readings, results));
   }
 
@@ -184,7 +195,9 @@ async function reportOf(
     const findings = results
       .differencesOf(node)
       .map((each) => ({ node: node.name, ...(serial && { serial }), ...each }));
-    const result = findings[0] === undefined ? "ok" : findings[0].check === "missing" ? "missing" : "differs";
+    const withoutFindings = (kind?.machines.length ?? 0) > 1 ? "ok" : "not-compared";
+    const result =
+      findings[0] === undefined ? withoutFindings : findings[0].check === "missing" ? "missing" : "differs";
     const row = {
       name: node.name,
       ...(serial && { serial }),

@@ -73,6 +73,7 @@ const disk = z.strictObject({
   model: word.exactOptional(),
   serial: word.exactOptional(),
   rotational: z.boolean(),
+  usb: z.literal(true).exactOptional(),
   path: word.exactOptional(),
 });
 
@@ -95,11 +96,20 @@ function identifiers(kind: keyof typeof identifierLimits) {
 }
 
 const memoryModule = z.strictObject({
+  bank: word.exactOptional().describe("Present if the names of the slots are not unique."),
   slot: word,
   bytes: size,
   speedMts: size.exactOptional().describe("The speed in megatransfers per second."),
   part: word.exactOptional(),
   serial: word.exactOptional(),
+});
+
+const pcieLink = z.strictObject({
+  name: word,
+  pciAddress: word,
+  pciId: word.exactOptional(),
+  width: count.describe("The lanes of the narrowest link between the device and the CPU."),
+  maxWidth: count.describe("The lanes that the device can use."),
 });
 
 export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
@@ -123,6 +133,7 @@ export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   uuid: word.exactOptional(),
   vendor: word.exactOptional(),
   product: word.exactOptional(),
+  board: word.exactOptional(),
   firmware: z.enum(["bios", "uefi"]),
   serial: word
     .exactOptional()
@@ -130,6 +141,7 @@ export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   biosVersion: word.exactOptional(),
   bmcVersion: word.exactOptional(),
   memoryModules: z.array(memoryModule).max(256).exactOptional().describe("The occupied memory slots."),
+  pcieLinks: z.array(pcieLink).max(256).exactOptional().describe("The PCIe links of NICs, GPUs and storage."),
 });
 
 export const bondReportSchema = z.strictObject({

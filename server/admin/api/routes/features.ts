@@ -67,7 +67,7 @@ export const featureRoutes = {
     summary: "Get the result of the last check of a rack",
     role: "viewer",
     response: z.strictObject({
-      latest: rackCheckSchema.exactOptional().describe("Absent if there was none since the head started."),
+      latest: rackCheckSchema.exactOptional().describe("Absent if this head has run none."),
     }),
     handler: (_, { rackCheck }) => {
       const latest = rackCheck.latest();

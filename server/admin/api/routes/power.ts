@@ -31,7 +31,7 @@ export const powerRoutes = {
     items: (filter, { bmc }) => bmc.status(filter.range),
   }),
   "GET /api/v1/bmc-inventory": jsonRoute({
-    summary: "Read the firmware versions, the BIOS settings or the hardware event logs of nodes",
+    summary: "Read the health, the firmware versions, the BIOS settings or the hardware event logs of nodes",
     role: "operator",
     slow: true,
     request: z.strictObject({ range, part: z.enum(bmcParts) }),

@@ -213,6 +213,7 @@ function hardwareFields(hardware: Hardware): (readonly [string, string])[] {
       "machine",
       `${maker || "unknown"}, ${hardware.firmware}${hardware.uuid === undefined ? "" : `, ${hardware.uuid}`}`,
     ],
+    ...known("board", hardware.board),
     ...known("reported serial", hardware.serial),
     ...known("bios version", hardware.biosVersion),
     ...known("bmc version", hardware.bmcVersion),
@@ -232,6 +233,12 @@ function hardwareFields(hardware: Hardware): (readonly [string, string])[] {
         .join(", "),
     ),
     ["disks", hardware.disks.map(diskLine).join("\n") || "none"],
+    ...known(
+      "pcie links",
+      hardware.pcieLinks
+        ?.map((link) => `${link.name}  ${link.pciAddress}  x${link.width} of x${link.maxWidth}`)
+        .join("\n"),
+    ),
     ...(watchdogs === undefined ? [] : [["watchdog", watchdogs.join("\n") || "none"] as const]),
   ];
 }
@@ -257,8 +264,10 @@ function bondLine({ name, mode, active, ports, failovers, trouble }: BondRespons
   ].join("; ");
 }
 
-function moduleLine({ slot, bytes, speedMts, part, serial }: MemoryModule): string {
-  return [slot, formatBytes(bytes), speedMts && `${speedMts} MT/s`, part, serial].filter(Boolean).join("  ");
+function moduleLine({ bank, slot, bytes, speedMts, part, serial }: MemoryModule): string {
+  return [bank, slot, formatBytes(bytes), speedMts && `${speedMts} MT/s`, part, serial]
+    .filter(Boolean)
+    .join("  ");
 }
 
 function gpuLine(gpu: GpuReport): string {

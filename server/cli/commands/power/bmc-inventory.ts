@@ -9,6 +9,22 @@ import type { AddCommand } from "../../root-command.ts";
 
 type Table = { titles: readonly string[]; rows: (nodes: readonly BmcInventoryResponse[]) => string[][] };
 
+export const addBmcHealth = inventoryCommand(
+  "health",
+  {
+    summary: "show the present health of nodes, as their BMCs report it",
+    description: `With Redfish, it reads the health of the system, its other boards and its chassis. With IPMI, it reads the sensors. The exit status is 0 if every BMC has responded, even if a machine is not healthy.`,
+    examples: [["provision bmc health @compute", "show the health of a group"]],
+  },
+  {
+    titles: ["NODE", "HEALTH", "PROBLEMS"],
+    rows: (nodes) =>
+      nodes.flatMap(({ name, health }) =>
+        health ? [[name, health.state, health.problems.join("; ") || "-"]] : [],
+      ),
+  },
+);
+
 export const addBmcFirmware = inventoryCommand(
   "firmware",
   {
@@ -33,7 +49,7 @@ export const addBmcLog = inventoryCommand(
   "log",
   {
     summary: "list the hardware errors that BMCs have logged",
-    description: `Reads the hardware event log by Redfish, and lists the latest 100 warnings and errors of each node. The times are converted to the head's clock if the BMC reports its own.`,
+    description: `Reads the hardware event logs by Redfish or IPMI, and lists the latest 100 warnings and errors of each node. The times are converted to the head's clock if the BMC reports its own.`,
     examples: [["provision bmc log n003", "list the errors of one node"]],
   },
   {
@@ -58,10 +74,17 @@ function inventoryCommand(part: BmcPart, text: CommandText, { titles, rows }: Ta
       const failed = nodes.filter(({ errors }) => errors[part] !== undefined);
       const columns = titles.map((title, index) => ({ title, value: (row: string[]) => row[index] ?? "" }));
       if (run.options.json === true) run.json({ nodes });
-      else if (failed.length < nodes.length)
+      else if (nodes.some((node) => node[part] !== undefined))
         run.terminal.out(renderTable(columns, rows(nodes), run.terminal));
       for (const [error, same] of Map.groupBy(failed, ({ errors }) => errors[part] ?? ""))
         run.terminal.err(`${foldNames(same.map(({ name }) => name))}: ${escapeControls(error)}`);
+      const unrated = nodes
+        .filter(({ unratedEvents }) => unratedEvents !== undefined)
+        .map(({ name }) => name);
+      if (unrated.length > 0)
+        run.terminal.err(
+          `${foldNames(unrated)}: entries that only the vendor's tools can judge are not listed`,
+        );
       return failed.length === 0 ? 0 : 1;
     });
   };

@@ -7,6 +7,7 @@ import type {
 } from "../../../state/model/power.ts";
 import { consoleProgram, type Program, runProgram } from "../program.ts";
 import { bootProblem, setNetworkBoot } from "./boot-flags.ts";
+import { readIpmiInventory } from "./inventory.ts";
 import { Ipmitool, loginHint } from "./ipmitool.ts";
 
 /** ipmitool's escape character. `provision console` never sends it, so no typed text reaches ipmitool's own commands. */
@@ -32,6 +33,11 @@ export class IpmiDriver implements PowerDriver {
         void (await ipmitool.run(["chassis", "power", button === "shutdown" ? "soft" : "reset"])),
       bootFromNetwork: () => setNetworkBoot(ipmitool, target.firmware),
       willBootFromNetwork: async () => (await bootProblem(ipmitool, target.firmware)) === undefined,
+      inventory: async (parts) => {
+        // A wrong password must not be tried again for each part, because that could lock the account.
+        await readPower(ipmitool);
+        return await readIpmiInventory(parts, target, ipmitool);
+      },
     };
   }
 

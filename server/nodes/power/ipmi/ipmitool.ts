@@ -8,6 +8,8 @@ import { required } from "../required-setting.ts";
 /** Tried in this order. ipmitool's own negotiation takes 10 s or more on some BMCs. */
 const cipherSuites = [17, 3];
 const maxPasswordBytes = 20;
+/** This is enough for an event log of some 20,000 entries. */
+const maxOutputBytes = 2 * 1024 * 1024;
 
 export const loginHint =
   "check that the BMC is reachable, that IPMI over LAN is enabled, and bmc.user, bmc.password, bmc.privilege and bmc.kgKey";
@@ -76,11 +78,14 @@ export class Ipmitool {
     const login = ["-U", required(target, "user"), "-E", "-C", String(cipher), "-L", privilege.toUpperCase()];
     const retries = ["-N", "2", "-R", "2"];
     const args = ["-I", "lanplus", ...place, ...login, ...retries, ...words];
-    if (kgKey === undefined) return { file, args, env: { IPMITOOL_PASSWORD: password } };
+    // The times in the event log are printed in the locale's format and time zone.
+    const env = { IPMITOOL_PASSWORD: password, LC_ALL: "C", TZ: "UTC" };
+    if (kgKey === undefined) return { file, args, env, maxOutputBytes };
     return {
+      maxOutputBytes,
       file: "/bin/sh",
       args: ["-c", withKeyScript, "sh", file, "-K", ...args],
-      env: { IPMITOOL_PASSWORD: password, IPMI_KGKEY: octalEscapes(kgKey) },
+      env: { ...env, IPMI_KGKEY: octalEscapes(kgKey) },
     };
   }
 

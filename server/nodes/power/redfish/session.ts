@@ -41,8 +41,8 @@ export class RedfishSession {
     return (this.#root = reply.body);
   }
 
-  async get(path: string): Promise<HttpReply> {
-    const reply = await this.call({ method: "GET", path });
+  async get(path: string, options: Pick<HttpCall, "isSlow"> = {}): Promise<HttpReply> {
+    const reply = await this.call({ method: "GET", path, ...options });
     if (!isSuccess(reply)) throw this.failure(`read ${path}`, reply);
     if (reply.body === undefined) throw busy(`the BMC sent no JSON for ${path}`);
     return reply;

@@ -5,7 +5,7 @@ import { systemId } from "../../../state/model/settings/bmc-address.ts";
 import { noResponse, refused } from "../failures.ts";
 import { admitAccount } from "./account.ts";
 import { BootOverride } from "./boot-override.ts";
-import { RedfishInventory } from "./inventory.ts";
+import { readRedfishInventory } from "./inventory.ts";
 import { isBusy, isSuccess, textAt, valueAt } from "./replies.ts";
 import type { RedfishSession } from "./session.ts";
 import type { HttpReply } from "./transport.ts";
@@ -93,7 +93,8 @@ export class RedfishSystem implements PowerControl {
   }
 
   async inventory(parts: readonly BmcPart[]): Promise<BmcInventory> {
-    return await new RedfishInventory(this.#target, this.#session, await this.#read()).read(parts);
+    const system = { ...((await this.#read()) as object), "@odata.id": await this.#systemPath() };
+    return await readRedfishInventory(parts, this.#target, this.#session, system);
   }
 
   admit(user: string): Promise<void> {

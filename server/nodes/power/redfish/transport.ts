@@ -16,6 +16,8 @@ export type HttpCall = {
   path: string;
   headers?: Readonly<Record<string, string>>;
   body?: object;
+  /** If true, only the time limit of the whole conversation applies. */
+  isSlow?: boolean;
 };
 
 /** `body` is undefined if the response is not JSON. */
@@ -35,7 +37,7 @@ export function httpsTransport(target: PowerTarget, known: KnownCertificates, re
   const endpoint = endpointOf(host, port);
   return async (call, outer) => {
     outer.throwIfAborted();
-    const timeout = AbortSignal.timeout(requestMs);
+    const timeout = call.isSlow === true ? outer : AbortSignal.timeout(requestMs);
     const signal = AbortSignal.any([outer, timeout]);
     const name = isIP(host) === 0 ? { servername: host } : {};
     const socket = connect({ host, port, ...name, rejectUnauthorized: false });

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { optionalNumber, optionalText, rows, text } from "./fields.ts";
+import { optionalNumber, optionalText, rows, text, texts } from "./fields.ts";
 
 export const bmcSetupSchema = z.strictObject({
   name: text,
@@ -12,26 +12,52 @@ export const bmcSetupSchema = z.strictObject({
 });
 export type BmcSetupResponse = z.output<typeof bmcSetupSchema>;
 
-export const bmcParts = ["firmware", "settings", "log"] as const;
+/** The parts are read in this order. The firmware list is last, because it can use up the time for a BMC. */
+export const bmcParts = ["health", "log", "settings", "firmware"] as const;
 
-const values = rows({ name: text, value: text });
+/** An event counts as recent for this long. */
+export const recentEventMs: number = 7 * 24 * 3_600_000;
+
+const severity = z.enum(["warning", "critical"]);
 
 export const bmcInventorySchema = z.strictObject({
   name: text,
-  firmware: values.exactOptional().describe("The version of each component."),
-  settings: values.exactOptional().describe("The BIOS settings, without passwords."),
-  log: rows({
-    severity: z.enum(["warning", "critical"]),
-    message: text,
-    atMs: optionalNumber.describe("The time by the head's clock. Absent if the BMC gives none."),
+  health: z
+    .strictObject({
+      state: z.enum(["ok", ...severity.options]),
+      problems: texts.describe("The parts or sensors that are not healthy."),
+    })
+    .exactOptional()
+    .describe("The present health of the machine."),
+  firmware: rows({
+    name: text,
+    value: text,
+    model: optionalText.describe("What the BMC reports about the make and model of the component."),
+    standby: z.literal(true).exactOptional().describe("Set for an image that is not in use."),
   })
     .exactOptional()
-    .describe("The latest warnings and errors in the hardware event log, newest first."),
+    .describe("The version of each component."),
+  settings: rows({ name: text, value: text })
+    .exactOptional()
+    .describe("The BIOS settings, without passwords."),
+  log: rows({
+    severity,
+    message: text,
+    atMs: optionalNumber.describe("The time by the head's clock. Absent if the BMC gives none."),
+    ended: z.literal(true).exactOptional().describe("Set if a later entry reports the end of the condition."),
+  })
+    .exactOptional()
+    .describe("The latest warnings and errors in the hardware event logs, newest first."),
+  unratedEvents: optionalNumber.describe("The number of recent entries whose severity is unknown."),
   errors: z
-    .strictObject({ firmware: optionalText, settings: optionalText, log: optionalText })
-    .describe("Why each part that was requested is absent."),
+    .strictObject({ health: optionalText, firmware: optionalText, settings: optionalText, log: optionalText })
+    .describe("Why each part that was requested is absent or incomplete."),
 });
 export type BmcInventoryResponse = z.output<typeof bmcInventorySchema>;
 export type BmcInventory = Omit<BmcInventoryResponse, "name">;
+export type BmcHealth = NonNullable<BmcInventory["health"]>;
+export type BmcComponent = NonNullable<BmcInventory["firmware"]>[number];
+export type BmcSetting = NonNullable<BmcInventory["settings"]>[number];
 export type BmcEvent = NonNullable<BmcInventory["log"]>[number];
+export type BmcSeverity = BmcEvent["severity"];
 export type BmcPart = (typeof bmcParts)[number];

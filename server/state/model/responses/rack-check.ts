@@ -11,7 +11,11 @@ export const rackCheckSchema = z.strictObject({
     name: text,
     serial: optionalText,
     kind: optionalText.describe("Absent if the node has never reported its hardware."),
-    result: z.enum(["ok", "differs", "missing"]).describe("`ok` covers only what could be checked."),
+    result: z
+      .enum(["ok", "differs", "missing", "not-compared"])
+      .describe(
+        "`ok` covers only what could be checked. `not-compared`: there is no finding, but also no peer or no hardware report.",
+      ),
     cpuSpeed: optionalNumber.describe("MB/s hashed with SHA-512."),
     memorySpeed: optionalNumber.describe("MB copied per second."),
     networkSpeed: optionalNumber.describe("Mbit/s."),

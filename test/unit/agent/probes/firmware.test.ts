@@ -58,6 +58,27 @@ test("memory modules are read from old and new structures, without empty slots a
   assert.deepEqual(parseMemoryModules(table), modules);
 });
 
+test("a module has its bank if another slot, even an empty one, has the same name", () => {
+  const slot = (size: number, bank: string) =>
+    structure(17, 0x15, { 0x0c: [0, size], 0x10: [1, 2] }, "DIMM 0", bank);
+  assert.deepEqual(parseMemoryModules(Buffer.concat([slot(0, "CHANNEL A"), slot(2, "CHANNEL B")])), [
+    { bank: "CHANNEL B", slot: "DIMM 0", bytes: 512 * 2 ** 20 },
+  ]);
+});
+
+test("cores are counted although the kernel ends their lists with a zero byte", (t) => {
+  const root = temporaryDirectory(t);
+  for (const cpu of [0, 1]) {
+    const topology = join(root, `sys/devices/system/cpu/cpu${cpu}/topology`);
+    mkdirSync(topology, { recursive: true });
+    writeFileSync(join(topology, "physical_package_id"), "36\n");
+    writeFileSync(join(topology, "thread_siblings_list"), `${cpu}\n\0`);
+  }
+  mkdirSync(join(root, "proc"));
+  writeFileSync(join(root, "proc/cpuinfo"), "processor: 0\n\nprocessor: 1\n");
+  assert.equal(new System(root).hardware().cpu.cores, 2);
+});
+
 test("a cut or damaged table gives what can be read, and nothing that the head would refuse", () => {
   const hardware = new System("/nonexistent").hardware();
   const check = (bytes: Buffer) =>

@@ -107,13 +107,16 @@ test("check-rack compares what the BMCs report, without unique settings and the 
           ? { status: 200, body: { Members: [null, 7, {}] } }
           : undefined,
   });
+  Object.assign(mocks[0]?.resources ?? {}, { health: "Critical" });
   const { run, core } = await headWith(t, ...mocks);
   for (const { name } of core.directory.nodes())
     await healthScene(core).report(name, { hardware: hardwareWith() });
+  assert.match(await run("bmc", "health", "n[1-2]"), /^n1 +critical +system 1\nn2 +ok +-$/m);
   const { findings, unchecked } = JSON.parse(await run("check-rack", "all", "--json")) as RackCheck;
   assert.deepEqual(
     findings.map((each) => Object.values(each).join(" | ")),
     [
+      "n1 | health | critical: system 1 | ok",
       "n2 | firmware | Ethernet 25G 2P | 21.0.0 | 22.5.7",
       "n3 | BIOS settings | LogicalProc | Disabled | Enabled",
       "n3 | BIOS settings | SerialPortAddress | Com1 | Com2",
@@ -183,7 +186,8 @@ test("a list without members is a failure unless it says that it is empty", asyn
     }),
   );
   assert.deepEqual(await checked(t, ...mocks), [
+    "n1? the BMC sent the list Entries without its members; the BMC has no hardware event log that can be read",
     "n1? the BMC sent the list FirmwareInventory without its members",
-    "n1? the BMC sent the list Entries without its members",
+    "n2? the BMC lists no firmware versions",
   ]);
 });

@@ -3,6 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { IpmiDriver } from "../../../../server/nodes/power/ipmi/driver.ts";
+import type { BmcInventory } from "../../../../server/state/model/responses/bmc.ts";
+import { nodeOf } from "../../../support/dhcp-scene.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 import { switchWith } from "./power-fixture.ts";
 
@@ -135,4 +137,66 @@ test("the Kg key reaches ipmitool as bytes, and not as an argument", async (t) =
     (await switchWith(driver, { action: "on" }, { kgKey: "0x410041" })).hint ?? "",
     /no zero byte/,
   );
+});
+
+async function inventoryOf(t: TestContext, driver: IpmiDriver): Promise<BmcInventory> {
+  const bmc = { address: "127.0.0.1", user: "admin", password: "qzxjqzxj" };
+  const target = { node: nodeOf("n1", "10.77.0.11", []), bmc, firmware: undefined, acceptCertificate: false };
+  return (
+    (await driver.control({ ...target, signal: t.signal }).inventory?.(["health", "log"])) ?? assert.fail()
+  );
+}
+
+test("IPMI gives the health by the sensors, and the errors of the event log by the BMC's clock", async (t) => {
+  const { driver } = bmcThat(
+    t,
+    `*"sdr elist") echo "Inlet Temp | 04h | unc |  7.1 | 43 degrees C
+Fan 2 | 31h | lcr |  7.1 | 0 RPM
+Fan 9 | 39h | ns  |  7.1 | No Reading
+PS2 Status | 63h | ok  | 10.2 | Presence detected, Failure detected
+CPU1 Error | 60h | ok  |  3.1 | State Deasserted
+Drive 0 | a0h | ok  |  7.1 | Drive Present, Predictive Failure Deasserted" ;;
+  *"sel info") echo "Entries          : 8" ;;
+  *"sel time get") echo "05/10/14 12:00:00 UTC" ;;
+  *"sel elist") echo "   1 |  Pre-Init  |0000000012| Processor CPU1 | IERR | Asserted
+   2 | 05/10/14 | 09:00:00 UTC | Power Supply PS1 | Failure detected | Asserted
+   3 | 05/10/14 | 09:00:07 UTC | Power Supply PS1 | Failure detected | Deasserted
+   4 | 05/10/2014 | 10:00:00 | Memory | Correctable ECC | Asserted | CPU 1 DIMM 2
+   5 | 05/10/14 | 11:00:00 UTC | Critical Interrupt #0x01 | Software NMI | Asserted
+   6 | 05/10/14 | 11:00:00 UTC | Fan Fan 2 | Lower Critical going high | Asserted
+   7 | 05/10/14 | 11:00:00 UTC | OEM record df | 040020 | 12616faaaaaa" ;;`,
+  );
+  const { health, log = [], unratedEvents, errors } = await inventoryOf(t, driver);
+  assert.deepEqual(health, {
+    state: "critical",
+    problems: [
+      "Fan 2: 0 RPM is too low",
+      "PS2 Status: Failure detected",
+      "Inlet Temp: 43 degrees C is too high",
+    ],
+  });
+  assert.deepEqual(
+    log.map(({ severity, message, atMs, ended }) => [
+      severity,
+      message,
+      atMs && Math.round((Date.now() - atMs) / 3_600_000),
+      ended,
+    ]),
+    [
+      ["warning", "Memory: Correctable ECC, CPU 1 DIMM 2", 2, undefined],
+      ["critical", "Power Supply PS1: Failure detected", 3, true],
+      ["critical", "Processor CPU1: IERR", undefined, undefined],
+    ],
+  );
+  assert.deepEqual([unratedEvents, errors], [1, { log: "the BMC sent 7 of the 8 entries of its log" }]);
+});
+
+test("IPMI does not call a machine healthy without a sensor, and tries no part after a failed login", async (t) => {
+  assert.deepEqual(await inventoryOf(t, bmcThat(t, '*"sel info") echo "Entries : 0" ;;').driver), {
+    log: [],
+    errors: { health: "the BMC has no sensor with a reading" },
+  });
+  const { driver, read } = bmcThat(t, `*) ${cannotLogIn} ;;`);
+  await assert.rejects(inventoryOf(t, driver), /cannot log in/);
+  assert.doesNotMatch(read("arguments"), /sdr|sel/);
 });

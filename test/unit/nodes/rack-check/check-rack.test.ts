@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { parse } from "csv-parse/sync";
 import type { Hardware } from "../../../../common/contract.ts";
+import { silentLog } from "../../../../server/base/lib/log.ts";
+import { LastReport } from "../../../../server/nodes/rack-check/last-report.ts";
 import { type RackCheck, rackCheckSchema } from "../../../../server/state/model/responses/rack-check.ts";
 import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
 import { type ServedHead, serveHead } from "../../../support/served-head.ts";
@@ -123,7 +126,12 @@ test("each kind of machine is compared by itself, and the agent of an earlier re
   await healthScene(head.core).report("n3", { hardware: old });
   assert.equal((await check(head)).lines.length, 3);
   await head.run("set-node", "n[4-5]", "--setting", "machineKind=big memory");
-  const { lines, kinds, unchecked } = await check(head);
+  const { lines, kinds, unchecked, nodes: rows } = await check(head);
+  assert.equal(rows.at(-1)?.result, "not-compared");
+  assert.match(
+    await head.run("check-rack", "n8"),
+    /1 node: 0 without findings, 0 with findings, 0 missing, 1 not compared/,
+  );
   assert.deepEqual(lines, ["n7 | firmware | BIOS version | 0.9 | 1.0"]);
   assert.deepEqual(
     kinds.map(({ name, count }) => `${count} ${name}`),
@@ -164,7 +172,12 @@ test("text from firmware stays text in the terminal and the CSV file, and a file
   );
   assert.equal(await head.run("check-rack", "all", "--csv", "-"), readFileSync(file, "utf8"));
   assert.match(await head.refuse("check-rack", "all", "--csv", `${file}/below`), /cannot write/);
-  assert.equal(head.core.useCases.rackCheck.latest()?.findings.length, 5);
+  const { config, useCases } = head.core;
+  assert.equal(useCases.rackCheck.latest()?.findings.length, 5);
+  const afterRestart = () => new LastReport(config.stateDirectory, silentLog).get();
+  assert.deepEqual(afterRestart(), useCases.rackCheck.latest());
+  writeFileSync(join(config.stateDirectory, "rack-check.json"), "{");
+  assert.equal(afterRestart(), undefined);
   assert.match(await head.refuse("check-rack", "n99"), /n99/);
 });
 
@@ -195,7 +208,7 @@ test("an operator checks the rack in the dashboard, and a viewer sees the result
   for (const [name, biosVersion] of Object.entries({ n1: "2.10", n2: "2.10", n3: "<b>1</b>" }))
     await healthScene(core).report(name, { hardware: { ...usual, serial: `S-${name}`, biosVersion } });
   const [operator, viewer] = [await logIn("operator"), await logIn("viewer")];
-  assert.match((await viewer.get("/rack-check")).text, /No check since the head started/);
+  assert.match((await viewer.get("/rack-check")).text, /No check yet/);
   assert.equal((await viewer.get("/rack-check.csv")).status, 404);
   const plan = await operator.post("/actions/check-rack/plan", { range: "all" });
   assert.match(plan.text, /n\[1-3\]: compare with its peers/);

@@ -1,0 +1,36 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { messageOf, orUndefined } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
+import { replaceFile } from "../../base/os/files.ts";
+import { type RackCheck, rackCheckSchema } from "../../state/model/responses/rack-check.ts";
+
+/** The result of the last check. It is a file, because it can be too large for the log that two heads share. */
+export class LastReport {
+  readonly #file: string;
+  readonly #log: Log;
+  #cached: { report: RackCheck | undefined } | undefined;
+
+  constructor(stateDirectory: string, log: Log) {
+    this.#file = join(stateDirectory, "rack-check.json");
+    this.#log = log;
+  }
+
+  /** Returns undefined if there was no check, or if the file is damaged. */
+  get(): RackCheck | undefined {
+    this.#cached ??= {
+      report: orUndefined(() => rackCheckSchema.parse(JSON.parse(readFileSync(this.#file, "utf8")))),
+    };
+    return this.#cached.report;
+  }
+
+  /** A full disk must not lose the result of a long check, so a failure is only logged. */
+  set(report: RackCheck): void {
+    this.#cached = { report };
+    try {
+      replaceFile(this.#file, JSON.stringify(report));
+    } catch (error) {
+      this.#log.warn({ error: messageOf(error) }, "cannot store the result of the rack check");
+    }
+  }
+}
