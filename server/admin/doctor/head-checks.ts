@@ -34,6 +34,8 @@ export type HeadFacts = {
   /** Free bytes where a directory is or would be; undefined: unknown. */
   freeBytes: (directory: string) => number | undefined;
   ports: readonly PortFact[];
+  /** True on a head that is not the active one. The status in `store` then describes the other machine. */
+  isStandby?: boolean;
   /** The sockets on the DHCP port, which the head shares with the servers of other interfaces. */
   dhcpListeners?: readonly UdpListener[];
   /** DHCP servers that answered on the nodes' network; undefined: they were not to be asked. */
@@ -191,8 +193,11 @@ function nfsCheck(facts: HeadFacts): Check {
   );
 }
 
-function portChecks(config: Config, { ports, nfs, store, dhcpListeners = [] }: HeadFacts): readonly Check[] {
-  const head = "status" in store && hasProcess(store.status) ? store.status : undefined;
+function portChecks(
+  config: Config,
+  { ports, nfs, store, isStandby = false, dhcpListeners = [] }: HeadFacts,
+): readonly Check[] {
+  const head = !isStandby && "status" in store && hasProcess(store.status) ? store.status : undefined;
   return ports.map(({ server, port, problem }) => {
     const name = `port ${port}`;
     const listeners = port === config.ports.dhcp ? dhcpListeners : [];

@@ -85,6 +85,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
   const headFacts = await readHeadFacts(local, {
     nfs,
     store,
+    isStandby: heads?.active !== undefined && local !== config,
     secureBootFault: (image) => secureBootFault(image, [local.loaderDirectory]),
     ...others,
   });

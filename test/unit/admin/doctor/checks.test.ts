@@ -219,6 +219,8 @@ describe("doctor on a head", () => {
       detail: "in use by the head for dhcp",
     });
     assert.equal(find(checks, "head").state, "ok");
+    const standby = head({ ports: [{ server: "dhcp", port: 67, problem }], store, isStandby: true });
+    assert.equal(find(standby, "port 67").state, "fail", "the status is that of the other head");
   });
   it("the port of an NFS server that runs already, and is the one to use or is not", () => {
     const problem = new AppError("environment", "port 2049 is taken");
