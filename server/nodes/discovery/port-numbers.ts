@@ -50,11 +50,15 @@ export function chooseNumbering(facts: NumberingFacts, setting: Setting): Number
       `its MAC table can be read in two ways; look up ${port.mac} on the switch, and set portNumbers to bridge if it is on ${bridge(port)?.name}, or to interface if it is on ${byIndex(port)?.name}`,
     );
   }
-  checkLinks(chosen, facts);
-  if (isShifted(learned, chosen, facts))
-    throw new Error(
-      `the port numbers in its MAC table seem to be off by one, because the neighbouring ports fit its links better; ${adviceFor(first, chosen)}`,
-    );
+  const doubt = doubtAbout(chosen, facts);
+  if (doubt !== undefined) {
+    const { reason, example } = doubt;
+    const advice =
+      example === undefined || chosen === panel
+        ? "identify its machines by serial number or MAC address"
+        : `if the switch itself shows ${example.mac} on ${chosen(example)?.name}, set portNumbers to ${chosen === bridge ? "bridge" : "interface"}`;
+    throw new Error(`${reason}; ${advice}`);
+  }
   // Some switches are off by one only for their aggregates.
   const others = learned.filter((port) => chosen(port)?.kind !== "port");
   if (!isShifted(others, chosen, facts)) return chosen;
@@ -105,19 +109,31 @@ function betterOf(bridge: Numbering, byIndex: Numbering, facts: NumberingFacts):
   return lead <= -2 ? unlikely : undefined;
 }
 
-function checkLinks(numbering: Numbering, { learned }: NumberingFacts): void {
+/** Returns why the best numbering cannot be trusted, with a row that an administrator can look up on the switch. */
+function doubtAbout(
+  numbering: Numbering,
+  facts: NumberingFacts,
+): { reason: string; example?: PortNumber } | undefined {
+  const { learned, bridged } = facts;
   const named = learned.filter((port) => numbering(port) !== undefined);
-  if (named.length === 0) {
-    const numbers = learned.slice(0, 3).map(({ number }) => number);
-    throw new Error(
-      `its MAC table has port numbers that match none of its interfaces, such as ${numbers.join(", ")}; identify its machines by serial number or MAC address`,
-    );
+  const [example] = named;
+  // Without a mapping, addresses on the interface of a VLAN show that the numbers are not interface indexes.
+  const virtual = bridged.size === 0 ? named.filter((port) => numbering(port)?.kind === "virtual") : [];
+  if (example === undefined || virtual.length > named.length * staleShare) {
+    const numbers = (example === undefined ? learned : virtual).slice(0, 3).map(({ number }) => number);
+    return {
+      reason: `its MAC table has port numbers that match none of its ports, such as ${numbers.join(", ")}`,
+    };
   }
   const down = named.filter((port) => numbering(port)?.link === "down");
-  if (down[0] !== undefined && down.length > named.length * staleShare)
-    throw new Error(
-      `its MAC table has addresses on ports without a link (${down.length} of ${named.length}); ${adviceFor(down[0], numbering)}`,
-    );
+  if (down[0] !== undefined && down.length > named.length * staleShare) {
+    const reason = `its MAC table has addresses on ports without a link (${down.length} of ${named.length})`;
+    return { reason, example: down[0] };
+  }
+  if (!isShifted(learned, numbering, facts)) return undefined;
+  const reason =
+    "the port numbers in its MAC table may be off by one, because the neighbouring ports fit its links better";
+  return { reason, example };
 }
 
 /** Returns true if the numbers fit the links better after adding or subtracting one. */
@@ -125,12 +141,4 @@ function isShifted(ports: readonly PortNumber[], numbering: Numbering, facts: Nu
   const countWith = (step: number): number =>
     countFitting(ports, ({ number, mapping }) => numbering({ number: number + step, mapping }), facts);
   return Math.max(countWith(-1), countWith(1)) > countWith(0);
-}
-
-function adviceFor(port: PortNumber, numbering: Numbering): string {
-  const name = numbering(port)?.name;
-  const retry = "try again when its links are stable";
-  return name === undefined
-    ? retry
-    : `${retry}, or set portNumbers if the switch shows ${port.mac} on ${name}`;
 }

@@ -93,7 +93,7 @@ test("front-panel numbers count only if the position and the name of a port agre
   assert.equal(portFinder(read(device).ports)("ge1/0/2")[0].name, "ge 1/0/2 : fiber");
   assert.throws(
     () => read({ ...device, interfaces: { 901: "ge 1/0/2", 902: "ge 1/0/3" } }),
-    /port numbers that match none of its interfaces, such as 1, 2/,
+    /port numbers that match none of its ports, such as 1, 2/,
   );
 });
 
@@ -104,6 +104,12 @@ test("a table that contradicts the links is refused", () => {
     /addresses on ports without a link \(2 of 3\)/,
   );
   assert.throws(() => read({ ...ports, up: [101, 102, 103, 104], table: [2, 3, 4, 5] }), /off by one/);
+  assert.throws(
+    () => read({ ...ports, up: [105, 106, 108], table: [9, 6] }),
+    /off by one.*; if the switch itself shows 52:54:00:00:00:02 on p6, set portNumbers to bridge$/,
+  );
+  const interfaces = { 1: "p1", 513: ["vlan.1", 135] };
+  assert.throws(() => read({ interfaces, mapping: {}, up: [1, 513], table: [513] }), /none of its ports/);
 });
 
 test("static, expired and the switch's own addresses are no evidence against a numbering", () => {
