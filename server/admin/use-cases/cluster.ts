@@ -4,15 +4,18 @@ import { readClusterAside } from "../../state/inventory/file/read-aside.ts";
 import { writeClusterInSteps } from "../../state/inventory/file/write-cluster.ts";
 import { type Described, describeFormer } from "../../state/inventory/former.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
+import { machineWarnings } from "../../state/inventory/machines.ts";
 import {
   checkPlan,
   isEmptyPlan,
   linesOf,
   planResponse,
   planHash,
+  runningNodesOf,
   touchedNodes,
   withLiveUpdates,
 } from "../../state/inventory/plan-response.ts";
+import { laneWarnings } from "../../state/inventory/port-ranges.ts";
 import { planTarget, type Target } from "../../state/inventory/target.ts";
 import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
 import { sizeErrors } from "../../state/inventory/validate/size.ts";
@@ -125,7 +128,13 @@ export class ClusterUseCases {
     );
     const touched = touchedNodes(target, answer);
     const unused = await inSlices(localBootWarnings(touched, target.directory));
-    const allWarnings = [...warnings, ...sshdWarnings(description), ...unused];
+    const allWarnings = [
+      ...warnings,
+      ...sshdWarnings(description),
+      ...machineWarnings(target.updated, view.directory, isUp),
+      ...laneWarnings([...target.added.map((after) => ({ after })), ...target.updated]),
+      ...unused,
+    ];
     if (allWarnings.length > 0) answer.warnings = allWarnings;
     await check(await newTemplateErrors(touched, target.directory));
     await check(await this.#inventory.fitErrors(target));
@@ -137,11 +146,11 @@ export class ClusterUseCases {
   }
 
   /** Returns the cached plan if it is for this text. Nodes may have come up or gone down since it was made. */
-  #cachedPlan(text: string): Plan | undefined {
+  #cachedPlan(text: string, { directory }: InventoryView): Plan | undefined {
     if (this.#cached?.answer.hash !== planHash(this.#inventory.changeNumber, text)) return undefined;
-    const { target, answer } = this.#cached;
-    const up = target.removed.filter(this.#inventory.isUp).map(({ name }) => name);
-    return { target, answer: { ...answer, protected: up } };
+    const { target } = this.#cached;
+    const { reassigned: _reassigned, ...answer } = this.#cached.answer;
+    return { target, answer: { ...answer, ...runningNodesOf(target, directory, this.#inventory.isUp) } };
   }
 
   async #apply(
@@ -150,7 +159,7 @@ export class ClusterUseCases {
     view: InventoryView,
     author: Author,
   ): Promise<PlanResponse> {
-    const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired.text);
+    const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired.text, view);
     const { target, answer } = cached ?? (await this.#plan(desired, view));
     // The site's slurm.conf may have changed since the plan was made.
     if (cached !== undefined) await this.#inventory.checkServers(target);

@@ -2,6 +2,8 @@ import { nodeText, updateLines } from "../../state/inventory/change-text.ts";
 import { allFiles, diffNode, isEmptyDiff } from "../../state/inventory/diff.ts";
 import { editNodes, newNodes } from "../../state/inventory/edit.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
+import { machineWarnings } from "../../state/inventory/machines.ts";
+import { laneWarnings } from "../../state/inventory/port-ranges.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import type {
@@ -36,7 +38,16 @@ export class NodeUseCases {
       const lines = await mapInSlices(added, (node) => `${node.name}: added, ${nodeText(node)}`);
       if (!dryRun) await this.#inventory.commit({ added }, lines, author);
       const changes = await mapInSlices(added, (node) => diffNode(undefined, node, allFiles));
-      return { dryRun, changed: added.map(({ name }) => name), unchanged: [], failed: [], lines, changes };
+      const warnings = laneWarnings(added.map((after) => ({ after })));
+      return {
+        dryRun,
+        changed: added.map(({ name }) => name),
+        unchanged: [],
+        failed: [],
+        lines,
+        ...(warnings.length === 0 ? {} : { warnings }),
+        changes,
+      };
     });
   }
 
@@ -58,6 +69,10 @@ export class NodeUseCases {
       await this.#inventory.checkFit({ updated });
       await this.#inventory.checkServers({ updated });
       const lines = (await mapInSlices(updated, (update) => updateLines(update, update.diff))).flat();
+      const warnings = [
+        ...machineWarnings(updated, view.directory, this.#inventory.isUp),
+        ...laneWarnings(updated),
+      ];
       if (!dryRun && updated.length > 0) await this.#inventory.commit({ updated }, lines, author);
       const after = updated.map((update) => update.after);
       const warnings = [
@@ -71,6 +86,7 @@ export class NodeUseCases {
         unchanged: edits.filter(({ diff }) => isEmptyDiff(diff)).map(({ before }) => before.name),
         failed: [],
         lines,
+        ...(warnings.length === 0 ? {} : { warnings }),
         changes: updated.map(({ diff }) => diff),
       };
     });

@@ -61,8 +61,12 @@ or these for v3. Without privacyPassword, the requests are not encrypted.
         options: [{ name: "replace", label: "Let machines replace those that nodes name" }],
         request: (values) => ({ apply: true, replace: values("replace") !== "" }),
         // A failed node would block the dialog, although the other matches can be stored.
-        outcome: ({ lines, failed }) => ({
-          lines: [...lines, ...failed.map(({ name, message }) => `no match: ${name}: ${message}`)],
+        outcome: ({ lines, failed, warnings = [] }) => ({
+          lines: [
+            ...lines,
+            ...warnings,
+            ...failed.map(({ name, message }) => `no match: ${name}: ${message}`),
+          ],
           failed: [],
         }),
       },

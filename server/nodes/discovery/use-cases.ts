@@ -9,7 +9,7 @@ import { relayPortText } from "../../state/model/machine-identity.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { ChangeResult } from "../../state/model/responses/changes.ts";
-import type { Author } from "../../state/store/history-store.ts";
+import { type Author, firstBoot } from "../../state/store/history-store.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
 import type { Discovery } from "./create.ts";
 import { type Match, type MatchFacts, matchMachines, needsConsent } from "./match.ts";
@@ -26,9 +26,6 @@ export type Cabling = {
   isMiscabled: boolean;
   error?: string;
 };
-
-/** The history shows this author for what the head has learned by itself. */
-const head: Author = { user: "head", command: "first boot" };
 
 /** While unknown machines wait, the switches are read this often. */
 const switchIntervalMs = 30_000;
@@ -68,15 +65,14 @@ export class DiscoveryUseCases {
         .errors()
         .filter((error) => !failed.some(({ message }) => message === error));
       failed.push(...unreported.map((message) => ({ name: "switches", message })));
+      const warnings = switches.warnings();
       return {
         dryRun,
         changed: updated.map(({ after }) => after.name),
         unchanged: [],
         failed: failed.map((each) => ({ ...each, reason: { code: "no-match" } })),
-        lines: [
-          ...(lines.length + failed.length === 0 ? ["no unknown machine matches a node"] : lines),
-          ...switches.warnings().map((message) => `warning: ${message}`),
-        ],
+        lines: lines.length + failed.length === 0 ? ["no unknown machine matches a node"] : lines,
+        ...(warnings.length === 0 ? {} : { warnings }),
         changes: updated.map(({ before, after }) => diffNode(before, after, allFiles)),
       };
     });
@@ -99,7 +95,7 @@ export class DiscoveryUseCases {
       this.#store(
         automatic().filter(({ machine }) => found.has(machine.mac)),
         view,
-        head,
+        firstBoot,
       ),
     );
   }

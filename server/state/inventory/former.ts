@@ -1,7 +1,8 @@
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
-import { inSlices, mapInSteps, pacer } from "../../base/lib/steps.ts";
+import { inSlices, mapInSteps, pacer, type Steps } from "../../base/lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
+import type { Serial } from "../model/serial-number.ts";
 import type { FormerNode, HistoryStore } from "../store/history-store.ts";
 import { describeNode } from "./merge.ts";
 
@@ -37,7 +38,9 @@ export async function describeFormer(
   const description: Description = {
     groups: restored(directory.groups(), former.groups),
     services: restored(directory.services(), former.services),
-    nodes: await nodesOf(directory, former.nodes, history),
+    nodes: await inSlices(
+      withLearnedMacs(await nodesOf(directory, former.nodes, history), former.learned, directory),
+    ),
     hasSecrets: true,
     isFormer: true,
   };
@@ -73,6 +76,20 @@ async function nodesOf(
     back.push(sshHostKey === undefined ? values : { ...values, sshHostKey });
   }
   return [...kept, ...back];
+}
+
+/** Keeps the MAC addresses that the head has learned at first boots. They are facts about the machines, not changes by an administrator. */
+function* withLearnedMacs(
+  nodes: readonly DescribedNode[],
+  learned: ReadonlySet<Serial>,
+  directory: Directory,
+): Steps<readonly DescribedNode[]> {
+  if (learned.size === 0) return nodes;
+  const used = new Set(nodes.flatMap(({ macs }) => macs));
+  return yield* mapInSteps(nodes, (node) => {
+    if (node.macs.length > 0 || node.serial === undefined || !learned.has(node.serial)) return node;
+    return { ...node, macs: directory.bySerial(node.serial)?.macs.filter((mac) => !used.has(mac)) ?? [] };
+  });
 }
 
 function checkFormer(to: number, faults: readonly ValidationError[]): void {

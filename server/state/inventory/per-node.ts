@@ -17,6 +17,7 @@ import {
 } from "../model/machine-identity.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { readSerial, type Serial } from "../model/serial-number.ts";
+import { expandPortRanges } from "./port-ranges.ts";
 import { below, type Report } from "./validate/report.ts";
 
 /** A type of value that differs from node to node. */
@@ -88,8 +89,7 @@ export function parsePerNodeFields(
   if (uuid !== undefined)
     fields.uuid = uuid === "" ? null : parseList(uuid, uuidKind, below(report, ["uuid"]));
   if (relayPort !== undefined)
-    fields.relayPort =
-      relayPort === "" ? null : parse(relayPort, relayPortKind, below(report, ["relayPort"]));
+    fields.relayPort = relayPort === "" ? null : parsePorts(relayPort, below(report, ["relayPort"]));
   if (clientIds !== undefined)
     fields.clientIds = clientIds.map((text, index) =>
       parseList(text, clientIdKind, below(report, ["clientIds", String(index)])),
@@ -100,6 +100,13 @@ export function parsePerNodeFields(
 /** Parses one text for each NIC. */
 export function parseMacs(texts: readonly string[], report: Report): PerNode<Mac>[] {
   return texts.map((text, index) => parse(text, macKind, below(report, [String(index)])));
+}
+
+function parsePorts(text: string, report: Report): PerNode<RelayPort> {
+  const { value, error } = expandPortRanges(text);
+  if (error === undefined) return parse(value, relayPortKind, report);
+  report([], `${JSON.stringify(text)} ${error}`);
+  return [];
 }
 
 function parse<T>(text: string, kind: Kind<T>, report: Report): PerNode<T> {

@@ -9,6 +9,7 @@ import { inherited } from "../model/inherited.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { linesKept } from "./change.ts";
+import { reassignedNodes } from "./machines.ts";
 import type { Target } from "./target.ts";
 import { diffGroup, diffNode, diffService, settingValues, valueChanges, type Values } from "./diff.ts";
 
@@ -45,9 +46,20 @@ export function* planResponse(
     nodes: yield* sortInSteps(nodes, byName),
     ...(services.length === 0 ? {} : { services: services.sort(byName) }),
     reboots: yield* rebootsOf(target, directory, isUp),
-    protected: removed.filter(isUp).map((node) => node.name),
+    ...runningNodesOf(target, directory, isUp),
     applied: false,
   };
+}
+
+/** Returns the nodes that are up and that a change may affect only with `force`. */
+export function runningNodesOf(
+  { removed, updated, directory: proposed }: Target,
+  stored: Directory,
+  isUp: (node: ClusterNode) => boolean,
+): Pick<PlanResponse, "protected" | "reassigned"> {
+  const running = (nodes: readonly ClusterNode[]): string[] => nodes.filter(isUp).map(({ name }) => name);
+  const reassigned = running(reassignedNodes(updated, { stored, proposed }));
+  return { protected: running(removed), ...(reassigned.length === 0 ? {} : { reassigned }) };
 }
 
 function markChosen(node: PlannedChange, { chosenAddresses }: Target): PlannedChange {
@@ -128,7 +140,7 @@ export function isEmptyPlan({ groups, nodes, services }: PlanResponse): boolean 
   return groups.length === 0 && nodes.length === 0 && services === undefined;
 }
 
-/** @throws AppError("conflict") if the plan differs from the reviewed one, or would remove nodes that are up */
+/** @throws AppError("conflict") if the plan differs from the reviewed one, or would remove or reassign nodes that are up */
 export function checkPlan(
   answer: PlanResponse,
   { plan, force, dryRun }: { plan?: string; force?: boolean; dryRun?: boolean },
@@ -138,15 +150,16 @@ export function checkPlan(
       hint: "create a new plan, review it and apply that one",
     });
   }
-  if (answer.protected.length === 0 || force === true || dryRun === true) return;
-  throw new AppError(
-    "conflict",
-    `this change would remove nodes that are up: ${namesText(answer.protected)}`,
-    {
-      hint: "shut them down first, or force the removal",
+  if (force === true || dryRun === true) return;
+  const refuse = (what: string, names: readonly string[] = []): void => {
+    if (names.length === 0) return;
+    throw new AppError("conflict", `this change would ${what} nodes that are up: ${namesText(names)}`, {
+      hint: "shut them down first, or force the change",
       reason: { code: "node-is-up" },
-    },
-  );
+    });
+  };
+  refuse("remove", answer.protected);
+  refuse("exchange the machines of", answer.reassigned);
 }
 
 /** Describes the first changes of a plan for the history, one line per value: `n001: settings.bonds.bond0.mode "active-backup" -> "802.3ad"`. */

@@ -1,14 +1,15 @@
 import type { ValidationError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
 import { eachInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
-import { switchPortOf } from "../model/machine-identity.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 import { secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
 import { asNode, type Change, type InventoryView, noChange } from "./change.ts";
 import { freeIps, saidIps } from "./free-addresses.ts";
 import { LiveDirectory } from "./live-directory.ts";
+import { withMachine } from "./machines.ts";
 import { describeNode, mergeGroup, mergeNode } from "./merge.ts";
 import type { NewNode } from "../store/node-store.ts";
 import { diffGroup, diffNode, isEmptyDiff } from "./diff.ts";
@@ -48,21 +49,15 @@ export function* planTarget(
     groups: described.groups,
     matches: yield* matchedNodes(described.nodes, directory.nodes()),
   };
-  const { matches, ...wanted } = described.merge === true ? withStored(given, view, errors.report) : given;
+  const wanted = described.merge === true ? withStored(given, view, errors.report) : given;
+  const matches =
+    described.isFormer === true ? wanted.matches : yield* withMachines(wanted.matches, described, view);
   const groups = wanted.groups.map((group) => withSettings(group, directory.group(group.name), leftOut));
   const ips = yield* addressesOf(matches, groups, view, errors.report);
   const nodes = yield* mapInSteps(matches, ({ desired, before }, at) =>
     before === undefined
       ? newNode(desired, ips[at], view)
-      : changedNode(
-          withSettings(
-            described.isFormer === true ? desired : withLearnedMacs(desired, before, view),
-            before,
-            leftOut,
-          ),
-          before,
-          ips[at],
-        ),
+      : changedNode(withSettings(desired, before, leftOut), before, ips[at]),
   );
   const target = yield* targetOf({ groups, nodes, matches, secret, view });
   const found = yield* validateChange(target, view, target.directory, described.isFormer);
@@ -98,18 +93,22 @@ function withStored({ groups, matches }: Entries, { directory }: InventoryView, 
   };
 }
 
-/** An entry without MAC addresses keeps those that the head has learned, as long as it names the same machine. */
-function withLearnedMacs(
-  desired: DescribedNode,
-  before: ClusterNode,
-  { site }: InventoryView,
-): DescribedNode {
-  const { macs, serial, relayPort } = desired;
-  const isSame =
-    serial === undefined
-      ? relayPort === before.relayPort && switchPortOf(relayPort, site.switches) !== undefined
-      : serial === before.serial;
-  return macs.length === 0 && isSame ? { ...desired, macs: before.macs } : desired;
+/** Completes the entries without MAC addresses from the machines that they name. */
+function* withMachines(
+  matches: readonly Match[],
+  { nodes, merge }: Description,
+  view: InventoryView,
+): Steps<Match[]> {
+  const byName = new Map<string, DescribedNode>();
+  const listed = new Set<Mac>();
+  yield* eachInSteps(nodes, (node) => {
+    byName.set(node.name, node);
+    for (const mac of node.macs) listed.add(mac);
+  });
+  return yield* mapInSteps(matches, ({ desired, before }) => {
+    const entry = { given: byName.get(desired.name) ?? desired, before, isMerge: merge === true, listed };
+    return { desired: withMachine(desired, entry, view), before };
+  });
 }
 
 function withSettings<T extends Group | DescribedNode>(

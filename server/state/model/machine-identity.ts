@@ -109,6 +109,9 @@ export function nextRelayPort(port: RelayPort, step: number): RelayPort | undefi
     : undefined;
 }
 
+/** Matches a range of numbers in the name of a port, as in `swp[1-12]s[0-3]`. */
+export const portBrackets = /\[(\d{1,9})-(\d{1,9})\]/;
+
 function idHex(text: string): string | undefined {
   if (text.startsWith("hex:")) return hexDigits(text.slice(4));
   const mac = parseMac(text);
@@ -118,7 +121,8 @@ function idHex(text: string): string | undefined {
 /** Formats an ID as text if that text parses back to the same bytes, and otherwise in hexadecimal. */
 function idText(hex: string, plain: RegExp): string {
   const text = Buffer.from(hex, "hex").toString("latin1");
-  return plain.test(text) && !text.includes(",") && idHex(text) === hex ? text : `hex:${hex}`;
+  const isList = text.includes(",") || portBrackets.test(text);
+  return plain.test(text) && !isList && idHex(text) === hex ? text : `hex:${hex}`;
 }
 
 function hexDigits(text: string): string | undefined {

@@ -47,7 +47,7 @@ export type PlanRequest = z.output<typeof planRequestSchema>;
 
 const confirmed = {
   plan: optionalText.describe("The hash of a plan. The request is rejected if that plan is out of date."),
-  force: flag.describe("Also remove nodes that are up."),
+  force: flag.describe("Also remove nodes that are up, or give their machines to other nodes."),
 };
 
 export const applySchema = planRequestSchema.extend(confirmed);

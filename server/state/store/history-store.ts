@@ -4,11 +4,15 @@ import type { HttpService } from "../model/http-service.ts";
 import type { ActionReport } from "../model/requests.ts";
 import type { ActionResponse, HistoryEntryResponse } from "../model/responses/changes.ts";
 import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
+import type { Serial } from "../model/serial-number.ts";
 import type { Database } from "./database.ts";
 import { insertInto, type SqlValue, type Write } from "./statements.ts";
 
 /** The user and command behind a change or an action. */
 export type Author = { user: string; command: string };
+
+/** The author of the changes in which the head has learned MAC addresses by serial number. */
+export const firstBoot: Author = { user: "head", command: "first boot" };
 
 /** A node as it was before a change. The SSH keys of removed nodes are stored separately, in `removed_nodes`. */
 export type FormerNode = Omit<ClusterNode, "id" | "sshPublicKey">;
@@ -170,15 +174,16 @@ export class HistoryStore {
     return (row?.number ?? 1) - 1;
   }
 
-  /** Returns the combined data needed to undo all changes after change `number`. */
+  /** Returns the combined data needed to undo all changes after change `number`, and the serial numbers whose MAC addresses they learned. */
   async before(number: number): Promise<{
     nodes: Map<string, FormerNode | undefined>;
     groups: Map<string, Group | undefined>;
     services: Map<string, HttpService | undefined>;
+    learned: Set<Serial>;
   }> {
     const rows = await this.#database.db
       .selectFrom("history")
-      .select("before")
+      .select(["before", "user", "command"])
       .where("number", ">", number)
       .orderBy("number", "desc")
       .execute();
@@ -186,6 +191,7 @@ export class HistoryStore {
     const nodes = new Map<string, FormerNode | undefined>();
     const groups = new Map<string, Group | undefined>();
     const services = new Map<string, HttpService | undefined>();
+    const learned = new Set<Serial>();
     for (const row of rows) {
       const before = await inSlices(parseBefore(row.before)).catch((error: unknown) => {
         throw this.#database.health.damaged("a change in the history is invalid", error);
@@ -194,9 +200,11 @@ export class HistoryStore {
       for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
       for (const [name, group] of before.groups) groups.set(name, group ?? undefined);
       for (const [name, service] of before.services ?? []) services.set(name, service ?? undefined);
+      if (row.user === firstBoot.user && row.command === firstBoot.command)
+        for (const [, node] of before.nodes) if (node?.serial !== undefined) learned.add(node.serial);
       await pause();
     }
-    return { nodes, groups, services };
+    return { nodes, groups, services, learned };
   }
 
   /** Returns the number of the first change after `sinceMs` to this node or one of these groups, or undefined if there is none. */

@@ -206,7 +206,7 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     subject: "to",
     title: (values) => `Undo change ${Number(values("to")) + 1} and all later ones`,
     isDestructive: true,
-    options: [{ name: "force", label: "Also remove nodes that are up" }],
+    options: [{ name: "force", label: "Also remove nodes that are up, or exchange their machines" }],
     run: async (values, { useCases, author, dryRun, hash }) => {
       if (!/^\d{1,9}$/.test(values("to"))) throw new AppError("invalid", "expected the number of a change");
       const request = { to: Number(values("to")), force: values("force") !== "", dryRun };
@@ -216,14 +216,18 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
       );
       const reboots = plan.reboots.filter(({ up }) => up).map(({ node }) => node);
       const unlisted = plan.nodes.length - linesKept;
-      const isBlocked = plan.protected.length > 0 && !request.force;
+      const running = [
+        ...plan.protected.map((name) => ({ name, message: "is up and would be removed" })),
+        ...(plan.reassigned ?? []).map((name) => ({ name, message: "is up and would get another machine" })),
+      ];
       return {
         hash: plan.hash,
         lines: [...linesOf(plan), ...(unlisted > 0 ? [`… and ${countText(unlisted, "more node")}`] : [])],
-        failed: isBlocked
-          ? plan.protected.map((name) => ({ name, message: "is up and would be removed" }))
-          : [],
-        notes: reboots.length === 0 ? [] : [`Reboot required: ${namesText(reboots)}.`],
+        failed: request.force ? [] : running,
+        notes: [
+          ...(reboots.length === 0 ? [] : [`Reboot required: ${namesText(reboots)}.`]),
+          ...(plan.warnings ?? []),
+        ],
       };
     },
   },

@@ -10,7 +10,9 @@ const text: CommandText = {
 
 The file describes the whole inventory, so nodes, groups and services that are not in it are removed. Removal needs confirmation or --yes, and removing nodes that are up also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
 
-With --merge, the file may describe a part of the inventory. Its nodes and groups are added or updated, and a field that it omits keeps its value.`,
+With --merge, the file may describe a part of the inventory. Its nodes and groups are added or updated, and a field that it omits keeps its value.
+
+A node without macs in the file gets the MAC addresses that belong to its serial number, also with --merge. If that moves a machine from or to a node that is up, the change needs --force.`,
   examples: [
     ["provision apply cluster.yaml", "show the changes and apply them"],
     [
@@ -32,7 +34,7 @@ export function addApply(program: Command, context: CliContext): void {
     )
     .option("--merge", "add and update only: keep the nodes, groups and fields that are not in the file")
     .option("--yes", "remove nodes, groups and services that are not in the file without asking")
-    .option("--force", "also remove nodes that are up");
+    .option("--force", "also remove nodes that are up, or give their machines to other nodes");
   act<CarryOutFlags & { merge?: boolean }>(command, text, "changes", context, async (run, file = "") => {
     const request = { ...(await readSite(file)), merge: run.options.merge };
     await carryOut(

@@ -36,6 +36,13 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
     terminal.out(
       terminal.paint("red", `removing nodes that are up requires --force: ${foldNames(answer.protected)}`),
     );
+  if (answer.reassigned !== undefined && !answer.applied)
+    terminal.out(
+      terminal.paint(
+        "red",
+        `exchanging the machines of nodes that are up requires --force: ${foldNames(answer.reassigned)}`,
+      ),
+    );
 }
 
 /** The fields by which the head recognizes a machine. */

@@ -56,7 +56,7 @@ const flags: readonly FieldFlag[] = [
   ],
   [
     "--relay-port <ports>",
-    "switch port that identifies the node, as SWITCH/PORT for provision discover, or as REMOTE/CIRCUIT from DHCP option 82 (DHCPv6: options 37 and 18), each part as text or hex:BYTES; also FIRST+ to increment the last number, or a list with one per node",
+    "switch port that identifies the node, as SWITCH/PORT for provision discover, or as REMOTE/CIRCUIT from DHCP option 82 (DHCPv6: options 37 and 18), each part as text or hex:BYTES; also FIRST+ to increment the last number, ranges such as sw1/swp[1-12]s[0-3], or a list with one per node",
   ],
   [
     "--ip <addresses>",

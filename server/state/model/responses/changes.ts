@@ -59,10 +59,15 @@ export const planSchema = named("Plan", "The changes that lead to a cluster file
     "The nodes with changes, including inherited ones, that take effect only at the next boot.",
   ),
   protected: texts.describe("The nodes that are up and would be removed, which requires `force`."),
+  reassigned: texts
+    .exactOptional()
+    .describe(
+      "The nodes that are up and would exchange machines with other nodes, which requires `force`. Absent if there are none.",
+    ),
   warnings: texts
     .exactOptional()
     .describe(
-      "Places in the file that can be read in two ways, or that would have no effect. Absent if there are none.",
+      "Places in the file that can be read in two ways, and changes that may not have the intended effect. Absent if there are none.",
     ),
   applied: flag.describe("True if the inventory was changed."),
   number: optionalNumber.describe("The number of the change in the history, once it is applied."),

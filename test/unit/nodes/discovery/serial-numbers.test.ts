@@ -110,7 +110,7 @@ test("a report counts only from the address of a machine that has started a netw
 });
 
 test("a node that has had a machine gets another only from an administrator, and an enrolled one not at all", async (t) => {
-  const { core, run, wait, learn, macsOf, discover } = await discoveryScene(t);
+  const { core, run, write, wait, learn, macsOf, discover } = await discoveryScene(t);
   await run("add-node", "n1", "--serial", "AAA1");
   wait(1, "AAA1", uuid);
   await learn();
@@ -130,8 +130,9 @@ test("a node that has had a machine gets another only from an administrator, and
   assert.match((await discover({ apply: true, replace: true })).join(), /has an enrolled TPM/);
   await core.exchanges.recordTls(core.directory.byName("n1"));
   await run("rollback", "1", "--yes");
+  assert.deepEqual(macsOf("n1"), [macOf(1), macOf(2)], "a rollback keeps the machine of a first boot");
   await core.identities.enrol([[core.directory.byName("n1"), undefined]]);
-  await run("set-node", "n1", "--serial", "BBB2");
+  await run("apply", write("c.yaml", "version: 1\nnodes: { n1: { serial: BBB2 } }"), "--merge");
   wait(4, "BBB2");
   await learn();
   assert.deepEqual(macsOf("n1"), [], "the node has run before");
