@@ -1,14 +1,9 @@
 import assert from "node:assert/strict";
-import type { ColumnChoice, Format } from "../../server/admin/import/formats.ts";
-import { type Imported, importFiles } from "../../server/admin/import/import-files.ts";
+import type { Format } from "../../server/admin/import/formats.ts";
+import { type Imported, importFiles, type ImportOptions } from "../../server/admin/import/import-files.ts";
 import { writeCluster } from "../../server/state/inventory/file/write-cluster.ts";
 
-type Options = {
-  format?: Format;
-  columns?: ColumnChoice[];
-  group?: string;
-  others?: Readonly<Record<string, string>>;
-};
+type Options = Omit<ImportOptions, "files"> & { others?: Readonly<Record<string, string>> };
 
 /** Imports texts as the files /in/1, /in/2 and so on, or under their keys. `others` has the files that they can include, by path. */
 export function importTexts(

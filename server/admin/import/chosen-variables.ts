@@ -1,4 +1,4 @@
-import { type Draft, itemOf, type Machine, newMachine } from "./draft.ts";
+import { bmcFields, type Draft, itemOf, type Machine, newMachine } from "./draft.ts";
 import type { Entry } from "./entry.ts";
 import { reasons } from "./report.ts";
 import { readIdentity, readSharedValues, type RowValues } from "./table-fields.ts";
@@ -34,7 +34,7 @@ export function readChosenVariables(
       draft.note(machine.place, itemOf(machine, former), reasons.secondAddress);
     [machine.ip, machine.unreadAddress, machine.addressName] = [own.ip, own.unreadAddress, undefined];
   }
-  const { address = machine.bmc.address, mac = machine.bmc.mac, user = machine.bmc.user } = own.bmc;
+  for (const field of bmcFields) machine.bmc[field] = own.bmc[field] ?? machine.bmc[field];
   Object.assign(machine, {
     name: own.name,
     macs: [...new Set([...own.macs, ...machine.macs])],
@@ -42,7 +42,6 @@ export function readChosenVariables(
     groups: [...new Set([...own.groups, ...machine.groups])],
     kernelArguments: [...machine.kernelArguments, ...own.kernelArguments],
     options: new Map([...machine.options, ...own.options]),
-    bmc: { address, mac, user },
   } satisfies Partial<Machine>);
   if (own.settings !== undefined) machine.settings = { ...machine.settings, ...own.settings };
   for (const key of ["image", "loader", "serial", "uuid", "relayPort", "machineId", "sshHostKey"] as const)

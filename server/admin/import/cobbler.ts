@@ -9,7 +9,8 @@ import { splitName } from "./node-names.ts";
 import { changed, irrelevant, lost, reasons } from "./report.ts";
 
 const systemKeys: KeyRules = [
-  [/^(?:name|hostname|profile|parent|interfaces|kernel_options|power|power_(?:address|user|type))$/],
+  [/^(?:name|hostname|profile|parent|interfaces|kernel_options|power|power_(?:address|user|type|id))$/],
+  [/^power_pass$/, reasons.bmcPassword],
   [/^power_/, reasons.bmc],
   [/^comment$/, reasons.comment],
   [/^(?:name_servers|dns$|gateway$)/, reasons.sharedOption],
@@ -79,7 +80,13 @@ function readSystem(entry: Entry, profiles: ReadonlyMap<string, DraftGroup>, dra
   machine.kernelArguments = kernelArguments(entry, draft);
   const power = (key: string): string | undefined =>
     entry.entry("power")?.text(key) || entry.text(`power_${key}`) || undefined;
-  if (power("address") !== undefined) machine.bmc = { address: power("address"), user: power("user") };
+  if (power("address") !== undefined)
+    machine.bmc = {
+      address: power("address"),
+      user: power("user"),
+      system: power("id"),
+      password: draft.secret(power("pass") ?? power("password")),
+    };
   const links = entry.children("interfaces").flatMap(([device, values]) => {
     const link = linkOf(device, values, draft);
     if (values.text("interface_type") !== "bmc") return [link];
@@ -152,6 +159,8 @@ const reportLabels: ReadonlyMap<string, string> = new Map([
   ["per_interface_gateway", "if_gateway"],
   ["power_management_address", "power_address"],
   ["power_management_username", "power_user"],
+  ["power_management_password", "power_pass"],
+  ["power_management_id", "power_id"],
   ["management_classes", "mgmt_classes"],
 ]);
 

@@ -1,6 +1,5 @@
-import { parseUuid } from "../../state/model/machine-identity.ts";
 import { readChosenVariables } from "./chosen-variables.ts";
-import { type Draft, itemOf, type Machine, newMachine, splitWords } from "./draft.ts";
+import { type Draft, type Machine, newMachine, splitWords } from "./draft.ts";
 import { Entry, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
 import { parseJson } from "./json.ts";
@@ -11,7 +10,9 @@ import { isBmcName } from "./node-names.ts";
 import { irrelevant, lost, reasons } from "./report.ts";
 
 const nodeKeys: KeyRules = [
-  [/^(?:groups|type|id\.uuid|hardwaremanagement\.manager|deployment\.(?:pending)?profile)$/],
+  [
+    /^(?:groups|type|id\.(?:uuid|serial)|hardwaremanagement\.(?:manager|port)|net\.switch(?:port)?|deployment\.(?:pending)?profile)$/,
+  ],
   [/^net\.(?:.+\.)?(?:hwaddr|ipv4_(?:address|gateway|method)|bootable|mtu|interface_names|connection_name)$/],
   [/ipv6/, reasons.ipv6],
   [/^net\..*switch(?:port)?$/, reasons.circuit],
@@ -89,16 +90,17 @@ function readNode(name: string, entry: Entry, draft: Draft): void {
     entry.text("deployment.pendingprofile", "deployment.profile"),
     entry.placeOf("deployment.profile"),
   );
-  const uuid = entry.text("id.uuid");
-  machine.uuid = parseUuid(uuid);
-  if (uuid !== "" && machine.uuid === undefined)
-    draft.note(
-      entry.placeOf("id.uuid"),
-      itemOf(machine, uuid),
-      lost("is not a UUID that identifies a machine"),
-    );
+  draft.addUuid(machine, entry.text("id.uuid"), entry.placeOf("id.uuid"));
+  draft.addSwitchPort(
+    machine,
+    entry.text("net.switch"),
+    entry.text("net.switchport"),
+    entry.placeOf("net.switch"),
+  );
   machine.bmc.address = entry.text("hardwaremanagement.manager") || undefined;
   applyLinks(machine, linksOf(machine, entry, draft), draft);
+  machine.bmc.port = entry.text("hardwaremanagement.port") || undefined;
+  draft.addSerial(machine, entry.text("id.serial"), entry.placeOf("id.serial"));
   readChosenVariables(machine, entry, draft);
   reportKeys(entry, nodeKeys, draft);
   draft.add(machine);

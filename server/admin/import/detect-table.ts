@@ -2,6 +2,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import { readHostName } from "../../state/model/host-name.ts";
 import { parseCsv } from "./csv.ts";
 import { splitWords } from "./draft.ts";
+import { readSerialCell } from "./serial-cells.ts";
 import { cellValue, filledCells, holdsAddress, holdsMac, type Row } from "./table-cells.ts";
 import { classifyHeader, countKeyColumns } from "./table-headers.ts";
 
@@ -43,9 +44,17 @@ function isHeader(lines: readonly Line[], index: number): boolean {
   const below = lines.slice(index + 1).filter(({ isComment }) => !isComment);
   // A delivery list may have neither names nor addresses.
   const serials = header.cells.findIndex((cell) => classifyHeader(cell)?.field === "serial");
-  const hasSerial = (row: Line): boolean =>
-    !row.isStatement && /^(?=.*\d|[A-Z]+$)[\w./+-]{4,64}$/.test(cellValue(row.cells[serials]));
-  if (most(below, hasSerial)) return true;
+  const hasSerial = ({ isStatement, cells }: Line): boolean =>
+    !isStatement &&
+    readSerialCell(cellValue(cells[serials])).serials.some((serial) =>
+      /^(?=.*\d|[A-Z]+$)[\w./+-]{4,64}$/.test(serial),
+    );
+  // The rows of parts and accessories may leave the serial number out.
+  const listed = below.filter(
+    (row) =>
+      row.isStatement || row.cells.length !== header.cells.length || cellValue(row.cells[serials]) !== "",
+  );
+  if (most(listed, hasSerial)) return true;
   // Without addresses, only separators or a single column show that the lines are rows.
   const hasColumns = header.cells.length === 1 ? index === 0 : !header.isSpaced && index < 5;
   const fits = (row: Line): boolean =>

@@ -36,7 +36,7 @@ const lineSigns: readonly (readonly [Format | "cluster", RegExp])[] = [
     /^[ \t]*[^\s:]+:[ \t]+(?:groups|(?:net|hardwaremanagement|deployment|console|id|secret)\.[\w.-]+):(?:\s|$)/m,
   ],
   ["kea", keaLeaseHeader],
-  ["warewulf", /^(?:nodeprofiles|nodes|WW_INTERNAL):/m],
+  ["warewulf", /^(?:nodeprofiles|nodes|WW_INTERNAL| {2,4}network devices):/m],
   ["xcat", /^[ \t]*objtype *=|^Object name: |^# <xCAT data object stanza file>/m],
   ["cobbler", /^Interface =+ +: /m],
   [

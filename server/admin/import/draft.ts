@@ -2,18 +2,20 @@ import { AppError } from "../../base/lib/errors.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { readIpv4, readMac } from "../../base/lib/read-address.ts";
+import { plainValue, readIpv4, readMac } from "../../base/lib/read-address.ts";
 import type { LoaderKind } from "../../state/model/arch.ts";
 import { toLabel } from "../../state/model/host-name.ts";
 import { isImageName } from "../../state/model/image-reference.ts";
 import {
   type ClientId,
   parseClientId,
+  parseRelayPort,
+  parseUuid,
   type RelayPort,
   type Uuid,
 } from "../../state/model/machine-identity.ts";
 import { type DhcpOption, isNodeName, nameError, type SshHostKey } from "../../state/model/node.ts";
-import type { Serial } from "../../state/model/serial-number.ts";
+import { readSerial, type Serial } from "../../state/model/serial-number.ts";
 import type { Settings } from "../../state/model/settings/settings.ts";
 import type { ColumnChoice } from "./formats.ts";
 import { HostTable } from "./host-table.ts";
@@ -33,7 +35,10 @@ export type SharedValues = {
 
 export type DraftGroup = SharedValues & { name: string };
 
-export type Bmc = { address?: string | undefined; mac?: string | undefined; user?: string | undefined };
+export const bmcFields = ["address", "mac", "user", "password", "port", "system"] as const;
+
+/** The values of a BMC as they are written in the file. */
+export type Bmc = { [Field in (typeof bmcFields)[number]]?: string | undefined };
 
 /** One entry of an imported file. Several entries may describe the same machine. */
 export type Machine = SharedValues & {
@@ -54,6 +59,12 @@ export type Machine = SharedValues & {
   serial?: Serial | undefined;
   /** Set for a row of a delivery list. It is a machine even if its serial number is unusable, so that later rows keep their names. */
   isDelivered?: boolean | undefined;
+  /** The entry of the row above, if this row has further values of the same machine. */
+  continues?: Machine | undefined;
+  /** Set for a row that describes one NIC of a BMC, which may have several. */
+  isBmcRow?: boolean | undefined;
+  /** The position among all entries when the files are in the order of the arguments. */
+  position?: number | undefined;
   uuid?: Uuid | undefined;
   clientIds: ClientId[];
   relayPort?: RelayPort | undefined;
@@ -100,13 +111,17 @@ export class Draft {
   /** Dynamic leases. They become nodes only if the files define no machine. */
   readonly leases: Machine[] = [];
   readonly groups = new Map<string, DraftGroup>();
+  #machineCount = 0;
   readonly #groupSuffixes = new Map<string, number>();
 
   /** The columns and variables that the user has assigned to fields. */
   readonly choices: readonly ColumnChoice[];
   readonly usedChoices = new Set<ColumnChoice>();
+  /** True if the user has asked for the passwords of BMCs. */
+  readonly readsSecrets: boolean;
 
-  constructor(files: FileSystem, choices: readonly ColumnChoice[]) {
+  constructor(files: FileSystem, choices: readonly ColumnChoice[], readsSecrets: boolean) {
+    this.readsSecrets = readsSecrets;
     this.choices = choices;
     this.includes = new Includes(files, this.report);
   }
@@ -116,7 +131,12 @@ export class Draft {
   }
 
   add(machine: Machine): void {
-    if (this.machines.length >= limits.nodes)
+    // A list may have dozens of rows for the parts of each machine.
+    const isPart =
+      machine.name === "" &&
+      (machine.continues !== undefined ||
+        (machine.serial !== undefined && machine.serial === this.machines.at(-1)?.serial));
+    if (!isPart && (this.#machineCount += 1) > limits.nodes)
       throw new AppError("invalid", `${machine.place.file} ${exceedsLimit(limits.nodes, "nodes")}`);
     this.machines.push(machine);
   }
@@ -154,6 +174,39 @@ export class Draft {
     if (label === own || /^(?:dhcp|auto)$/i.test(text)) return;
     if ((machine.ip ?? machine.unreadAddress) === undefined) machine.addressName ??= text;
     if (machine.addressName !== text) this.note(place, itemOf(machine, text), reasons.otherName);
+  }
+
+  addSerial(machine: Machine, text: string, place: Place): void {
+    if (text === "") return;
+    const { value, error } = readSerial(plainValue(text));
+    machine.serial = value;
+    // Other programs record whatever the firmware reports, and a machine with a MAC address does not need it.
+    const isNeeded = machine.isDelivered === true || machine.macs.length === 0;
+    if (error !== undefined) this.note(place, itemOf(machine, text), (isNeeded ? lost : irrelevant)(error));
+  }
+
+  addUuid(machine: Machine, text: string, place: Place): void {
+    if (text === "") return;
+    machine.uuid = parseUuid(text);
+    if (machine.uuid === undefined)
+      this.note(place, itemOf(machine, text), lost("is not a UUID that identifies a machine"));
+  }
+
+  /** Sets the switch port, unless both values are empty. */
+  addSwitchPort(machine: Machine, switchName: string, port: string, place: Place): void {
+    if (switchName === "" && port === "") return;
+    machine.relayPort = parseRelayPort(`${switchName}/${port}`);
+    if (machine.relayPort === undefined)
+      this.note(
+        place,
+        itemOf(machine, `${switchName}/${port}`),
+        lost("is not a switch with one of its ports"),
+      );
+  }
+
+  /** Returns the password if the user has asked for passwords. */
+  secret(text: string | undefined): string | undefined {
+    return (this.readsSecrets && text) || undefined;
   }
 
   /** `text` is hexadecimal, or has the prefix `text:`. */

@@ -93,6 +93,7 @@ export function reportKeys(
   for (const key of entry.keys()) {
     const rule = rules.find(([pattern]) => pattern.test(key));
     const reason = rule === undefined ? fallback : rule[1];
+    if (reason === reasons.bmcPassword && draft.readsSecrets) continue;
     if (reason === undefined || rule?.[2]?.test(entry.text(key)) === true) continue;
     for (const name of unchosen(key, entry.get(key), draft)) draft.note(entry.placeOf(key), name, reason);
   }

@@ -1,6 +1,7 @@
 import { readIpv4 } from "../../base/lib/read-address.ts";
 import type { DescribedNode, Description } from "../../state/model/description.ts";
 import type { Group } from "../../state/model/node.ts";
+import { parseBmcAddress } from "../../state/model/settings/bmc-address.ts";
 import { bmcAddressError } from "../../state/model/settings/bmc.ts";
 import { readSettings } from "../../state/model/settings/settings.ts";
 import { takeBmcHosts } from "./bmc-hosts.ts";
@@ -20,22 +21,34 @@ const unassigned = lost(
 );
 const anonymous = lost("has no name, address or identifier");
 const unusedHost = lost("no machine in the other files has this name or address");
-const invalidBmc = lost("not a valid address, MAC address or user name of a BMC");
+const invalidBmc = lost("is not a valid value for a BMC");
+const sharedBmc = lost(
+  "these nodes have the same BMC; give each its own bmc.address or bmc.port, or a bmc.system and a driver that uses it",
+);
 const fromLease = changed("a dynamic lease became a node with a fixed address");
 const unusedLease = irrelevant("dynamic leases are not imported when the files also define hosts");
 
-/** Turns the entries of all files into nodes and groups: resolves names, merges entries and resolves conflicts. */
-export function finish(draft: Draft, names?: string): Description {
+/**
+ * Turns the entries of all files into nodes and groups: resolves names, merges entries and resolves conflicts. `files` are in the
+ * order of the arguments. Also returns the names of the nodes by the file that has them first.
+ */
+export function finish(
+  draft: Draft,
+  files: readonly string[],
+  names: string | undefined,
+): { description: Description; namesByFile: ReadonlyMap<string, string[]> } {
   const entries = entriesOf(draft).filter((entry) => {
     const { name, macs, clientIds, ip, addressName, uuid, relayPort } = entry;
     const isKnown =
       name !== "" ||
       entry.isDelivered === true ||
+      entry.continues !== undefined ||
       macs.length + clientIds.length > 0 ||
       (ip ?? addressName ?? uuid ?? relayPort) !== undefined;
     if (!isKnown) draft.note(entry.place, "this entry", anonymous);
     return isKnown;
   });
+  setPositions(entries, files);
   for (const entry of entries) resolve(entry, draft);
   const machines = mergeMachines(entries, draft.report);
   for (const machine of machines) resolveByOwnName(machine, draft);
@@ -49,7 +62,34 @@ export function finish(draft: Draft, names?: string): Description {
     reportGaps(node, draft);
     keepBmc(node, draft);
   }
-  return { groups: [...draft.groups.values()].map(groupOf), nodes: nodes.map(nodeOf) };
+  reportSharedBmcs(nodes, draft);
+  const byFile = Map.groupBy(nodes, ({ place }) => place.file);
+  return {
+    description: { groups: [...draft.groups.values()].map(groupOf), nodes: nodes.map(nodeOf) },
+    namesByFile: new Map([...byFile].map(([file, own]) => [file, own.map(({ name }) => name)])),
+  };
+}
+
+/** An included file has the position of the file that was read before it. */
+function setPositions(entries: readonly Machine[], files: readonly string[]): void {
+  const ranks = new Map(files.map((file, index) => [file, index]));
+  let rank = 0;
+  for (const [index, entry] of entries.entries()) {
+    rank = ranks.get(entry.place.file) ?? rank;
+    entry.position = rank * entries.length + index;
+  }
+}
+
+/** The head refuses to switch such nodes, so whatever tells them apart has not been imported. */
+function reportSharedBmcs(nodes: readonly Machine[], draft: Draft): void {
+  const byBmc = Map.groupBy(nodes, ({ bmc, settings }) => {
+    const { address, port, system } = settings?.bmc ?? {};
+    const parsed = bmc.address === undefined ? undefined : parseBmcAddress(address ?? "");
+    return parsed && `${parsed.host} ${parsed.port ?? port} ${parsed.isUrl ? system : ""}`;
+  });
+  for (const [key, [first, ...others]] of byBmc)
+    if (key !== undefined && first !== undefined && others.length > 0)
+      draft.note(first.place, [first, ...others].map(({ name }) => name).join(" "), sharedBmc);
 }
 
 /** Reports the names and addresses in hosts files that no node has. `used` has the addresses of the nodes and their BMCs. */
@@ -124,9 +164,14 @@ function keepBmc(machine: Machine, draft: Draft): void {
     if (value === "") continue;
     // Other programs store the prefix length with the address.
     const text = field === "address" ? (readIpv4(value).value ?? value) : value;
-    const read = readSettings({ bmc: { [field]: text } });
-    if ("faults" in read || (field === "address" && bmcAddressError(text) !== undefined))
-      draft.note(machine.place, `${machine.name} BMC ${field} ${value}`, invalidBmc);
+    const read = readSettings({ bmc: { [field]: field === "port" ? Number(text) : text } });
+    const isRounded = field === "password" && /^\d[.,]\d+E\+\d+$/.test(text);
+    if ("faults" in read || isRounded || (field === "address" && bmcAddressError(text) !== undefined))
+      draft.note(
+        machine.place,
+        `${machine.name} BMC ${field}${field === "password" ? "" : ` ${value}`}`,
+        invalidBmc,
+      );
     else machine.settings = { ...machine.settings, bmc: { ...read.settings.bmc, ...machine.settings?.bmc } };
   }
 }

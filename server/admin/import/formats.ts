@@ -39,6 +39,9 @@ export const columnFields = [
   "bmc-address",
   "bmc-mac",
   "bmc-user",
+  "bmc-password",
+  "bmc-port",
+  "bmc-system",
   "ignore",
 ] as const;
 
@@ -46,3 +49,6 @@ export type ColumnField = (typeof columnFields)[number];
 
 /** Assigns a field to the column with this header or this number counted from 1, or to the variable with this name. */
 export type ColumnChoice = { field: ColumnField; header: string };
+
+/** Selects the rows whose cell under a header matches a pattern, or does not match it. */
+export type RowCondition = { header: string; pattern: string; isNegated: boolean };

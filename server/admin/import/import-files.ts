@@ -12,7 +12,7 @@ import { importDhcpd } from "./dhcpd.ts";
 import { importDnsmasq } from "./dnsmasq.ts";
 import { Draft } from "./draft.ts";
 import { finish } from "./finish.ts";
-import { type ColumnChoice, type Format, formats } from "./formats.ts";
+import { type ColumnChoice, type Format, formats, type RowCondition } from "./formats.ts";
 import { importGrendel } from "./grendel.ts";
 import { importHostFiles } from "./hosts.ts";
 import type { FileSystem, Source } from "./includes.ts";
@@ -20,7 +20,8 @@ import { importKea } from "./kea.ts";
 import { irrelevant, lost, type Note } from "./report.ts";
 import { importSlurm } from "./slurm.ts";
 import type { Table } from "./table-cells.ts";
-import { checkChoices, importTables } from "./table.ts";
+import { RowSelection } from "./table-selection.ts";
+import { checkChoices, importTables, type TableUse } from "./table.ts";
 import { importWarewulf } from "./warewulf.ts";
 import { resolveXcatTables } from "./xcat-tables.ts";
 import { importXcat } from "./xcat.ts";
@@ -31,6 +32,10 @@ export type ImportOptions = {
   /** Default: detected for each file. */
   format?: Format | undefined;
   columns?: readonly ColumnChoice[] | undefined;
+  /** Conditions that select the rows of tables. */
+  where?: readonly RowCondition[] | undefined;
+  /** Imports the passwords of BMCs. */
+  secrets?: boolean | undefined;
   /** A range with one name for each machine that has none. */
   names?: string | undefined;
   /** A group that every node joins. */
@@ -44,6 +49,8 @@ export type Imported = {
   description: Description;
   notes: readonly Note[];
   inputs: readonly { file: string; format: Format }[];
+  /** Each table with the nodes that it has added, in the order of the arguments. */
+  tables: readonly (TableUse & { nodes: readonly string[] })[];
 };
 
 /** Each importer gets all files of its format at once, because one file may define the groups of another. */
@@ -83,7 +90,7 @@ const precedence: readonly Format[] = [
 
 type Classified = { input: Source | Workbook; format: Format | undefined; prompts: readonly number[] };
 
-/** Converts files to nodes and groups. Their order does not matter. The result may have no nodes. @throws AppError("invalid") */
+/** Converts files to nodes and groups. Their order matters only for `names`. The result may have no nodes. @throws AppError("invalid") */
 export function importFiles(inputs: readonly (Source | Workbook)[], options: ImportOptions): Imported {
   const classified = inputs.flatMap((given): Classified[] => {
     const { input, prompts } = "text" in given ? withoutPasteMarks(given) : { input: given, prompts: [] };
@@ -100,8 +107,8 @@ export function importFiles(inputs: readonly (Source | Workbook)[], options: Imp
   const sorted = classified.toSorted((one, other) => (sortKey(one) < sortKey(other) ? -1 : 1));
   const trial = readFiles(sorted, options);
   // A file that another one includes is read only there, where the groups and defaults around it apply.
-  const outermost = sorted.filter(({ input }) => !("path" in input && trial.includes.has(input.path)));
-  const draft = outermost.length === sorted.length ? trial : readFiles(outermost, options);
+  const outermost = sorted.filter(({ input }) => !("path" in input && trial.draft.includes.has(input.path)));
+  const { draft, uses } = outermost.length === sorted.length ? trial : readFiles(outermost, options);
   const named = new Set(inputs.flatMap((input) => ("path" in input ? input.path : resolve(input.name))));
   const isAnsible = outermost.some(({ format }) => format === "ansible");
   for (const { name, path } of options.subdirectories ?? [])
@@ -112,8 +119,15 @@ export function importFiles(inputs: readonly (Source | Workbook)[], options: Imp
         name,
         lost("subdirectories are not read; name it as a further argument"),
       );
+  const files = inputs.flatMap((input) =>
+    "text" in input ? input.name : input.sheets.map(({ name }) => name),
+  );
+  const { description, namesByFile } = finish(draft, files, options.names);
   return {
-    description: withGroup(finish(draft, options.names), options.group),
+    description: withGroup(description, options.group),
+    tables: uses
+      .toSorted((one, other) => files.indexOf(one.file) - files.indexOf(other.file))
+      .map((use) => ({ ...use, nodes: namesByFile.get(use.file) ?? [] })),
     notes: draft.report.notes(),
     inputs: classified.flatMap(({ input, format }) =>
       format === undefined ? [] : { file: input.name, format },
@@ -139,29 +153,31 @@ function sortKey({ input }: Classified): string {
   return /lease[^/]*$/.test(path) ? `${path}\uFFFF` : path;
 }
 
-function readFiles(files: readonly Classified[], options: ImportOptions): Draft {
-  const draft = new Draft(options.files, options.columns ?? []);
+function readFiles(files: readonly Classified[], options: ImportOptions): { draft: Draft; uses: TableUse[] } {
+  const draft = new Draft(options.files, options.columns ?? [], options.secrets === true);
+  const selection = new RowSelection(options.where ?? []);
   for (const { input, format, prompts } of files) {
     const file = input.name;
     for (const line of prompts) draft.note({ file, line }, "this line", irrelevant("is a shell prompt"));
     if (format === undefined)
       draft.note({ file, line: 1 }, "the whole file", lost("its format was not recognized"));
   }
-  let titles: readonly string[] = [];
+  let read: ReturnType<typeof importTables> = { titles: [], uses: [] };
   for (const format of precedence) {
     const own = files.flatMap((file) => (file.format === format ? file.input : []));
     if (own.length === 0) continue;
     if (format === "csv") {
       const tables = own.flatMap((input) => ("text" in input ? [parseCsv(input)] : input.sheets));
-      titles = importTables(resolveXcatTables(tables, draft), draft, own.length === files.length);
+      read = importTables(resolveXcatTables(tables, draft), draft, selection, own.length === files.length);
     } else
       importers[format](
         own.filter((input) => "text" in input),
         draft,
       );
   }
-  checkChoices(draft, titles);
-  return draft;
+  checkChoices(draft, read.titles);
+  selection.check(read.titles);
+  return { draft, uses: read.uses };
 }
 
 /** Matches a shell prompt and its command: `[root@head ~]# lsdef`, `ada@head:~$ cat hosts`, `head:~ # tabdump` or `$ nodeattrib`. */

@@ -1,8 +1,8 @@
 import { readIpv4, readMac } from "../../base/lib/read-address.ts";
 import { clientIdText, relayPortText } from "../../state/model/machine-identity.ts";
 import type { Settings } from "../../state/model/settings/settings.ts";
-import { itemOf, type Machine, newMachine } from "./draft.ts";
-import { isBmcName, splitName } from "./node-names.ts";
+import { bmcFields, itemOf, type Machine, newMachine } from "./draft.ts";
+import { isBmcName, nodeOfBmc, splitName } from "./node-names.ts";
 import { changed, type ImportReport, lost, reasons } from "./report.ts";
 
 /** The end of a name that stands for one NIC of a machine: `n001-eth1`. */
@@ -10,11 +10,19 @@ const nicSuffix = /[-_.](?:(?:eth|em|nic|lan|wlan|port|net|bond|pxe)\d*|en[ops]\
 
 const merged = changed("several entries describe this machine, and became one node");
 const repeatedSerial = lost("two machines have this serial number, so it identifies neither");
+const repeatedName = lost(
+  "two machines with different serial numbers have this name, so the second gets another",
+);
 const duplicate = lost("already belongs to another node");
 
 /** Combines the entries that describe one machine. No two of the resulting machines share an identifier or an address. */
 export function mergeMachines(entries: readonly Machine[], report: ImportReport): Machine[] {
   const merger = new Merger(report);
+  // A BMC reports the serial number of its machine, so its own entry must not compete for that.
+  const serials = new Set(entries.map(({ name, serial }) => `${splitName(name).label} ${serial}`));
+  for (const entry of entries)
+    if (entry.isNode !== true && serials.has(`${nodeOfBmc(entry.name)?.label} ${entry.serial}`))
+      entry.serial = undefined;
   for (const entry of entries) if (entry.name !== "") merger.add(entry);
   for (const entry of entries) if (entry.name === "") merger.add(entry);
   return merger.machines;
@@ -26,6 +34,9 @@ class Merger {
   /** By the text of an address or identifier. */
   readonly #owners = new Map<string, Machine>();
   readonly #bySerial = new Map<string, Machine>();
+  /** The serial numbers that several machines have. */
+  readonly #sharedSerials = new Set<string>();
+  readonly #byEntry = new Map<Machine, Machine>();
   readonly #byName = new Map<string, Machine>();
   readonly #byLabel = new Map<string, Machine>();
 
@@ -34,8 +45,16 @@ class Merger {
   }
 
   add(entry: Machine): void {
-    const known = this.#sameName(entry) ?? this.#sameHardware(entry);
+    const namesake = this.#sameName(entry);
+    const isOther = namesake !== undefined && hasOtherSerial(namesake, entry);
+    if (isOther) this.#report.add(entry.place, itemOf(entry, entry.serial ?? ""), repeatedName);
+    const known =
+      (entry.continues && this.#byEntry.get(entry.continues)) ??
+      (isOther ? undefined : namesake) ??
+      this.#sameHardware(entry);
     const machine = known ?? newMachine(entry.place, entry.name);
+    this.#byEntry.set(entry, machine);
+    machine.position = Math.min(machine.position ?? Infinity, entry.position ?? Infinity);
     if (known === undefined) this.machines.push(machine);
     const macsBefore = machine.macs.length;
     this.#index(entry.name, machine);
@@ -69,19 +88,17 @@ class Merger {
   #sameHardware(entry: Machine): Machine | undefined {
     const { macs, clientIds, serial, uuid, ip } = entry;
     const keys = [...macs, ...clientIds.map(clientIdKey), uuid, ip];
-    const owners = keys.flatMap((key) => this.#owners.get(key ?? "") ?? []);
+    const owners = keys
+      .flatMap((key) => this.#owners.get(key ?? "") ?? [])
+      .filter((owner) => !hasOtherSerial(owner, entry));
     const listed = serial === undefined ? undefined : this.#bySerial.get(serial);
-    // Another file, or a row for another NIC, adds to a machine. Any other repetition of a serial number may be a copying error.
-    if (
-      entry.name === "" &&
-      listed !== undefined &&
-      (listed.place.file !== entry.place.file || macs.length > 0)
-    )
-      return listed;
+    if (entry.name === "" && listed !== undefined && !hasOtherHardware(listed, entry)) return listed;
     if (entry.name === "") return owners.find((owner) => !areDistinct(owner, entry));
     const { label } = splitName(entry.name);
     const stem = label.replace(nicSuffix, "");
-    const owner = owners.find((each) => splitName(each.name).label.replace(nicSuffix, "") === stem);
+    const owner = [...owners, ...(listed === undefined ? [] : [listed])].find(
+      (each) => splitName(each.name).label.replace(nicSuffix, "") === stem,
+    );
     if (owner !== undefined && splitName(owner.name).label !== label && owner.name !== stem) {
       this.#report.add(owner.place, `${owner.name}, ${entry.name} -> ${stem}`, merged);
       owner.name = stem;
@@ -111,7 +128,8 @@ class Merger {
       const owner = this.#bySerial.get(serial) ?? machine;
       this.#bySerial.set(serial, owner);
       // Either entry may be the wrong one, so neither keeps the serial number.
-      owner.serial = owner === machine ? serial : undefined;
+      if (owner !== machine) this.#sharedSerials.add(serial);
+      owner.serial = this.#sharedSerials.has(serial) ? undefined : serial;
       if (owner !== machine)
         this.#report.add(
           entry.place,
@@ -164,7 +182,7 @@ class Merger {
       ...entry.kernelArguments.filter((each) => !present.has(each)),
     ];
     machine.addressVariable ??= entry.addressVariable;
-    for (const field of ["address", "mac", "user"] as const) {
+    for (const field of bmcFields) {
       const [own, value] = [machine.bmc[field], entry.bmc[field]];
       first(`BMC ${field}`, own && comparable(own), value && comparable(value));
       machine.bmc[field] = own ?? value;
@@ -175,6 +193,22 @@ class Merger {
 /** Returns the same text for all spellings of an address or a MAC address. */
 function comparable(text: string): string {
   return readIpv4(text).value ?? readMac(text).value ?? text;
+}
+
+function hasOtherSerial(machine: Machine, { serial }: Machine): boolean {
+  return serial !== undefined && (machine.serial ?? serial) !== serial;
+}
+
+/** A machine has one BMC and one UUID. Rows that differ in those have the serial number of a chassis, or a copying error. */
+function hasOtherHardware(machine: Machine, entry: Machine): boolean {
+  const differs = (own: string | undefined, value: string | undefined): boolean =>
+    own !== undefined && value !== undefined && comparable(own) !== comparable(value);
+  const hasOtherBmc =
+    differs(machine.bmc.mac, entry.bmc.mac) || differs(machine.bmc.address, entry.bmc.address);
+  return (
+    machine.place.file === entry.place.file &&
+    (differs(machine.uuid, entry.uuid) || (hasOtherBmc && entry.isBmcRow !== true))
+  );
 }
 
 /** Two entries without names that share only an address, and have different MACs, may be a typing error. */

@@ -53,25 +53,38 @@ const looksLikeBmc = changed(
   "looks like a BMC but is imported as a node; remove it if it does not boot from the head",
 );
 
-/** Gives the names of a range to the machines that have none, in the order of their files. @throws AppError if the numbers differ */
+/** Gives the names of a range to the machines that have none, in the order of the arguments and rows. @throws AppError if the numbers differ */
 export function nameInOrder(machines: readonly Machine[], range: string, report: ImportReport): void {
   const names = expandNewNames(range);
-  const nameless = machines.filter(({ name }) => name === "");
+  const nameless = machines
+    .filter(({ name }) => name === "")
+    .sort((one, other) => (one.position ?? 0) - (other.position ?? 0));
   if (names.length !== nameless.length) {
     // A row that was not read would give each later machine the name of its neighbour.
     const faults = report
       .notes()
-      .filter(({ kind, what }) => kind === "lost" && /^row \d+$/.test(what))
+      .filter(({ kind, what }) => kind === "lost" && /^row \d+\b|^the whole /.test(what))
       .slice(0, 10);
     throw new AppError(
       "invalid",
-      `${range} has ${names.length} names, but the number of machines without a name is ${nameless.length}`,
+      `${range} has ${names.length} names, but the number of machines without a name is ${nameless.length}${countsByFile(nameless)}`,
       {
+        ...(nameless.length > names.length ? { reason: { code: "more-machines-than-names" } } : {}),
         faults: faults.map(({ file, line, why }) => ({ source: `${file}:${line}`, path: [], message: why })),
       },
     );
   }
   for (const [index, machine] of nameless.entries()) machine.name = names[index] ?? "";
+}
+
+function countsByFile(machines: readonly Machine[]): string {
+  const files = [...Map.groupBy(machines, ({ place }) => place.file)];
+  return files.length < 2
+    ? ""
+    : ` (${files
+        .slice(0, 10)
+        .map(([file, own]) => `${own.length} in ${file}`)
+        .join(", ")})`;
 }
 
 /** Replaces the name of each machine with a valid and unique node name. */

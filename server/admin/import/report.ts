@@ -5,14 +5,25 @@ export type Place = { file: string; line: number };
 /** `lost`: missing from the result. `changed`: imported in another form. `irrelevant`: has no purpose in Provision. */
 export type NoteKind = "lost" | "changed" | "irrelevant";
 
+/** An option of the import that changes what a note reports. The command line adds its flag to the note. */
+type ImportOption = "column" | "where" | "sheet" | "secrets";
+
 /** Why something was not imported as it is. Notes with the same reason are printed together, so `why` names no single item. */
-export type Reason = { kind: NoteKind; why: string };
+export type Reason = { kind: NoteKind; why: string; option?: ImportOption };
 
 export type Note = Place & Reason & { what: string };
 
-export const lost = (why: string): Reason => ({ kind: "lost", why });
-export const changed = (why: string): Reason => ({ kind: "changed", why });
-export const irrelevant = (why: string): Reason => ({ kind: "irrelevant", why });
+const reasonOfKind =
+  (kind: NoteKind) =>
+  (why: string, option?: ImportOption): Reason => ({
+    kind,
+    why,
+    ...(option === undefined ? {} : { option }),
+  });
+
+export const lost = reasonOfKind("lost");
+export const changed = reasonOfKind("changed");
+export const irrelevant = reasonOfKind("irrelevant");
 
 /** Reasons that apply to several formats. */
 export const reasons = {
@@ -34,9 +45,8 @@ export const reasons = {
   ),
   conflict: lost("conflicts with an earlier value; a node can have only one"),
   ignoredHost: irrelevant("the old server refuses this machine, so it is not imported"),
-  bmc: lost(
-    "of a BMC, only the address, MAC address and user are imported; set bmc.password and bmc.driver yourself",
-  ),
+  bmc: lost("is not imported; set what the BMC needs, such as bmc.driver, under settings.bmc"),
+  bmcPassword: lost("BMC passwords are imported only on request", "secrets"),
   comment: lost("Provision has no comment field"),
   circuit: lost(
     "a switch port also needs the relay's remote ID or address; set the node's relayPort to REMOTE/CIRCUIT",
@@ -62,14 +72,14 @@ const longestItem = 160;
 export class ImportReport {
   readonly #notes = new Map<string, Note>();
 
-  add({ file, line }: Place, item: string, { kind, why }: Reason): void {
+  add({ file, line }: Place, item: string, { kind, why, ...advice }: Reason): void {
     const shown = item
       .slice(0, longestItem)
       .replaceAll(/(?<=\/\/)[^\s/@]+@/g, "(hidden)@")
       .replaceAll(/([\w.-]+)=\S+/g, (pair, key: string) => (isSecretName(key) ? `${key}=(hidden)` : pair))
       .replaceAll(/[\p{Cc}\p{Cf}]+/gu, " ");
     const what = item.length > longestItem ? `${shown}…` : shown;
-    this.#notes.set(`${file}\n${line}\n${what}\n${why}`, { file, line, kind, what, why });
+    this.#notes.set(`${file}\n${line}\n${what}\n${why}`, { file, line, kind, what, why, ...advice });
   }
 
   /** Returns the notes by file and line. */

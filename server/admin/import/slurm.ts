@@ -10,12 +10,22 @@ import { changed, irrelevant, lost, type Place, type Reason, syntaxError } from 
 /** Parameters of a node that the head cannot derive from its hardware, in Slurm's spelling. */
 const keptParameters = ["Weight", "Gres", "CoreSpecCount", "CpuSpecList", "MemSpecLimit", "CpuBind"];
 
+/** The parameters that count a node's processors. A node that sets one of them gets none from the head. */
+const topologyParameters = [
+  "CPUs",
+  "Boards",
+  "Sockets",
+  "SocketsPerBoard",
+  "CoresPerSocket",
+  "ThreadsPerCore",
+];
+
 const nodeState = lost("the node will accept jobs; use provision drain, or set slurm.enabled=false");
 
 const nodeKeys: KeyRules = [
   [new RegExp(`^(?:nodename|nodehostname|nodeaddr|features?|${keptParameters.join("|")})$`, "i")],
   [
-    /^(?:cpus|procs|boards|sockets(?:perboard)?|corespersocket|threadspercore|realmemory)$/,
+    /^(?:cpus|boards|sockets(?:perboard)?|corespersocket|threadspercore|realmemory)$/,
     changed("the head uses the hardware that it detects; to override that, set slurm.parameters"),
   ],
   [/^(?:state|reason)$/, nodeState, /^(?:unknown|idle)$/i],
@@ -101,7 +111,14 @@ class SlurmReader {
     // In `Nodes= State=UP`, the first value is empty.
     const pairs = line.matchAll(/(?<!\S)(\w+)\s*[+-]?=(?:\s*"([^"]*)"|\s+(?!\w+=)(\S+)|(\S*))/g);
     for (const [, key = "", ...values] of pairs)
-      own.set(key.toLowerCase().replace(/^features$/, "feature"), values.join(""), place);
+      own.set(
+        key
+          .toLowerCase()
+          .replace(/^features$/, "feature")
+          .replace(/^procs$/, "cpus"),
+        values.join(""),
+        place,
+      );
     const [kind = "this line"] = own.keys();
     const entry = Entry.merged(place, [this.#defaults.get(kind), own]);
     // gres.conf also has NodeName lines.
@@ -148,7 +165,8 @@ class SlurmReader {
       return values.length === 1 ? names.map(() => values.join()) : values;
     });
     const features = splitWords(entry.text("feature").replaceAll(",", " "));
-    const parameters = keptParameters.flatMap((key) =>
+    const topology = hasOwnCpuCount(entry) ? topologyParameters : [];
+    const parameters = [...topology, ...keptParameters].flatMap((key) =>
       entry.texts(key.toLowerCase()).map((value) => `${key}=${value}`),
     );
     // Jobs ask for a feature by its exact spelling, which a group's name cannot always have.
@@ -156,7 +174,13 @@ class SlurmReader {
       parameters.push(`Feature=${features.join(",")}`);
     const read = readSettings({ slurm: { parameters } });
     if ("faults" in read) draft.note(place, parameters.join(" "), lost("is not valid in slurm.parameters"));
-    reportKeys(entry, nodeKeys, draft, lost("add it to the setting slurm.parameters if the node needs it"));
+    const keptKeys: KeyRules = topology.map((key) => [new RegExp(`^${key}$`, "i")]);
+    reportKeys(
+      entry,
+      [...keptKeys, ...nodeKeys],
+      draft,
+      lost("add it to the setting slurm.parameters if the node needs it"),
+    );
     for (const [index, name] of names.entries()) {
       if (this.#nodes.has(name)) {
         draft.note(place, name, lost("already has a NodeName line"));
@@ -173,6 +197,21 @@ class SlurmReader {
       draft.add(machine);
     }
   }
+}
+
+/** Returns true if `CPUs` is not the number of threads, as at a site that schedules whole cores. The head cannot detect that. */
+function hasOwnCpuCount(entry: Entry): boolean {
+  const count = (key: string): number => Number(entry.text(key) || 1);
+  const sockets =
+    entry.text("sockets") === "" ? count("boards") * count("socketsperboard") : count("sockets");
+  // Without a number of sockets, Slurm derives it from `CPUs`.
+  if (
+    entry.text("cpus") === "" ||
+    entry.text("sockets", "socketsperboard") === "" ||
+    entry.text("corespersocket") === ""
+  )
+    return false;
+  return count("cpus") !== sockets * count("corespersocket") * count("threadspercore");
 }
 
 /** Explains why a line that defines neither nodes nor a partition is not imported. */

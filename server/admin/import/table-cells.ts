@@ -1,9 +1,14 @@
 import { plainValue, readIpv4, readMac } from "../../base/lib/read-address.ts";
+import type { Reason } from "./report.ts";
 
 export type Row = { line: number; cells: readonly string[] };
 
-/** A CSV file or one sheet of a workbook. */
-export type Table = { name: string; rows: readonly Row[] };
+/** A CSV file or one sheet of a workbook. `omitted` has what the sheet stores but does not show. */
+export type Table = {
+  name: string;
+  rows: readonly Row[];
+  omitted?: readonly { line: number; what: string; reason: Reason }[];
+};
 
 /** Returns true for text that people and spreadsheets put in a cell that has no value. */
 export function isPlaceholder(text: string): boolean {

@@ -1,30 +1,20 @@
+import { readIpv4 } from "../../base/lib/read-address.ts";
 import { readHostName } from "../../state/model/host-name.ts";
+import {
+  checkByContent,
+  checkManagementPorts,
+  checkNames,
+  checkPasswords,
+  chooseSerial,
+  findInterfaces,
+} from "./column-checks.ts";
+import { type Column, distinct, matchesChoice, mostly, widestTable } from "./column.ts";
 import type { ColumnChoice } from "./formats.ts";
-import { cellValue, holdsAddress, holdsMac } from "./table-cells.ts";
-import { classifyHeader, type HeaderMeaning, headerKey } from "./table-headers.ts";
+import { isBmcWord } from "./node-names.ts";
+import { isSecretName } from "./report.ts";
+import { cellValue, holdsAddress, holdsMac, type Row } from "./table-cells.ts";
+import { classifyHeader, headerKey, isBmcHeader } from "./table-headers.ts";
 import type { Section } from "./table-sections.ts";
-
-export type Column = {
-  index: number;
-  /** The header, or `column 3` if there is none. */
-  title: string;
-  field: HeaderMeaning["field"] | undefined;
-  rank: number;
-  /** `choice`: the user assigned the field. */
-  basis: "choice" | "header" | "content";
-  /** The cells that have a value. */
-  values: readonly string[];
-};
-
-export const widestTable = 1000;
-
-export function matchesChoice({ index, title }: Column, { header }: ColumnChoice): boolean {
-  return (
-    header === String(index + 1) ||
-    header === title ||
-    (headerKey(header) !== "" && headerKey(header) === headerKey(title))
-  );
-}
 
 /** Decides what each column holds: by the user's choice, then by its header, then by its content. */
 export function assignColumns({ header, rows }: Section, choices: readonly ColumnChoice[]): Column[] {
@@ -60,7 +50,10 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
       return column;
     return chosenFields.has(meaning?.field) ? column : { ...column, ...meaning };
   });
-  for (const field of ["mac", "ip"] as const) if (!chosenFields.has(field)) findByContent(columns, field);
+  for (const column of columns) if (column.basis === "header") checkByContent(column);
+  chooseSerial(columns, rows);
+  for (const field of ["mac", "ip"] as const)
+    if (!chosenFields.has(field)) findByContent(columns, field, rows);
   const has = (field: Column["field"]): boolean => columns.some((column) => column.field === field);
   if (
     !has("name") &&
@@ -82,23 +75,41 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
     for (const column of columns)
       if (column.basis === "header" && /^user(?:name)?$/.test(headerKey(column.title)))
         column.field = "bmc-user";
+  for (const column of columns)
+    if (column.field === "name" && column.basis !== "choice") checkNames(column, columns, rows);
+  // NetBox lists interfaces under "Name", and their machines under "Device".
+  const names = columns.filter(({ field, values }) => field === "name" && values.length > 0);
+  const nics = names.filter((column) => column.basis === "header" && mostly(column, isNicName));
+  if (nics.length < names.length)
+    for (const column of nics) Object.assign(column, { field: "interface", basis: "content" });
   keepBest(columns, "name", undefined);
-  keepBest(columns, "serial", undefined);
   keepBest(columns, "ip", "other-address");
-  // The MAC of a "management" port is the BMC's if the node has other MACs.
-  if (columns.some(({ field, rank }) => field === "mac" && rank > 0))
-    for (const column of columns)
-      if (column.field === "mac" && column.rank === 0) column.field = "other-address";
+  if (!has("interface") && !chosenFields.has("interface")) findInterfaces(columns, rows);
+  checkManagementPorts(columns);
+  checkPasswords(columns);
   return columns;
 }
 
-function mostly({ values }: Column, test: (value: string) => boolean): boolean {
-  const sample = values.slice(0, 100);
-  return sample.filter(test).length * 2 > sample.length;
+function isNicName(value: string): boolean {
+  return (
+    /^(?:eth|em|en[opsx]|nic|lan|ib|bond|mgmt|management|port|[a-z]*ethernet)[ .]?\d/i.test(value) ||
+    isBmcWord(value)
+  );
+}
+
+/** Version numbers can have the form of addresses, but are neither private addresses nor neighbours in one network. */
+function areOwnAddresses(column: Column): boolean {
+  const networks = new Set(column.values.map((value) => value.replace(/\.[^.]*$/, "")));
+  return (
+    mostly(column, (value) => /^(?:10|100|172|192)\./.test(value)) ||
+    networks.size * 2 <= new Set(column.values).size
+  );
 }
 
 /** Content corrects a misleading header ("Address" over MACs, "Host" over addresses), and identifies columns such as "eth0". */
-function findByContent(columns: readonly Column[], field: "mac" | "ip"): void {
+function findByContent(columns: readonly Column[], field: "mac" | "ip", rows: readonly Row[]): void {
+  const keys = columns.filter((column) => column.field === "serial" || column.field === "name");
+  const machines = Math.max(0, ...keys.map((key) => distinct(rows, key)));
   const isMissing = !columns.some((column) => column.field === field && column.values.length > 0);
   for (const column of columns) {
     if (
@@ -110,36 +121,48 @@ function findByContent(columns: readonly Column[], field: "mac" | "ip"): void {
     const isNic = /^(?:eth|em|en[ops]|nic|lan|port|pxe)/i.test(column.title);
     const isMislabelled = column.field === "name" || column.field === "ip" || column.field === "mac";
     const isCandidate = column.field === undefined || column.field === "interface";
-    const isOther = /gateway|\bgw\b|dns|router|mask|subnet|network|switch|pdu|serial|pass|key/i.test(
-      column.title,
-    );
-    if (isMislabelled || (isCandidate && !isOther && (isMissing || (isNic && field === "mac"))))
+    const isOther =
+      /gateway|\bgw\b|dns|router|mask|subnet|network|switch|pdu|serial|\bs\/?n\b|version|\bver\b|\brev|firmware|\bfw\b|bios|driver/i.test(
+        column.title.replaceAll("_", " "),
+      ) || isSecretName(column.title);
+    // A value that several machines share is a version or a server's address.
+    const isShared = new Set(column.values).size * 2 <= Math.min(machines, column.values.length);
+    const isVersion =
+      field === "ip" && keys.some((key) => key.field === "serial") && !areOwnAddresses(column);
+    if (isCandidate && (isOther || isShared || isVersion)) continue;
+    if (isCandidate && isBmcHeader(column.title)) {
+      const own = field === "mac" ? "bmc-mac" : "bmc-address";
+      if (!columns.some((each) => each.field === own))
+        Object.assign(column, { field: own, basis: "content" });
+    } else if (isMislabelled || (isCandidate && (isMissing || (isNic && field === "mac"))))
       Object.assign(column, { field, rank: 1, basis: "content" });
   }
 }
 
 function findNames(columns: readonly Column[]): void {
+  // Any wide table has a column of words, so names are guessed there only beside a field that is known.
+  const filled = columns.filter(({ values }) => values.length > 0);
+  if (filled.length > 3 && filled.every(({ field }) => field === undefined)) return;
   const isName = (value: string): boolean =>
     /^[a-z]/i.test(value) && (value.includes("[") || readHostName(value).value !== undefined);
   const candidates = columns.filter(
-    (column) => column.field === undefined && !/pass|pwd/i.test(column.title) && mostly(column, isName),
+    (column) => column.field === undefined && !isSecretName(column.title) && mostly(column, isName),
   );
-  const distinct = candidates.map(({ values }) => new Set(values).size);
-  const column = candidates[distinct.indexOf(Math.max(...distinct))];
+  const counts = candidates.map(({ values }) => new Set(values).size);
+  const column = candidates[counts.indexOf(Math.max(...counts))];
   if (column !== undefined) Object.assign(column, { field: "name", basis: "content" });
 }
 
-function keepBest(
-  columns: readonly Column[],
-  field: "name" | "ip" | "serial",
-  others: Column["field"],
-): void {
+function keepBest(columns: readonly Column[], field: "name" | "ip", others: Column["field"]): void {
   const score = (column: Column): number => {
     if (column.values.length === 0) return -2;
     return field === "name" && mostly(column, (value) => /^\d+$/.test(value)) ? -1 : column.rank;
   };
+  // NetBox shows an IPv6 address under "IP Address" if a machine has both kinds.
+  const usable = ({ values }: Column): number =>
+    field === "ip" ? values.filter((value) => readIpv4(value).value !== undefined).length : 0;
   const [, ...rest] = columns
     .filter((column) => column.field === field)
-    .sort((one, other) => score(other) - score(one));
+    .sort((one, other) => score(other) - score(one) || usable(other) - usable(one));
   for (const column of rest) column.field = others;
 }

@@ -3,7 +3,6 @@ import { readOptionText } from "../../state/dhcp-options/option-text.ts";
 import { plainValue, readIpv4, readMac } from "../../base/lib/read-address.ts";
 import { loaderKinds, parseLoaderKind } from "../../state/model/arch.ts";
 import { parseRelayPort, parseUuid } from "../../state/model/machine-identity.ts";
-import { readSerial } from "../../state/model/serial-number.ts";
 import { readSettings } from "../../state/model/settings/settings.ts";
 import { sshHostKeySchema } from "../../state/inventory/file/cluster-schema.ts";
 import { type Draft, itemOf, type Machine, type SharedValues, splitWords } from "./draft.ts";
@@ -11,8 +10,10 @@ import { changed, lost, type Place } from "./report.ts";
 import { isPlaceholder } from "./table-cells.ts";
 import type { HeaderMeaning } from "./table-headers.ts";
 
-/** Returns the cells of a row that hold a field, with the titles of their columns. */
-export type RowValues = (field: HeaderMeaning["field"]) => readonly { text: string; title: string }[];
+/** Returns the cells of a row that hold a field, with the titles of their columns. `isLiteral` marks a leading apostrophe. */
+export type RowValues = (
+  field: HeaderMeaning["field"],
+) => readonly { text: string; title: string; isLiteral?: boolean }[];
 
 type Owner = SharedValues & { name: string };
 
@@ -87,9 +88,8 @@ export function readIdentity(machine: Machine, values: RowValues, draft: Draft):
     for (const id of text.split(/[,;\n]/)) draft.addClientId(machine, id.trim(), place);
   const serial = first("serial");
   if (serial !== undefined) {
-    const { value, error } = readSerial(plainValue(serial));
-    Object.assign(machine, { serial: value, isDelivered: true });
-    if (error !== undefined) reject(serial, error);
+    machine.isDelivered = true;
+    draft.addSerial(machine, serial, place);
   }
   const [uuid, machineId, hostKey] = [first("uuid"), first("machine-id"), first("ssh-host-key")];
   if (uuid !== undefined) {
@@ -117,7 +117,14 @@ export function readIdentity(machine: Machine, values: RowValues, draft: Draft):
     if (machine.relayPort === undefined)
       reject(port, "a switch port needs a switch column, or the form SWITCH/PORT");
   }
-  machine.bmc = { address: first("bmc-address"), mac: first("bmc-mac"), user: first("bmc-user") };
+  machine.bmc = {
+    address: first("bmc-address"),
+    mac: first("bmc-mac"),
+    user: first("bmc-user"),
+    password: first("bmc-password"),
+    port: first("bmc-port"),
+    system: first("bmc-system"),
+  };
 }
 
 /** Splits a cell with several MAC addresses. xCAT appends a host name to each after `!`. */

@@ -10,10 +10,10 @@ const exactHeaders: readonly (readonly [RegExp, ColumnField])[] = [
   [/^(?:(?:node|host|functional)?groups?(?:names?)?|(?:node|device)?roles?|tags?)$/, "groups"],
   [/^(?:os|boot)?image(?:name)?$/, "image"],
   [/^(?:boot)?loader$/, "loader"],
-  [/^(?:system|smbios|machine)?uuid$/, "uuid"],
+  [/^(?:system|smbios|machine|id)?uuid$/, "uuid"],
   [/^(?:dhcp)?clientid(?:s|entifiers?)?$/, "client-id"],
-  [/^(?:relay|switch)port$/, "relay-port"],
-  [/^switch(?:name)?$/, "switch"],
+  [/^(?:relay|(?:net)?switch)port$/, "relay-port"],
+  [/^(?:net)?switch(?:name)?$/, "switch"],
   [/^(?:(?:interface|nic|iface|adapter)(?:name|type)?|ifname|netdev|network|port)$/, "interface"],
   [/^(?:kernel(?:arguments?|args?|options|parameters|cmdline)|cmdline|kargs)$/, "kernel-arguments"],
   [/^(?:dhcp)?options?$/, "option"],
@@ -22,11 +22,30 @@ const exactHeaders: readonly (readonly [RegExp, ColumnField])[] = [
   [/^sshhostkey$/, "ssh-host-key"],
   [/^hardwaremanagementmanager$/, "bmc-address"],
   [/^secrethardwaremanagementuser$/, "bmc-user"],
+  [/^secrethardwaremanagementpassword$/, "bmc-password"],
+  [/^hardwaremanagementport$/, "bmc-port"],
 ];
 
-/** The serial number of a component, such as "DIMM Serial", does not match. */
+/** Matches a header that ends in a word for a serial number. `owner` is what has that number. */
 const serialHeader =
-  /^(?<part>system|server|node|machine|unit|device|product|dell|hpe?|oem|mfg|manufacturer|vendor|chassis)?(?:(?:serial|ser)(?:numbers?|nos?|nr|num)|serials?|sn|(?:service|svc)tags?|serien(?:nummer|nr)|serienummer|n(?:umero|o)?deserie)(?:servicetag|sn)?$/;
+  /^(?<owner>.*?)(?:(?:serial|ser ?(?=n))s? ?(?:numbers?|nos?|nr|num|id)?|(?<![a-z])s ?ns?|(?<=system|server|node|chassis)sn|(?:service|svc) ?tags?|serien ?(?:nummer|nr)|serienummer|n(?:umero|o)? ?de ?serie)(?: service ?tag| s ?n)?$/;
+
+/** The ranks of a column of serial numbers by their owner. An unknown owner may be a vendor as well as a part. */
+export const serialRanks = { unknown: 0, enclosure: 1, system: 2, node: 3 } as const;
+
+const serialOwners: readonly (readonly [RegExp, number | undefined])[] = [
+  [
+    /disk|drive|hdd|ssd|nvme|dimm|mem|\bram|cpu|proc|gpu|nic|hca|hba|card|adapter|raid|controller|board|\bmb|psu|power|\bfan|\bsub|part|component|module|switch|pdu|cable|rack|pallet|monitor|licen|software|old|previous|bmc|ipmi|drac|\bilo/,
+    undefined,
+  ],
+  [/node|sled|blade/, serialRanks.node],
+  [/chassis|enclosure|parent/, serialRanks.enclosure],
+  [
+    /^(?:(?:system|server|machine|host|unit|device|product|dell|hpe?|oem|mfg|manufacturer|vendor|id) ?)*$/,
+    serialRanks.system,
+  ],
+  [/^/, serialRanks.unknown],
+];
 
 /** In falling order of rank. A number makes these the name of a node, not a header. */
 const nameHeaders: readonly RegExp[] = [
@@ -67,10 +86,15 @@ export function classifyHeader(header: string): HeaderMeaning | undefined {
   const joined = wordsOf(header.replace(/\(.*\)/, "")).replaceAll(" ", "");
   const exact = exactHeaders.find(([pattern]) => pattern.test(joined.replace(/\d+$/, "")));
   if (exact !== undefined && !isBmcName(words)) return { field: exact[1], rank: 0 };
-  const serial = serialHeader.exec(joined);
-  // The nodes of a multi-node chassis share its serial number.
-  if (serial !== null) return { field: "serial", rank: serial.groups?.["part"] === "chassis" ? 0 : 1 };
-  if (isSecretName(words)) return undefined;
+  const owner = serialHeader.exec(wordsOf(header.replace(/\(.*\)/, "")))?.groups?.["owner"]?.trim();
+  if (owner !== undefined) {
+    const rank = serialOwners.find(([pattern]) => pattern.test(owner))?.[1];
+    return rank === undefined ? undefined : { field: "serial", rank };
+  }
+  const isBmc = isBmcHeader(header);
+  if (isSecretName(words)) return passwordMeaning(words, isBmc);
+  if (/^(?:num )?(?:def|default|factory) ?(?:usr|user)(?: ?name)?$/.test(words))
+    return { field: "bmc-user", rank: 0 };
   const isMac =
     /\b(?:[a-z]*mac(?:s|id|add?r[a-z]*)?|hw ?addr[a-z]*|(?:hardware|physical|ethernet) ?addr[a-z]*)\d*\b|^ether(?:net)?\d*$/.test(
       words,
@@ -79,18 +103,40 @@ export function classifyHeader(header: string): HeaderMeaning | undefined {
     /\b(?:(?:bmc|ipmi|idrac|ilo|ib|mgmt|admin|host|node|pxe)?ip(?:s|v4|add?r[a-z]*)?)\d*\b|^(?:fixed )?add?ress?e?\d*$/.test(
       words,
     );
-  if (isBmcName(words) || /^(?:bmc|ipmi|idrac|ilo)/.test(joined)) return bmcMeaning(words, isMac, isIp);
+  if (isBmc) return bmcMeaning(words, isMac, isIp);
   if (isMac || isIp) return addressMeaning(words, isMac ? "mac" : "ip");
   const rank = nameHeaders.findIndex((pattern) => pattern.test(joined));
   return rank === -1 ? undefined : { field: "name", rank: nameHeaders.length - rank };
+}
+
+/** Returns true for the header of any value of a BMC. MAAS, Cobbler and Ironic call those `power_address` or `pm_user`. */
+export function isBmcHeader(header: string): boolean {
+  const words = wordsOf(header);
+  return (
+    isBmcName(words) ||
+    /^(?:bmc|ipmi|idrac|ilo)|\b(?:power|pm) (?:add?r|ip\b|user|pass)|\bout of band\b/.test(words)
+  );
+}
+
+/** A password without an owner has the rank 0. In a delivery list it is the BMC's, because a new machine has no other. */
+function passwordMeaning(words: string, isBmc: boolean): HeaderMeaning | undefined {
+  const password = /pass(?:wor[dt]|wd)?$|pwd$|\bpw$/;
+  if (!password.test(words) || /snmp/.test(words)) return undefined;
+  if (isBmc) return { field: "bmc-password", rank: 1 };
+  const owner = words.replace(password, "").replaceAll(/default|def|factory|initial|unique|num| /g, "");
+  return owner === "" ? { field: "bmc-password", rank: 0 } : undefined;
 }
 
 function bmcMeaning(words: string, isMac: boolean, isIp: boolean): HeaderMeaning | undefined {
   if (isMac) return { field: "bmc-mac", rank: 0 };
   if (/user|login/.test(words)) return { field: "bmc-user", rank: 0 };
   if (/gateway|mask/.test(words)) return undefined;
+  if (words.endsWith("port") && !/switch/.test(words)) return { field: "bmc-port", rank: 0 };
+  if (/system(?: ?id)?$/.test(words)) return { field: "bmc-system", rank: 0 };
   const isAddress =
-    isIp || isBmcWord(words.replaceAll(" ", "").replace(/(?:addr[a-z]*|host(?:name)?|name|fqdn)$/, ""));
+    isIp ||
+    /add?r[a-z]*$/.test(words) ||
+    isBmcWord(words.replaceAll(" ", "").replace(/(?:host(?:name)?|name|fqdn|url)$/, ""));
   return isAddress ? { field: "bmc-address", rank: 0 } : undefined;
 }
 

@@ -1,11 +1,12 @@
 import { AppError } from "../../base/lib/errors.ts";
-import { plainValue } from "../../base/lib/read-address.ts";
+import { plainValue, readIpv4 } from "../../base/lib/read-address.ts";
 import { readHostName } from "../../state/model/host-name.ts";
 import { readSerial } from "../../state/model/serial-number.ts";
 import { type Draft, itemOf, type Machine, newMachine } from "./draft.ts";
 import { linkKind } from "./links.ts";
 import { isBmcName } from "./node-names.ts";
-import { changed, irrelevant, lost, reasons } from "./report.ts";
+import { changed, irrelevant, lost, type Place, reasons } from "./report.ts";
+import type { SerialCell } from "./serial-cells.ts";
 import {
   cellValue,
   filledCells,
@@ -16,13 +17,19 @@ import {
   isPlaceholder,
   type Row,
 } from "./table-cells.ts";
-import type { Column } from "./table-columns.ts";
+import type { Column } from "./column.ts";
 import { readIdentity, readSharedValues, type RowValues } from "./table-fields.ts";
 import { expandRow, rangeOfRow } from "./table-ranges.ts";
+import { SerialColumn } from "./table-serials.ts";
 
 const notMachine = irrelevant("is a heading, a total or a remark");
 const commentedOut = lost("the row is commented out; remove the # to import it");
 const continued = changed("the row has no name, and is read as a further NIC of the node above");
+const repeated = lost("repeats an earlier row; if it stands for another machine, correct its serial number");
+const accessory = changed(
+  "does not seem to be a server, but is imported as a node; select the rows of the servers",
+  "where",
+);
 
 /** Converts the rows of one table to machines and groups. */
 export class RowReader {
@@ -30,19 +37,36 @@ export class RowReader {
   readonly #draft: Draft;
   /** The machine that a row without a name continues. */
   #previous: Machine | undefined;
+  /** The labels of the NICs that this machine has so far. */
+  readonly #nics = new Set<string>();
+  /** True if each row with a serial number is followed by rows without one, which then belong to the same machine. */
+  #hasBlocks = false;
+  /** The text of the rows that have a serial number. */
+  readonly #seen = new Set<string>();
+  /** True if most rows repeat a serial number. Two equal parts of a machine then have equal rows. */
+  #listsParts = false;
+  #columns: readonly Column[] = [];
+  #serials: SerialColumn;
 
   constructor(file: string, draft: Draft) {
     this.#file = file;
     this.#draft = draft;
+    this.#serials = new SerialColumn(undefined, draft);
   }
 
-  read(rows: readonly Row[], columns: readonly Column[]): void {
+  /** Reads the rows under one header. The rows in `rejected` are skipped. */
+  read(rows: readonly Row[], columns: readonly Column[], rejected: ReadonlySet<Row>): void {
+    const serials = columns.find(({ field }) => field === "serial");
+    this.#serials = new SerialColumn(serials, this.#draft);
+    this.#columns = columns;
+    this.#listsParts = (serials?.values.length ?? 0) > 2 * new Set(serials?.values).size;
+    this.#hasBlocks = serials !== undefined && hasBlocks(rows, serials);
     const byField = Map.groupBy(
       columns.toSorted((one, other) => other.rank - one.rank),
       ({ field }) => field,
     );
     for (const row of rows) {
-      if (filledCells(row).length === 0) this.#previous = undefined;
+      if (filledCells(row).length === 0 || rejected.has(row)) this.#previous = undefined;
       else this.#readRow(row, byField);
     }
   }
@@ -63,7 +87,7 @@ export class RowReader {
         const cell = row.cells[index]?.trim() ?? "";
         // A failed lookup in the address column is an address that could not be read, not an empty cell.
         const text = field === "ip" && isErrorValue(cell) ? cell : cellValue(cell);
-        return text === "" ? [] : [{ text, title }];
+        return text === "" ? [] : [{ text, title, isLiteral: cell.startsWith("'") }];
       });
     const name = plainValue(values("name")[0]?.text ?? "");
     if (name.startsWith("@")) {
@@ -71,7 +95,15 @@ export class RowReader {
       if (group !== undefined) readSharedValues(group, values, place, draft);
       return;
     }
-    if (!describesMachine(row, name, values)) {
+    const serial = this.#serials.read(values);
+    const isAlone =
+      filledCells(row).length === 1 &&
+      this.#columns.some(({ field, values: cells }) => field !== "serial" && cells.length > 0);
+    // A word that is alone in its row is a heading.
+    const isHeading =
+      serial?.isText === true || (isAlone && serial?.serials.length === 0 && !/\d/.test(row.cells.join("")));
+    const isPart = this.#hasBlocks && serial === undefined && this.#previous !== undefined && !isTotal(row);
+    if (!isPart && !describesMachine(row, name, values, isHeading ? undefined : serial)) {
       this.#previous = undefined;
       const nameCell = row.cells[columns.get("name")?.[0]?.index ?? -1] ?? "";
       const hasPlaceholderName = isPlaceholder(nameCell) && row.cells.some((cell) => cellValue(cell) !== "");
@@ -92,14 +124,51 @@ export class RowReader {
         isHarmless ? notMachine : lost("has no usable name, MAC address or IP address"),
       );
     }
-    const machine = newMachine(place, name);
-    if (first.startsWith("'") || values("machine-id").length > 0) machine.isNode = true;
-    readSharedValues(machine, values, place, draft);
-    for (const { text, title } of values("other-address"))
-      draft.note(place, itemOf(machine, `${title} ${text}`), reasons.secondAddress);
+    const isNode = first.startsWith("'") || values("machine-id").length > 0 || undefined;
     const range = rangeOfRow(name, values);
-    if (range === undefined) this.#addMachine(machine, values);
-    else this.#addRange(machine, range, values);
+    if (range !== undefined)
+      return this.#addRange({ ...this.#machineOf(values, place), isNode }, range, values);
+    for (const own of this.#serials.machinesOf(values, place)) {
+      const machine = {
+        ...this.#machineOf(own, place),
+        isNode,
+        isDelivered: serial !== undefined || undefined,
+      };
+      this.#addMachine(machine, own);
+      this.#checkRow(machine, row);
+    }
+  }
+
+  #machineOf(values: RowValues, place: Place): Machine {
+    const machine = newMachine(place, plainValue(values("name")[0]?.text ?? ""));
+    readSharedValues(machine, values, place, this.#draft);
+    const address = readIpv4(values("ip")[0]?.text ?? "").value;
+    for (const { text, title } of values("other-address"))
+      if (address === undefined || readIpv4(text).value !== address)
+        this.#draft.note(
+          place,
+          itemOf(machine, `${title} ${text}`),
+          text.includes("::") ? reasons.ipv6 : reasons.secondAddress,
+        );
+    return machine;
+  }
+
+  /** Reports a row that is read as a machine, but may not be the one that its author meant. */
+  #checkRow({ name, serial, place }: Machine, row: Row): void {
+    const texts = (test: (column: Column) => boolean): string[] =>
+      this.#columns.filter(test).map(({ index }) => cellValue(row.cells[index]));
+    const kind = texts(({ title }) => /descr|item|model|role|type|product|category/i.test(title)).join(" ");
+    if (this.#previous?.place === place && !this.#seen.has(serial ?? "") && isAccessory(kind))
+      this.#draft.note(place, name || (serial ?? `row ${row.line}`), accessory);
+    if (serial === undefined) return;
+    // A number that only counts the rows does not make them differ.
+    const text = [
+      serial,
+      ...texts(({ values }) => !values.slice(0, 3).every((value, at) => Number(value) === at + 1)),
+    ].join("\n");
+    if (this.#seen.has(text) && name === "" && !this.#listsParts)
+      this.#draft.note(place, `row ${row.line}`, repeated);
+    this.#seen.add(text).add(serial);
   }
 
   #addMachine(machine: Machine, values: RowValues): void {
@@ -109,21 +178,40 @@ export class RowReader {
     const previous = this.#previous;
     const serial = values("serial")[0]?.text;
     const isSameSerial =
-      serial === undefined ||
-      (previous?.serial !== undefined && readSerial(serial).value === previous.serial);
+      machine.isDelivered !== true ||
+      (previous?.serial !== undefined && readSerial(serial ?? "").value === previous.serial);
     const isFurtherNic = isSameSerial && (nic !== "" || address === undefined || address === previous?.ip);
+    const isFurtherPart =
+      machine.isDelivered !== true &&
+      (nic === "" ? this.#hasBlocks : this.#nics.size > 0 && !this.#nics.has(nic));
     if (machine.name === "" && previous !== undefined && previous.name !== "" && isFurtherNic) {
       machine.name = previous.name;
-      draft.note(machine.place, itemOf(machine, mac ?? address ?? nic), continued);
-    } else this.#previous = machine;
-    if (isBmcName(nic)) machine.bmc = { address, mac, user: values("bmc-user")[0]?.text };
-    else if (linkKind("", nic) === "infiniband")
+      if ((mac ?? address ?? nic) !== "")
+        draft.note(machine.place, itemOf(machine, mac ?? address ?? nic), continued);
+    } else if (machine.name === "" && previous?.isDelivered === true && isFurtherPart) {
+      machine.continues = previous;
+      if (mac !== undefined) draft.note(machine.place, mac, continued);
+    } else {
+      this.#previous = machine;
+      this.#nics.clear();
+    }
+    if (nic !== "") this.#nics.add(nic);
+    const isOtherDevice = isBmcName(nic) || linkKind("", nic) === "infiniband";
+    // The row of a BMC or of an InfiniBand port still has the serial number of its machine.
+    readIdentity(
+      machine,
+      (field) => (isOtherDevice && !/^(?:serial|bmc-.*)$/.test(field) ? [] : values(field)),
+      draft,
+    );
+    if (isBmcName(nic)) {
+      machine.bmc = { ...machine.bmc, address: address ?? machine.bmc.address, mac: mac ?? machine.bmc.mac };
+      machine.isBmcRow = true;
+    } else if (isOtherDevice)
       draft.note(
         machine.place,
         itemOf(machine, `${nic} ${address ?? ""}`),
         lost("InfiniBand rows are not imported; define the interface under settings.infiniband"),
       );
-    else readIdentity(machine, values, draft);
     draft.add(machine);
   }
 
@@ -153,21 +241,36 @@ function isTotal({ cells }: Row): boolean {
   return cells.some((cell) => /^\s*(?:(?:sub|grand )?totals?|sum(?:me)?|count|gesamt)\b(?![-.])/i.test(cell));
 }
 
-/** Returns true for a heading or a sentence in the column of serial numbers. */
-function isRemark(text: string): boolean {
-  if (/^(?:rack|row|pallet|box|page) ?\d+\b/i.test(text)) return true;
-  return /\s/.test(text) && /[a-z]{2}/.test(text) && readSerial(text).error?.includes("placeholder") !== true;
+/** Returns true if each serial number is followed by rows that leave it out, as when merged cells are saved as CSV. */
+function hasBlocks(rows: readonly Row[], { index }: Column): boolean {
+  const pattern = rows
+    .filter((row) => filledCells(row).length > 0 && !isTotal(row))
+    .map(({ cells }) => ((cells[index]?.trim() ?? "") === "" ? "-" : "s"))
+    .join("");
+  return pattern.startsWith("s") && pattern.lastIndexOf("s") > 0 && !/ss|s$/.test(pattern);
 }
 
-function describesMachine(row: Row, name: string, values: RowValues): boolean {
+function isAccessory(description: string): boolean {
+  return (
+    /\b(?:power supply|psu|pdu|ups|switch|rails?|cable|transceiver|panel|support|warranty|licen[sc]e)\b/i.test(
+      description,
+    ) && !/server|node/i.test(description)
+  );
+}
+
+function describesMachine(
+  row: Row,
+  name: string,
+  values: RowValues,
+  serial: SerialCell | undefined,
+): boolean {
   const identifiers = (["mac", "ip", "uuid", "client-id"] as const).flatMap(values).map(({ text }) => text);
   const hasIdentity = identifiers.some(
     (text) => holdsMac(text) || holdsAddress(text) || /^(?:[\da-f:-]{12,}|text:.*)$/i.test(text),
   );
   if (hasIdentity) return true;
   if (isTotal(row)) return false;
-  const serial = values("serial")[0]?.text;
-  if (serial !== undefined && !isRemark(serial)) return true;
+  if (serial !== undefined) return true;
   if (name === "") return false;
   return (
     name.includes("[") ||

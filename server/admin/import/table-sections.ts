@@ -1,6 +1,7 @@
 import type { ColumnChoice } from "./formats.ts";
 import { isBmcName } from "./node-names.ts";
-import { filledCells, holdsData, type Row } from "./table-cells.ts";
+import { looksLikeSerial } from "./serial-cells.ts";
+import { cellValue, filledCells, holdsAddress, holdsData, holdsMac, type Row } from "./table-cells.ts";
 import { classifyHeader, countKeyColumns, headerKey } from "./table-headers.ts";
 
 /** Rows under one header. `header` is undefined if the table has none. */
@@ -24,15 +25,28 @@ export function splitSections(
   const sections: Section[] = [{ header, rows: [] }];
   const keyOf = ({ cells }: Row): string => cells.map(headerKey).filter(Boolean).join();
   const firstKey = keyOf(first);
+  const isSerialList = countKeyColumns(first.cells) === 1 && isSerialHeader(first);
   for (const row of rows.slice(start + 1)) {
     if (row.cells.join() === second?.cells.join()) continue;
     if (holdsData(row)) sections.at(-1)?.rows.push(row);
     else if (row.cells.join() === first.cells.join()) sections.push({ header, rows: [] });
-    else if (keyOf(row) === firstKey || countKeyColumns(row.cells) >= needed)
+    else if (
+      keyOf(row) === firstKey ||
+      countKeyColumns(row.cells) >= needed ||
+      (isSerialList && isSerialHeader(row))
+    )
       sections.push({ header: row === below ? withCaptions(row, first) : row, rows: [] });
     else sections.at(-1)?.rows.push(row);
   }
   return { preamble: rows.slice(0, start), sections };
+}
+
+function isSerialHeader(row: Row): boolean {
+  const cells = filledCells(row);
+  return (
+    cells.some((cell) => classifyHeader(cell)?.field === "serial") &&
+    !cells.some((cell) => /\d{3}/.test(cell))
+  );
 }
 
 /** Returns true for a row that refines the header above it, but is no header of its own. One node may well be named `server`. */
@@ -81,6 +95,7 @@ function findHeader(rows: readonly Row[], choices: readonly ColumnChoice[]): num
     return (
       // Without addresses, only its width distinguishes a header from a title such as "Serial numbers".
       (dataIndex === -1 && cells.length > 1 ? 0.5 : 0) +
+      (isConfirmed(top, index) ? 300 : 0) +
       Math.min(keys, 2) * 100 +
       Math.min(2, cells.filter((cell) => classifyHeader(cell) !== undefined).length)
     );
@@ -90,6 +105,31 @@ function findHeader(rows: readonly Row[], choices: readonly ColumnChoice[]): num
   // Headers in another language: a full row of text directly above the data.
   const above = top[dataIndex - 1];
   return above !== undefined && width > 1 && filledCells(above).length >= width ? dataIndex - 1 : -1;
+}
+
+/** Returns true if a row has the values that the header above it announces, which the lines of an address block do not. */
+function isConfirmed(rows: readonly Row[], index: number): boolean {
+  const fields = rows[index]?.cells.map((cell) => classifyHeader(cell)?.field) ?? [];
+  // A node may have a name such as `server`, so a header of only names must start a block.
+  const startsBlock = filledCells(rows[index - 1] ?? { line: 0, cells: [] }).length < 2;
+  const fits = (cell: string, column: number): boolean => {
+    const [field, text] = [fields[column], cellValue(cell)];
+    if (field === "serial") return text.split(/[\s,;/]+/).some((word) => looksLikeSerial(word));
+    if (field === "name")
+      return (
+        (startsBlock || countKeyColumns(rows[index]?.cells ?? []) > 1) && /^[a-z][\w.[-]*\d\S*$/i.test(text)
+      );
+    return (field === "mac" || field === "ip") && (holdsMac(text) || holdsAddress(text));
+  };
+  const below = rows
+    .slice(index + 1)
+    .filter((row) => filledCells(row).length > 0)
+    .slice(0, 20);
+  // The rows below a further header confirm only that one. The row directly below may be the second row of this header.
+  const end = below.findIndex(
+    (row, at) => (at > 0 || row !== rows[index + 1]) && !holdsData(row) && countKeyColumns(row.cells) > 0,
+  );
+  return below.slice(0, end === -1 ? undefined : end).some(({ cells }) => cells.some(fits));
 }
 
 /** Prefixes headers with a merged cell above them, as in "BMC" over "MAC" and "IP". */

@@ -1,23 +1,52 @@
 import { AppError } from "../../base/lib/errors.ts";
 import { exceedsLimit } from "../../base/lib/limits.ts";
+import { type Column, matchesChoice, widestTable } from "./column.ts";
 import type { Draft } from "./draft.ts";
-import type { ColumnChoice } from "./formats.ts";
-import { changed, irrelevant, isSecretName, lost, syntaxError } from "./report.ts";
-import { filledCells, holdsAddress, holdsMac, type Table } from "./table-cells.ts";
-import { assignColumns, type Column, matchesChoice, widestTable } from "./table-columns.ts";
+import type { ColumnChoice, ColumnField } from "./formats.ts";
+import { changed, irrelevant, isSecretName, lost, reasons, syntaxError } from "./report.ts";
+import { filledCells, holdsAddress, holdsMac, type Row, type Table } from "./table-cells.ts";
+import { assignColumns } from "./table-columns.ts";
 import { RowReader } from "./table-rows.ts";
 import { splitSections } from "./table-sections.ts";
+import type { RowSelection } from "./table-selection.ts";
+import { splitSideBySide, withLabelsAsColumns, withLabelsOnTop } from "./table-shapes.ts";
+
+/** Which column of a table was taken for which field. `column` counts from 1. */
+export type TableUse = {
+  file: string;
+  columns: { column: number; title: string; field: ColumnField; basis: Column["basis"] }[];
+};
 
 const unknownColumn = lost(
   "this column was not recognized; see provision help import for how to assign or ignore it",
 );
-const secretColumn = lost("passwords are not imported");
+const secretColumn = lost(
+  "passwords are not imported; if these are the BMCs', assign the column to bmc-password",
+  "column",
+);
+const notSelected = irrelevant("is not selected", "where");
+const unclassified = lost(
+  "has only a serial number, so no condition can select it; fill in its other cells",
+  "where",
+);
+const notFiltered = changed(
+  "this table has no such column, so the condition does not restrict its rows",
+  "where",
+);
 
-function analyze(tables: readonly Table[], choices: readonly ColumnChoice[]) {
+function analyze(tables: readonly Table[], choices: readonly ColumnChoice[], selection: RowSelection) {
   return tables.flatMap(({ name, rows }) => {
     if (!rows.some((row) => filledCells(row).length > 0)) return [];
-    const { preamble, sections } = splitSections(rows, choices);
-    const parts = sections.map((section) => ({ ...section, columns: assignColumns(section, choices) }));
+    const { preamble, sections } = splitSections(withLabelsOnTop(rows), choices);
+    const parts = sections.flatMap(splitSideBySide).map((given) => {
+      const section = withLabelsAsColumns(given, choices);
+      const columns = assignColumns(section, choices);
+      const rejected = selection.rejected(section.rows, columns);
+      const selected = section.rows.filter((row) => !rejected.has(row));
+      if (rejected.size === 0 || selected.every((row) => filledCells(row).length === 0))
+        return { ...section, columns, rejected };
+      return { ...section, columns: assignColumns({ ...section, rows: selected }, choices), rejected };
+    });
     const columns = parts.flatMap((part) => part.columns);
     const isUsable = columns.some(({ field }) => ["name", "mac", "ip", "serial"].includes(field ?? ""));
     return [
@@ -27,18 +56,25 @@ function analyze(tables: readonly Table[], choices: readonly ColumnChoice[]) {
 }
 
 /**
- * Imports CSV files and the sheets of workbooks, and returns the titles of their columns. `areAlone` is true if the import has no
- * other files. @throws AppError("invalid") if no table has a usable column
+ * Imports CSV files and the sheets of workbooks, and returns the titles of all columns and the use of each table. `areAlone` is true if
+ * the import has no other files. @throws AppError("invalid") if no table has a usable column
  */
-export function importTables(tables: readonly Table[], draft: Draft, areAlone: boolean): string[] {
-  const trial = analyze(tables, draft.choices);
+export function importTables(
+  tables: readonly Table[],
+  draft: Draft,
+  selection: RowSelection,
+  areAlone: boolean,
+): { titles: string[]; uses: TableUse[] } {
+  for (const { name: file, omitted = [] } of tables)
+    for (const { line, what, reason } of omitted) draft.note({ file, line }, what, reason);
+  const trial = analyze(tables, draft.choices, selection);
   const all = trial.flatMap(({ columns }) => columns);
   const titles = [...new Set(all.map(({ title }) => title))];
   // A choice that names a variable of another file must not keep the tables from using their own columns.
   const choices = draft.choices.filter((choice) => all.some((column) => matchesChoice(column, choice)));
   for (const choice of choices) draft.usedChoices.add(choice);
   if (areAlone) checkChoices(draft, titles);
-  const analyzed = choices.length === draft.choices.length ? trial : analyze(tables, choices);
+  const analyzed = choices.length === draft.choices.length ? trial : analyze(tables, choices, selection);
   const [first] = analyzed;
   if (first?.top !== undefined && !analyzed.some(({ isUsable }) => isUsable)) {
     const seen = filledCells(first.top)
@@ -49,6 +85,7 @@ export function importTables(tables: readonly Table[], draft: Draft, areAlone: b
       `found no column of names, MAC addresses or IP addresses, and none of serial numbers; the first row has ${seen.join(", ")}; see provision help import for how to assign columns`,
     );
   }
+  const uses: TableUse[] = [];
   for (const { name: file, preamble, parts, isUsable } of analyzed) {
     if (!isUsable) {
       draft.note(
@@ -58,18 +95,24 @@ export function importTables(tables: readonly Table[], draft: Draft, areAlone: b
       );
       continue;
     }
-    for (const row of preamble) {
-      const place = { file, line: row.line };
-      // A title may have an address too, but hardly a numbered host name beside it.
-      const hasName = row.cells.some((cell) => /^[a-z][\w.-]*\d$/i.test(cell.trim()));
-      const found = row.cells.filter((cell) => holdsMac(cell) || (hasName && holdsAddress(cell)));
-      if (found.length > 0) draft.note(place, found.join(" "), lost("is above the header"));
-      else if (filledCells(row).length > 0)
-        draft.note(place, `row ${row.line}`, irrelevant("is a title or a comment"));
-    }
+    reportPreamble(preamble, file, draft);
     const reader = new RowReader(file, draft);
-    for (const { header, rows, columns } of parts) {
-      reportColumns(columns, { file, line: header?.line ?? rows[0]?.line ?? 1 }, draft);
+    const used: Column[] = [];
+    for (const { header, rows, columns: found, rejected } of parts) {
+      const place = { file, line: header?.line ?? rows[0]?.line ?? 1 };
+      const columns = draft.readsSecrets ? found : found.map((column) => withoutPassword(column));
+      reportColumns(
+        columns.filter((column) => column.field !== undefined || !selection.uses(column)),
+        place,
+        draft,
+      );
+      for (const title of selection.missingIn(columns)) draft.note(place, title, notFiltered);
+      const serials = columns.find((column) => column.field === "serial" && !selection.uses(column));
+      for (const row of rejected) {
+        const isBare = filledCells(row).length === 1 && /\d/.test(row.cells[serials?.index ?? -1] ?? "");
+        draft.note({ file, line: row.line }, `row ${row.line}`, isBare ? unclassified : notSelected);
+      }
+      used.push(...columns);
       const wide = rows.find(({ cells }) => cells.slice(widestTable).some((cell) => cell.trim() !== ""));
       if (wide !== undefined)
         draft.note(
@@ -77,10 +120,40 @@ export function importTables(tables: readonly Table[], draft: Draft, areAlone: b
           "further columns",
           lost(`the table ${exceedsLimit(widestTable, "columns")}`),
         );
-      reader.read(rows, columns);
+      reader.read(rows, columns, rejected);
     }
+    uses.push({ file, columns: usedColumns(used) });
   }
-  return titles;
+  return { titles, uses };
+}
+
+/** A column that the user has assigned is imported, because that is a request too. */
+function withoutPassword(column: Column): Column {
+  return column.field === "bmc-password" && column.basis !== "choice"
+    ? { ...column, field: undefined, doubt: reasons.bmcPassword }
+    : column;
+}
+
+function usedColumns(columns: readonly Column[]): TableUse["columns"] {
+  const used = columns.flatMap(({ index, title, field, basis, values }) =>
+    field === undefined || field === "other-address" || field === "ignore" || values.length === 0
+      ? []
+      : { column: index + 1, title, field, basis },
+  );
+  // A table may repeat its header on each page.
+  return [...new Map(used.map((each) => [`${each.column} ${each.field} ${each.title}`, each])).values()];
+}
+
+function reportPreamble(rows: readonly Row[], file: string, draft: Draft): void {
+  for (const row of rows) {
+    const place = { file, line: row.line };
+    // A title may have an address too, but hardly a numbered host name beside it.
+    const hasName = row.cells.some((cell) => /^[a-z][\w.-]*\d$/i.test(cell.trim()));
+    const found = row.cells.filter((cell) => holdsMac(cell) || (hasName && holdsAddress(cell)));
+    if (found.length > 0) draft.note(place, found.join(" "), lost("is above the header"));
+    else if (filledCells(row).length > 0)
+      draft.note(place, `row ${row.line}`, irrelevant("is a title or a comment"));
+  }
 }
 
 /** @throws AppError("invalid") if the user has assigned a field to a column or variable that no file has */
@@ -102,10 +175,12 @@ function reportColumns(
   draft: Draft,
 ): void {
   const hasPort = columns.some(({ field }) => field === "relay-port");
-  for (const { title, field, basis, values } of columns) {
+  for (const { title, field, basis, values, doubt } of columns) {
     if (values.length === 0) continue;
+    if (doubt !== undefined) draft.note(place, title, doubt);
     if (basis === "content")
       draft.note(place, `${title} -> ${field}`, changed("the column was recognized by its content"));
+    if (doubt !== undefined) continue;
     if (field !== undefined && (field !== "switch" || hasPort)) continue;
     const isRowNumber =
       /^(?:#|n[or]\.?|index|s\/?n|serial n[or]\.?|column 1)$/i.test(title) &&

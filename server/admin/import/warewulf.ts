@@ -13,8 +13,9 @@ const fromImage = lost("nodes boot the kernel and the init program of their imag
 
 const profileKeys: KeyRules = [
   [
-    /^(?:container name|image name|kernel args|kernel|profiles|network devices|primary network|tags|ipmi|ipmi (?:ipaddr|username))$/,
+    /^(?:container name|image name|kernel args|kernel|profiles|network devices|primary network|tags|ipmi|ipmi (?:ipaddr|username|port))$/,
   ],
+  [/^ipmi password$/, reasons.bmcPassword],
   [/^ipmi /, reasons.bmc],
   [/^comment$/, reasons.comment],
   [
@@ -63,7 +64,13 @@ export function importWarewulf(sources: readonly Source[], draft: Draft): void {
       const merged = Entry.merged(entry.place, layers);
       const ipmi = (key: string): string | undefined =>
         merged.entry("ipmi")?.text(key) || merged.text(`ipmi ${key}`) || undefined;
-      if (ipmi("ipaddr") !== undefined) machine.bmc = { address: ipmi("ipaddr"), user: ipmi("username") };
+      if (ipmi("ipaddr") !== undefined)
+        machine.bmc = {
+          address: ipmi("ipaddr"),
+          user: ipmi("username"),
+          port: ipmi("port"),
+          password: draft.secret(ipmi("password")),
+        };
       applyLinks(machine, linksOf(merged, draft), draft);
       readTags(entry, machine, draft);
       draft.add(machine);
@@ -94,7 +101,13 @@ function readCommon(entry: Entry, draft: Draft): string | undefined {
   reportKeys(entry, profileKeys, draft);
   const [kernel, ipmi] = [entry.entry("kernel"), entry.entry("ipmi")];
   if (kernel !== undefined) reportKeys(kernel, [[/^args$/]], draft, fromImage);
-  if (ipmi !== undefined) reportKeys(ipmi, [[/^(?:ipaddr|username)$/]], draft, reasons.bmc);
+  if (ipmi !== undefined)
+    reportKeys(
+      ipmi,
+      [[/^(?:ipaddr|username|port)$/], [/^password$/, reasons.bmcPassword]],
+      draft,
+      reasons.bmc,
+    );
   return draft.imageName(entry.text("image name", "container name"), entry.place);
 }
 
@@ -198,6 +211,15 @@ function linksOf(node: Entry, draft: Draft): Link[] {
 
 function readYaml(source: Source): Entry {
   const root = parseYaml(source);
+  // `wwctl node export` prints the nodes without the key above them.
+  if (
+    root instanceof Entry &&
+    root.keys().some((name) => root.entry(name)?.entry("network devices") !== undefined)
+  ) {
+    const wrapped = new Entry(root.place);
+    wrapped.set("nodes", root, root.place);
+    return wrapped;
+  }
   if (
     root instanceof Entry &&
     ["nodes", "nodeprofiles"].every((key) => (root.get(key) ?? "") === "" || root.entry(key) !== undefined)

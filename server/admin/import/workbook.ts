@@ -2,9 +2,25 @@ import { strFromU8, strToU8, type Unzipped, unzipSync, zipSync } from "fflate";
 import readExcelFile from "read-excel-file/universal";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
+import { lost } from "./report.ts";
+import {
+  attributeOf,
+  columnNumber,
+  displayedTable,
+  isTrue,
+  markStruckText,
+  mergedAreas,
+  readStyles,
+  type SheetLayout,
+  tagsOf,
+} from "./sheet-layout.ts";
 import type { Table } from "./table-cells.ts";
 
-/** Reads the sheets of an .xlsx workbook as text. With `sheet`, reads only the sheet with that name. @throws AppError("invalid") */
+type Sheet = { sheet: string; data: unknown[][]; isHidden: boolean; layout: SheetLayout };
+
+const hiddenSheet = lost("is hidden in the workbook; choose it by its name to import it", "sheet");
+
+/** Reads the sheets of an .xlsx workbook as they are displayed. With `sheet`, reads only the sheet with that name. @throws AppError("invalid") */
 export async function readWorkbook(bytes: Uint8Array, file: string, sheet?: string): Promise<Table[]> {
   const sheets = await parse(bytes, file);
   const chosen = sheets.filter(
@@ -14,10 +30,13 @@ export async function readWorkbook(bytes: Uint8Array, file: string, sheet?: stri
     const names = sheets.map((each) => each.sheet).join(", ");
     throw new AppError("invalid", `${file} has no sheet ${JSON.stringify(sheet)}; its sheets are: ${names}`);
   }
-  return chosen.map(({ sheet: name, data }) => ({
-    name: sheets.length === 1 ? file : `${file}[${name}]`,
-    rows: data.map((cells, index) => ({ line: index + 1, cells: cells.map(cellText) })),
-  }));
+  return chosen.map(({ sheet: title, data, isHidden, layout }) => {
+    const name = sheets.length === 1 ? file : `${file}[${title}]`;
+    const values = data.map((cells) => cells.map(cellText));
+    if (!isHidden || sheet !== undefined) return displayedTable(name, values, layout);
+    const omitted = data.length === 0 ? [] : [{ line: 1, what: "the whole sheet", reason: hiddenSheet }];
+    return { name, rows: [], omitted };
+  });
 }
 
 function cellText(value: unknown): string {
@@ -25,23 +44,44 @@ function cellText(value: unknown): string {
   return typeof value === "string" || typeof value === "boolean" ? String(value) : "";
 }
 
-async function parse(bytes: Uint8Array, file: string): Promise<{ sheet: string; data: unknown[][] }[]> {
+async function parse(bytes: Uint8Array, file: string): Promise<Sheet[]> {
   try {
     const parts = unpack(bytes, file);
     if (!Object.hasOwn(parts, "xl/workbook.xml"))
       throw new AppError("invalid", `${file} is not an .xlsx workbook; save it as .xlsx or CSV`);
+    const textOf = (name: string): string => strFromU8(parts[name] ?? new Uint8Array());
+    const targets = tagsOf(textOf("xl/_rels/workbook.xml.rels"), "Relationship");
+    const partOf = (test: (tag: string) => boolean): string =>
+      (attributeOf(targets.find(test) ?? "", "Target") ?? "").replace(/^(?:\/xl\/)?/, "xl/");
+    const styles = readStyles(
+      textOf(partOf((tag) => attributeOf(tag, "Type")?.endsWith("/styles") === true)),
+    );
+    const layouts = new Map<string, SheetLayout>();
     let cells = 0;
-    for (const [name, content] of Object.entries(parts)) {
-      const xml = strFromU8(content);
+    for (const name of Object.keys(parts)) {
+      const xml = markStruckText(textOf(name));
+      if (/<(?:\w+:)?sst\b/.test(xml)) parts[name] = strToU8(xml);
       if (!/<(?:\w+:)?sheetData\b/.test(xml)) continue;
-      const sheet = normalizeSheet(xml);
+      const sheet = normalizeSheet(xml, styles);
+      layouts.set(name, sheet.layout);
       cells += sheet.cells;
       if (cells > limits.workbookCells)
         throw new AppError("invalid", `${file} ${exceedsLimit(limits.workbookCells, "cells")}`);
       parts[name] = strToU8(sheet.xml);
     }
     // Numbers stay text, so that a MAC address of twelve digits keeps them all.
-    return await readExcelFile(new Blob([zipSync(parts, { level: 0 })]), { parseNumber: (text) => text });
+    const sheets = await readExcelFile(new Blob([zipSync(parts, { level: 0 })]), {
+      parseNumber: (text) => text,
+    });
+    const tags = new Map(
+      tagsOf(textOf("xl/workbook.xml"), "sheet").map((tag) => [attributeOf(tag, "name"), tag]),
+    );
+    return sheets.map(({ sheet, data }) => {
+      const tag = tags.get(sheet) ?? "";
+      const layout = layouts.get(partOf((target) => attributeOf(target, "Id") === attributeOf(tag, "id")));
+      const isHidden = /hidden/i.test(attributeOf(tag, "state") ?? "");
+      return { sheet, data, isHidden, layout: layout ?? { styled: [], hiddenRows: new Set(), merged: [] } };
+    });
   } catch (error) {
     if (error instanceof AppError) throw error;
     throw new AppError("invalid", `${file} is not a readable .xlsx workbook: ${messageOf(error)}`, {
@@ -68,10 +108,14 @@ function unpack(bytes: Uint8Array, file: string): Unzipped {
 }
 
 /**
- * Prepares a sheet for the workbook reader, and measures the area that the reader will fill. The reader requires the position of
+ * Prepares a sheet for the workbook reader, records its layout, and measures the area that the reader will fill. The reader requires the position of
  * each cell, which is optional in the format, and would turn error values such as #N/A into empty cells.
  */
-function normalizeSheet(xml: string): { xml: string; cells: number } {
+function normalizeSheet(
+  xml: string,
+  styles: ReturnType<typeof readStyles>,
+): { xml: string; cells: number; layout: SheetLayout } {
+  const layout: SheetLayout = { styled: [], hiddenRows: new Set(), merged: mergedAreas(xml) };
   let [row, column, rows, filledRows, columns] = [0, 0, 0, 0, 1];
   const normalized = xml.replaceAll(
     /<((?:\w+:)?(row|c))(\s[^<>]*?)?(\/?)>/g,
@@ -80,12 +124,15 @@ function normalizeSheet(xml: string): { xml: string; cells: number } {
       if (kind === "row") {
         [row, column] = [number === undefined ? row + 1 : Number(number), 0];
         rows = Math.max(rows, row);
+        if (isTrue(attributeOf(attributes, "hidden"))) layout.hiddenRows.add(row);
         return number === undefined ? `<${name} r="${row}"${attributes}${empty}>` : tag;
       }
-      column =
-        number === undefined
-          ? column + 1
-          : letters.split("").reduce((sum, letter) => sum * 26 + letter.charCodeAt(0) - 64, 0);
+      column = number === undefined ? column + 1 : columnNumber(letters);
+      const { format = "", isStruck = false } =
+        styles[Number(/\ss=["'](\d+)/.exec(attributes)?.[1] ?? 0)] ?? {};
+      const isNumber = !/\st=["'](?!n["'])/.test(attributes);
+      if (empty === "" && (isNumber || isStruck))
+        layout.styled.push({ row, column, format, isStruck, isNumber });
       rows = Math.max(rows, Number(number ?? 0));
       // Formatted but empty cells may extend to the end of the sheet.
       if (empty === "") [filledRows, columns] = [rows, Math.max(columns, column)];
@@ -93,7 +140,7 @@ function normalizeSheet(xml: string): { xml: string; cells: number } {
       return `<${name}${position}${attributes.replace(/(?<=\st=)["']e["']/, '"str"')}${empty}>`;
     },
   );
-  return { xml: normalized, cells: filledRows * columns + rows };
+  return { xml: normalized, cells: filledRows * columns + rows, layout };
 }
 
 function columnLetters(column: number): string {

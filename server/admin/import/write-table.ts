@@ -5,6 +5,7 @@ import { clientIdText, relayPortText } from "../../state/model/machine-identity.
 import type { Group } from "../../state/model/node.ts";
 import { csvCell } from "../../base/lib/csv.ts";
 import { nodeOfBmc } from "./node-names.ts";
+import { readSerialCell } from "./serial-cells.ts";
 import { isPlaceholder } from "./table-cells.ts";
 
 type Entry = Group & Partial<DescribedNode>;
@@ -51,6 +52,7 @@ export function writeTable({ groups, nodes }: Description): string {
   const rows = entries.map((entry) =>
     columns.map(([title, value]) => {
       const text = value(entry) ?? "";
+      if (title === "serial" && text !== "" && !isPlainSerial(text)) return csvCell(text, true);
       // Without the apostrophe, a node named cn01-bmc would be read as the BMC of cn01.
       return title === "name" && entry.macs !== undefined && nodeOfBmc(text) !== undefined
         ? `'${text}`
@@ -58,6 +60,16 @@ export function writeTable({ groups, nodes }: Description): string {
     }),
   );
   return [columns.map(([title]) => title), ...rows].map((row) => `${row.join(",")}\n`).join("");
+}
+
+/** Returns false for a serial number that the importer could take for a word, a remark or a list. */
+function isPlainSerial(text: string): boolean {
+  return (
+    /\d/.test(text) &&
+    /[A-Z]/.test(text) &&
+    !/^[#=+\-@']/.test(text) &&
+    readSerialCell(text).serials[0] === text
+  );
 }
 
 /** Escapes everything but ASCII, so that the value survives whatever encoding a spreadsheet saves in. */

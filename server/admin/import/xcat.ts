@@ -11,17 +11,15 @@ import { irrelevant, lost, reasons, syntaxError } from "./report.ts";
 
 const nodeKeys: KeyRules = [
   [
-    /^(?:objtype|groups|members|grouptype|ip|mac|provmethod|addkcmdline|bmc|bmcusername|serial(?:port|speed)|installnic|primarynic|nic(?:ips|types|networks|devices)\..*)$/,
+    /^(?:objtype|groups|members|grouptype|ip|mac|provmethod|addkcmdline|bmc|bmcusername|serial(?:port|speed)?|uuid|switch(?:port)?|installnic|primarynic|nic(?:ips|types|networks|devices)\..*)$/,
   ],
+  [/^bmcpassword$/, reasons.bmcPassword],
   [/^(?:bmc|mgt$|cons|getmac)/, reasons.bmc],
   [
     /^(?:netboot|kernel|initrd|kcmdline|(?:tftp|nfs|mon)server|xcatmaster|servicenode|chain|ondiscover|os|arch|profile|nodetype)$/,
     reasons.boot,
   ],
-  [
-    /status|^curr|^(?:cpu|memory|disksize|supportedarchs|mtm|serial$)/,
-    irrelevant("is state that xCAT has recorded"),
-  ],
+  [/status|^curr|^(?:cpu|memory|disksize|supportedarchs|mtm)/, irrelevant("is state that xCAT has recorded")],
   [/^usercomment$/, reasons.comment],
 ];
 
@@ -58,7 +56,7 @@ export function importXcat(sources: readonly Source[], draft: Draft): void {
       continue;
     }
     const machine = newMachine(own.place, name);
-    for (const key of entry.keys().filter((each) => /^(?:ip|bmc|nicips\..*)$/.test(each))) {
+    for (const key of entry.keys().filter((each) => /^(?:ip|bmc|switch(?:port)?|nicips\..*)$/.test(each))) {
       const [text, place] = [entry.text(key), entry.placeOf(key)];
       if (!/^[|/]/.test(text)) continue;
       const value = isXcatPattern(text) ? xcatValue(text, name) : undefined;
@@ -79,8 +77,11 @@ export function importXcat(sources: readonly Source[], draft: Draft): void {
       ...serialConsole,
       ...splitWords(entry.text("addkcmdline")).map((word) => word.replace(/^R::/, "")),
     ];
-    if (entry.text("bmc") !== "")
-      machine.bmc = { address: entry.text("bmc"), user: entry.text("bmcusername") || undefined };
+    machine.bmc = {
+      address: entry.text("bmc") || undefined,
+      user: entry.text("bmcusername") || undefined,
+      password: draft.secret(entry.text("bmcpassword")),
+    };
     // `installnic` may hold a MAC address in place of a name.
     const installMac = /^.*:.*$/.exec(entry.text("installnic", "primarynic"))?.[0];
     const [mac = "", ...otherMacs] = [installMac ?? [], entry.text("mac")]
@@ -90,6 +91,9 @@ export function importXcat(sources: readonly Source[], draft: Draft): void {
       .map((each) => each.replace(/!.*/, ""));
     applyLinks(machine, linksOf(entry, mac, entry.text("ip"), stanzas.get("network") ?? []), draft);
     for (const other of otherMacs) if (other !== "") draft.addMac(machine, other, entry.placeOf("mac"));
+    draft.addSerial(machine, entry.text("serial"), entry.placeOf("serial"));
+    draft.addUuid(machine, entry.text("uuid"), entry.placeOf("uuid"));
+    draft.addSwitchPort(machine, entry.text("switch"), entry.text("switchport"), entry.placeOf("switch"));
     readChosenVariables(machine, entry, draft);
     reportKeys(entry, nodeKeys, draft);
     draft.add(machine);

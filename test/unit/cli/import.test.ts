@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, it } from "node:test";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -65,6 +65,35 @@ describe("provision import", () => {
     const included = await provision(["import", directory, "--strict"]);
     assert.equal(included.status, 0, included.stderr);
     assert.match(included.stdout, /02:00:00:00:00:01/);
+  });
+
+  it("selects rows, shows the columns that it has used, and writes passwords only to a private file", async (t) => {
+    const directory = temporaryDirectory(t);
+    const [list, output] = [join(directory, "list.csv"), join(directory, "cluster.yaml")];
+    writeFileSync(list, "Item,S/N,BMC Password\nServer,AAA111,hunter2\nSwitch,BBB222,\n");
+    const words = ["import", list, "--where", "item!=switch", "--names", "n1", "--secrets", "--strict"];
+    const { status, stderr } = await provision([...words, "--output", output]);
+    assert.equal(status, 0, stderr);
+    assert.match(stderr, /list\.csv: 1 node \(n1\)\n {2}"S\/N" -> serial, "BMC Password" -> bmc-password\n/);
+    assert.doesNotMatch(stderr, /hunter2/);
+    assert.match(readFileSync(output, "utf8"), /password: hunter2/);
+    assert.equal(statSync(output).mode & 0o777, 0o600);
+    assert.equal((await provision(["import", list, "--where", "Server"])).status, 2);
+    assert.match((await provision(["import", list, "--names", "n1"])).stderr, /try: .*--where/);
+    assert.match((await provision(["import", list])).stderr, /only on request \(see --secrets\)/);
+  });
+
+  it("names the machines of a directory in the natural order of its files", async (t) => {
+    const directory = temporaryDirectory(t);
+    writeFileSync(join(directory, "rack9.csv"), "Serial\nAAA111\n");
+    writeFileSync(join(directory, "rack10.csv"), "Serial\nBBB222\n");
+    const { stdout } = await provision(["import", directory, "--names", "a,b", "--json"]);
+    const { tables } = JSON.parse(stdout) as { tables: unknown[] };
+    const columns = [{ column: 1, title: "Serial", field: "serial", basis: "header" }];
+    assert.deepEqual(tables, [
+      { file: join(directory, "rack9.csv"), columns, nodes: ["a"] },
+      { file: join(directory, "rack10.csv"), columns, nodes: ["b"] },
+    ]);
   });
 
   it("prints both as JSON", async () => {

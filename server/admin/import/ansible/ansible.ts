@@ -6,12 +6,22 @@ import { irrelevant, lost, syntaxError } from "../report.ts";
 import { parseYaml } from "../yaml.ts";
 import { Inventory, type Member } from "./inventory.ts";
 import { readIni, readTree } from "./syntax.ts";
-import { addressVariableOf, describesMachine, readVariables, variableKeys } from "./variables.ts";
+import {
+  addressVariableOf,
+  describesMachine,
+  isIdentityVariable,
+  readVariables,
+  variableKeys,
+} from "./variables.ts";
 
 const encrypted = lost("is encrypted; decrypt it, or import the JSON that ansible-inventory prints");
 
 const unknownVariable = lost(
   "this variable was not recognized; see provision help import for how to assign or ignore it",
+);
+
+const sharedIdentity = lost(
+  "several hosts inherit this value, so it is not the address or identifier of any of them",
 );
 
 /** Imports Ansible inventories, with the directories group_vars and host_vars beside them. @throws AppError("invalid") */
@@ -36,13 +46,40 @@ export function importAnsible(sources: readonly Source[], draft: Draft): void {
     const own = isBuiltIn(group) ? undefined : draft.group(group.name, group.place);
     if (own !== undefined) for (const parent of parentsOf(group)) draft.join(own, parent.name, parent.place);
   }
-  const layers = new Set<Entry>();
-  for (const host of inventory.hosts.values()) {
-    const own = inventory.layersOf(host);
-    for (const layer of own) layers.add(layer);
-    readHost(host, own, draft);
+  const hosts = [...inventory.hosts.values()].map((host) => ({ host, layers: inventory.layersOf(host) }));
+  const shared = sharedVariables(hosts, draft);
+  for (const { host, layers } of hosts) readHost(host, layers, shared, draft);
+  for (const layer of new Set(hosts.flatMap(({ layers }) => layers)))
+    reportKeys(layer, variableKeys, draft, unknownVariable);
+}
+
+/** Returns the variables of each layer that would give several hosts the same address or identifier. */
+function sharedVariables(
+  hosts: readonly { host: Member; layers: readonly Entry[] }[],
+  draft: Draft,
+): ReadonlyMap<Entry, ReadonlySet<string>> {
+  const users = new Map<Entry, Map<string, number>>();
+  for (const { host, layers } of hosts) {
+    const own = new Set([...host.variables, ...host.files]);
+    const sources = new Map(layers.flatMap((layer) => layer.keys().map((key) => [key, layer] as const)));
+    for (const [key, layer] of sources) {
+      // A template gives each host another value.
+      if (own.has(layer) || !/^[^{]+$/.test(layer.text(key))) continue;
+      const counts = users.get(layer) ?? new Map<string, number>();
+      users.set(layer, counts.set(key, (counts.get(key) ?? 0) + 1));
+    }
   }
-  for (const layer of layers) reportKeys(layer, variableKeys, draft, unknownVariable);
+  return new Map(
+    [...users].map(([layer, counts]) => {
+      const keys = [...counts].flatMap(([key, count]) =>
+        count > 1 && isIdentityVariable(key) && !draft.choices.some(({ header }) => header === key)
+          ? key
+          : [],
+      );
+      for (const key of keys) draft.note(layer.placeOf(key), key, sharedIdentity);
+      return [layer, new Set(keys)];
+    }),
+  );
 }
 
 const loopback = /^(?:localhost(?:\.localdomain)?|127\.[\d.]+|::1)$/;
@@ -89,7 +126,12 @@ function followAll(path: string, member: Member, read: (source: Source) => void,
       followAll(`${path}/${name}`, member, read, draft);
 }
 
-function readHost(host: Member, layers: readonly Entry[], draft: Draft): void {
+function readHost(
+  host: Member,
+  layers: readonly Entry[],
+  shared: ReadonlyMap<Entry, ReadonlySet<string>>,
+  draft: Draft,
+): void {
   const { name, place } = host;
   // A later variable replaces an earlier one whole, even if both are maps.
   const variables = new Entry(place);
@@ -103,7 +145,9 @@ function readHost(host: Member, layers: readonly Entry[], draft: Draft): void {
   const isAddress = /^\d+(?:\.\d+){3}$|:/.test(name);
   const machine = newMachine(place, isAddress ? "" : name);
   for (const group of parentsOf(host)) draft.join(machine, group.name, group.place);
-  readVariables(machine, variables, draft);
+  const isShared = (key: string): boolean =>
+    shared.get(layers.findLast((layer) => layer.get(key) !== undefined) ?? variables)?.has(key) === true;
+  readVariables(machine, variables, isShared, draft);
   machine.addressVariable = addressVariableOf(own, draft);
   if (isAddress) draft.addAddressOrName(machine, name, place);
   if (machine.name !== "" || machine.ip !== undefined || machine.macs.length > 0) draft.add(machine);

@@ -26,11 +26,25 @@ const fields = {
   bmcAddress: named(`${bmc}_?(?:${ip}|addr(?:ess)?)`, `${bmc}_?host(?:name)?`),
   bmcMac: named(`${bmc}_?${mac}`),
   bmcUser: named(`${bmc}_?user(?:name)?`),
+  bmcPort: named(`${bmc}_?port`),
+  bmcSystem: named(`${bmc}_?system(?:_?id)?`),
+  serial: named("(?:(?:host|node|system|server|product)_?)?(?:serial(?:_?(?:number|no|num))?|service_?tag)"),
+  uuid: named("(?:system|smbios|product|bios)_?uuid"),
 };
+
+const passwordKey = /^pass(?:word|wd)?$/;
+const bmcPassword = named(`${bmc}_?pass(?:word|wd)?`);
+
+/** Returns true for a variable whose value only one machine can have. */
+export function isIdentityVariable(key: string): boolean {
+  const { address, mac: macs, bmcMac, serial, uuid } = fields;
+  return [...address, ...macs, ...bmcMac, ...serial, ...uuid].some((pattern) => pattern.test(key));
+}
 
 /** Classifies the variables for the report. */
 export const variableKeys: KeyRules = [
   ...Object.values(fields).flatMap((patterns) => patterns.map((pattern) => [pattern] as const)),
+  ...bmcPassword.map((pattern) => [pattern, reasons.bmcPassword] as const),
   [/^ansible_(?:ssh_)?port$/, lost("SSH on the nodes listens on port 22"), /^22$/],
   [/^ansible_/, irrelevant("configures Ansible's connection to the host")],
   [new RegExp(`^${bmc}`, "i"), reasons.bmc],
@@ -44,9 +58,11 @@ const nicKeys = {
   other: named("type|mtu|user(?:name)?"),
 };
 
-const controllerKeys: KeyRules = Object.values(nicKeys).flatMap((patterns) =>
-  patterns.map((pattern) => [pattern] as const),
-);
+const controllerKeys: KeyRules = [
+  ...Object.values(nicKeys).flatMap((patterns) => patterns.map((pattern) => [pattern] as const)),
+  [/^(?:port|system_id)$/],
+  [passwordKey, reasons.bmcPassword],
+];
 
 const wrongShape = lost(
   "does not have the expected form; see provision help import for how to assign a part of it",
@@ -82,12 +98,17 @@ export function addressVariableOf(variables: Entry, draft: Draft): string | unde
     );
 }
 
-/** Gives a machine the addresses, MAC addresses and BMC that its variables define. */
-export function readVariables(machine: Machine, variables: Entry, draft: Draft): void {
+/** Gives a machine the addresses, MAC addresses and BMC that its variables define, apart from those that it shares with other hosts. */
+export function readVariables(
+  machine: Machine,
+  variables: Entry,
+  isShared: (key: string) => boolean,
+  draft: Draft,
+): void {
   // A variable that the user has assigned or dismissed no longer has its usual meaning.
   const usual = new Entry(variables.place);
   for (const key of variables.keys())
-    if (!draft.choices.some(({ header }) => header === key))
+    if (!isShared(key) && !draft.choices.some(({ header }) => header === key))
       usual.set(key, variables.get(key) ?? "", variables.placeOf(key));
   const expand = (text: string): string => expanded(text, variables);
   readUsualVariables(machine, usual, expand, draft);
@@ -155,15 +176,25 @@ function readUsualVariables(
       undefined,
     mac: first(variables, fields.bmcMac) || first(controller, nicKeys.mac) || undefined,
     user: first(variables, fields.bmcUser) || first(controller, [/^user(?:name)?$/]) || undefined,
+    port: first(variables, fields.bmcPort) || first(controller, [/^port$/]) || undefined,
+    system: first(variables, fields.bmcSystem) || first(controller, [/^system_id$/]) || undefined,
+    password: draft.secret(first(variables, bmcPassword) || first(controller, [passwordKey])),
   };
-  if (machine.bmc.user?.startsWith("$ANSIBLE_VAULT") === true || machine.bmc.user?.includes("{{") === true) {
+  for (const field of ["user", "password", "system"] as const) {
+    if (!/^\s*\$ANSIBLE_VAULT|\{\{/.test(machine.bmc[field] ?? "")) continue;
     draft.note(
       machine.place,
-      itemOf(machine, "BMC user"),
+      itemOf(machine, `BMC ${field}`),
       lost("is encrypted, or is a template that cannot be evaluated"),
     );
-    machine.bmc.user = undefined;
+    machine.bmc[field] = undefined;
   }
+  const serial = first(variables, fields.serial);
+  // A short number is the size of a play's batches, or the number of a console.
+  if (/^\d{1,3}%?$|^(?:true|false|yes|no)$|tty|\{\{/i.test(serial))
+    draft.note(machine.place, keysOf(variables, fields.serial).join(" "), wrongShape);
+  else draft.addSerial(machine, serial, machine.place);
+  draft.addUuid(machine, first(variables, fields.uuid), machine.place);
 }
 
 /** NICs are a list, or a map keyed by name. */

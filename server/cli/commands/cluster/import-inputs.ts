@@ -1,5 +1,6 @@
 import { accessSync, constants, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { naturalOrder } from "../../../../common/natural-order.ts";
 import type { Workbook } from "../../../admin/import/import-files.ts";
 import { type FileSystem, isBackupName, type Source } from "../../../admin/import/includes.ts";
 import { decodeText } from "../../../base/lib/decode-text.ts";
@@ -62,7 +63,10 @@ function filesIn(name: string): string[] {
 function entriesOf(name: string): string[] | undefined {
   const found = name === "-" ? undefined : localFiles.inspect(name);
   if (typeof found !== "object") return undefined;
-  return found.filter((each) => !isBackupName(each)).map((each) => join(name, each));
+  return found
+    .filter((each) => !isBackupName(each))
+    .sort(naturalOrder)
+    .map((each) => join(name, each));
 }
 
 function isDirectory(path: string): boolean {

@@ -1,5 +1,6 @@
 import type { Imported } from "../../../admin/import/import-files.ts";
 import type { Note, NoteKind } from "../../../admin/import/report.ts";
+import { namesText } from "../../../state/model/names-text.ts";
 
 export type ImportCounts = Record<
   "nodes" | "groups" | "withoutMac" | "withoutAddress" | "unreadAddresses" | NoteKind,
@@ -35,9 +36,27 @@ export function noteLines(notes: readonly Note[], verbose: boolean): string[] {
       const hidden = items.length - namedItems;
       const more = hidden > 0 ? ` and ${hidden} more (--verbose lists them)` : "";
       const times = hidden <= 0 && set.length > items.length ? ` (${set.length} times)` : "";
-      return `${first.file}:${first.line}: ${kind}: ${items.slice(0, namedItems).join(", ")}${more}${times}: ${first.why}`;
+      const flag = first.option === undefined ? "" : ` (see --${first.option})`;
+      return `${first.file}:${first.line}: ${kind}: ${items.slice(0, namedItems).join(", ")}${more}${times}: ${first.why}${flag}`;
     });
   });
+}
+
+/** Shows which column of each table was taken for which field, and which nodes the table has added. */
+export function tableLines({ tables, inputs }: Imported): string[] {
+  const lines = tables.flatMap(({ file, columns, nodes }) => [
+    `${file}: ${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}${nodes.length === 0 ? "" : ` (${namesText(nodes)})`}`,
+    `  ${[...new Set(columns.map(({ title, field }) => `${JSON.stringify(title.slice(0, 60))} -> ${field}`))].join(", ")}`,
+  ]);
+  const sheetsOf = (workbook: string): number =>
+    tables.filter(({ file, nodes }) => file.startsWith(`${workbook}[`) && nodes.length > 0).length;
+  const advice = inputs
+    .filter(({ file }) => sheetsOf(file) > 1)
+    .map(
+      ({ file }) =>
+        `${file}: the nodes come from ${sheetsOf(file)} sheets; if one lists other things, choose a sheet with --sheet`,
+    );
+  return [...lines, ...advice];
 }
 
 export function countLines(counts: ImportCounts): string[] {

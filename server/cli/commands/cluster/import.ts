@@ -1,10 +1,16 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type ColumnChoice, columnFields, type Format, formats } from "../../../admin/import/formats.ts";
+import {
+  type ColumnChoice,
+  columnFields,
+  type Format,
+  formats,
+  type RowCondition,
+} from "../../../admin/import/formats.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { inputName, writeTextFile } from "../../text-file.ts";
-import { countImported, countLines, noteLines } from "./import-report.ts";
+import { countImported, countLines, noteLines, tableLines } from "./import-report.ts";
 
 const text: CommandText = {
   summary: "convert a spreadsheet or another tool's files to a cluster file",
@@ -13,7 +19,7 @@ const text: CommandText = {
     csv        a table: CSV, aligned or tab-separated text, an .xlsx workbook or xCAT's tabdump
     isc        dhcpd.conf or dhcpd.leases of ISC dhcpd
     dnsmasq    a configuration, a dhcp-hostsfile or a lease file
-    warewulf   nodes.conf of Warewulf 4
+    warewulf   nodes.conf of Warewulf 4, or the output of wwctl node export
     kea        a Kea DHCPv4 configuration or lease file
     xcat       xCAT stanzas, as lsdef -z prints them
     cobbler    Cobbler's JSON files, or the output of cobbler system report
@@ -24,15 +30,23 @@ const text: CommandText = {
     ethers     /etc/ethers
     hosts      /etc/hosts, which also resolves the names in the other files
 
-A file in any other format is refused. If it is a table, add --from csv. A host with a name such as cn01-ipmi or bmc-cn01 becomes the BMC of cn01, if that node exists. The order of the files does not matter. Subdirectories are not read, and are reported as lost.
+A file in any other format is refused. If it is a table, add --from csv. A host with a name such as cn01-ipmi or bmc-cn01 becomes the BMC of cn01, if that node exists. The order of the files matters only for --names. Subdirectories are not read, and are reported as lost.
 
 Columns are recognized by their header or content. Assign others with --column FIELD=HEADER, where HEADER may also be the column's number, or the name of a variable of Ansible or of an attribute of Warewulf, xCAT, Confluent or Cobbler. The fields are: ${columnFields.join(", ")}.
 
-The report on standard error lists what was lost, changed or irrelevant, and ends with counts. A node whose address could not be read gets "ip: unknown", which plan and apply refuse.`,
+Rows with the same serial number are one machine. To leave out switches or accessories, select rows with --where HEADER=VALUE or HEADER!=VALUE. Case is ignored, and * stands for any text. A row needs one of the values that you give for a column, and must meet the conditions on all columns.
+
+With --secrets, the passwords of BMCs are imported too. The cluster file then contains them: pipe it to provision apply, or use --output, which only the owner can read (mode 0600).
+
+The report on standard error shows which column was taken for which field, lists what was lost, changed or irrelevant, and ends with counts. A node whose address could not be read gets "ip: unknown", which plan and apply refuse.`,
   examples: [
     [
       "provision import delivery.csv --names 'n[001-200]' --group compute",
       "name the machines of a vendor's list of serial numbers, and put them in a group",
+    ],
+    [
+      "provision import delivery.xlsx --where 'Description=*server*' --secrets --output rack.yaml",
+      "import only the servers of a list, with the factory passwords of their BMCs",
     ],
     [
       "provision import rack1.xlsx --output cluster.yaml",
@@ -59,6 +73,8 @@ The report on standard error lists what was lost, changed or irrelevant, and end
 type Options = {
   from?: Format;
   column?: readonly ColumnChoice[];
+  where?: readonly RowCondition[];
+  secrets?: boolean;
   sheet?: string;
   names?: string;
   group?: string;
@@ -78,12 +94,21 @@ export function addImport(program: Command, context: CliContext): void {
       "read a field from the column with this header or number, or from the variable with this name; repeatable",
       collectColumn,
     )
-    .option("--names <range>", "names for the machines that have none, in the order of the list")
+    .option(
+      "--where <header=value>",
+      "import only the rows of tables with this value in this column, or with != those without it; repeatable",
+      collectCondition,
+    )
+    .option("--secrets", "import the passwords of BMCs too")
+    .option(
+      "--names <range>",
+      "names for the machines that have none, in the order of the files and their rows",
+    )
     .option(
       "--group <name>",
       "add every imported node to this group, after the groups that the files give it",
     )
-    .option("--sheet <name>", "read only this sheet of a workbook (default: all sheets)")
+    .option("--sheet <name>", "read only this sheet of a workbook (default: all visible sheets)")
     .option("--output <file>", "write the cluster file to this path instead of standard output")
     .option("--strict", "fail without writing output if anything is lost")
     .option("--verbose", "print every note on its own line");
@@ -94,6 +119,8 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const {
     from,
     column,
+    where,
+    secrets,
     names,
     group,
     sheet,
@@ -107,20 +134,25 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const { importFiles } = await import("../../../admin/import/import-files.ts");
   const { writeCluster } = await import("../../../state/inventory/file/write-cluster.ts");
   const { secretPathsOf } = await import("../../../state/model/settings/secret-files.ts");
-  const imported = importFiles(await readInputs(files, sheet), {
-    format: from,
-    columns: column,
-    names,
-    group,
-    subdirectories: subdirectoriesOf(files),
-    files: localFiles,
-  });
-  const { description, notes, inputs } = imported;
+  const sources = await readInputs(files, sheet);
+  const imported = withSelectionHint(() =>
+    importFiles(sources, {
+      format: from,
+      columns: column,
+      where,
+      secrets,
+      names,
+      group,
+      subdirectories: subdirectoriesOf(files),
+      files: localFiles,
+    }),
+  );
+  const { description, notes, inputs, tables } = imported;
   const counts = countImported(imported);
   const print = (lines: readonly string[]): void => {
     for (const line of lines) run.terminal.err(line);
   };
-  if (!json || counts.nodes === 0) print(noteLines(notes, verbose));
+  if (!json || counts.nodes === 0) print([...tableLines(imported), ...noteLines(notes, verbose)]);
   if (counts.nodes === 0) {
     const read = [...new Set(inputs.map(({ format }) => formats[format]))].join(" and ");
     throw new AppError(
@@ -128,7 +160,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
       `no machines found in ${files.map(inputName).join(", ")}${read === "" ? "" : `, read as ${read}`}`,
     );
   }
-  // Only a table from `export --secrets` has secrets, and importing it must restore them.
+  // The description has secrets only if the user has asked for them, here or in `export --secrets`.
   const cluster = writeCluster(description, { secrets: true });
   const hasSecrets =
     secretPathsOf([...description.groups, ...description.nodes]).size > 0 ||
@@ -136,7 +168,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const isRefused = strict && counts.lost > 0;
   const isWritten = output !== undefined && !isRefused;
   if (isWritten) writeTextFile(output, cluster, hasSecrets);
-  if (json) run.json({ cluster, leftOut: notes, inputs, counts });
+  if (json) run.json({ cluster, leftOut: notes, inputs, tables, counts });
   else {
     if (output === undefined && !isRefused) run.terminal.out(cluster.replace(/\n$/, ""));
     if (isWritten) print([`wrote ${output}; next: provision plan ${output}`]);
@@ -144,6 +176,25 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
     print(countLines(counts));
   }
   return isRefused ? 1 : 0;
+}
+
+/** A list with more machines than names usually has rows or sheets of other things. */
+function withSelectionHint<T>(convert: () => T): T {
+  try {
+    return convert();
+  } catch (error) {
+    if (!(error instanceof AppError) || error.reason?.code !== "more-machines-than-names") throw error;
+    throw new AppError(error.code, error.message, {
+      faults: error.faults,
+      hint: "select the machines with --where HEADER=VALUE, or one sheet with --sheet",
+    });
+  }
+}
+
+function collectCondition(value: string, before: readonly RowCondition[] = []): readonly RowCondition[] {
+  const [, header = "", negation, pattern = ""] = /^([^=]+?)(!)?=(.*)$/s.exec(value) ?? [];
+  if (header.trim() === "") throw new InvalidArgumentError("Expected HEADER=VALUE or HEADER!=VALUE.");
+  return [...before, { header: header.trim(), pattern: pattern.trim(), isNegated: negation !== undefined }];
 }
 
 function collectColumn(value: string, before: readonly ColumnChoice[] = []): readonly ColumnChoice[] {

@@ -22,19 +22,22 @@ for (const [name, text] of Object.entries(lists))
   test(`a delivery list with ${name} is named in its order`, () =>
     assert.deepEqual(pairs(named(text)), ["n1 7XK4Q93", "n2 CZJ2380ABC"]));
 
-test("placeholders and duplicates identify nothing, and later rows keep their names", () => {
+test("a placeholder keeps its place in the order of names, and a repeated row does not", () => {
   const imported = named(
-    "Model,Serial\nR660,AAA1\nR660,To Be Filled By O.E.M.\nR660,aaa1\nR660,1.23457E+11\nR660,BBB2\n",
-    "n[1-5]",
+    "Model,Serial\nR660,AAA1\nR660,To Be Filled By O.E.M.\nR660,AAA1\nR660,1.23457E+11\nR660,BBB2\n",
+    "n[1-4]",
   );
-  assert.deepEqual(pairs(imported), [
-    "n1 undefined",
-    "n2 undefined",
-    "n3 undefined",
-    "n4 undefined",
-    "n5 BBB2",
-  ]);
-  assert.deepEqual(lostItems(imported), ["Model", "To Be Filled By O.E.M.", "AAA1 (line 2)", "1.23457E+11"]);
+  assert.deepEqual(pairs(imported), ["n1 AAA1", "n2 undefined", "n3 undefined", "n4 BBB2"]);
+  assert.deepEqual(lostItems(imported), ["Model", "To Be Filled By O.E.M.", "row 4", "1.23457E+11"]);
+});
+
+test("names follow the order of the arguments, also for a machine that two lists have", () => {
+  const lists = [
+    ["rack9", "Serial\nCCC333\nAAA111\n"],
+    ["rack10", "Serial\nAAA111\nBBB222\nCCC333\n"],
+  ] as const;
+  const imported = importTexts(new Map(lists), { names: "n[1-3]" });
+  assert.deepEqual(pairs(imported).sort(), ["n1 CCC333", "n2 AAA111", "n3 BBB222"]);
 });
 
 test("a range with another number of names is refused, with the rows that were not read", () => {

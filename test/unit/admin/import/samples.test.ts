@@ -45,7 +45,7 @@ const imports: readonly (readonly [string, ...string[]])[] = [
   ["csv-no-header.csv --strict", n001],
   ["csv-node-number.csv", birchAndCedar],
   ["csv-one-bad-mac.csv", n001, "lost: n001 ~0: "],
-  ["csv-placeholder.csv --strict", `version: 1 nodes: ${two} nodes: 2`],
+  ["csv-placeholder.csv --strict", `version: 1 nodes: ${two} csv-placeholder.csv: 2 nodes`],
   ["csv-prefixed-columns.csv", n001, "bmc: {address: 10.0.9.11}"],
   ["csv-prefixed-columns.csv --column ip=bmc_ip", "ip: 10.0.9.11"],
   ["csv-range-row.csv --strict", "n[001-004]: macs: [~01+] ip: 10.0.1.11+"],
