@@ -114,6 +114,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     store: new NodeValuesStore(database, "node_recovery"),
     phaseOf,
     rulesOf: jobRules.of,
+    hasBeenUp: (node) => tracker.stateOf(node).lastHeartbeatMs !== undefined,
+    isLoading: (node) => bootFiles.bootQueue.isLoading(node),
     onReleased: (node) => nodeChecks.evaluate(node),
     onUnsaved: (error) => retryLog.error({ error: messageOf(error) }, "cannot save node recovery; retrying"),
   });
@@ -155,7 +157,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
 
   const discovery = createDiscovery({ ...base, tracker });
   const parts = { ...base, ...tracking, ...bootAccess, ...discovery, slurm, registry };
-  const bootFiles = createBootFiles(parts);
+  const bootFiles: BootFiles = createBootFiles(parts);
   const inventory = createInventory({ ...parts, ...bootFiles, pair });
   await load(database, [
     inventory,

@@ -33,7 +33,9 @@ export function recoveryComponent(core: Core, log: Log): { component: Component;
       await powerCycles.stop();
     },
     status,
-    isShown: () => Object.values(status().counters).some((count) => count > 0),
+    isShown: () =>
+      Object.values(status().counters).some((count) => count > 0) ||
+      powerCycles.standings().some(({ needsStart }) => needsStart),
   };
   return { component, powerCycles };
 }
@@ -52,6 +54,11 @@ export function powerCyclesDeps(core: Core, log: Log): PowerCyclesDeps {
     responding: (nodes) => responding(core, nodes),
     slurmObstacle: (node) => slurmObstacle(core, node),
     readPower: async ({ name }, signal) => (await power.status(name, { signal })).nodes[0],
+    resetAgoMs: (node) => power.resetAgoMs(node),
+    heardAgoMs: (node) => {
+      const { lastHeartbeatMs } = tracker.stateOf(node);
+      return lastHeartbeatMs === undefined ? undefined : systemClock.nowMs() - lastHeartbeatMs;
+    },
     switchPower: async ({ name }, action, signal) =>
       (await power.change({ range: name, action }, recoveryAuthor, signal)).nodes[0],
     record: (node, change, message) => {

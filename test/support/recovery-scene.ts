@@ -22,8 +22,16 @@ type World = {
   brokenBmcs: Set<string>;
   responding: Set<string>;
   slurm: Map<string, string>;
+  /** The time of the last reset, for the machines whose BMCs report it. */
+  resetMs: Map<string, number>;
+  /** The time of the last heartbeat of each node that has been lost. */
+  heardMs: Map<string, number>;
   headProblem?: string | undefined;
 };
+
+function agoMs(world: World, atMs: number | undefined): number | undefined {
+  return atMs === undefined ? undefined : world.nowMs - atMs;
+}
 
 function driverOf(world: World): PowerDriver {
   return {
@@ -35,7 +43,9 @@ function driverOf(world: World): PowerDriver {
       set: async (state) => {
         world.switched.push(`${name} ${state}`);
         world.off[state === "off" ? "add" : "delete"](name);
+        if (state === "on" && world.resetMs.has(name)) world.resetMs.set(name, world.nowMs);
       },
+      resetAgoMs: async () => (world.off.has(name) ? undefined : agoMs(world, world.resetMs.get(name))),
       press: async (button) => void world.switched.push(`${name} ${button}`),
     }),
   };
@@ -57,6 +67,7 @@ async function openHead(t: TestContext, state: string, config: string, world: Wo
     responding: async (nodes) =>
       new Set(nodes.filter(({ name }) => world.responding.has(name)).map(({ id }) => id)),
     slurmObstacle: async ({ name }) => world.slurm.get(name),
+    heardAgoMs: ({ name }) => agoMs(world, world.heardMs.get(name)),
     clock: { nowMs: () => world.nowMs },
   });
   core.tracker.subscribe(cycles.observe);
@@ -75,7 +86,10 @@ async function openHead(t: TestContext, state: string, config: string, world: Wo
     core.tracker.record({ ...subject, atMs: Date.now(), ...fields } as BootEvent);
   };
   const lose = (...names: string[]): void => {
-    for (const name of names) record(name, { kind: "lost", silentMs: 5000 });
+    for (const name of names) {
+      record(name, { kind: "lost", silentMs: 5000 });
+      world.heardMs.set(name, world.nowMs - 5000);
+    }
   };
   const beginBoot = (name: string): void => record(name, { kind: "script", bytes: 1, known: true });
   return {
@@ -126,6 +140,8 @@ export async function recoveryScene(
     brokenBmcs: new Set(),
     responding: new Set(),
     slurm: new Map(),
+    resetMs: new Map(),
+    heardMs: new Map(),
   };
   const head = await openHead(t, temporaryDirectory(t), config, world);
   await inventoryCommands(head.core.useCases).addNodes({

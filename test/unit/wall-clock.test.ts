@@ -31,6 +31,7 @@ const allowed = {
     "server/testbed/lab/machine.ts",
     "server/admin/dashboard/pages/node.ts",
   ],
+  "It stands in for the clock of a BMC.": ["server/testbed/lab/power-driver.ts"],
   "They follow the calendar.": [
     "agent/health/agent-checks.ts",
     "server/admin/schedules/cron.ts",
@@ -39,6 +40,7 @@ const allowed = {
   ],
   "They compare with the clock of another machine.": [
     "agent/migration/supervisor.ts",
+    "server/nodes/power/redfish/reset-time.ts",
     "server/standby/admission.ts",
     "server/standby/machine.ts",
   ],
@@ -54,6 +56,7 @@ const allowed = {
   "It converts the times of a BMC's log for display.": ["server/nodes/power/event-log.ts"],
   "They compare with times that onClockStep moves.": [
     "server/nodes/trust/registry.ts",
+    "server/wiring/recovery.ts",
     "server/admin/use-cases/diagnose.ts",
     "server/admin/use-cases/findings.ts",
     "server/nodes/discovery/use-cases.ts",

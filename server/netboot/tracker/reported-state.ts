@@ -10,7 +10,7 @@ import type { NodeBoots } from "./node-boots.ts";
 
 type Deps = { nodes: NodeBoots; journal: Journal; clock: Clock; record: (event: BootEvent) => void };
 
-/** The interval for storing the time of a node's heartbeat. It is long, because the stored time is used only for display. */
+/** The interval for storing the time of a node's heartbeat. It is long, because no user of the stored time needs it to be exact. */
 const heartbeatWriteMs = 300_000;
 
 /** Holds what each node has reported last, and derives events from its reports and heartbeats. */

@@ -14,6 +14,7 @@ export function fenced(control: PowerControl, fence: Fence | undefined): PowerCo
     ...(bootFromNetwork && { bootFromNetwork: () => fence.confirm().then(bootFromNetwork) }),
     ...(control.willBootFromNetwork && { willBootFromNetwork: control.willBootFromNetwork.bind(control) }),
     ...(admit && { admit: (user) => fence.confirm().then(() => admit(user)) }),
+    ...(control.resetAgoMs && { resetAgoMs: control.resetAgoMs.bind(control) }),
     close: async () => control.close?.(),
   };
 }

@@ -190,6 +190,16 @@ export class PowerUseCases {
     return { inventory, recording };
   }
 
+  /** Returns how long ago a machine that is on was reset or powered on. Undefined if its BMC cannot tell. Never rejects. */
+  async resetAgoMs(node: ClusterNode): Promise<number | undefined> {
+    let agoMs: number | undefined;
+    await this.#talk(node, { kind: "read" }, async (_power, control) => {
+      agoMs = await control.resetAgoMs?.();
+      return { state: "unknown", changed: false };
+    });
+    return agoMs;
+  }
+
   /** Cancels the requests that have not started, and waits until each cycle that has cut the power has restored it. */
   stop(): Promise<void> {
     return this.#queue.stop();

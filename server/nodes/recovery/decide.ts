@@ -16,14 +16,24 @@ export type Facts = {
   crowd: number;
   /** The time since the node's last sign of life, the last attempt, or the last reason to hold back. */
   quietMs: number;
+  /** The time since the node's last boot event. */
+  unheardMs: number;
   /** The time for which at least one other node has been up. */
   witnessedMs: number;
+  /** The BMC has shown that the machine was reset after its last heartbeat, and no kernel has been started since. */
+  wasReset: boolean;
 };
 
 /** `leave`: the node is not the head's to recover. `hold`: it is, but a power request could do harm now. */
-export type Refusal = { kind: "leave" | "hold"; reason: string };
+export type Refusal = {
+  kind: "leave" | "hold";
+  reason: string;
+  /** Set if the head holds back only because it cannot distinguish a failed node from a failed switch. */
+  isDoubt?: true;
+};
 
-export type Verdict = Refusal | { kind: "wait"; leftMs: number } | { kind: "give-up" } | { kind: "inspect" };
+/** `queued`: the node waits for a later wave of power cycles. */
+export type Verdict = Refusal | { kind: "wait"; leftMs: number } | { kind: "give-up" | "inspect" | "queued" };
 
 export type Action = Refusal | { kind: "on" | "cycle" } | { kind: "fail"; error: string };
 
@@ -35,21 +45,26 @@ const settleMs = 30_000;
 
 export const respondsOnNetwork: Refusal = { kind: "hold", reason: "the node still responds on the network" };
 
-export function patienceMs({ policy, absence }: Pick<Facts, "policy" | "absence">): number {
-  return absence.isStarting ? policy.bootMs : policy.silentMs;
+export function patienceMs({
+  policy,
+  absence,
+  wasReset,
+}: Pick<Facts, "policy" | "absence" | "wasReset">): number {
+  return absence.isStarting || wasReset ? policy.bootMs : policy.silentMs;
 }
 
 /** Decides whether it is time to inspect an absent node for which power cycling is enabled. */
 export function decide(facts: Facts): Verdict {
-  const { policy, absence, attempts, rules, headProblem, crowd } = facts;
+  const { policy, absence, attempts, rules, headProblem } = facts;
   if (!facts.hasBmc) return { kind: "leave", reason: "it has no BMC" };
   if (rules.drained !== undefined) return { kind: "leave", reason: "it is drained" };
-  if (rules.rebooting !== undefined) return { kind: "leave", reason: "a reboot was requested" };
+  if (rules.rebooting !== undefined && !absence.isStalled)
+    return { kind: "leave", reason: "a reboot was requested" };
   const isExhausted = attempts >= policy.attempts && !absence.isSwitching;
   if (isExhausted && absence.hasGivenUp) return { kind: "give-up" };
   if (headProblem !== undefined) return { kind: "hold", reason: headProblem };
-  if (crowd > policy.maxSilent)
-    return { kind: "hold", reason: `more nodes are silent than recovery.maxSilent (${policy.maxSilent})` };
+  const crowded = crowdDoubt(facts);
+  if (crowded !== undefined) return crowded;
   const leftMs = Math.min(patienceMs(facts), absence.isSwitching ? settleMs : Infinity) - facts.quietMs;
   if (leftMs > 0) return { kind: "wait", leftMs };
   return { kind: isExhausted ? "give-up" : "inspect" };
@@ -57,17 +72,31 @@ export function decide(facts: Facts): Verdict {
 
 /** Chooses the power request from the BMC's response. A machine that is off has nothing to lose, so fewer conditions apply to it. */
 export function actionFor(facts: Facts, { state, error }: Pick<PowerResult, "state" | "error">): Action {
+  // The shutdown before a stalled boot was orderly, so an administrator may have switched the machine off.
+  if (state === "off" && facts.absence.isStalled && facts.attempts === 0)
+    return { kind: "leave", reason: "it was switched off during its boot" };
   if (state === "off") return { kind: "on" };
   return networkDoubt(facts) ?? (error === undefined ? { kind: "cycle" } : { kind: "fail", error });
 }
 
+/** Returns a refusal if so many nodes are absent that they probably have a common cause. */
+export function crowdDoubt({ crowd, policy, wasReset }: Facts): Refusal | undefined {
+  if (wasReset || crowd <= policy.maxSilent) return undefined;
+  return doubt(`more nodes are silent than recovery.maxSilent (${policy.maxSilent})`);
+}
+
 /** Returns a refusal if the node could be running behind a failed switch. */
 export function networkDoubt(facts: Facts): Refusal | undefined {
+  if (facts.wasReset) return undefined;
   if (facts.absence.isShared && !facts.absence.isStarting)
-    return { kind: "hold", reason: "several nodes fell silent together, so a switch may have failed" };
+    return doubt("several nodes fell silent together, so a switch may have failed");
   return facts.witnessedMs < patienceMs(facts)
-    ? { kind: "hold", reason: "no other node has shown that the network works" }
+    ? doubt("no other node has shown that the network works")
     : undefined;
+}
+
+function doubt(reason: string): Refusal {
+  return { kind: "hold", reason, isDoubt: true };
 }
 
 /** Returns, for each of the ascending times, how many of them lie within `spanMs` of it. */

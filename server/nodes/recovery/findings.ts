@@ -1,4 +1,6 @@
+import { foldNames } from "../../../common/fold-names.ts";
 import { formatRoundedDuration } from "../../../common/time.ts";
+import { shellQuoted } from "../../base/lib/shell-quote.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import type { Verdict } from "./decide.ts";
@@ -14,6 +16,10 @@ export type Standing = {
   maxAttempts: number;
   error: string | undefined;
   isOverdue: boolean;
+  /** The BMC reports a reset after the node's last heartbeat. */
+  wasReset: boolean;
+  /** The node does not respond, and the head will not start it, or not soon. */
+  needsStart: boolean;
 };
 
 export function attemptText(action: "on" | "cycle", attempt: string): string {
@@ -31,6 +37,8 @@ export function standingText({ verdict, attempts, maxAttempts, error }: Standing
       return `the head holds back a power cycle: ${verdict.reason}`;
     case "give-up":
       return `the head has given up after ${attemptsText(attempts)} to recover it${failure}`;
+    case "queued":
+      return "the head will power-cycle it when the nodes of an earlier wave have returned";
     case "inspect":
       return "the head is checking whether to power-cycle it";
     case "wait": {
@@ -52,7 +60,10 @@ export const recoveryFindings: FeatureFindings<Deps> = {
     const standing = running()?.powerCycles?.standingOf(node);
     if (standing !== undefined) {
       const ending = standing.verdict.kind === "give-up" ? "; the head has given up on it" : "";
-      return withFindings({ ...why, summary: why.summary + ending }, [standingText(standing)]);
+      const reset = standing.wasReset
+        ? ["its BMC reports a reset after its last heartbeat, as after a power cut"]
+        : [];
+      return withFindings({ ...why, summary: why.summary + ending }, [...reset, standingText(standing)]);
     }
     const { attempts } = recoveryHistory.of(node);
     if (attempts === undefined || why.phase !== "up") return why;
@@ -78,11 +89,32 @@ export function recoveryStatus(
     ...(givenUp.length === 0 ? [] : [`gave up on ${names(givenUp)}`]),
     ...[...byReason].map(([reason, same]) => `not power-cycling ${names(same)}: ${reason}`),
   ];
+  const reset = standings.filter(
+    ({ wasReset, verdict }) => wasReset && ["wait", "queued", "inspect"].includes(verdict.kind),
+  );
+  const notes = [
+    ...(reset.length === 0
+      ? []
+      : [`will power-cycle ${names(reset)} in waves: the BMCs report a reset after the last heartbeat`]),
+    ...startAdvice(standings.filter(({ needsStart }) => needsStart)),
+  ];
   return {
     state: findings.length === 0 ? "running" : "degraded",
-    detail: ["power-cycles silent nodes", ...findings].join("; "),
+    detail: ["power-cycles silent nodes", ...findings, ...notes].join("; "),
     counters: { ...counters, "nodes.gave-up": givenUp.length, "nodes.held": held.length },
   };
+}
+
+/** The time between the starts of two nodes, which limits the inrush current. */
+const staggerSeconds = 2;
+
+function startAdvice(standings: readonly Standing[]): string[] {
+  if (standings.length === 0) return [];
+  const range = shellQuoted(foldNames(standings.map(({ name }) => name)));
+  const condition = standings.every(({ wasReset }) => wasReset)
+    ? "to start the silent nodes now"
+    : "the silent nodes may be running behind a failed switch, but after a power cut";
+  return [`${condition}, run: provision power cycle ${range} --stagger ${staggerSeconds}`];
 }
 
 function attemptsText(count: number): string {

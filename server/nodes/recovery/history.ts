@@ -2,11 +2,10 @@ import { formatRoundedDuration } from "../../../common/time.ts";
 import type { Config } from "../../state/config/config.ts";
 import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
-import type { Directory } from "../../state/model/directory.ts";
-import type { JobRules } from "../../state/model/job-rules.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import { type Phase, stepIndex } from "../../state/model/phase.ts";
+import { stepIndex } from "../../state/model/phase.ts";
 import { recoveryAuthor, type RecoveryRecord } from "../../state/model/recovery.ts";
+import { bootsLocally } from "../../state/model/settings/local-boot.ts";
 import { type Policy, policyOf } from "./policy.ts";
 import {
   hasRestarted,
@@ -16,14 +15,12 @@ import {
   withoutCrashes,
   withoutExpired,
 } from "./records.ts";
+import { isBootProgress, StalledBoots, type StalledBootsDeps } from "./stalled-boots.ts";
 import type { NodeValues } from "../../state/store/node-values-store.ts";
 
-export type RecoveryHistoryDeps = {
-  directory: Directory;
+export type RecoveryHistoryDeps = StalledBootsDeps & {
   defaults: Config["recovery"];
   store: NodeValues<RecoveryRecord>;
-  phaseOf: (node: ClusterNode) => Phase;
-  rulesOf: (nodeId: number) => JobRules;
   /** Called when a node's crashes no longer drain it. */
   onReleased: (node: ClusterNode) => void;
   onUnsaved: (error: unknown) => void;
@@ -39,11 +36,13 @@ export class RecoveryHistory {
   /** The IDs of the nodes that were up at their latest event. */
   readonly #up = new Set<number>();
   readonly #writer: DelayedWriter<number>;
+  readonly #stalls: StalledBoots;
   #nowMs = 0;
   #savedMs = 0;
 
   constructor(deps: RecoveryHistoryDeps) {
     this.#deps = deps;
+    this.#stalls = new StalledBoots(deps);
     this.#writer = new DelayedWriter({
       delayMs: 250,
       write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#stamped(this.#records.get(id))])),
@@ -63,6 +62,7 @@ export class RecoveryHistory {
       if (phase === "up") this.#up.add(node.id);
       if (phase === "lost") this.#keep(node.id, this.#withAbsence(node, record));
       else if (phase === "up") this.#keep(node.id, { ...record, absence: undefined });
+      else if (record.commandedMs === undefined) this.#stalls.note(node, this.#nowMs);
     }
   }
 
@@ -99,13 +99,19 @@ export class RecoveryHistory {
     await this.#deps.store.saveAll([[node.id, this.#stamped(this.#records.get(node.id))]]);
   }
 
-  /** Advances the time, and discards what has expired. */
+  /** Advances the time, notes the boots that have stalled, and discards what has expired. */
   pass(ms: number): void {
     const { directory, onReleased } = this.#deps;
     this.#nowMs += ms;
+    for (const node of this.#stalls.take(this.#nowMs, (each) => this.policyOf(each))) {
+      const absence = { sinceMs: this.#nowMs, isStarting: true, isStalled: true } as const;
+      if (this.of(node).absence === undefined) this.set(node, { ...this.of(node), absence });
+    }
     for (const [id, record] of this.#records) {
       const node = directory.byId(id);
       if (node === undefined) this.#records.delete(id);
+      else if (record.absence?.isStalled && bootsLocally(node, directory))
+        this.set(node, { ...record, absence: undefined });
       if (node === undefined || !this.#up.has(id)) continue;
       const kept = withoutExpired(record, this.policyOf(node), this.#nowMs);
       if (kept !== record) this.set(node, kept);
@@ -123,6 +129,10 @@ export class RecoveryHistory {
     const [wasUp, isUp] = [this.#up.has(nodeId), phase === "up"];
     if (isUp) this.#up.add(nodeId);
     else this.#up.delete(nodeId);
+    const isProgress = isBootProgress(event);
+    if (isProgress || event.kind === "stopping") this.#stalls.note(node, this.#nowMs);
+    if ((isProgress || isUp) && this.of(node).absence?.isStalled)
+      this.set(node, { ...this.of(node), absence: undefined });
     const record = this.of(node);
     if (event.kind === "powered-off" || event.kind === "reset") {
       if (event.by !== recoveryAuthor) this.#command(node);
@@ -166,6 +176,7 @@ export class RecoveryHistory {
   }
 
   #command(node: ClusterNode): void {
+    this.#stalls.forget(node);
     const cleared = { absence: undefined, attempts: undefined, error: undefined };
     this.set(node, { ...this.of(node), ...cleared, commandedMs: this.#nowMs });
   }

@@ -6,7 +6,7 @@ import type { RecordedEvent } from "../../state/model/boot-record.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { JobRules } from "../../state/model/job-rules.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import { type Phase, stepIndex } from "../../state/model/phase.ts";
+import { isBeforeKernel, type Phase, stepIndex } from "../../state/model/phase.ts";
 import type { Absence } from "../../state/model/recovery.ts";
 import type { PowerResult } from "../../state/model/responses/power.ts";
 import {
@@ -21,13 +21,15 @@ import {
   respondsOnNetwork,
   type Verdict,
 } from "./decide.ts";
+import { needsProbe, needsResetTime, needsStart, type Observation } from "./doubt.ts";
 import type { RecoveryHistory } from "./history.ts";
 import { togetherMs } from "./records.ts";
+import { Resets, type ResetsDeps } from "./resets.ts";
 import { attemptText, type Standing, standingText } from "./findings.ts";
 
 export type RecoveryChange = Extract<BootEvent, { kind: "recovery" }>["change"];
 
-export type PowerCyclesDeps = {
+export type PowerCyclesDeps = ResetsDeps & {
   history: RecoveryHistory;
   directory: Directory;
   phaseOf: (node: ClusterNode) => Phase;
@@ -51,13 +53,12 @@ export type PowerCyclesDeps = {
 };
 
 /** The part of an absent node's state that a new head starts afresh, so that it observes the node for the whole silent time. */
-type Watch = {
+type Watch = Observation & {
   node: ClusterNode;
   quietSinceMs: number;
+  /** The time of the node's latest boot event, or else of the start of the watch. */
+  heardMs: number;
   crowd: number;
-  verdict?: Verdict;
-  /** The refusal from the latest probe or inspection. */
-  found?: Refusal | undefined;
   /** The text of the latest event about holding back, so that it is recorded once. */
   announced?: string;
   /** Set during an inspection and the request that follows it. */
@@ -70,12 +71,16 @@ const pauseMs = 5000;
 /** A silent node is probed throughout its silence, so that a short cut of its cable at the wrong moment does not cause a cycle. */
 const probeEveryMs = 10_000;
 
+/** The probes of a whole rack are spaced by this time for each node. */
+const probeEachMs = 10;
+
 /** Power-cycles the nodes that stay silent. */
 export class PowerCycles {
   readonly counters = { attempts: 0, failures: 0 };
   readonly #deps: PowerCyclesDeps;
   readonly #watches = new Map<number, Watch>();
   readonly #tasks = new Set<Promise<void>>();
+  readonly #resets: Resets;
   #lastMs: number | undefined;
   /** The last time at which no node was up. */
   #aloneMs = -Infinity;
@@ -83,6 +88,7 @@ export class PowerCycles {
 
   constructor(deps: PowerCyclesDeps) {
     this.#deps = deps;
+    this.#resets = new Resets(deps);
   }
 
   /** Call it every second. It starts the probes and requests that are due, and does not wait for them. */
@@ -99,9 +105,9 @@ export class PowerCycles {
       if (gapMs > pauseMs) watch.quietSinceMs = history.nowMs;
       this.#judge(watch, headProblem);
     }
-    const waiting = [...this.#watches.values()].filter(({ verdict }) => verdict?.kind === "wait");
+    const waiting = [...this.#watches.values()].filter(({ verdict }) => needsProbe(verdict));
     if (waiting.length === 0 || history.nowMs < this.#nextProbeMs) return;
-    this.#nextProbeMs = history.nowMs + probeEveryMs;
+    this.#nextProbeMs = history.nowMs + Math.max(probeEveryMs, waiting.length * probeEachMs);
     this.#run(this.#probe(waiting), waiting);
   }
 
@@ -111,7 +117,7 @@ export class PowerCycles {
     if (watch === undefined) return;
     if (this.#deps.history.of(watch.node).absence === undefined) return this.#forget(watch);
     if (kind !== "powered-on" && stepIndex(kind as Phase) < 0) return;
-    watch.quietSinceMs = this.#deps.history.nowMs;
+    watch.heardMs = watch.quietSinceMs = this.#deps.history.nowMs;
     watch.found = undefined;
   };
 
@@ -129,17 +135,20 @@ export class PowerCycles {
   /** Returns what the head is doing about a node, or undefined if the node is not absent or power cycling is off for it. */
   standingOf(node: ClusterNode): Standing | undefined {
     const { history } = this.#deps;
-    const { verdict, found } = this.#watches.get(node.id) ?? {};
-    const { absence, attempts = 0, error } = history.of(node);
-    if (verdict === undefined || absence === undefined) return undefined;
-    const policy = history.policyOf(node);
+    const watch = this.#watches.get(node.id);
+    const facts = watch && this.#factsOf(watch, undefined);
+    if (watch?.verdict === undefined || facts === undefined) return undefined;
+    const { verdict, found } = watch;
+    const { absence, attempts, policy, wasReset } = facts;
     return {
       name: node.name,
       verdict: verdict.kind === "wait" || verdict.kind === "inspect" ? (found ?? verdict) : verdict,
       attempts,
       maxAttempts: policy.attempts,
-      error,
-      isOverdue: history.nowMs - absence.sinceMs >= patienceMs({ policy, absence }),
+      error: history.of(node).error,
+      isOverdue: history.nowMs - absence.sinceMs >= patienceMs(facts),
+      wasReset,
+      needsStart: needsStart(facts, watch),
     };
   }
 
@@ -154,7 +163,12 @@ export class PowerCycles {
     for (const [id, { absence }] of history.records) {
       const node = absence && directory.byId(id);
       if (absence === undefined || node === undefined || ["local", "once"].includes(phaseOf(node))) continue;
-      const watch = this.#watches.get(id) ?? { node, quietSinceMs: history.nowMs, crowd: 0 };
+      const watch = this.#watches.get(id) ?? {
+        node,
+        quietSinceMs: history.nowMs,
+        heardMs: history.nowMs,
+        crowd: 0,
+      };
       this.#watches.set(id, Object.assign(watch, { node }));
       absent.push({ watch, absence });
     }
@@ -184,18 +198,19 @@ export class PowerCycles {
   #judge(watch: Watch, headProblem: string | undefined): void {
     const { history } = this.#deps;
     const facts = this.#factsOf(watch, headProblem);
-    const verdict = facts && decide(facts);
+    const verdict = facts && this.#verdictOn(watch, facts);
     if (verdict === undefined) delete watch.verdict;
     else watch.verdict = verdict;
     if (verdict === undefined || "reason" in verdict) watch.quietSinceMs = history.nowMs;
     if (watch.request !== undefined) return;
     if (verdict?.kind === "inspect") {
       watch.request = new AbortController();
-      this.#run(
-        this.#recover(watch, watch.request.signal).finally(() => (watch.request = undefined)),
-        [watch],
-      );
-    }
+      const done = (): void => {
+        watch.request = undefined;
+        if (history.of(watch.node).attempts === undefined) this.#resets.release(watch.node);
+      };
+      this.#run(this.#recover(watch, watch.request.signal).finally(done), [watch]);
+    } else if (facts !== undefined) this.#lookForReset(watch, facts);
     const standing = this.standingOf(watch.node);
     if (standing === undefined) return;
     if (verdict?.kind === "give-up" && facts?.absence.hasGivenUp !== true) {
@@ -208,10 +223,30 @@ export class PowerCycles {
     }
   }
 
-  #factsOf({ node, crowd, quietSinceMs }: Watch, headProblem: string | undefined): Facts | undefined {
-    const { history, rulesOf, hasBmc } = this.#deps;
+  #verdictOn({ node }: Watch, facts: Facts): Verdict {
+    const verdict = decide(facts);
+    if (verdict.kind !== "inspect" || !facts.wasReset) return verdict;
+    return this.#resets.admit(node, facts.policy, this.#deps.history.nowMs) ? verdict : { kind: "queued" };
+  }
+
+  #lookForReset(watch: Watch, facts: Facts): void {
+    const { history } = this.#deps;
+    if (!needsResetTime(facts, watch) || !this.#resets.isDue(watch.node, facts.policy, history.nowMs)) return;
+    const read = async (): Promise<void> => {
+      if (await this.#resets.read(watch.node, history.nowMs))
+        Object.assign(watch, { quietSinceMs: history.nowMs, found: undefined });
+    };
+    this.#run(read(), [watch]);
+  }
+
+  #factsOf(
+    { node, crowd, quietSinceMs, heardMs }: Watch,
+    headProblem: string | undefined,
+  ): Facts | undefined {
+    const { history, rulesOf, hasBmc, phaseOf } = this.#deps;
     const [{ absence, attempts = 0 }, policy] = [history.of(node), history.policyOf(node)];
     if (absence === undefined || !policy.powerCycle) return undefined;
+    const phase = phaseOf(node);
     return {
       policy,
       absence,
@@ -221,23 +256,29 @@ export class PowerCycles {
       headProblem,
       crowd,
       quietMs: history.nowMs - quietSinceMs,
+      unheardMs: history.nowMs - heardMs,
       witnessedMs: history.nowMs - this.#aloneMs,
+      wasReset: this.#resets.has(node) && (phase === "lost" || phase === "down" || isBeforeKernel(phase)),
     };
   }
 
   async #probe(watches: readonly Watch[]): Promise<void> {
     const responding = await this.#deps.responding(watches.map(({ node }) => node));
     for (const watch of watches) {
-      if (responding.has(watch.node.id)) this.#refuse(watch, respondsOnNetwork);
+      watch.responds = responding.has(watch.node.id);
+      if (watch.responds) this.#refuse(watch, respondsOnNetwork);
       else if (watch.found === respondsOnNetwork) watch.found = undefined;
     }
   }
 
   async #recover(watch: Watch, signal: AbortSignal): Promise<void> {
-    const { slurmObstacle, readPower, headProblem } = this.#deps;
+    const { history, slurmObstacle, readPower, headProblem } = this.#deps;
     const { node } = watch;
     const reason = await slurmObstacle(node);
     if (reason !== undefined) return this.#refuse(watch, { kind: "leave", reason });
+    // The machine may have been switched off or reset again since its BMC was read.
+    const leastAgoMs = history.policyOf(node).bootMs / 2;
+    if (this.#resets.has(node) && !(await this.#resets.read(node, history.nowMs, leastAgoMs))) return;
     const reading = await readPower(node, signal);
     await this.#probe([watch]);
     // The node may have returned, or an administrator may have acted, during these requests.
@@ -322,5 +363,6 @@ export class PowerCycles {
   #forget({ node, request }: Watch): void {
     request?.abort();
     this.#watches.delete(node.id);
+    this.#resets.forget(node, this.#deps.phaseOf(node) === "up");
   }
 }

@@ -26,6 +26,11 @@ export function stepIndex(phase: Phase): number {
   return (bootSteps as readonly string[]).indexOf(phase);
 }
 
+/** Returns true if a boot has begun, and the loader does not yet have all the files that it needs to start the kernel. */
+export function isBeforeKernel(phase: Phase): boolean {
+  return stepIndex(phase) >= 0 && stepIndex(phase) < stepIndex("overlay");
+}
+
 /** Returns the phase after an event. A boot never returns to an earlier step, because files may be fetched twice or out of order. */
 export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
   switch (kind) {

@@ -51,6 +51,8 @@ export type PowerControl = {
   inventory?: (parts: readonly BmcPart[]) => Promise<BmcInventory>;
   /** Makes another account of the BMC an administrator that can log in. Absent if the driver cannot. */
   admit?: (user: string) => Promise<void>;
+  /** Returns how long ago the machine was reset or powered on. Undefined if it is off, or if the BMC's time cannot be trusted. */
+  resetAgoMs?: () => Promise<number | undefined>;
   close?: () => Promise<void>;
 };
 

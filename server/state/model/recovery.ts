@@ -4,13 +4,15 @@ export const recoveryAuthor = "automatic recovery";
 /** The health check that a node fails while it is drained for its crashes. */
 export const crashCheck = "crashes";
 
-/** A period in which a node that was up is away without an orderly shutdown. */
+/** A period in which a node that was up is away without an orderly shutdown, or in which its boot stalls before the kernel. */
 export type Absence = {
   sinceMs: number;
   /** Set once the machine has been powered on or has begun to boot. */
   isStarting?: true | undefined;
   /** Set if other nodes fell silent at the same time, so that the system may still be running behind a failed switch. */
   isShared?: true | undefined;
+  /** Set for a boot that has stalled after an orderly shutdown or a command. The absence ends with the next step of a boot. */
+  isStalled?: true | undefined;
   hasGivenUp?: true | undefined;
   /** Set during a power request. If the next head finds it, the request was interrupted and may have left the machine off. */
   isSwitching?: true | undefined;

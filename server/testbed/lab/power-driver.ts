@@ -29,6 +29,10 @@ export function labPowerDriver(lab: string): PowerDriver {
         if (button === "reset") await labPower(lab, name, "reset");
         else await controlMachine(machinePaths(paths, name).control, "system_powerdown");
       },
+      resetAgoMs: async () => {
+        const { process, startedAtMs } = machineOf(node);
+        return isRunning(process) ? Date.now() - startedAtMs : undefined;
+      },
       // Lab machines boot only from the network.
       bootFromNetwork: async () => {},
     }),

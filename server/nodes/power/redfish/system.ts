@@ -7,6 +7,7 @@ import { admitAccount } from "./account.ts";
 import { BootOverride } from "./boot-override.ts";
 import { readRedfishInventory } from "./inventory.ts";
 import { isBusy, isSuccess, textAt, valueAt } from "./replies.ts";
+import { resetAgoMs } from "./reset-time.ts";
 import type { RedfishSession } from "./session.ts";
 import type { HttpReply } from "./transport.ts";
 
@@ -99,6 +100,11 @@ export class RedfishSystem implements PowerControl {
 
   admit(user: string): Promise<void> {
     return admitAccount(this.#session, user);
+  }
+
+  async resetAgoMs(): Promise<number | undefined> {
+    const system = await this.#read();
+    return readingOf(system) === "on" ? await resetAgoMs(system, this.#session) : undefined;
   }
 
   close(): Promise<void> {
