@@ -118,12 +118,19 @@ async function componentsOf(part: string, root: string, names: readonly string[]
   });
 }
 
+/** Returns the packages of the boot loaders in the image. Its build only unpacks them, and lists them in a database of their own. */
+async function unpackedLoaders(image: ImageVersion): Promise<Component[]> {
+  const root = join(image.root, loaderImage.directory, "packages");
+  return existsSync(root) ? await componentsOf("image-loaders", root, []) : [];
+}
+
 /** Returns the package's documentation files by name. */
 async function legalFiles(image: ImageVersion): Promise<Record<string, string | Buffer>> {
   const root = new Tree(image.root);
   const components = [
     ...(await componentsOf("loaders", "/", Object.keys(loaders))),
     ...(await componentsOf("image", image.root, [])),
+    ...(await unpackedLoaders(image)),
   ];
   const licensesOf = (text: string): string =>
     [...new Set([...text.matchAll(/^License: *(\S.*?)\s*$/gm)].map(([, name]) => name))].join("; ");

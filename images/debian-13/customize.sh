@@ -12,16 +12,30 @@ umask 022
 root=${1%/}
 : "${COMMON_DIRECTORY:?}" "${NODE_BINARY:?}" "${DRACUT_MODULES:?}" "${SOURCE_DATE_EPOCH:?}"
 
-# The head serves the arm64 boot loaders from this image (server/netboot/boot/loader-directories.ts), because Debian 12 has none for an
-# x86-64 head. Their packages are only unpacked, since nodes do not need them.
+# The head serves boot loaders from this image (server/netboot/boot/loader-directories.ts), because its own distribution may have none,
+# an old iPXE, or a shim that does not trust Debian's kernels. Their packages are only unpacked, since nodes do not need them.
+loaders=$root/usr/lib/provision/loaders
+packages=(ipxe shim-signed grub-efi-amd64-signed)
+[[ ! -e $root/usr/lib/ld-linux-aarch64.so.1 ]] || packages=(ipxe grub-efi-arm64-unsigned)
+work=$(mktemp -d "$root/tmp/loaders.XXXXXX")
+(cd "$work" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -o APT::Sandbox::User=root download "${packages[@]}")
+# The package provision-node-image lists the versions and licences from this small package database.
+mkdir -p "$loaders/packages/var/lib/dpkg"
+for package in "$work"/*.deb; do
+    dpkg-deb --extract "$package" "$work"
+    name=$(dpkg-deb --field "$package" Package)
+    printf '%s\nStatus: install ok installed\n\n' "$(dpkg-deb --field "$package")" >>"$loaders/packages/var/lib/dpkg/status"
+    copyright=usr/share/doc/$name/copyright
+    [[ ! -e $work/$copyright ]] || install -D -m 0644 "$work/$copyright" "$loaders/packages/$copyright"
+done
 if [[ -e $root/usr/lib/ld-linux-aarch64.so.1 ]]; then
-    work=$(mktemp -d "$root/tmp/loaders.XXXXXX")
-    (cd "$work" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -o APT::Sandbox::User=root download ipxe grub-efi-arm64-unsigned)
-    for package in "$work"/*.deb; do dpkg-deb --extract "$package" "$work"; done
-    install -D -m 0644 -t "$root/usr/lib/provision/loaders" \
-        "$work/usr/lib/ipxe/ipxe-arm64.efi" "$work/usr/lib/grub/arm64-efi/monolithic/grubnetaa64.efi"
-    rm -r "$work"
+    install -m 0644 -t "$loaders" "$work/usr/lib/ipxe/ipxe-arm64.efi" "$work/usr/lib/grub/arm64-efi/monolithic/grubnetaa64.efi"
+else
+    install -m 0644 -t "$loaders" "$work/usr/lib/ipxe/undionly.kpxe" "$work/usr/lib/ipxe/snponly.efi"
+    install -D -m 0644 "$work/usr/lib/shim/shimx64.efi.signed" "$loaders/signed/shimx64.efi"
+    install -D -m 0644 "$work/usr/lib/grub/x86_64-efi-signed/grubnetx64.efi.signed" "$loaders/signed/grubx64.efi"
 fi
+rm -r "$work"
 
 compiler=x86_64-linux-gnu-gcc
 [[ ! -e $root/usr/lib/ld-linux-aarch64.so.1 ]] || compiler=aarch64-linux-gnu-gcc

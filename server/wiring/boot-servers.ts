@@ -1,7 +1,8 @@
-import { basename, dirname, join } from "node:path";
+import { basename, dirname } from "node:path";
 import { openConfined, openLoader } from "../netboot/boot/confined-file.ts";
 import { loaderDirectories } from "../netboot/boot/loader-directories.ts";
 import { Overlays } from "../netboot/boot/overlays.ts";
+import { SignedLoaders } from "../netboot/boot/secure-boot.ts";
 import { tftpContact } from "../netboot/boot/tftp-contact.ts";
 import { createTftpFiles } from "../netboot/boot/tftp-files.ts";
 import type { Config } from "../state/config/config.ts";
@@ -17,6 +18,7 @@ import { createDeviceHttpServer } from "../netboot/http/server.ts";
 import { monotonicClock, systemClock as clock } from "../base/lib/clock.ts";
 import { type Ip, prefixOf } from "../base/lib/ipv6.ts";
 import type { Log } from "../base/lib/log.ts";
+import { placesOfLoader } from "../state/model/arch.ts";
 import { nodeOfIdentity } from "../state/model/boot-identity.ts";
 import { isBmc } from "../state/model/identify.ts";
 import { hasTlsInitrd } from "../state/model/image.ts";
@@ -98,10 +100,7 @@ export function tftpComponent(core: Core, log: Log): Component {
   const { config, bootPlans, bootQueue, bootScripts, directory, tracker, credentials, catalog } = core;
   const directories = (path: string): string[] =>
     [...loaderDirectories(config, catalog, path), config.raspberryPiDirectory ?? []].flat();
-  const openSignedLoader = shareOpens(
-    (key) => openLoader(directories(basename(key)), basename(key), dirname(key)),
-    monotonicClock,
-  );
+  const signedLoaders = new SignedLoaders();
   const files = createTftpFiles({
     bootPlans,
     bootQueue,
@@ -119,8 +118,13 @@ export function tftpComponent(core: Core, log: Log): Component {
         ? tracker.machineAt(machine.mac)?.firmware
         : tracker.firmwareOf(node, machine.mac);
     },
-    openLoader: shareOpens((path) => openLoader(directories(path), path), monotonicClock),
-    openSignedLoader: (name, imageRoot) => openSignedLoader(join(imageRoot, name)),
+    openLoader: shareOpens((path) => openLoader(placesOfLoader(path, directories(path))), monotonicClock),
+    openSignedLoader: (name, image = catalog.find(config.image, "amd64")) =>
+      openLoader(
+        image === undefined
+          ? placesOfLoader(name, directories(name))
+          : signedLoaders.placesOf(name, directories(name), image),
+      ),
     openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), monotonicClock),
     fromBytes: fileInMemory,
     initrds: core.initrds,

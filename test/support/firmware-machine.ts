@@ -35,11 +35,13 @@ const secureVariables = "/usr/share/OVMF/OVMF_VARS_4M.ms.fd";
 
 /**
  * Debian has no PXE ROM that is not iPXE, and iPXE says so in its user class. This one is told to say something else
- * and, as a plain ROM does, to take the file that DHCP names by TFTP, which then finds a PXE stack to run on.
+ * and, as a plain ROM does, to take the file that DHCP names by TFTP, which then finds a PXE stack to run on. The loader would inherit
+ * the user class, so that is cleared first.
  */
 const plainRom = `#!ipxe
 set user-class plain
 ifconf --configurator dhcp net0 || shell
+clear user-class
 chain tftp://\${next-server}/\${filename} || shell
 `;
 
@@ -47,7 +49,7 @@ chain tftp://\${next-server}/\${filename} || shell
 export async function startFirmwareMachine(
   rack: Rack,
   machine: FirmwareMachine,
-): Promise<{ switchOff: () => Promise<void> }> {
+): Promise<{ switchOff: () => Promise<void>; setLink: (state: "up" | "down") => Promise<void> }> {
   const { mac, host, bridge, memoryMebibytes } = machine;
   const tap = `tap${mac.replaceAll(":", "").slice(-8)}`;
   await execa("ip", ["-n", host.namespace, "tuntap", "add", "dev", tap, "mode", "tap"]);
@@ -77,7 +79,10 @@ export async function startFirmwareMachine(
     child.kill("SIGKILL");
     await child;
   };
-  return { switchOff };
+  // The machine still sees a link, as it does on a switch port that is not forwarding.
+  const setLink = async (state: "up" | "down"): Promise<void> =>
+    void (await execa("ip", ["-n", host.namespace, "link", "set", tap, state]));
+  return { switchOff, setLink };
 }
 
 function biosWords(mac: string, directory: string): string[] {

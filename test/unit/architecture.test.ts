@@ -186,7 +186,13 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "server/nodes/health": ["drains.ts"],
   "server/nodes/recovery": ["signs-of-life.ts"],
   "server/nodes/tpm": [],
-  "server/netboot/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts", "secure-boot.ts"],
+  "server/netboot/boot": [
+    "confined-file.ts",
+    "doctor.ts",
+    "grub-image.ts",
+    "head-faults.ts",
+    "secure-boot.ts",
+  ],
   "server/testbed/simulate": [
     "addresses.ts",
     "process-cost.ts",

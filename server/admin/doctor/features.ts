@@ -1,4 +1,4 @@
-import { initrdChecks } from "../../netboot/boot/doctor.ts";
+import { initrdChecks, ipxeAgeChecks } from "../../netboot/boot/doctor.ts";
 import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { switchChecks } from "../../nodes/discovery/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
@@ -50,6 +50,7 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   managementChecks,
   switchChecks,
   initrdChecks,
+  ipxeAgeChecks,
   recoveryChecks,
   ({ config }) => nfsLeaseWarnings(config),
   healthWarnings,

@@ -1,6 +1,6 @@
 import type { Config } from "../../state/config/config.ts";
+import { currentImages, loaderDirectories } from "../../netboot/boot/loader-directories.ts";
 import {
-  packagedLoaderDirectories,
   grub,
   loaderImage,
   nodeImagePackage,
@@ -29,7 +29,7 @@ export type HeadFacts = {
   network: MachineNetwork;
   /** Which NFS server would be used, or why none. `hasPort`: it is the machine's own, and has its port without the head. */
   nfs: { backend: string; hasPort?: boolean } | { problem: AppError };
-  secureBootFault?: (image: ImageVersion) => HeadFault | undefined;
+  secureBootFault?: (image: ImageVersion, loaderPlaces: readonly string[]) => HeadFault | undefined;
   fileExists: (path: string) => boolean;
   /** Free bytes where a directory is or would be; undefined: unknown. */
   freeBytes: (directory: string) => number | undefined;
@@ -128,12 +128,15 @@ const otherLoaders = {
 
 function loaderChecks(config: Config, { fileExists, store, secureBootFault }: HeadFacts): readonly Check[] {
   const kinds = "status" in store ? store.status.loaders : [config.loader];
+  const images = "images" in store ? store.images : [];
+  const directoriesOf = (file: string): string[] => loaderDirectories(config, currentImages(images), file);
   const others = kinds.flatMap((kind) => {
     if (kind === "ipxe") return [];
     const { name, firmware, files, fix } = otherLoaders[kind];
-    const directories = [config.loaderDirectory, ...packagedLoaderDirectories];
     const missing = files.filter((file) =>
-      placesOfLoader(file, directories).every((place) => !fileExists(`${place.directory}/${place.file}`)),
+      placesOfLoader(file, directoriesOf(file)).every(
+        (place) => !fileExists(`${place.directory}/${place.file}`),
+      ),
     );
     if (missing.length === 0) return [];
     return [
@@ -144,26 +147,19 @@ function loaderChecks(config: Config, { fileExists, store, secureBootFault }: He
       ),
     ];
   });
-  const images = "images" in store ? store.images : [];
   const untrusted = images
     .filter(({ current }) => current && kinds.includes("shim"))
-    .flatMap((image) => secureBootFault?.(image) ?? [])
+    .flatMap((image) => secureBootFault?.(image, directoriesOf(shim.x64)) ?? [])
     .map(({ message, hint }) => warn("secure boot", message, hint));
-  const fromImage = images
-    .filter(
-      ({ name, architecture, current }) => name === loaderImage.name && architecture === "arm64" && current,
-    )
-    .map(({ root }) => `${root}/${loaderImage.directory}`);
-  return [
-    ...others,
-    ...untrusted,
-    ...ipxeChecks([config.loaderDirectory, nodeImagePackage.loaders, ...fromImage], fileExists),
-  ];
+  return [...others, ...untrusted, ...ipxeChecks(directoriesOf, fileExists)];
 }
 
-function ipxeChecks(directories: readonly string[], fileExists: HeadFacts["fileExists"]): readonly Check[] {
+function ipxeChecks(
+  directoriesOf: (file: string) => string[],
+  fileExists: HeadFacts["fileExists"],
+): readonly Check[] {
   return loaders.map(({ file, firmware, state, fix }) => {
-    const paths = directories.map((directory) => `${directory}/${file}`);
+    const paths = directoriesOf(file).map((directory) => `${directory}/${file}`);
     const path = paths.find((each) => fileExists(each));
     if (path !== undefined) return ok(`loader ${firmware}`, path);
     const detail = `${paths[0]} is missing: machines with ${firmware} firmware cannot boot`;

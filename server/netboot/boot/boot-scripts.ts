@@ -14,7 +14,7 @@ import { type BootAccess, type DenialReason, denialText } from "./access.ts";
 import { architectureFault, architectureOfFirmware } from "./architecture-fault.ts";
 import { lacking } from "./boot-plan.ts";
 import { type Asker, ipxeAsker, type ScriptResponse } from "./boot-script.ts";
-import { type BootFile, cachedBootUrls } from "./boot-urls.ts";
+import { type BootFile, cachedBootUrls, type IpFamily } from "./boot-urls.ts";
 import { scriptArguments } from "./command-line.ts";
 import type { Credentials } from "./credentials.ts";
 import type { Exchanges } from "./exchanges.ts";
@@ -163,6 +163,11 @@ export class BootScripts {
   /** Returns GRUB's initial configuration. */
   grubConfig(machine: BootIdentity | undefined, asker: Pick<Asker, "via" | "family">): string {
     return this.#renderer.grubConfig(machine, asker);
+  }
+
+  /** Returns the script with which iPXE waits for its link and for the head. */
+  ipxeStart(family: IpFamily): string {
+    return this.#renderer.ipxeStart(family);
   }
 
   /** Returns the script that this machine would receive, without starting a boot or taking a download slot. */

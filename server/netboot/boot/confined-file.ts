@@ -1,7 +1,7 @@
 import { type BigIntStats, constants } from "node:fs";
 import { type FileHandle, open, readlink } from "node:fs/promises";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
-import { placesOfLoader } from "../../state/model/arch.ts";
+import type { LoaderPlace } from "../../state/model/arch.ts";
 
 /** A regular file under a root directory, open for reading. The caller must close it. */
 export type ConfinedFile = {
@@ -141,13 +141,9 @@ function absentOrThrow(error: unknown): undefined {
   }
 }
 
-/** Opens a loader from the first directory that has it. */
-export async function openLoader(
-  directories: readonly string[],
-  path: string,
-  imageRoot?: string,
-): ReturnType<typeof openConfined> {
-  for (const { directory, file } of placesOfLoader(path, directories, imageRoot)) {
+/** Opens a loader from the first place that has it. */
+export async function openLoader(places: readonly LoaderPlace[]): ReturnType<typeof openConfined> {
+  for (const { directory, file } of places) {
     const opened = await openConfined(directory, file);
     if (opened !== undefined) return opened;
   }

@@ -1,5 +1,33 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { orUndefined } from "../../base/lib/errors.ts";
 import type { Config } from "../../state/config/config.ts";
 import { type Check, warn } from "../../state/model/check.ts";
+import { defaultLoaderDirectory, ipxeStartScript, loaderImage } from "../../state/model/arch.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import { currentImages, loaderDirectories } from "./loader-directories.ts";
+
+/** Warns if UEFI machines get an iPXE that cannot retry. An administrator who has chosen another iPXE gets no warning. */
+export function ipxeAgeChecks(
+  { config, images }: { config: Config; images?: readonly ImageVersion[] },
+  read: (path: string) => Buffer = readFileSync,
+): Check[] {
+  if (images === undefined || config.imageIpxe === false || config.loaderDirectory !== defaultLoaderDirectory)
+    return [];
+  const file = "snponly.efi";
+  const [served] = loaderDirectories(config, currentImages(images), file).flatMap((directory) => {
+    const bytes = orUndefined(() => read(join(directory, file)));
+    return bytes === undefined ? [] : { path: join(directory, file), bytes };
+  });
+  if (served === undefined || served.bytes.includes(ipxeStartScript)) return [];
+  const build = `provision build-image ${loaderImage.name} --architecture amd64`;
+  const fix = config.imageIpxe
+    ? build
+    : `set imageIpxe to true in ${config.file} and restart the head, then run: ${build}`;
+  return [
+    warn("iPXE", `${served.path} is an old iPXE: a UEFI machine gives up if its link is away for 30 s`, fix),
+  ];
+}
 
 /** Recommends small initrds to a configuration from an earlier release. One that has switched them off gets no warning. */
 export function initrdChecks({ config: { smallInitrds, file } }: { config: Config }): Check[] {

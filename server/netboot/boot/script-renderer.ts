@@ -90,6 +90,10 @@ export class ScriptRenderer {
     return this.#deps.templates.grub.render("main.grub", { head: urls.base, scriptPath });
   }
 
+  ipxeStart(family: IpFamily): string {
+    return this.#deps.templates.ipxe.render("autoexec.ipxe", { head: this.#urls(family).base });
+  }
+
   #urls(family: IpFamily): BootUrls {
     const { urls } = this.#deps;
     return urls[family] ?? urls.ipv4;

@@ -1,5 +1,5 @@
 import type { Rope } from "../../base/lib/rope.ts";
-import { loaderFiles, shim } from "../../state/model/arch.ts";
+import { ipxeStartScript, loaderFiles, shim } from "../../state/model/arch.ts";
 import type { Clock } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
@@ -30,8 +30,8 @@ export type TftpFilesDeps<File> = Booting &
     clock: Clock;
     /** Opens a file in one of the directories that hold boot loaders. Paths cannot leave those directories. */
     openLoader: (path: string) => Promise<File | undefined>;
-    /** Like `openLoader` for shim and its GRUB, but also looks in the image with this root. */
-    openSignedLoader: (name: string, imageRoot: string) => Promise<File | undefined>;
+    /** Like `openLoader` for shim and its GRUB, but chooses those that suit the image, or else the default image. */
+    openSignedLoader: (name: string, image: ImageVersion | undefined) => Promise<File | undefined>;
     /** Opens an image file by its absolute path. It must call `onProgress` as the client downloads the file. */
     openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
     fromBytes: (bytes: Uint8Array | Rope) => File;
@@ -43,7 +43,7 @@ export type TftpFiles<File> = {
   /**
    * Opens a TFTP path for the client at `address`. The path is one of:
    * - a machine's file under `boot/MACHINE/` (see BootUrls);
-   * - a loader's configuration, such as `grub.cfg`, in any directory;
+   * - a loader's configuration, such as `grub.cfg` or `autoexec.ipxe`, in any directory;
    * - the file name of a boot loader, which machines request if they use another DHCP server.
    */
   open: (path: string, address: string) => Promise<File | undefined>;
@@ -80,6 +80,8 @@ class Files<File> {
       const asker: Asker = { dialect: "pxelinux", via: pxelinux.via, family };
       return this.#fromText(this.#deps.bootScripts.beginBoot(pxelinux.machine, address, asker));
     }
+    if (isStartScript(path))
+      return (await this.#ownStartScript(path)) ?? this.#fromText(this.#deps.bootScripts.ipxeStart(family));
     const oneTime = readOneTimePath(path);
     if (oneTime !== undefined && oneTime.file !== "answer") {
       const file = await this.#deps.oneTimeBoots.open(oneTime, address);
@@ -93,7 +95,7 @@ class Files<File> {
 
   fetched(path: string, address: string, bytes: number, durationMs: number): void {
     const own = readOwnPath(path);
-    if (own === undefined || own.file.kind === "script") return;
+    if (own === undefined || own.file.kind === "script" || isStartScript(path)) return;
     const { directory, access, bootQueue, record, clock } = this.#deps;
     const { step, file } = stepOf(own.file);
     const node = nodeOfIdentity(own.machine, directory);
@@ -102,6 +104,11 @@ class Files<File> {
     if (step !== "loader" && node !== undefined) bootQueue.loaded(node, step);
     const subject = subjectOf(own.machine.mac, node);
     record({ kind: step, ...subject, atMs: clock.nowMs(), file, bytes, durationMs, via: "tftp" });
+  }
+
+  /** Opens the administrator's `autoexec.ipxe`, which takes precedence. */
+  #ownStartScript(path: string): Promise<File | undefined> {
+    return this.#deps.openLoader(readOwnPath(path) === undefined ? path : ipxeStartScript);
   }
 
   #isUboot(machine: BootIdentity): boolean {
@@ -138,8 +145,8 @@ class Files<File> {
     const node = nodeOfIdentity(machine, directory);
     const isSigned = name === shim.x64 || name === shim.x64Grub;
     const image = isSigned && node !== undefined ? bootPlans.planOf(node, "amd64").image : undefined;
-    const file = await (image === undefined ? openLoader(name) : openSignedLoader(name, image.root));
-    // Loaders also request optional files, such as iPXE's autoexec.ipxe. Only a missing loader is recorded as an error.
+    const file = await (isSigned ? openSignedLoader(name, image) : openLoader(name));
+    // Loaders also request optional files, such as shim's revocation lists. Only a missing loader is recorded as an error.
     if (file === undefined && loaderFiles().includes(name)) {
       this.#refuse(subjectOf(machine.mac, node), "loader", `the boot loader ${name} is missing`);
     }
@@ -183,6 +190,10 @@ class Files<File> {
   #fromText(text: string): File {
     return this.#deps.fromBytes(Buffer.from(text));
   }
+}
+
+function isStartScript(path: string): boolean {
+  return path.slice(path.lastIndexOf("/") + 1) === ipxeStartScript;
 }
 
 /** Returns the boot step and the file name for an event, in the same form as the HTTP server records them. */

@@ -74,6 +74,11 @@ export function encode(
   return finish(writer, nothing);
 }
 
+/** Returns true if all options fit into the options field of a message of at most `maxBytes`. */
+export function fits({ options }: DhcpPacket, maxBytes: number): boolean {
+  return options.values().reduce((size, value) => size + sizeOf(value), headerBytes + endBytes) <= maxBytes;
+}
+
 /** Option codes and their values, as parallel arrays. */
 type InOrder = { codes: readonly number[]; values: readonly Uint8Array[] };
 

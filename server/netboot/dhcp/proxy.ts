@@ -8,6 +8,7 @@ import { type BootOffer, bootOffer, proxyFields } from "./boot-offer.ts";
 import type { BootingClient, DhcpRequest } from "./client.ts";
 import { type Destination, destinationOf } from "./destination.ts";
 import { loaderRefusals, offered } from "./dhcp-events.ts";
+import { withIpxeRetries } from "./ipxe-retries.ts";
 import { linkOf } from "./link.ts";
 import { option, optionOf, readClientOption } from "../../state/dhcp-options/option-table.ts";
 import type { DhcpPacket } from "./packet.ts";
@@ -106,24 +107,25 @@ export function decideBootServer(request: DhcpRequest, view: ProxyView, nowMs: n
   if (client.kind === "system") return ignore("not-booting");
   const identity = identify(request, view, nowMs);
   if (identity.kind === "conflict") return ignore("conflict");
-  const answer = bootOffer(request, identity.kind === "node" ? identity.node : undefined, view.site);
-  const fields = proxyFields(answer, client.architecture, view.site);
+  const node = identity.kind === "node" ? identity.node : undefined;
+  const fields = proxyFields(bootOffer(request, node, view.site), client.architecture, view.site);
   if (fields === undefined) return ignore("nothing-to-boot");
   const item = menuItem(packet);
+  const ack = {
+    ...replyHeader(packet),
+    ciaddr: packet.ciaddr,
+    siaddr: fields.siaddr,
+    file: fields.file,
+    options: new Map([
+      ...commonOptions("ACK", request, view.site),
+      ...fields.options,
+      ...(item === undefined ? [] : [optionOf(option.vendorOptions, new Map([[bootItem, item]]))]),
+    ]),
+  };
   return {
     kind: "reply",
     type: "ACK",
-    packet: {
-      ...replyHeader(packet),
-      ciaddr: packet.ciaddr,
-      siaddr: fields.siaddr,
-      file: fields.file,
-      options: new Map([
-        ...commonOptions("ACK", request, view.site),
-        ...fields.options,
-        ...(item === undefined ? [] : [optionOf(option.vendorOptions, new Map([[bootItem, item]]))]),
-      ]),
-    },
+    packet: withIpxeRetries(ack, request, node, view.site),
     to: "sender",
     events: [],
   };

@@ -5,6 +5,7 @@ import { bootOffer, type BootFields, bootFields } from "./boot-offer.ts";
 import type { DhcpRequest } from "./client.ts";
 import { type Settings, withSettings } from "./option-settings.ts";
 import { option, optionOf } from "../../state/dhcp-options/option-table.ts";
+import { withIpxeRetries } from "./ipxe-retries.ts";
 import { keptFor } from "./kept.ts";
 import { type DhcpPacket, bootReply, broadcastFlag, fileBytes, noAddress } from "./packet.ts";
 import type { DhcpSite } from "./site.ts";
@@ -39,7 +40,7 @@ export function leaseReply(
   reply.yiaddr = ip;
   setBootHeader(reply, boot, grant.settings);
   reply.options = withSettings(options, grant.settings);
-  return reply;
+  return type === "ACK" ? withIpxeRetries(reply, request, node, site) : reply;
 }
 
 /** Builds the reply to an INFORM, which has options but no address or lease times (RFC 2131 section 4.3.5). */

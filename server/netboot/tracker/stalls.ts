@@ -1,15 +1,25 @@
+import { ipxeStartScript, shim } from "../../state/model/arch.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
+import { relayPortText } from "../../state/model/machine-identity.ts";
 import type { HeadFault } from "../../state/model/problem.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
+import type { Requests } from "./contact-findings.ts";
 
-type Stall = {
+type Stall = Requests & {
   subject: string;
   node?: ClusterNode;
   phase: Phase;
-  events: readonly BootEvent[];
+  lastHeartbeatMs?: number;
   headFaults: readonly HeadFault[];
 };
+
+type Cause = { cause: string; tryNext: string[] };
+
+const console = "check the node's console";
+
+const linkCauses =
+  "the link went down when the loader reopened the NIC, or the switch port does not forward yet (spanning tree, LACP)";
 
 /** How long a node may be silent after each step before it counts as stalled. The limits allow for slow firmware and emulation. */
 export const patienceMs: Readonly<Record<string, number>> = {
@@ -37,14 +47,49 @@ function arm64Advice(subject: string, events: readonly BootEvent[]): string[] {
   return [`provision set-node ${subject} --loader grub    (iPXE's own driver may not work with this NIC)`];
 }
 
+/** Returns true if a request after the download of the loader came from the loader itself. */
+function hasLoaderStarted({ events, contacts = [] }: Stall): boolean {
+  const at = events.findLastIndex(({ kind }) => kind === "loader");
+  const loadedMs = events[at]?.atMs ?? Infinity;
+  const isLoaders = (request: string): boolean =>
+    request.endsWith(ipxeStartScript) || request.includes("grub.cfg");
+  return (
+    events.slice(at).some((event) => event.kind === "offered" && event.client === "ipxe") ||
+    contacts.some(({ atMs, request }) => atMs >= loadedMs && isLoaders(request))
+  );
+}
+
+/** Explains a silence after the download of the loader. Secure Boot is named only if it can be the cause. */
+function afterLoader(stall: Stall): Cause {
+  const { subject, node, events, lastHeartbeatMs } = stall;
+  const port =
+    node?.relayPort === undefined ? "its switch port" : `the switch port ${relayPortText(node.relayPort)}`;
+  const advice = [
+    `check the cable, and make ${port} an edge port (portfast); a port in an LACP group needs LACP fallback`,
+    ...arm64Advice(subject, events),
+  ];
+  if (hasLoaderStarted(stall)) {
+    const cause = `the boot loader started, but did not fetch its script. Likely causes: ${linkCauses}; or a firewall blocks HTTP`;
+    return { cause, tryNext: [...advice, "provision doctor", console] };
+  }
+  const silence = "the boot loader has sent no request since its download. Likely causes:";
+  const file = events.findLast((event) => event.kind === "loader")?.file ?? "";
+  const isUnsigned = file.endsWith(".efi") && file !== shim.x64 && file !== shim.x64Grub;
+  const useShim = `if Secure Boot is on: provision set-node ${subject} --loader shim    (or disable it in the firmware)`;
+  // A node that has been up has most likely run the same loader before.
+  const secureBoot =
+    isUnsigned && lastHeartbeatMs === undefined ? "; or Secure Boot rejected the unsigned loader" : "";
+  return {
+    cause: `${silence} ${linkCauses}${secureBoot}; or the node was powered off`,
+    tryNext: [...advice, ...(isUnsigned ? [useShim] : []), console],
+  };
+}
+
 /** Returns the usual causes of a stall after the current boot step, and what to try. */
-export function likelyCause({ subject, node, phase, headFaults, events }: Stall): {
-  cause: string;
-  tryNext: string[];
-} {
+export function likelyCause(stall: Stall): Cause {
+  const { subject, node, phase, headFaults, events } = stall;
   const [fault] = headFaults;
   if (fault !== undefined) return { cause: fault.message, tryNext: [fault.hint] };
-  const console = "check the node's console";
   switch (phase) {
     case "offered": {
       return {
@@ -58,16 +103,7 @@ export function likelyCause({ subject, node, phase, headFaults, events }: Stall)
       };
     }
     case "loader": {
-      return {
-        cause:
-          "the boot loader did not start. Likely causes: Secure Boot rejected the unsigned loader, or the node was powered off",
-        tryNext: [
-          ...arm64Advice(subject, events),
-          `provision set-node ${subject} --loader shim    (a signed loader for Secure Boot)`,
-          "or disable Secure Boot in the node's firmware",
-          console,
-        ],
-      };
+      return afterLoader(stall);
     }
     case "script":
     case "kernel":

@@ -3,11 +3,11 @@ import { described, optional } from "../../base/lib/described.ts";
 import { checkedBy } from "../../base/lib/schema-messages.ts";
 import { authorizedKeyError, authorizedKeyLines, containsKey } from "../../base/lib/ssh-keys.ts";
 import { listSyntax } from "../../base/lib/yaml-by-schema.ts";
-import { loaderKinds } from "../model/arch.ts";
+import { defaultLoaderDirectory, loaderKinds } from "../model/arch.ts";
 import { kernelArgumentSyntax } from "../model/kernel-argument-list.ts";
 import { kernelArgumentError } from "../model/kernel-arguments.ts";
 import { maxNfsLeaseSeconds } from "./exports.ts";
-import { absolutePath, addressOrSubnet, amount, mebibytes, section, toggle } from "./field-types.ts";
+import { absolutePath, addressOrSubnet, amount, flag, mebibytes, section, toggle } from "./field-types.ts";
 
 /** Also accepts any printable word, as an earlier release did. Boots omit an invalid one, and commands warn about it. */
 const kernelArgument = checkedBy(z.string(), (text) =>
@@ -40,8 +40,13 @@ export const bootKeys = {
       "A machine gets iPXE if the chosen loader is not available for its firmware. Instead of shim, UEFI machines on arm64 or with HTTP boot get unsigned GRUB.",
   ),
   loaderDirectory: described(
-    absolutePath.default("/usr/lib/ipxe"),
+    absolutePath.default(defaultLoaderDirectory),
     "The directory that holds the boot loader files, such as undionly.kpxe and snponly.efi.",
+  ),
+  imageIpxe: optional(
+    flag,
+    "Whether the head serves the iPXE in the image debian-13 instead of the one in /usr/lib/ipxe, which may be too old to wait for a slow link. Files in another loaderDirectory still take precedence. If unset or false, the head serves its own iPXE. `provision init` writes true.",
+    true,
   ),
   raspberryPiDirectory: optional(
     absolutePath,

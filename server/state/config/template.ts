@@ -54,6 +54,7 @@ function activeKeys(values: ConfigValues): Record<string, unknown> {
   return {
     ...Object.fromEntries(plainKeys.map((key) => [key, values[key]])),
     version: configVersion,
+    imageIpxe: true,
     smallInitrds: values.smallInitrds ?? true,
     dhcp: dhcpMode === undefined ? undefined : { mode: dhcpMode },
     tftp: tftpSinglePort === undefined ? undefined : { singlePort: tftpSinglePort },

@@ -71,13 +71,27 @@ export const packagedLoaderDirectories = [
   nodeImagePackage.loaders,
 ] as const;
 
-/** The image and the directory in it that supply the arm64 boot loaders, if they are not installed on the head. Any image
- * has its own shim and GRUB in the same directory. */
+/** The directory of the distribution's iPXE, and the default of `loaderDirectory`. */
+export const defaultLoaderDirectory = "/usr/lib/ipxe";
+
+/**
+ * The image that supplies boot loaders, and their directory in it. Any image has its own shim and GRUB in the same directory.
+ * Debian's shim and GRUB are in `signedDirectory` instead, because those that are installed on the head take precedence over them.
+ */
 export const loaderImage = {
   name: "debian-13",
   directory: "usr/lib/provision/loaders",
+  signedDirectory: "usr/lib/provision/loaders/signed",
 } as const;
 export const arm64Loaders: readonly string[] = [loader.arm64, grub.arm64];
+export const amd64Ipxe: readonly string[] = [loader.bios, loader.x64];
+
+/** The script that a current iPXE for UEFI requests from the server that it came from, before it sends a DHCP request. */
+export const ipxeStartScript = "autoexec.ipxe";
+
+export function isIpxeFile(name: string): boolean {
+  return Object.values<string>(loader).includes(name);
+}
 
 /** The firmware of a Raspberry Pi. In DHCP option 93 it sends 0 (BIOS) instead of its registered number, 41. */
 export const raspberryPi: Architecture = { name: "raspberry-pi", family: "other", transport: "tftp" };
@@ -177,16 +191,18 @@ export function parseLoaderKind(text: string): LoaderKind | undefined {
   return loaderKinds.find((kind) => kind === text.trim().toLowerCase());
 }
 
+export type LoaderPlace = { directory: string; file: string };
+
 /**
  * Returns the locations to search for a boot loader, in order. A signed loader is searched only in the administrator's directory
- * (`directories[0]`), in the node's image, at Debian's path and in the node image package. Other directories may hold
- * an unsigned file of the same name, which Secure Boot rejects.
+ * (`directories[0]`), in the node's image, at Debian's path, in the node image package and in `loaderImage.signedDirectory`. Other
+ * directories may hold an unsigned file of the same name, which Secure Boot rejects.
  */
 export function placesOfLoader(
   path: string,
   directories: readonly string[],
   imageRoot?: string,
-): { directory: string; file: string }[] {
+): LoaderPlace[] {
   const signed = signedFiles[path.replace(/^\/+/, "")];
   if (signed === undefined) return directories.map((directory) => ({ directory, file: path }));
   const slash = signed.lastIndexOf("/");
@@ -195,6 +211,9 @@ export function placesOfLoader(
     ...(imageRoot === undefined ? [] : [{ directory: imageRoot, file: `${loaderImage.directory}/${path}` }]),
     { directory: signed.slice(0, slash), file: signed.slice(slash + 1) },
     { directory: nodeImagePackage.loaders, file: path },
+    ...directories
+      .filter((directory) => directory.endsWith(loaderImage.signedDirectory))
+      .map((directory) => ({ directory, file: path })),
   ];
 }
 

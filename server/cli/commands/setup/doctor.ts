@@ -86,7 +86,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     nfs,
     store,
     isStandby: heads?.active !== undefined && local !== config,
-    secureBootFault: (image) => secureBootFault(image, [local.loaderDirectory]),
+    secureBootFault,
     ...others,
   });
   const checks = [...headChecks(local, headFacts)];

@@ -9,7 +9,7 @@ import type { Overlays } from "../../boot/overlays.ts";
 import type { Clock } from "../../../base/lib/clock.ts";
 import { AppError, errnoOf, httpStatusOf, messageOf } from "../../../base/lib/errors.ts";
 import type { Log } from "../../../base/lib/log.ts";
-import { loaderFiles, placesOfLoader } from "../../../state/model/arch.ts";
+import { ipxeStartScript, loaderFiles, placesOfLoader } from "../../../state/model/arch.ts";
 import type { Record as RecordEvent, Subject } from "../../../state/model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../../state/model/boot-identity.ts";
 import type { ImageCatalog, ImageVersion } from "../../../state/model/image.ts";
@@ -178,6 +178,7 @@ async function sendLoader(
 ): Promise<void> {
   const { file } = target;
   const machine = machineOf(target.machine);
+  if (file === ipxeStartScript) return await sendStartScript(deps, { request, response });
   const node = nodeOfIdentity(machine, deps.directory);
   const subject = subjectOf(machine.mac, node);
   // Loaders are public, but a download by another client is not a step of the node's boot.
@@ -189,6 +190,20 @@ async function sendLoader(
     throw missing(deps, subject, "loader", `the boot loader ${file} ${faultOf(error)}`);
   });
   sendFile(request, response, opened, isOwn ? sending : { ...sending, onSent: () => undefined });
+}
+
+/** Sends the administrator's `autoexec.ipxe`, or else the head's. */
+async function sendStartScript(deps: BootHandlerDeps, { request, response }: Exchange): Promise<void> {
+  const own = await openLoader(deps, ipxeStartScript).catch((error: unknown) => {
+    if (errnoOf(error) !== "ENOENT") throw error;
+  });
+  if (own === undefined) sendText(response, 200, deps.bootScripts.ipxeStart(askerOf(request, "ipxe").family));
+  else
+    sendFile(request, response, own, {
+      transfers: deps.transfers,
+      nowMs: deps.clock.nowMs(),
+      onSent: () => undefined,
+    });
 }
 
 async function openLoader(

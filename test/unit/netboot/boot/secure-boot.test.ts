@@ -3,9 +3,9 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execaSync } from "execa";
-import { secureBootFault } from "../../../../server/netboot/boot/secure-boot.ts";
+import { secureBootFault, SignedLoaders } from "../../../../server/netboot/boot/secure-boot.ts";
 import { offerSignedLoaders } from "../../../../server/nodes/image/adapt/signed-loaders.ts";
-import { placesOfLoader } from "../../../../server/state/model/arch.ts";
+import { loaderImage, placesOfLoader } from "../../../../server/state/model/arch.ts";
 import type { ImageVersion } from "../../../../server/state/model/image.ts";
 import { fakeSystem } from "../../../support/fake-system.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
@@ -52,6 +52,27 @@ test("a kernel that the shim has no certificate for is reported, until the image
 
   tree.write("/boot/vmlinuz", "MZ");
   assert.match(message([site]) ?? "", /its kernel is not signed/);
+});
+
+test("a node gets the shim that trusts its kernel, with the GRUB beside it, whichever comes first", (t) => {
+  const [debian, other] = [distribution(t, "Debian"), distribution(t, "Other")];
+  const tree = fakeSystem(t);
+  const [site, signed] = [temporaryDirectory(t), join(tree.root, loaderImage.signedDirectory)];
+  const image = {
+    architecture: "amd64",
+    root: tree.root,
+    kernel: join(tree.root, "vmlinuz"),
+  } as ImageVersion;
+  const loaders = new SignedLoaders();
+  const afterSite = (): unknown[] =>
+    ["shimx64.efi", "grubx64.efi"].map((name) => loaders.placesOf(name, [site, signed], image)[1]?.directory);
+  tree.write("/vmlinuz", debian.kernel);
+  tree.write(`/${loaderImage.directory}/shimx64.efi`, other.shim);
+  assert.deepEqual(afterSite(), [tree.root, tree.root], "without a trusting shim, the order stays");
+  assert.match(secureBootFault(image, [site, signed])?.hint ?? "", /^provision build-image debian-13/);
+  tree.write(`/${loaderImage.signedDirectory}/shimx64.efi`, debian.shim);
+  assert.deepEqual(afterSite(), [signed, signed]);
+  assert.equal(secureBootFault(image, [site, signed]), undefined);
 });
 
 test("an image offers its shim only together with its GRUB, and Debian leaves both to the head", (t) => {

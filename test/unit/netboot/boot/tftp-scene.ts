@@ -28,7 +28,7 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
     record: (event) => events.push(event),
     clock: { nowMs: () => Date.now() },
     openLoader: async (path) => (path === "grubnetx64.efi" ? "GRUB" : undefined),
-    openSignedLoader: async (name, imageRoot) => `${name} for ${imageRoot}`,
+    openSignedLoader: async (name, image) => `${name} for ${image?.root ?? "the default image"}`,
     openImageFile: async (path, onProgress) => {
       progresses.push(onProgress);
       return path.startsWith(rack.state) ? `file ${path}` : undefined;

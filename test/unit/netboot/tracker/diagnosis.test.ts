@@ -83,7 +83,7 @@ test("a node that is making progress is booting, not stalled", () => {
 
 for (const [count, phase, expected] of [
   [1, "offered", /another DHCP server answered, a firewall blocks TFTP/],
-  [2, "loader", /Secure Boot/],
+  [2, "loader", /switch port does not forward/],
   [4, "kernel", /did not finish its downloads/],
   [6, "overlay", /kernel panic, or no driver/],
   [7, "starting", /has not mounted the root/],
@@ -257,6 +257,21 @@ test("a boot that hangs or fails in the initrd is explained with the initrd's ow
 test("GRUB is suggested if iPXE stalls on arm64", () => {
   const advice = (file: string): string =>
     diagnose(caseOf("loader", timeline(1, { ...steps[1], file }), 600_000)).tryNext.join("\n");
-  assert.match(advice("ipxe-arm64.efi"), /^provision set-node n1 --loader grub /);
+  assert.match(advice("ipxe-arm64.efi"), /^provision set-node n1 --loader grub /m);
   assert.doesNotMatch(advice("snponly.efi"), /--loader grub/);
+});
+
+test("a stall after the loader is blamed on Secure Boot only if that can be the cause", () => {
+  const summary = (file: string, change: Partial<Case> = {}, ...more: object[]): string =>
+    diagnose(caseOf("loader", timeline(1, { ...steps[1], file }, ...more), 600_000, change)).summary;
+  assert.match(summary("snponly.efi"), /switch port.*Secure Boot/);
+  for (const file of ["undionly.kpxe", "shimx64.efi"]) assert.doesNotMatch(summary(file), /Secure Boot/);
+  assert.doesNotMatch(summary("snponly.efi", { lastHeartbeatMs: 0 }), /Secure Boot/);
+  const request = { protocol: "TFTP", mac, address: node.ip, outcome: "answered", detail: "" } as const;
+  const asked = (atMs: number): Partial<Case> => ({
+    contacts: [{ ...request, atMs, request: "request for /autoexec.ipxe" }],
+  });
+  assert.match(summary("snponly.efi", asked(11_000)), /the boot loader started.*switch port.*HTTP$/);
+  assert.match(summary("snponly.efi", asked(0)), /Secure Boot/, "that request belongs to an earlier boot");
+  assert.match(summary("snponly.efi", {}, { ...steps[0], client: "ipxe" }), /the boot loader started/);
 });

@@ -17,6 +17,7 @@ test("a new file sets only the given keys, and those in which a new cluster diff
     domain: "a: b\n\n# c",
     nfs: { clients: "nodes", leaseSeconds: 120 },
     cluster: { users: "1000-60000", rootJobs: false, agent: false, gossipSlowdown: 1 },
+    imageIpxe: true,
     smallInitrds: true,
     health: { drain: true },
     recovery: { limits: true, reboot: true, netconsole: true, powerCycle: true, drain: true },

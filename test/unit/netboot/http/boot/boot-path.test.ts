@@ -319,6 +319,13 @@ for (const [what, path, status] of [
   });
 }
 
+test("iPXE gets its script that retries after HTTP Boot too, and that is no boot step", async (t) => {
+  const rack = await rackFor(t);
+  const response = await fetch(`${rack.base}/boot/52-54-00-00-00-01/loader/autoexec.ipxe`);
+  assert.match(await response.text(), /^#!ipxe\n.*^goto again$/ms);
+  assert.equal(rack.tracker.stateOf(rack.node).phase, "new");
+});
+
 test("a loader is served by HTTP and counts as fetched", async (t) => {
   const rack = await rackFor(t);
   const response = await fetch(`${rack.base}/boot/52-54-00-00-00-01/loader/snponly.efi`);
