@@ -63,10 +63,12 @@ export async function copyDebianArchives(
   // A build installs the essential packages by themselves first, so it can choose other alternatives than one installation would.
   const paths = new Set<string>();
   const wanted = [...packages, ...(packagesByArchitecture[hostArchitecture] ?? []), ...more];
-  for (const names of [[], wanted]) {
-    const { stdout } = await execa("apt-get", ["install", "--print-uris", "--yes", "?essential", ...names], {
-      env,
-    });
+  // The customize.sh of debian-13 downloads the packages of the boot loaders.
+  const loaders =
+    hostArchitecture === "amd64" ? ["shim-signed", "grub-efi-amd64-signed"] : ["grub-efi-arm64-unsigned"];
+  const install = ["install", "--yes", "?essential"];
+  for (const words of [install, [...install, ...wanted], ["download", "ipxe", ...loaders]]) {
+    const { stdout } = await execa("apt-get", ["--print-uris", ...words], { env });
     for (const [, uri = ""] of stdout.matchAll(/^'copy:(\S+)'/gm))
       paths.add(decodeURIComponent(uri).slice(directory.length + 1));
   }
