@@ -30,7 +30,7 @@ export type SharedOptions = {
   dryRun?: boolean;
 };
 
-/** Commands that save or repair the inventory. Errors in the configuration file must not lock them out. */
+/** Commands that save or repair the inventory, or report a problem. Errors in the configuration file must not lock them out. */
 const repairCommands: ReadonlySet<string> = new Set([
   "export",
   "plan",
@@ -41,6 +41,7 @@ const repairCommands: ReadonlySet<string> = new Set([
   "backup",
   "list-backups",
   "restore",
+  "bug-report",
 ]);
 
 /** One run of one command. */

@@ -119,6 +119,12 @@ export const limits = {
   mirroredFileBytes: mebibyte,
   /** The time for reading the files of a backup, besides the database. */
   backupSeconds: 60,
+  /** Nodes whose details a bug report has, and BMCs whose responses it has. */
+  reportNodes: 50,
+  /** Entries of each log and list of events in a bug report. */
+  reportLines: 2000,
+  /** Bytes from the end of each log file in a bug report. */
+  reportFileBytes: mebibyte,
 } as const;
 
 /** Returns "exceeds the limit of 200,000 nodes", for the end of an error message. `unit` is a plural. */

@@ -102,6 +102,11 @@ export class BmcUseCases {
     );
   }
 
+  /** Reads all parts from a node's BMC, and returns its responses too. */
+  record(name: string, signal: AbortSignal): ReturnType<PowerUseCases["recordInventory"]> {
+    return this.#deps.power.recordInventory(nodeNamed(name, this.#deps.directory), signal);
+  }
+
   /** Returns what `why` reports about a node's BMC. Unless it `waits`, it uses the event log that it has read before. */
   async problemsOf(
     node: ClusterNode,

@@ -40,6 +40,19 @@ export const powerRoutes = {
       nodes: await bmc.inventory(request.range, request.part, signal),
     }),
   }),
+  "GET /api/v1/nodes/:name/bmc-recording": jsonRoute({
+    summary: "Read the whole inventory of a node's BMC, and return its responses too",
+    role: "admin",
+    slow: true,
+    request: nameSchema,
+    response: z.strictObject({
+      inventory: bmcInventorySchema.omit({ name: true }),
+      recording: z
+        .record(z.string(), z.unknown())
+        .describe("The response to each Redfish path or IPMI command."),
+    }),
+    handler: ({ name }, { bmc, signal }) => bmc.record(name, signal),
+  }),
   "GET /api/v1/nodes/:name/bmc-login": jsonRoute({
     summary: "Get the account that the head has created on a node's BMC, with its password",
     role: "admin",

@@ -49,12 +49,20 @@ export function addDoctor(program: Command, context: CliContext): void {
     "also probe the nodes' network for other DHCP servers (up to 3 s); skipped while the head is running",
   );
   act<Options>(command, text, "reads", context, async (run) => {
-    const searchPath = withSystemDirectories(context.env["PATH"] ?? "");
-    const checks = [...machineChecks(readMachineFacts(searchPath)), ...(await configured(run, searchPath))];
+    const checks = await runChecks(run);
     if (run.options.json === true) run.json({ checks: checks.map(checkJson) });
-    else run.terminal.out(checks.map((check) => describe(check, run.terminal.paint)).join("\n"));
+    else run.terminal.out(checksText(checks, run.terminal.paint));
     return checks.some((check) => check.state === "fail") ? 1 : 0;
   });
+}
+
+export async function runChecks(run: Run<Options>): Promise<Check[]> {
+  const searchPath = withSystemDirectories(run.context.env["PATH"] ?? "");
+  return [...machineChecks(readMachineFacts(searchPath)), ...(await configured(run, searchPath))];
+}
+
+export function checksText(checks: readonly Check[], paint: Terminal["paint"]): string {
+  return checks.map((check) => describe(check, paint)).join("\n");
 }
 
 async function configured(run: Run<Options>, searchPath: string): Promise<readonly Check[]> {

@@ -206,6 +206,7 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   await call("GET /api/v1/why/:subject", { subject: "n1" });
   for (const part of ["", "/origins", "/render"] as const)
     await call(`GET /api/v1/nodes/:name${part}`, { name: "n1" });
+  await call("GET /api/v1/nodes/:name/bmc-recording", { name: "n1" });
   // The remaining reads take no required parameter.
   for (const [key, { kind, request }] of Object.entries<Route>(routes))
     if (key.startsWith("GET /api/v1/") && kind === "json" && (request?.safeParse({}).success ?? true))

@@ -1,0 +1,89 @@
+import { existsSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import type { Command } from "commander";
+import { formatBytes } from "../../../../common/sizes.ts";
+import type { ArchiveListing } from "../../../admin/bug-report/archive.ts";
+import { AppError, messageOf } from "../../../base/lib/errors.ts";
+import { createFile } from "../../../base/os/files.ts";
+import { act, collectList, type CommandText, define } from "../../define.ts";
+import { usageError } from "../../output/problem.ts";
+import { type Column, renderTable } from "../../output/table.ts";
+import type { CliContext } from "../../run.ts";
+import type { ReportOptions } from "./bug-report-parts.ts";
+
+const text: CommandText = {
+  summary: "write an archive for a bug report, without secrets",
+  description: `Writes a ZIP file with versions, the configuration, the inventory, the output of doctor and why, and the logs of the head and of nodes. It lists the contents, and sends nothing anywhere. It works whether or not the head is running, and lists what it could not read.
+
+Passwords, keys, tokens, the contents of files and the values of variables are removed, also where a log quotes them. Names, addresses, serial numbers and kernel arguments remain, and a log can hold a secret that the head does not know. Read the files before you publish them.
+
+It needs root, because it reads the head's secrets to search for them. If the database is damaged, it omits the logs.`,
+  examples: [
+    ["sudo provision bug-report", "write an archive into the current directory"],
+    [
+      "sudo provision bug-report --nodes n003 --bmc n003",
+      "report on one node, with the responses of its BMC",
+    ],
+    ["sudo provision bug-report report.zip --switch sw1", "add the tables of a switch"],
+  ],
+  exitStatus: [
+    "0  the archive was written",
+    "1  it was not written, or it lacks something that an option has requested",
+    "2  usage error or invalid value",
+  ],
+};
+
+const columns: readonly Column<ArchiveListing["files"][number]>[] = [
+  { title: "FILE", value: ({ name }) => name },
+  { title: "SIZE", value: ({ bytes }) => formatBytes(bytes), align: "right" },
+  { title: "CONTENT", value: ({ description }) => description, least: 20 },
+];
+
+export function addBugReport(program: Command, context: CliContext): void {
+  const command = define(program, "bug-report", text)
+    .argument("[destination]", "file or directory (default: the current directory)")
+    .option(
+      "--nodes <range>",
+      "nodes to report on in detail (default: those that are not up or have a problem)",
+    )
+    .option("--bmc <range>", "add what the BMCs of these nodes respond")
+    .option("--switch <names>", "add what these switches respond by SNMP", collectList);
+  act<ReportOptions>(command, text, "changes", context, async (run, destination = ".") => {
+    const { dryRun = false } = run.options;
+    const name = `provision-report-${new Date().toISOString().replaceAll(/[-:]|\..*/g, "")}`;
+    const file = targetFile(destination, `${name}.zip`);
+    const { collectReport } = await import("./bug-report-parts.ts");
+    const { archive, hasRequested } = await collectReport(run);
+    if (!dryRun) write(file, archive.zip(name));
+    const listing = archive.listing();
+    run.print({ file, dryRun, ...listing }, () =>
+      [
+        renderTable(columns, listing.files, run.terminal),
+        ...listing.omitted.map((part) => `not included: ${part.name}: ${part.reason}`),
+        dryRun ? `would write ${file}` : `wrote ${file}; nothing was sent. Read it before you publish it`,
+      ].join("\n"),
+    );
+    return hasRequested ? 0 : 1;
+  });
+}
+
+function targetFile(destination: string, defaultName: string): string {
+  if (destination === "" || destination === "-")
+    throw usageError("destination", "expected a file or a directory");
+  const path = resolve(destination);
+  const isDirectory = destination.endsWith("/") || statSync(path, { throwIfNoEntry: false })?.isDirectory();
+  const file = isDirectory === true ? join(path, defaultName) : path;
+  if (!existsSync(dirname(file)))
+    throw new AppError("not-found", `the directory ${dirname(file)} does not exist`);
+  if (existsSync(file))
+    throw new AppError("conflict", `${file} already exists`, { hint: "choose another name" });
+  return file;
+}
+
+function write(file: string, bytes: Uint8Array): void {
+  try {
+    createFile(file, bytes, { mode: 0o600 });
+  } catch (error) {
+    throw new AppError("environment", `cannot write ${file}: ${messageOf(error)}`, { cause: error });
+  }
+}

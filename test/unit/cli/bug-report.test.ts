@@ -1,0 +1,177 @@
+import assert from "node:assert/strict";
+import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { strFromU8, unzipSync } from "fflate";
+import { editDatabase, offlineHead } from "../../support/offline-head.ts";
+import { RedfishMock } from "../../support/redfish-mock.ts";
+import { serveHead } from "../../support/served-head.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
+import { provision } from "./in-process.ts";
+
+/** Runs the command with a journalctl that prints `journal`. Returns the files by their names below the archive's directory. */
+async function report(t: TestContext, config: string, journal: string, ...flags: string[]) {
+  const directory = temporaryDirectory(t);
+  writeFileSync(join(directory, "journal"), journal);
+  writeFileSync(join(directory, "journalctl"), `#!/bin/sh\ncat '${directory}/journal'\n`, { mode: 0o755 });
+  const file = join(directory, "report.zip");
+  const outcome = await provision(["bug-report", file, ...flags, "--config", config], {
+    PATH: `${directory}:${process.env["PATH"]}`,
+  });
+  const entries = Object.entries(existsSync(file) ? unzipSync(readFileSync(file)) : {});
+  const files = new Map(entries.map(([name, bytes]) => [name.replace(/^.*?\//, ""), strFromU8(bytes)]));
+  return { ...outcome, file, files, all: [outcome.stdout, ...files.keys(), ...files.values()].join("\n") };
+}
+
+test("with the head stopped, the archive has no kind of secret, even if the logs quote them all", async (t) => {
+  const head = offlineHead(t);
+  const secrets = new Map<string, string>();
+  const mark = (kind: string, value = `Zq${secrets.size}x${kind.slice(0, 9)}`): string => {
+    secrets.set(kind, value);
+    return value;
+  };
+  const elsewhere = temporaryDirectory(t);
+  const file = (path: string, content: string | Uint8Array): string => {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, content, { mode: 0o600 });
+    return path;
+  };
+  const outside = (name: string, content: string | Uint8Array): string =>
+    file(join(elsewhere, name), content);
+  const set = (...settings: string[]) =>
+    head.run("set-node", "n1", ...settings.flatMap((each) => ["--setting", each]));
+
+  await head.run("add-node", "n1", "--mac", "52:54:00:00:00:01", "--kernel-argument", "console=ttyS1,115200");
+  await set(`bmc.password=@${outside("former", mark("former"))}`);
+  await set(
+    `bmc.password=@${outside("password", mark("bmc", "qzxjqzxj"))}`,
+    `bmc.kgKey=@${outside("kg", mark("kg"))}`,
+    `files./etc/cifs.content=@${outside("cifs", `username=files\npassword=${mark("file", "hunter")}\n`)}`,
+    "files./etc/cifs.secret=true",
+    `files./etc/keytab.content=@${outside("keytab", Buffer.from(`\u00FF\0${mark("binary")}\0`, "latin1"))}`,
+    `files./etc/unmarked.content=login ${mark("unmarked")}`,
+    `variables.name=${mark("variable")}`,
+    `healthChecks.web.command=curl -u me:${mark("command")} localhost`,
+  );
+  await head.run("add-group", "rack", "--setting", `bmc.password=@${outside("group", mark("group"))}`);
+  mark("token", (await head.json<{ secret: string }>("add-token", "ci", "--role", "viewer")).secret);
+  await head.withCore(async ({ bmcAccounts, directory, database, credentials, registry }) => {
+    await registry.membership(0);
+    await bmcAccounts.update(directory.nodes(), { password: mark("account"), pending: mark("pending") });
+    const [node] = await database.db.selectFrom("nodes").select("ssh_private_key").execute();
+    mark("host key", node?.ssh_private_key.split("\n")[2]);
+    mark("derived", credentials.tpmSecret("n1"));
+    for (const { key, value } of await database.db.selectFrom("settings").selectAll().execute()) {
+      if (key === "head-key") mark(key, value);
+      if (key === "cluster-keys") mark(key, JSON.parse(value).keys[0].key);
+      if (key === "cluster-authority") mark(key, JSON.parse(value).key.split("\n")[1]);
+    }
+  });
+  assert.ok(["head-key", "cluster-keys", "cluster-authority"].every((kind) => secrets.has(kind)));
+  const slurm = { allNodes: false, mungeKey: mark("munge", btoa("aaaaaa".repeat(8))) };
+  // A later release may store secrets in places that this one does not know.
+  editDatabase(
+    head.database,
+    `INSERT INTO settings VALUES ('slurm', '${JSON.stringify(slurm)}'), ('new', '{"field": ["${mark("row")}"]}');
+     CREATE TABLE later (value TEXT); INSERT INTO later VALUES ('${mark("table", "lowercase")}')`,
+  );
+  const snmp = `user: head\nauthPassword: ${mark("auth", "authentic")}\nprivacyPassword: "${mark("privacy")}"\n`;
+  const configuration = [
+    `# The old password was ${mark("comment")}`,
+    "switches:",
+    `  sw1: { address: 10.16.0.2, credentials: ${outside("v2", `community: ${mark("community", "private")}`)} }`,
+    `  sw2: { address: 10.16.0.3, credentials: ${outside("v3", snmp)} }`,
+    "mirrors:",
+    `  debian: https://me:${mark("url", "mirrorpw")}@mirror.example/debian`,
+    `  credentialsFile: ${outside("mirrors", `https://me:${mark("mirror", "otherpw")}@mirror.example\n`)}`,
+    `templates: ${dirname(outside("templates/key.hbs", `licence ${mark("template")}\n`))}`,
+    `api: { tls: { certificate: ${outside("api.crt", "")}, key: ${outside("api.key", mark("tls"))} } }`,
+    `laterKey: ${mark("key")}`,
+  ];
+  appendFileSync(head.config, `\n${configuration.join("\n")}\n`);
+  file(join(dirname(head.config), "slurmdbd.conf"), `StoragePass=${mark("storage", "dbpass")}\n`);
+  writeFileSync(join(dirname(head.config), "open.conf"), `Model R750xa\nPassword ${mark("open")}\n`, {
+    mode: 0o644,
+  });
+  const quoted = [...secrets].flatMap(([kind, value]) =>
+    kind === "comment" ? [] : `a program printed ${value} here`,
+  );
+  file(join(head.state, "nfs/ganesha.log"), quoted.join("\n"));
+
+  const {
+    status,
+    stderr,
+    all,
+    files,
+    file: archive,
+  } = await report(t, head.config, [...quoted, "an R750xa"].join("\n"));
+  assert.equal(status, 0, stderr);
+  assert.deepEqual(
+    [...secrets].filter(([, value]) => all.includes(value)),
+    [],
+  );
+  for (const name of ["logs/head.log", "logs/ganesha.log"])
+    assert.equal(files.get(name)?.match(/^a program printed \(secret-\d+\) here$/gm)?.length, quoted.length);
+  assert.match(files.get("logs/head.log") ?? "", /an R750xa/);
+  assert.match(files.get("versions.yaml") ?? "", /^provision: \d/);
+  assert.match(files.get("configuration.yaml") ?? "", /^subnet: 10.9.0.0\/24$[^]*address: 10.16.0.2$/m);
+  assert.match(files.get("doctor.txt") ?? "", /^x +configuration[^]*laterKey/m);
+  assert.match(files.get("nodes/n1/node.json") ?? "", /52:54:00:00:00:01[^]*console=ttyS1,115200/);
+  assert.match(files.get("nodes/n1/why.txt") ?? "", /^the head is not running, so n1 cannot boot/);
+  for (const name of files.keys())
+    assert.ok(name === "CONTENTS.txt" || files.get("CONTENTS.txt")?.includes(`${name}: `));
+  assert.equal(statSync(archive).mode & 0o777, 0o600);
+});
+
+test("without a readable database or configuration, the archive has the diagnosis and no logs", async (t) => {
+  const head = offlineHead(t);
+  await head.run("add-node", "n1", "--setting", `bmc.password=@${head.write("password", "qzxjqzxj")}`);
+  writeFileSync(head.database, "damaged".repeat(1000));
+  const damaged = await report(t, head.config, "it printed qzxjqzxj");
+  writeFileSync(head.config, "stateDirectory: [\nmirrors: { debian: https://me:qzxjqzxj@mirror.example\n");
+  for (const { status, files, all } of [damaged, await report(t, head.config, "it printed qzxjqzxj")]) {
+    assert.equal(status, 0);
+    assert.match(files.get("doctor.txt") ?? "", /^x +(?:database|configuration)/m);
+    assert.match(
+      files.get("CONTENTS.txt") ?? "",
+      /NOT INCLUDED: logs\/head.log: it cannot be checked for secrets/,
+    );
+    assert.doesNotMatch(all, /qzxjqzxj/);
+  }
+});
+
+test("a running head adds a node's journal, and a recording of its BMC that gives the same result again", async (t) => {
+  const { core, run, write } = await serveHead(t, "networkServices: { logs: true }");
+  const [real, replayed] = [await new RedfishMock().listen(t), await new RedfishMock().listen(t)];
+  real.resources.logEvent("Critical", `login with ${RedfishMock.password} failed`, 60);
+  const password = write("password", RedfishMock.password);
+  const login = ["driver=redfish", "address=127.0.0.1", "user=admin", `password=@${password}`];
+  for (const [name, { port }] of Object.entries({ n1: real, n2: replayed }))
+    await run(
+      "add-node",
+      name,
+      ...[...login, `port=${port}`].flatMap((each) => ["--setting", `bmc.${each}`]),
+    );
+  await run("add-node", "n3");
+  const entry = { node: "n1", sequence: 1, atMs: 0, boot: "", priority: 3, identifier: "sudo" };
+  t.mock.method(core.useCases.nodeLogs, "recent", async () => [
+    { ...entry, message: `\u001B ${RedfishMock.password}` },
+  ]);
+  const { file: config } = core.config;
+
+  const { status, stdout, files, all } = await report(t, config, "", "--nodes", "n1", "--bmc", "n1,n3");
+  assert.equal(status, 1);
+  assert.match(stdout, /^not included: bmcs\/n3.json: /m);
+  assert.doesNotMatch(all, /pa55|nodes\/n2/);
+  assert.match(files.get("nodes/n1/journal.log") ?? "", /Z sudo: \\u001b \(secret-\d+\)$/m);
+  replayed.recording = JSON.parse(files.get("bmcs/n1.json") ?? "");
+  for (const part of ["firmware", "settings"])
+    assert.equal(
+      (await run("bmc", part, "n2", "--json")).replace('"n2"', '"n1"'),
+      await run("bmc", part, "n1", "--json"),
+    );
+
+  const wrong = await report(t, config, "", "--switch", "sw9");
+  assert.deepEqual([wrong.status, wrong.files.size], [2, 0]);
+  assert.match((await provision(["bug-report", password, "--config", config])).stderr, /already exists/);
+});
