@@ -297,8 +297,9 @@ export class BmcSetups {
   }
 
   /** Returns a clause with the likely cause of a failed login, or an empty text. */
-  async #causeOf({ plan, progress }: Job, { denial }: LoginFailure): Promise<string> {
+  async #causeOf({ plan, progress }: Job, { denial, remedy }: LoginFailure): Promise<string> {
     if (denial !== undefined) return `; ${denialCause(denial, progress.repair)}`;
+    if (remedy !== undefined) return `; ${remedy}`;
     if (typeof plan === "string") return "";
     return await this.#deps.findResponder(plan.address).then(
       (responder) => `; ${silenceCause(plan.address, responder !== undefined, plan.enablesIpmi)}`,

@@ -32,8 +32,13 @@ type StatusOptions = {
   signal?: AbortSignal | undefined;
 };
 
-/** `denial` is set if the BMC has refused the account. IPMI does not distinguish that from a BMC that is unreachable. */
-export type LoginFailure = { error: string; denial: Denial | undefined };
+export type LoginFailure = {
+  error: string;
+  /** Set if the BMC has refused the account. IPMI does not distinguish that from a BMC that is unreachable. */
+  denial?: Denial | undefined;
+  /** Set for another cause that is certain, such as the new certificate of a replaced BMC. */
+  remedy?: string | undefined;
+};
 
 type Talk = StatusOptions &
   Pick<Turn, "kind" | "staggerMs"> & {
@@ -110,14 +115,15 @@ export class PowerUseCases {
   async logIn(node: ClusterNode, signal: AbortSignal, login?: Login): Promise<LoginFailure | undefined> {
     // Other drivers succeed without using the password.
     if (!/^(?:ipmi|redfish)$/.test(this.driverOf(node) ?? ""))
-      return { error: "the node has no BMC with accounts", denial: undefined };
-    let denial: Denial | undefined;
+      return { error: "the node has no BMC with accounts" };
+    let cause: unknown;
     const { error } = await this.#talk(node, { kind: "read", signal, login }, async (power) => {
       const outcome = await power.status();
-      denial = denialOf(power.lastError);
+      cause = power.lastError;
       return outcome;
     });
-    return error === undefined ? undefined : { error, denial };
+    const remedy = cause instanceof AppError && cause.code === "forbidden" ? cause.hint : undefined;
+    return error === undefined ? undefined : { error, denial: denialOf(cause), remedy };
   }
 
   /** Uses `login` to make the account `user` an administrator that can log in. Returns the error, or undefined on success. */

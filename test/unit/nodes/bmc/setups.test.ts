@@ -5,7 +5,7 @@ import { systemClock } from "../../../../server/base/lib/clock.ts";
 import type { FindResponder } from "../../../../server/nodes/bmc/responder.ts";
 import { BmcSetups } from "../../../../server/nodes/bmc/setups.ts";
 import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
-import { RedfishMock, refusal } from "../../../support/redfish-mock.ts";
+import { RedfishMock, refusal, selfSigned } from "../../../support/redfish-mock.ts";
 import { serveHead } from "../../../support/served-head.ts";
 
 const accounts = "/redfish/v1/AccountService/Accounts";
@@ -102,6 +102,14 @@ test("the node learns which device has the address, and gets no task if the head
   isDown = false;
   assert.equal(await steps(1), "ready");
   assert.deepEqual([tasks[0]?.mac, tasks[0]?.responder], ["02:00:00:00:00:01", { mac: "02:00:00:00:00:09" }]);
+});
+
+test("the new certificate of a replaced BMC is named with its command", async (t) => {
+  const { steps, mock, set } = await scene(t, { RoleId: "Administrator" });
+  assert.equal(await steps(1), "ready");
+  mock.useCertificate(selfSigned());
+  await set("vlan=7");
+  assert.match(await steps(4), /^failed .* has changed .* provision power status n1 --accept-certificate$/);
 });
 
 test("a BMC that stays unreachable after its setup points to the cable and the channel", async (t) => {
