@@ -7,7 +7,7 @@ const localCommands: ReadonlySet<string> = new Set([
   "install",
   "init",
   "doctor",
-  "bug-report",
+  "bugreport",
   "serve",
   "uninstall",
   "backup",

@@ -41,7 +41,7 @@ const repairCommands: ReadonlySet<string> = new Set([
   "backup",
   "list-backups",
   "restore",
-  "bug-report",
+  "bugreport",
 ]);
 
 /** One run of one command. */

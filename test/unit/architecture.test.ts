@@ -65,7 +65,17 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   workload: ["slurm", "balancer", "jobs", "local-agent"],
   standby: [],
   testbed: ["lab", "simulate", "vagrant"],
-  admin: ["import", "install", "doctor", "bug-report", "use-cases", "schedules", "node-api", "api", "dashboard"],
+  admin: [
+    "import",
+    "install",
+    "doctor",
+    "bug-report",
+    "use-cases",
+    "schedules",
+    "node-api",
+    "api",
+    "dashboard",
+  ],
   wiring: [],
   cli: [],
 };

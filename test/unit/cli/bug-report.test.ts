@@ -15,7 +15,7 @@ async function report(t: TestContext, config: string, journal: string, ...flags:
   writeFileSync(join(directory, "journal"), journal);
   writeFileSync(join(directory, "journalctl"), `#!/bin/sh\ncat '${directory}/journal'\n`, { mode: 0o755 });
   const file = join(directory, "report.zip");
-  const outcome = await provision(["bug-report", file, ...flags, "--config", config], {
+  const outcome = await provision(["bugreport", file, ...flags, "--config", config], {
     PATH: `${directory}:${process.env["PATH"]}`,
   });
   const entries = Object.entries(existsSync(file) ? unzipSync(readFileSync(file)) : {});
@@ -173,5 +173,5 @@ test("a running head adds a node's journal, and a recording of its BMC that give
 
   const wrong = await report(t, config, "", "--switch", "sw9");
   assert.deepEqual([wrong.status, wrong.files.size], [2, 0]);
-  assert.match((await provision(["bug-report", password, "--config", config])).stderr, /already exists/);
+  assert.match((await provision(["bugreport", password, "--config", config])).stderr, /already exists/);
 });

@@ -19,12 +19,9 @@ Passwords, keys, tokens, the contents of files and the values of variables are r
 
 It needs root, because it reads the head's secrets to search for them. If the database is damaged, it omits the logs.`,
   examples: [
-    ["sudo provision bug-report", "write an archive into the current directory"],
-    [
-      "sudo provision bug-report --nodes n003 --bmc n003",
-      "report on one node, with the responses of its BMC",
-    ],
-    ["sudo provision bug-report report.zip --switch sw1", "add the tables of a switch"],
+    ["sudo provision bugreport", "write an archive into the current directory"],
+    ["sudo provision bugreport --nodes n003 --bmc n003", "report on one node, with the responses of its BMC"],
+    ["sudo provision bugreport report.zip --switch sw1", "add the tables of a switch"],
   ],
   exitStatus: [
     "0  the archive was written",
@@ -40,7 +37,7 @@ const columns: readonly Column<ArchiveListing["files"][number]>[] = [
 ];
 
 export function addBugReport(program: Command, context: CliContext): void {
-  const command = define(program, "bug-report", text)
+  const command = define(program, "bugreport", text)
     .argument("[destination]", "file or directory (default: the current directory)")
     .option(
       "--nodes <range>",
