@@ -63,7 +63,15 @@ export class PowerTargets {
     node: ClusterNode,
     { login, ...options }: Pick<PowerTarget, "signal" | "acceptCertificate"> & { login?: Login | undefined },
   ): Promise<{ driver: PowerDriver; target: PowerTarget }> {
-    const bmc = { ...this.bmcOf(node), ...login };
+    // A setup cannot finish until a changed certificate is accepted, so that request must not wait for the setup.
+    const { pending } = this.#deps.bmcAccounts.of(node);
+    const isUnfinished =
+      options.acceptCertificate && pending !== undefined && this.bmcOf(node).password === undefined;
+    const bmc = {
+      ...this.bmcOf(node),
+      ...(isUnfinished && { user: bmcAccountName, password: pending }),
+      ...login,
+    };
     const driver = await this.#driverOf(node);
     if (bmc.configure === true && bmc.password === undefined && bmc.address !== undefined)
       throw new AppError("unavailable", "the BMC has not been set up yet", {

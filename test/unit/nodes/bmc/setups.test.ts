@@ -53,6 +53,7 @@ async function scene(t: TestContext, account: Account, findResponder: FindRespon
   const setups = new BmcSetups({ ...core, memberAddresses: () => [], findResponder }, clock);
   return {
     mock,
+    run,
     tasks,
     refused,
     set,
@@ -104,12 +105,15 @@ test("the node learns which device has the address, and gets no task if the head
   assert.deepEqual([tasks[0]?.mac, tasks[0]?.responder], ["02:00:00:00:00:01", { mac: "02:00:00:00:00:09" }]);
 });
 
-test("the new certificate of a replaced BMC is named with its command", async (t) => {
-  const { steps, mock, set } = await scene(t, { RoleId: "Administrator" });
-  assert.equal(await steps(1), "ready");
+test("a setup names a changed certificate, and finishes when that is accepted", async (t) => {
+  const account = { RoleId: "None" };
+  const { steps, mock, run } = await scene(t, account);
+  await steps(1);
+  account.RoleId = "Administrator";
   mock.useCertificate(selfSigned());
-  await set("vlan=7");
-  assert.match(await steps(4), /^failed .* has changed .* provision power status n1 --accept-certificate$/);
+  assert.match(await steps(3), /^failed .* has changed .* provision power status n1 --accept-certificate$/);
+  await run("power", "status", "n1", "--accept-certificate");
+  assert.equal(await steps(1), "ready");
 });
 
 test("a BMC that stays unreachable after its setup points to the cable and the channel", async (t) => {
