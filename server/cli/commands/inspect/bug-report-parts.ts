@@ -90,7 +90,7 @@ export async function collectReport(
     data: onlyPublic(parseConfigYaml(readConfigText(file), file).value),
   }));
   // This run continues despite errors in the configuration, which `doctor` must report.
-  const strictRun = new Run(context, { config: file }, "doctor");
+  const strictRun = new Run(context, { config: file, probe: false }, "doctor");
   await parts.own("doctor.txt", "the output of provision doctor", async () => ({
     text: checksText(await runChecks(strictRun), plain.paint),
   }));
