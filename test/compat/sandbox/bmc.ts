@@ -9,7 +9,12 @@ const link = (path: string) => ({ "@odata.id": `/redfish/v1/${path}` });
 const resources: Record<string, Json> = {
   "/redfish/v1/": { Systems: link("Systems"), UpdateService: link("UpdateService") },
   "/redfish/v1/Systems": { Members: [link("Systems/1")] },
-  "/redfish/v1/Systems/1": { PowerState: "On", Bios: link("Bios"), LogServices: link("Logs") },
+  "/redfish/v1/Systems/1": {
+    PowerState: "On",
+    Status: { Health: "OK" },
+    Bios: link("Bios"),
+    LogServices: link("Logs"),
+  },
   "/redfish/v1/UpdateService": { FirmwareInventory: link("Firmware") },
   "/redfish/v1/Firmware": { Members: [{ ...link("Firmware/BIOS"), Name: "BIOS", Version: "2.1" }] },
   "/redfish/v1/Bios": { Attributes: { BootMode: "Uefi" } },

@@ -89,7 +89,7 @@ const discovery: Step[] = [
 
 const bmcs: Step[] = [
   { kind: "bmc", file: "test.pem" },
-  ...["firmware", "settings", "log"].map((part) => cli(`bmc ${part} n009 --json`)),
+  ...["health", "firmware", "settings", "log"].map((part) => cli(`bmc ${part} n009 --json`)),
   apiAs("operator", "GET /api/v1/bmc-inventory?range=n009&part=settings"),
   apiAs("viewer", "GET /api/v1/bmc-setups?range=n009"),
   apiAs("admin", "GET /api/v1/nodes/n009/bmc-login"),
