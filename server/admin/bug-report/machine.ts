@@ -64,6 +64,8 @@ async function runProgram(
   ...args: string[]
 ): Promise<{ output: string; error: string }> {
   const options = { env: { PATH: searchPath }, reject: false, stdin: "ignore", timeout: programMs } as const;
-  const { stdout = "", stderr = "", code } = await execa(file, args, options);
-  return { output: stdout, error: code === "ENOENT" ? `${file} is not installed` : stderr };
+  const { stdout, stderr, code } = await execa(file, args, options);
+  return code === "ENOENT"
+    ? { output: "", error: `${file} is not installed` }
+    : { output: stdout, error: stderr };
 }

@@ -69,16 +69,14 @@ export class NodeUseCases {
       await this.#inventory.checkFit({ updated });
       await this.#inventory.checkServers({ updated });
       const lines = (await mapInSlices(updated, (update) => updateLines(update, update.diff))).flat();
-      const warnings = [
-        ...machineWarnings(updated, view.directory, this.#inventory.isUp),
-        ...laneWarnings(updated),
-      ];
-      if (!dryRun && updated.length > 0) await this.#inventory.commit({ updated }, lines, author);
       const after = updated.map((update) => update.after);
       const warnings = [
         ...sshdWarnings({ groups: [], nodes: after }),
         ...(await inSlices(localBootWarnings(after, view.directory))),
+        ...machineWarnings(updated, view.directory, this.#inventory.isUp),
+        ...laneWarnings(updated),
       ];
+      if (!dryRun && updated.length > 0) await this.#inventory.commit({ updated }, lines, author);
       return {
         ...(warnings.length > 0 && { warnings }),
         dryRun,
@@ -86,7 +84,6 @@ export class NodeUseCases {
         unchanged: edits.filter(({ diff }) => isEmptyDiff(diff)).map(({ before }) => before.name),
         failed: [],
         lines,
-        ...(warnings.length === 0 ? {} : { warnings }),
         changes: updated.map(({ diff }) => diff),
       };
     });
