@@ -117,7 +117,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
     render: async () => (await import("./commands/inspect/render.ts")).addRender,
     "list-discovered": async () => (await import("./commands/inspect/list-discovered.ts")).addListDiscovered,
     "list-leases": async () => (await import("./commands/inspect/list-leases.ts")).addListLeases,
-    bugreport: async () => (await import("./commands/inspect/bug-report.ts")).addBugReport,
+    bugreport: async () => (await import("./commands/inspect/bugreport.ts")).addBugReport,
   },
   "Secrets:": {
     "add-token": async () => (await import("./commands/tokens/add-token.ts")).addAddToken,
