@@ -204,7 +204,9 @@ export class JobHome {
         return;
       }
       if (place.kind === "home") {
-        this.#goHome(connection, request, place, place.reason ?? `${node} is the best node for this job`);
+        // A list reports only the reasons that keep its tasks from other nodes.
+        const best = request.task === true ? "" : `${node} is the best node for this job`;
+        this.#goHome(connection, request, place, place.reason ?? best);
         return;
       }
       const followed: FollowedJob = {

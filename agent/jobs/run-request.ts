@@ -27,6 +27,8 @@ export type RunRequest = {
   /** A line of make, of this target. */
   recipe: boolean;
   target?: string;
+  /** The job is a line of `mexec --list`, which goes on if some of its nodes are down. */
+  task?: boolean;
   /** What it is that costs: whose memory is learned. */
   command?: string;
   /** Absent if the user has chosen other machines, or for a recipe. */
@@ -84,6 +86,7 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { faults: s
     now: flag("now"),
     terminal: flag("terminal"),
     recipe: flag("recipe"),
+    ...(flag("task") && { task: true }),
   };
   return faults.length > 0 ? { faults } : parsed;
 }

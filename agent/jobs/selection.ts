@@ -24,13 +24,14 @@ export type KnownMembers = {
   all: readonly (Member & { boot?: number })[];
 };
 
-type Options = Pick<RunRequest, "nodes" | "exclude" | "architecture" | "all" | "recipe">;
+type Options = Pick<RunRequest, "nodes" | "exclude" | "architecture" | "all" | "recipe" | "task">;
 
 /** @throws MemberRangeError if the range is invalid, or no live member has the required architecture */
 export function selectMembers(options: Options, known: KnownMembers): Selection {
   const { nodes, exclude } = options;
   const home = known.all.find(({ name }) => name === known.home);
-  const ranged = nodes === undefined ? undefined : namesInRange(nodes, known.live, known.all);
+  const selectable = options.task === true ? known.all : known.live;
+  const ranged = nodes === undefined ? undefined : namesInRange(nodes, selectable, known.all);
   const architecture = options.architecture ?? impliedArchitecture(options, home, known);
   const runsAtHome = canRun(home ?? {}, architecture);
   const named = new Set(ranged);

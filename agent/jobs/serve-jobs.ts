@@ -13,6 +13,7 @@ import type { LazyMigration, Sharing } from "./migration.ts";
 import { comparePaths, listShared } from "./path-requests.ts";
 import { inSharedDirectory } from "./shared-placement.ts";
 import { SubmittedJobs } from "./submitted.ts";
+import { followList, type ListCluster } from "./task-lists.ts";
 
 export type ServeJobsDeps = {
   /** This machine's name. */
@@ -23,6 +24,7 @@ export type ServeJobsDeps = {
   members: () => readonly Member[];
   /** Includes the members that are down. */
   allMembers: () => readonly Member[];
+  load: ListCluster["load"];
   place: Placer;
   /** What a job of this command took at most, in MiB. */
   learn: (uid: number, command: string, peakMiB: number) => void;
@@ -97,6 +99,12 @@ export function serveJobs(deps: ServeJobsDeps): { host: JobHost; submitted: Subm
       void runEverywhere(home, place, connection, { request, selection, job });
     }),
   );
+  const cluster: ListCluster = {
+    known: () => ({ home: node, live: members(), all: allMembers() }),
+    load: deps.load,
+    isShared: (directory) => shared.isShared(directory),
+  };
+  local.handle("list", (connection, request) => followList(connection, request, cluster, submitted));
   local.handle("shared", (connection) => listShared(connection, shared));
   local.handle("compare", (connection, request) =>
     comparePaths(connection, request, { comparison, allMembers }),

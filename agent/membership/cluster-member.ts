@@ -118,6 +118,7 @@ export class ClusterMember {
       peers,
       members: () => this.#alive(),
       allMembers: () => members.current?.members ?? [],
+      load: (id) => this.#gossip?.server.table().get(id, bootClockMs()),
       place: placerOf(this.#placement),
       onJobStart: deps.onJobStart,
       learn: (uid, command, peakMiB) => this.#placement.remember(uid, command, peakMiB),

@@ -217,7 +217,7 @@ function candidateOf(
  * Returns the reason why a node cannot accept the job because of the node's state or settings, or undefined if there is
  * no such reason. Always returns undefined for the home node.
  */
-function stateRefusal(node: NodeView, home: boolean, uid: number): Refusal | undefined {
+export function stateRefusal(node: NodeView, home: boolean, uid: number): Refusal | undefined {
   if (home) return undefined;
   if (node.state === "suspect") return "silent";
   if (node.state !== "alive") return node.state;

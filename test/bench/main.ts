@@ -11,6 +11,7 @@ import { gossipSuite } from "./gossip-suite.ts";
 import { httpSuite } from "./http-suite.ts";
 import { idlePairSuite } from "./idle-pair-suite.ts";
 import { importSuite } from "./import-suite.ts";
+import { listSuite } from "./list-suite.ts";
 import { compileLoads } from "./loads.ts";
 import type { Bench } from "./measuring.ts";
 import { mexecSuite } from "./mexec-suite.ts";
@@ -51,6 +52,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   placement: placementSuite,
   mpmake: mpmakeSuite,
   mexec: mexecSuite,
+  list: listSuite,
   migration: migrationSuite,
   frontend: frontendSuite,
   nfs: nfsSuite,

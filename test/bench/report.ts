@@ -17,6 +17,7 @@ export const suites = [
   "placement",
   "mpmake",
   "mexec",
+  "list",
   "migration",
   "frontend",
   "nfs",

@@ -24,6 +24,8 @@ const packages = {
   distcc: { package: "distcc", file: "usr/bin/distcc" },
   icecream: { package: "icecc", file: "usr/bin/icecc" },
   sshd: { package: "openssh-server", file: "usr/sbin/sshd" },
+  parallel: { package: "parallel", file: "usr/bin/parallel" },
+  time: { package: "time", file: "usr/bin/time" },
   wrk: { package: "wrk", file: "usr/bin/wrk" },
 } as const;
 export type RivalName = keyof typeof packages;

@@ -16,6 +16,7 @@ const files = [
   "cluster.test.ts",
   "jobs-architectures.test.ts",
   "jobs-behind.test.ts",
+  "jobs-list.test.ts",
   "jobs-mexec.test.ts",
   "jobs-mexecd.test.ts",
   "jobs-native.test.ts",

@@ -126,6 +126,7 @@ serveJobs({
   peers,
   members: () => members,
   allMembers: () => members,
+  load: () => undefined,
   place,
   learn: () => undefined,
   claim: () => ({ usedMiB: 0, end: () => undefined }),

@@ -14,6 +14,7 @@ struct run_loss {
   char node[128];   /* the node on which the last attempt started; empty if it did not start */
   bool declined;    /* the agent chose no other node for a recipe line, which therefore has not run */
   char nodes[4096]; /* comma-separated names of the nodes that failed; a retry excludes them */
+  char reason[512]; /* why the agent has refused the command, or has kept it on this machine */
 };
 
 struct run_options {
@@ -28,6 +29,9 @@ struct run_options {
   unsigned cores;         /* 0: not specified */
   unsigned retries;
   bool best, all, why, tty, detach, no_stdin, verbose, recipe, migratable, now;
+  bool task;              /* a line of a list: its range may include nodes that are down, and it needs the agent */
+  /* Runs the command on this machine and returns its exit status. NULL: this process execs the command. */
+  int (*run_here)(const struct run_options *options);
   char **environment;     /* NULL: this process's environment */
   char **arguments;       /* NULL-terminated; may be empty only with the option --why */
 };

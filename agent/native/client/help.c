@@ -2,6 +2,7 @@
 
 const char mexec_help[] =
     "Usage: mexec [OPTIONS] [--] COMMAND [ARGUMENT...]\n"
+    "       mexec --list FILE [OPTIONS]\n"
     "       mexec --why [OPTIONS]\n"
     "       mexec --migrate [--dry-run] [--json] JOB [NODE]\n"
     "\n"
@@ -46,6 +47,18 @@ const char mexec_help[] =
     "  -v, --verbose         print where the command runs\n"
     "  -h, --help            print this help\n"
     "\n"
+    "Lists of tasks:\n"
+    "      --list FILE       run each line of FILE as a job, with /bin/sh; - reads standard input. Blank lines\n"
+    "                        and comments are skipped. A further run does only the tasks that are left or have\n"
+    "                        failed. Each task runs at least once: it is repeated after an interrupt, and up\n"
+    "                        to 3 times, or --retry times, if its node fails\n"
+    "  -j, --jobs N          run up to N tasks at once (default: one per core, or two if they are short)\n"
+    "  -o, --output DIR      directory for the logs and results (default: FILE.mexec)\n"
+    "      --fresh           discard the results of earlier runs, and run all tasks\n"
+    "      --dry-run         print the commands that would run\n"
+    "      --json            print the state, node and log of every task as JSON\n"
+    "  -v, --verbose         print the result of each task when it ends\n"
+    "\n"
     "Migration (needs the package criu on the nodes):\n"
     "      --migratable      let the job move to another node while it runs: to balance the load, when its node\n"
     "                        is drained, or on request. --nodes selects only the node on which it starts\n"
@@ -67,7 +80,8 @@ const char mexec_help[] =
     "  (home)    marks this machine, the home node\n"
     "\n"
     "Exit status: that of the command. If a signal killed the command, mexec exits with the same signal.\n"
-    "  2    usage error\n"
+    "  1    with --list: a task has failed\n"
+    "  2    usage error, or an invalid list\n"
     "  126  the command cannot be executed\n"
     "  127  the command was not found\n"
     "  255  the node or mexec failed; the error message gives the cause\n"
@@ -75,7 +89,8 @@ const char mexec_help[] =
     "Examples:\n"
     "  mexec make -C /shared/linux tinyconfig      mexec -m 4G ./simulate < input > output\n"
     "  mexec -a -n @compute uptime                 mexec -t -n n003 top\n"
-    "  mexec --migratable ./simulate > output      mexec --migrate n001:m4f2a9c n003\n";
+    "  mexec --migratable ./simulate > output      mexec --migrate n001:m4f2a9c n003\n"
+    "  mexec --list tasks.txt --memory 2G          mexec --list tasks.txt --dry-run\n";
 
 const char mps_help[] =
     "Usage: mps [-a] [-n NODES] [--json]\n"

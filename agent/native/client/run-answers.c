@@ -29,6 +29,7 @@ static void take_started(struct run *run, const char *payload, size_t length) {
 static void take_home(struct run *run, const char *payload, size_t length) {
   const size_t reason = strnlen(payload, length);
   snprintf(run->job, sizeof run->job, "%s", reason + 1 < length ? payload + reason + 1 : "");
+  snprintf(run->loss->reason, sizeof run->loss->reason, "%s", payload);
   if (run->options->verbose) say("running locally: %s", payload);
   run->outcome = OUTCOME_HOME;
 }
@@ -68,6 +69,7 @@ static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, si
     case FRAME_ERROR:
       say("%s", (const char *)payload);
       run->loss->lost = !run->started;
+      snprintf(run->loss->reason, sizeof run->loss->reason, "%s", (const char *)payload);
       run->outcome = OUTCOME_DONE;
       run->value = STATUS_FAILED;
       return;

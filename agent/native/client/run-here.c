@@ -85,5 +85,6 @@ int run_at_home(const struct run *run) {
     say("cannot change directory to %s: %s", options->directory, strerror(errno));
     return STATUS_FAILED;
   }
+  if (options->run_here != NULL) return options->run_here(options);
   return options->detach ? detach_command(run) : become_command(options);
 }

@@ -91,6 +91,7 @@ void run_add_request(const struct run *run, struct buffer *request) {
   json_flag(request, "detach", options->detach);
   json_flag(request, "migratable", options->migratable);
   json_flag(request, "recipe", options->recipe);
+  json_flag(request, "task", options->task);
   json_flag(request, "verbose", options->verbose);
   json_flag(request, "now", options->now);
   json_flag(request, "terminal", isatty(STDERR_FILENO));

@@ -144,7 +144,8 @@ int run_command(const struct run_options *options) {
   signals_catch();
   do {
     if (!begin(&run, ignored, blocked)) {
-      if (options->nodes != NULL || options->all || options->why || options->migratable || architecture_is_foreign(options->architecture)) {
+      run.loss->lost = options->task;
+      if (options->task || options->nodes != NULL || options->all || options->why || options->migratable || architecture_is_foreign(options->architecture)) {
         say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));
         return STATUS_FAILED;
       }

@@ -7,6 +7,7 @@
 
 #include "../client/architecture.h"
 #include "../client/client.h"
+#include "../task-list/task-list.h"
 
 extern char **environ;
 
@@ -67,7 +68,10 @@ static char **chosen_environment(char **words, size_t count) {
   return environment;
 }
 
-enum long_option { OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE, OPTION_ARCHITECTURE, OPTION_NOW };
+enum long_option {
+  OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE, OPTION_ARCHITECTURE, OPTION_NOW,
+  OPTION_LIST, OPTION_FRESH, OPTION_DRY_RUN, OPTION_JSON
+};
 
 static const struct option mexec_options[] = {
     {"nodes", required_argument, NULL, 'n'},   {"best", no_argument, NULL, 'b'},
@@ -79,7 +83,11 @@ static const struct option mexec_options[] = {
     {"output", required_argument, NULL, 'o'},  {"verbose", no_argument, NULL, 'v'},
     {"migratable", no_argument, NULL, OPTION_MIGRATABLE}, {"migrate", no_argument, NULL, OPTION_MIGRATE},
     {"architecture", required_argument, NULL, OPTION_ARCHITECTURE}, {"now", no_argument, NULL, OPTION_NOW},
-    /* Define --m and --a as short forms of --memory and --all. As abbreviations they would also match --migrate and --architecture. */
+    {"list", required_argument, NULL, OPTION_LIST}, {"jobs", required_argument, NULL, 'j'},
+    {"fresh", no_argument, NULL, OPTION_FRESH}, {"dry-run", no_argument, NULL, OPTION_DRY_RUN},
+    {"json", no_argument, NULL, OPTION_JSON},
+    /* Define --m, --a and --d as short forms of --memory, --all and --detach. As abbreviations they would also match newer options. */
+    {"d", no_argument, NULL, 'd'},
     {"m", required_argument, NULL, 'm'},       {"a", no_argument, NULL, 'a'},
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
 
@@ -89,6 +97,16 @@ static void check_together(const struct run_options *options) {
   if (options->tty && options->detach) usage_fault("mexec", "--tty cannot be combined with --detach: a detached command has no terminal");
   if (options->migratable && (options->all || options->tty)) usage_fault("mexec", "--migratable cannot be combined with --all or --tty");
   if (options->output != NULL && !options->detach) usage_fault("mexec", "--output requires --detach; otherwise redirect the output with >");
+}
+
+static void check_list(const struct list_options *list, const struct run_options *options) {
+  if (list->path == NULL && (list->jobs > 0 || list->fresh)) usage_fault("mexec", "--jobs and --fresh require --list");
+  if (list->path == NULL && (list->dry_run || list->json)) usage_fault("mexec", "--dry-run and --json require --list or --migrate");
+  if (list->path == NULL) return;
+  if (options->arguments[0] != NULL) usage_fault("mexec", "--list: unexpected argument \"%s\"; the commands come from the list", options->arguments[0]);
+  if (options->all || options->tty || options->detach || options->migratable || options->now || options->why)
+    usage_fault("mexec", "--list cannot be combined with --all, --tty, --detach, --migratable, --now or --why");
+  if (options->output != NULL && options->output[0] == '\0') usage_fault("mexec", "--output: expected a directory, got an empty name");
 }
 
 /* mexec --migrate [--dry-run] [--json] JOB [NODE] */
@@ -117,9 +135,11 @@ static int migrate_main(int argc, char **argv) {
 
 int mexec_main(int argc, char **argv) {
   struct run_options options = {0};
+  struct list_options list = {0};
+  bool has_retries = false;
   char **words = must(calloc((size_t)argc, sizeof *words));
   size_t word_count = 0;
-  for (int option; (option = getopt_long(argc, argv, "+n:bam:C:e:tNdo:vh", mexec_options, NULL)) != -1;) {
+  for (int option; (option = getopt_long(argc, argv, "+n:bam:C:e:tNdo:j:vh", mexec_options, NULL)) != -1;) {
     switch (option) {
       case 'n': options.nodes = optarg; break;
       case 'b': options.best = true; break;
@@ -135,7 +155,18 @@ int mexec_main(int argc, char **argv) {
       case 'e': words[word_count++] = optarg; break;
       case 't': options.tty = true; break;
       case 'N': options.no_stdin = true; break;
-      case OPTION_RETRY: options.retries = (unsigned)whole_number("mexec", "--retry", optarg, 100); break;
+      case OPTION_RETRY:
+        options.retries = (unsigned)whole_number("mexec", "--retry", optarg, 100);
+        has_retries = true;
+        break;
+      case OPTION_LIST:
+        if (list.path != NULL) usage_fault("mexec", "--list can be given only once; join the files with cat, and use --list -");
+        list.path = optarg;
+        break;
+      case 'j': list.jobs = (unsigned)whole_number("mexec", "--jobs", optarg, MAX_RUNNING_TASKS); break;
+      case OPTION_FRESH: list.fresh = true; break;
+      case OPTION_DRY_RUN: list.dry_run = true; break;
+      case OPTION_JSON: list.json = true; break;
       case 'd': options.detach = true; break;
       case 'o': options.output = optarg; break;
       case 'v': options.verbose = true; break;
@@ -146,6 +177,11 @@ int mexec_main(int argc, char **argv) {
   options.arguments = argv + optind;
   if (word_count > 0) options.environment = chosen_environment(words, word_count);
   if (options.all) options.no_stdin = true;
+  check_list(&list, &options);
+  if (list.path != NULL) {
+    if (!has_retries) options.retries = TASK_RETRIES;
+    return task_list_main(&list, &options);
+  }
   check_together(&options);
   return run_command(&options);
 }

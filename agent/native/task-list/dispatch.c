@@ -1,0 +1,229 @@
+#define _GNU_SOURCE
+#include "dispatch.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "../client/signals.h"
+#include "../mexecd/endpoint.h"
+#include "worker.h"
+
+/* While the tasks are shorter than this, each core gets a second one, so that it does not idle while the next is being placed. */
+#define SHORT_TASK_MS 1000
+/* No task starts for this long after one was refused. The agent reports a change of capacity within that time. */
+#define PAUSE_MS 1000
+/* A task that is refused this often stops the list, because the others would probably be refused too. */
+#define MAX_REFUSALS 3
+/* Interrupted tasks are killed after this time. */
+#define GRACE_MS 10000
+#define TICK_MS 250
+
+struct slot {
+  pid_t worker; /* 0 if the slot is free */
+  struct task *task;
+  int64_t started_ms;
+};
+
+struct loop {
+  struct dispatch *dispatch;
+  struct slot slots[MAX_RUNNING_TASKS];
+  struct run_loss *losses; /* one for each slot, shared with its worker */
+  unsigned running;
+  struct task *again[MAX_RUNNING_TASKS]; /* tasks to repeat; they start before any new one, so they cannot outnumber the slots */
+  unsigned again_count;
+  size_t next; /* the index of the first task that this run has not considered */
+  double mean_ms;
+  int64_t paused_until_ms, connected_ms, kill_at_ms;
+  int signals;
+  sigset_t original_mask;
+  bool is_waiting, has_explained_home, is_journal_broken;
+  char last_lost[128];
+};
+
+static bool is_stopping(const struct dispatch *dispatch) { return dispatch->stopped_by != 0 || dispatch->has_failed; }
+
+static bool has_more(struct loop *loop) {
+  const struct tasks *tasks = &loop->dispatch->tasks;
+  while (loop->next < tasks->count && tasks->all[loop->next].result == RESULT_DONE) loop->next++;
+  return !is_stopping(loop->dispatch) && (loop->again_count > 0 || loop->next < tasks->count);
+}
+
+static unsigned running_limit(const struct loop *loop) {
+  const unsigned capacity = loop->dispatch->capacity.tasks, jobs = loop->dispatch->list->jobs;
+  if (capacity > 0 && jobs > 0) return jobs;
+  const unsigned limit = loop->mean_ms < SHORT_TASK_MS ? 2 * capacity : capacity;
+  return limit < MAX_RUNNING_TASKS ? limit : MAX_RUNNING_TASKS;
+}
+
+static void journal_failed(struct loop *loop) {
+  struct dispatch *dispatch = loop->dispatch;
+  if (!loop->is_journal_broken) report_note(&dispatch->progress, "stopping: cannot write %s/journal: %s", dispatch->journal.directory, strerror(errno));
+  loop->is_journal_broken = dispatch->has_failed = true;
+}
+
+static void take_refusal(struct loop *loop, struct task *task, const char *reason) {
+  struct dispatch *dispatch = loop->dispatch;
+  loop->again[loop->again_count++] = task;
+  loop->paused_until_ms = monotonic_ms() + PAUSE_MS;
+  if (++task->refusals < MAX_REFUSALS || dispatch->has_failed) return;
+  report_note(&dispatch->progress, "stopping: line %u cannot start: %s", task->line, reason);
+  dispatch->has_failed = true;
+}
+
+static void start_task(struct loop *loop) {
+  struct dispatch *dispatch = loop->dispatch;
+  struct task *task = loop->again_count > 0 ? loop->again[--loop->again_count] : &dispatch->tasks.all[loop->next++];
+  struct slot *slot = loop->slots;
+  char log[PATH_MAX];
+  while (slot->worker != 0) slot++;
+  struct run_options job = dispatch->job;
+  job.loss = &loop->losses[slot - loop->slots];
+  job.retries = 0;
+  job.verbose = false;
+  task->result = RESULT_LEFT;
+  task->log_line = task->line;
+  journal_log_path(&dispatch->journal, task, log);
+  const pid_t worker = worker_start(job, task->command, log, &loop->original_mask);
+  if (worker < 0) {
+    take_refusal(loop, task, strerror(errno));
+    return;
+  }
+  *slot = (struct slot){.worker = worker, .task = task, .started_ms = monotonic_ms()};
+  loop->running++;
+}
+
+/* Returns false if the task has no attempt left. */
+static bool repeat_lost(struct loop *loop, struct task *task, const char *node) {
+  if (task->losses++ >= loop->dispatch->job.retries) return false;
+  loop->again[loop->again_count++] = task;
+  if (node[0] == '\0') {
+    /* The local agent has stopped. The pause keeps the task from using up its attempts before the list has noticed that. */
+    loop->paused_until_ms = monotonic_ms() + PAUSE_MS;
+  } else if (strcmp(node, loop->last_lost) != 0) {
+    report_note(&loop->dispatch->progress, "%s was lost; its tasks will run again", node);
+    snprintf(loop->last_lost, sizeof loop->last_lost, "%.127s", node);
+  }
+  return true;
+}
+
+static void record_result(struct loop *loop, const struct slot *slot, const struct run_loss *loss, int status) {
+  struct dispatch *dispatch = loop->dispatch;
+  struct task *task = slot->task;
+  task->result = loss->lost ? RESULT_LOST : WIFSIGNALED(status) ? RESULT_SIGNAL : WEXITSTATUS(status) == 0 ? RESULT_DONE : RESULT_STATUS;
+  task->value = (uint8_t)(WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+  task->milliseconds = (uint32_t)(monotonic_ms() - slot->started_ms);
+  task_set_node(task, loss->node[0] != '\0' ? loss->node : loss->nodes[0] != '\0' ? loss->nodes : dispatch->capacity.home);
+  loop->mean_ms += (task->milliseconds - loop->mean_ms) / 8;
+  ++*(task->result == RESULT_DONE ? &dispatch->progress.done : &dispatch->progress.failed);
+  /* A record after an incomplete one would be joined to it. */
+  if (!loop->is_journal_broken && !journal_add(&dispatch->journal, task)) journal_failed(loop);
+  if (dispatch->job.verbose) report_task(&dispatch->progress, &dispatch->journal, task);
+}
+
+static void end_task(struct loop *loop, struct slot *slot, int status) {
+  const struct run_loss *loss = &loop->losses[slot - loop->slots];
+  slot->worker = 0;
+  loop->running--;
+  /* An interrupted task is not done even with status 0, because it may have caught the signal and stopped early. */
+  if (loop->dispatch->stopped_by != 0) return;
+  if (loss->lost && loss->reason[0] != '\0') take_refusal(loop, slot->task, loss->reason);
+  else if (!loss->lost || !repeat_lost(loop, slot->task, loss->nodes)) record_result(loop, slot, loss, status);
+  if (loss->lost || loss->node[0] != '\0' || loss->reason[0] == '\0' || loop->has_explained_home) return;
+  loop->has_explained_home = true;
+  report_note(&loop->dispatch->progress, "line %u ran on this machine, and others may too: %s", slot->task->line, loss->reason);
+}
+
+static void reap_workers(struct loop *loop) {
+  for (siginfo_t ended; ended.si_pid = 0, waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 && ended.si_pid != 0;) {
+    struct slot *slot = loop->slots, *const end = loop->slots + MAX_RUNNING_TASKS;
+    int status;
+    while (slot < end && slot->worker != ended.si_pid) slot++;
+    /* Kills what the task has left running, as a node does. The group's ID cannot be reused until the worker is reaped. */
+    if (slot < end) worker_signal(ended.si_pid, SIGKILL);
+    waitpid(ended.si_pid, &status, 0);
+    if (slot < end) end_task(loop, slot, status);
+  }
+}
+
+static void signal_workers(const struct loop *loop, int number) {
+  for (const struct slot *slot = loop->slots; slot < loop->slots + MAX_RUNNING_TASKS; slot++)
+    if (slot->worker != 0) worker_signal(slot->worker, number);
+}
+
+static void take_signals(struct loop *loop) {
+  struct dispatch *dispatch = loop->dispatch;
+  for (struct signalfd_siginfo received; read(loop->signals, &received, sizeof received) == sizeof received;) {
+    /* The tasks that have ended before an interrupt keep their results. */
+    reap_workers(loop);
+    if (received.ssi_signo == SIGCHLD) continue;
+    if (dispatch->stopped_by != 0) {
+      signal_workers(loop, SIGKILL);
+      continue;
+    }
+    dispatch->stopped_by = (int)received.ssi_signo;
+    loop->kill_at_ms = monotonic_ms() + GRACE_MS;
+    signal_workers(loop, dispatch->stopped_by);
+    if (loop->running > 0) report_note(&dispatch->progress, "interrupted: stopping the running tasks; a second interrupt kills them");
+  }
+}
+
+static void catch_signals(struct loop *loop) {
+  static const int stopping[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+  const uint64_t ignored = signals_ignored();
+  sigset_t signals;
+  /* If the caller ignores SIGCHLD, the kernel discards the workers' exit statuses. */
+  signal(SIGCHLD, SIG_DFL);
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGCHLD);
+  /* A signal that the caller ignores, as nohup does, would still be queued if it were blocked. */
+  for (size_t i = 0; i < sizeof stopping / sizeof *stopping; i++)
+    if (!(ignored >> (stopping[i] - 1) & 1)) sigaddset(&signals, stopping[i]);
+  loop->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+  /* These become errors of the write that causes them. */
+  sigaddset(&signals, SIGPIPE);
+  sigaddset(&signals, SIGXFSZ);
+  sigprocmask(SIG_BLOCK, &signals, &loop->original_mask);
+}
+
+/* Reconnects to an agent that has restarted, and explains why no task starts. */
+static void check_capacity(struct loop *loop) {
+  struct dispatch *dispatch = loop->dispatch;
+  struct capacity *capacity = &dispatch->capacity;
+  const bool was_waiting = loop->is_waiting;
+  loop->is_waiting = capacity->tasks == 0;
+  if (loop->is_waiting && !was_waiting) report_note(&dispatch->progress, "waiting: %s", capacity->is_known ? "no permitted node accepts jobs" : "the local agent has stopped");
+  if (!dispatch->job.task || capacity->agent >= 0 || monotonic_ms() - loop->connected_ms < PAUSE_MS) return;
+  loop->connected_ms = monotonic_ms();
+  capacity_connect(capacity, &dispatch->job, dispatch->list->path, dispatch->working_directory);
+}
+
+static bool may_start(struct loop *loop) { return has_more(loop) && loop->running < running_limit(loop) && monotonic_ms() >= loop->paused_until_ms; }
+
+void dispatch_tasks(struct dispatch *dispatch) {
+  static struct loop loop;
+  loop.dispatch = dispatch;
+  /* The tasks count as long until the first ones have ended. */
+  loop.mean_ms = 2 * SHORT_TASK_MS;
+  loop.losses = mmap(NULL, MAX_RUNNING_TASKS * sizeof *loop.losses, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  must(loop.losses == MAP_FAILED ? NULL : loop.losses);
+  catch_signals(&loop);
+  dispatch->progress.began_ms = monotonic_ms();
+  while (has_more(&loop) || loop.running > 0) {
+    if (has_more(&loop)) check_capacity(&loop);
+    /* Only one task starts between two checks for signals, because thousands of forks take seconds. */
+    if (may_start(&loop)) start_task(&loop);
+    if (dispatch->stopped_by != 0 && monotonic_ms() >= loop.kill_at_ms) signal_workers(&loop, SIGKILL);
+    report_progress(&dispatch->progress, loop.running);
+    struct pollfd files[2] = {{.fd = loop.signals, .events = POLLIN}, {.fd = dispatch->capacity.agent, .events = POLLIN}};
+    if (poll(files, 2, may_start(&loop) ? 0 : TICK_MS) <= 0) continue;
+    if (files[0].revents != 0) take_signals(&loop);
+    if (files[1].revents != 0) capacity_read(&dispatch->capacity);
+  }
+  if (!journal_close(&dispatch->journal)) journal_failed(&loop);
+}

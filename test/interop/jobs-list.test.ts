@@ -1,0 +1,337 @@
+import assert from "node:assert/strict";
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it, test } from "node:test";
+import type { JobRecord } from "../../agent/jobs/job-record.ts";
+import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { longTest } from "../support/long-test.ts";
+import { ListDirectory } from "../support/task-list.ts";
+import { until } from "../support/until.ts";
+
+/** `mexec --list` on three whole agents with one core each. Needs root and a C compiler. */
+let cluster: ClusterRack;
+/** n001 has 8 slots for its own jobs, and each other node takes 2. */
+const slots = 12;
+
+before(async () => {
+  cluster = await createClusterRack(3, { jobLimit: 2 });
+  await start(1, 2, 3);
+});
+
+after(async () => {
+  await cluster.dispose();
+});
+
+async function start(...ids: number[]): Promise<void> {
+  for (const id of ids) cluster.start(id, "/dev/null");
+  for (const id of [1, 2, 3]) await cluster.knows(id, "1:alive 2:alive 3:alive");
+  for (const node of ["n002", "n003"])
+    await until(
+      `${node} runs a job`,
+      async () => (await cluster.run(1, "mexec", ["-Nn", node, "true"])).exitCode === 0,
+    );
+}
+
+async function jobs(): Promise<JobRecord[]> {
+  return JSON.parse((await cluster.run(1, "mps", ["--all", "--json"])).stdout) as JobRecord[];
+}
+
+const onCluster = (...lines: string[]): ListDirectory => new ListDirectory(cluster, lines);
+const withoutAgent = (...lines: string[]): ListDirectory =>
+  new ListDirectory(cluster, lines, { PROVISION_AGENT_SOCKET: "/nonexistent" });
+const waitFor = (file: string): string => `until [ -e ${file} ]; do sleep 0.3; done`;
+const sleepers = (): number => cluster.processes("sleep\u000061402").length;
+
+describe("the text of a list", { timeout: 170_000 }, () => {
+  it("can have CRLF, a byte order mark, comments, blank lines and equal lines", async () => {
+    const list = withoutAgent(
+      "\uFEFFecho a >>ran\r",
+      "\r",
+      "  # echo no >>ran \\",
+      "echo a >>ran",
+      "echo 'b #' >>ran",
+    );
+    assert.equal((await list.run()).exitCode, 0);
+    assert.deepEqual(list.lines("ran").toSorted(), ["a", "a", "b #"]);
+    const { tasks } = await list.report();
+    assert.deepEqual(
+      tasks.map(({ line }) => line),
+      [1, 4, 5],
+    );
+    assert.equal(new Set(tasks.map(({ log }) => log)).size, 3);
+  });
+
+  it("is checked completely before a task starts", async () => {
+    const list = withoutAgent(
+      "touch ran",
+      "echo a \\",
+      "sleep 1 & ",
+      "# one\recho b",
+      `: ${"x".repeat(131_070)}`,
+      "echo \\&",
+    );
+    const { stderr, exitCode } = await list.run();
+    assert.equal(exitCode, 2);
+    assert.match(
+      stderr,
+      /line 2 ends with a backslash.*\n.*line 3 ends with &.*\n.*line 4 contains a carriage.*\n.*line 5 is longer.*\n.*4 lines are invalid/,
+    );
+    list.write("list", Buffer.from("touch ran\n", "utf16le"));
+    assert.match((await list.run()).stderr, /NUL byte/);
+    for (const options of ["true", "--all", "--list list", "--jobs 2049"])
+      assert.equal((await list.run(options)).exitCode, 2, options);
+    assert.deepEqual(readdirSync(list.path), ["list"]);
+  });
+
+  it("can come from standard input or a pipe, which no task reads", async () => {
+    const list = withoutAgent("cat >>ran", "echo a >>ran");
+    assert.equal((await list.bash("cat list | mexec --list -")).exitCode, 0);
+    assert.match((await list.bash("mexec --list <(cat list)")).stderr, /2 in earlier runs/);
+    assert.deepEqual(list.lines("ran"), ["a"]);
+    const empty = await list.bash("mexec --list - --json");
+    assert.deepEqual(
+      [empty.exitCode, JSON.parse(empty.stdout)],
+      [0, { done: 0, failed: 0, left: 0, tasks: [] }],
+    );
+  });
+});
+
+describe("a further run", { timeout: 170_000 }, () => {
+  it("recognizes tasks after an edit, and --dry-run changes nothing", async () => {
+    const list = withoutAgent("echo a >>ran", "echo b >>ran");
+    assert.equal((await list.run("--dry-run")).stdout, "echo a >>ran\necho b >>ran");
+    assert.deepEqual(readdirSync(list.path), ["list"]);
+    await list.run("-j1");
+    list.write("list", "echo c >>ran\necho b >>ran\necho a >>ran\necho a >>ran\n");
+    assert.equal((await list.run("--dry-run --fresh")).stdout.split("\n").length, 4);
+    assert.equal((await list.run("--dry-run")).stdout, "echo c >>ran\necho a >>ran");
+    await list.run("-j1");
+    await list.run("-j1 --fresh");
+    assert.equal(list.lines("ran").join(""), "abcacbaa");
+  });
+
+  it("repeats tasks that failed or were killed, and keeps their previous logs", async () => {
+    const list = withoutAgent("cat input # \u001B[2J", "test -e input || kill -KILL $$");
+    const { stderr, exitCode } = await list.run();
+    assert.equal(exitCode, 1);
+    assert.match(
+      stderr,
+      /line 1: exited with status 1 on localhost: cat input # \?\[2J .*\n.*line 2: killed by signal 9/,
+    );
+    list.write("input", "found");
+    assert.equal((await list.run()).exitCode, 0);
+    const log = (await list.report()).tasks[0]?.log ?? "";
+    assert.deepEqual(list.lines(log), ["found"]);
+    assert.match(list.lines(log.replace(/log$/, "old")).join(), /No such file/);
+  });
+
+  it("repeats the tasks whose records are damaged or cut off", async () => {
+    const list = withoutAgent("echo a >>ran", "echo b >>ran", "echo c >>ran");
+    await list.run("-j1");
+    await list.bash(
+      String.raw`sed -i '2s/^..../\x00\x00/' list.mexec/journal; truncate -s -1 list.mexec/journal`,
+    );
+    await list.run("-j1");
+    assert.equal(list.lines("ran").join(""), "abcac");
+    assert.equal((await list.report()).done, 3);
+  });
+
+  it("is refused in another directory, but not after a move, and leaves other journals alone", async () => {
+    const list = withoutAgent("touch ran");
+    await list.bash("mkdir a && cp list a && cd a && mexec --list list");
+    assert.match((await list.bash("mexec --list a/list")).stderr, /from another working directory, .*\/a\n/);
+    assert.match((await list.bash("mv a b && cd b && mexec --list list")).stderr, /no task was run/);
+    for (const [text, message] of [
+      ["notes", /not the journal/],
+      ["mexec list\t2\t.", /newer Provision/],
+    ] as const) {
+      await list.bash(`echo '${text}' >journal`);
+      assert.match((await list.run("--output . --fresh")).stderr, message);
+      assert.deepEqual(list.lines("journal"), [text]);
+    }
+  });
+
+  it("is refused while the first runs, and possible after that was killed with its tasks", async () => {
+    const list = withoutAgent("test -e second || { sleep 61402 & wait; }");
+    const first = list.run();
+    await until("the task runs", () => sleepers() === 1);
+    const second = await list.bash("ln -s list link && mexec --list link --fresh");
+    assert.equal(second.exitCode, 255);
+    assert.match(second.stderr, /already running/);
+    first.kill("SIGKILL");
+    await first;
+    await until("the task has ended", () => sleepers() === 0);
+    list.write("second");
+    assert.equal((await list.run()).exitCode, 0);
+  });
+});
+
+describe("a list", { timeout: 170_000 }, () => {
+  it("gives the same log at home and on a node, and ends the processes that a task leaves", async () => {
+    const list = onCluster('echo "$A"; echo two >&2; sleep 61402 & cat; exit 7');
+    for (const node of ["n001", "n002"]) {
+      await list.run(`--nodes ${node} --env A=one`);
+      const [task] = (await list.report()).tasks;
+      assert.deepEqual(
+        [task?.node, task?.exitStatus, list.lines(task?.log ?? "")],
+        [node, 7, ["one", "two"]],
+      );
+      await until("the background process has ended", () => sleepers() === 0);
+    }
+  });
+
+  it("runs a long task for each core, and mkill stops it without counting them as done", async () => {
+    const list = onCluster(...Array<string>(6).fill("trap 'exit 0' TERM; echo a >>ran; sleep 61402 & wait"));
+    const running = list.run();
+    await until("three tasks run", () => sleepers() === 3);
+    const listed = (await jobs()).find(({ command }) => command.join(" ") === "mexec --list list");
+    await list.bash(`mkill ${listed?.id}`);
+    assert.equal((await running).signal, "SIGTERM");
+    assert.deepEqual([list.lines("ran").length, (await list.report()).left], [3, 6]);
+    await until("the tasks have ended", () => sleepers() === 0);
+  });
+
+  it("kills tasks that ignore an interrupt at the second one", async () => {
+    const list = withoutAgent("trap '' INT; sleep 61402");
+    const running = list.run();
+    let messages = "";
+    running.stderr.on("data", (chunk: Buffer) => (messages += chunk.toString()));
+    await until("the task runs", () => sleepers() === 1);
+    running.kill("SIGINT");
+    await until("the list has noticed", () => messages.includes("interrupted"));
+    running.kill("SIGINT");
+    assert.equal((await running).signal, "SIGINT");
+    await until("the task has ended", () => sleepers() === 0);
+  });
+
+  it("keeps tasks that use local files at home, with one explanation", async () => {
+    const list = onCluster(...Array<string>(slots).fill("ls -d /var/tmp"));
+    const { stderr } = await list.run(`--jobs ${slots}`);
+    assert.equal(stderr.match(/ran on this machine.*\/var\/tmp is not shared/g)?.length, 1, stderr);
+    assert.deepEqual(new Set((await list.report()).tasks.map(({ node }) => node)), new Set(["n001"]));
+  });
+
+  it("stops with the reason if its tasks cannot start", async () => {
+    const list = onCluster(...Array<string>(50).fill("touch ran"));
+    for (const [options, message] of [
+      ["--nodes n009", /no available node matches n009/],
+      ["--memory 900T", /cannot start: .*needs 943718400 MiB/],
+    ] as const) {
+      const { stderr, exitCode } = await list.run(options);
+      assert.equal(exitCode, 255);
+      assert.match(stderr, message);
+    }
+    assert.equal((await list.report()).left, 50);
+  });
+
+  it("counts no task as done whose log or result could not be written", async () => {
+    const list = withoutAgent("head -c 2000 /dev/zero", ...Array<string>(40).fill("true"));
+    const { stderr, exitCode } = await list.bash("ulimit -f 1; mexec --list list -j1");
+    assert.equal(exitCode, 255);
+    assert.match(stderr, /cannot write list.mexec\/journal: File too large/);
+    const { tasks, done, left } = await list.report();
+    assert.deepEqual([tasks[0]?.state, done > 0, left > 0], ["failed", true, true]);
+    assert.equal((await list.run()).exitCode, 0);
+  });
+
+  it("shows its progress on a terminal", async () => {
+    const list = withoutAgent("true", "false", waitFor("gate"));
+    const terminal = list.bash("SHELL=/bin/sh script -qc 'mexec --list list' /dev/null");
+    let shown = "";
+    terminal.stdout.on("data", (chunk: Buffer) => (shown += chunk.toString()));
+    await until("the progress line", () => shown.includes("\r1 of 3 done, 1 failed, 1 running, 0:"));
+    list.write("gate");
+    assert.match((await terminal).stdout, /2 of 3 tasks done, 1 failed, 0 left/);
+  });
+
+  it("goes on when a node in --nodes is down, and when the local agent restarts", async () => {
+    const list = onCluster(...Array<string>(4).fill(`echo a >>ran; ${waitFor("gate")}`));
+    await cluster.end(3, "SIGTERM");
+    await cluster.knows(1, "3:left");
+    const running = list.run("--nodes n002,n003");
+    await until("a task runs", () => list.lines("ran").length > 0);
+    await cluster.end(1);
+    list.write("gate");
+    await start(1, 3);
+    const { stderr, exitCode } = await running;
+    assert.equal(exitCode, 0, stderr);
+    assert.match(stderr, /waiting: the local agent has stopped/);
+    assert.ok((await list.report()).tasks.every(({ node }) => node !== "n001"));
+  });
+});
+
+/** The tasks of the second and the last third wait at a gate, so that the interrupt and the loss of a node both find some running. */
+async function interruptAndLoseNode(count: number): Promise<void> {
+  const numbers = Array.from({ length: count }, (_, index) => index + 1);
+  const third = Math.floor(count / 3);
+  const failing = [1, third, third + 1, 2 * third + 1, count];
+  const list = onCluster(
+    ...numbers.map((number) => {
+      const gate =
+        number > 2 * third ? waitFor("after-loss") : number > third ? waitFor("after-interrupt") : ":";
+      const work = failing.includes(number) ? "test -e repaired" : "true";
+      return `echo ${number} >>started; ${gate}; ${work} && echo result ${number}`;
+    }),
+  );
+  const started = (): number[] =>
+    list
+      .lines("started")
+      .map(Number)
+      .toSorted((left, right) => left - right);
+  const run = () => {
+    rmSync(join(list.path, "started"), { force: true });
+    return list.run(`--jobs ${slots}`);
+  };
+  /** Each step has its own time limit, so a long list needs no longer one. */
+  const untilStarted = async (last: number): Promise<void> => {
+    for (let seen = 0; seen < last; seen = started().at(-1) ?? 0)
+      await until(`a task after ${seen} starts`, () => (started().at(-1) ?? 0) > seen);
+  };
+
+  const first = run();
+  await untilStarted(third + slots);
+  first.kill("SIGINT");
+  assert.equal((await first).signal, "SIGINT");
+  const interrupted = await list.report();
+  assert.deepEqual([interrupted.done, interrupted.failed], [third - 2, 2]);
+  await until("no job is left", async () => (await jobs()).length === 0);
+
+  list.write("after-interrupt");
+  const second = run();
+  await untilStarted(2 * third + slots);
+  await until("n003 runs a task", async () => (await jobs()).some(({ node }) => node === "n003"));
+  await cluster.end(3);
+  list.write("after-loss");
+  const { stderr, exitCode } = await second;
+  assert.equal(exitCode, 1, stderr);
+  assert.match(stderr, /n003 was lost/);
+  assert.deepEqual(
+    [...stderr.matchAll(/line (\d+): exited with status 1/g)].map(([, line]) => Number(line)),
+    failing,
+  );
+  assert.deepEqual(
+    [...new Set(started())],
+    numbers.filter((number) => number > third || failing.includes(number)),
+  );
+
+  list.write("repaired");
+  assert.equal((await run()).exitCode, 0);
+  assert.deepEqual(started(), failing);
+  const { tasks } = await list.report();
+  assert.deepEqual(
+    tasks.map(({ log = "" }) => list.lines(log).join()),
+    numbers.map((number) => `result ${number}`),
+  );
+  assert.ok(["n001", "n002"].every((name) => tasks.some(({ node }) => node === name)));
+}
+
+const scenario =
+  "gets through an interrupt and a lost node, and a further run does only the five failed tasks";
+
+test(`a list of 60 tasks ${scenario}`, { timeout: 170_000 }, () => interruptAndLoseNode(60));
+
+longTest(`a list of 2,000 tasks ${scenario}`, { timeout: 600_000 }, async () => {
+  await cluster.end(3);
+  await start(3);
+  await interruptAndLoseNode(2000);
+});

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseRunRequest } from "../../../../agent/jobs/run-request.ts";
+import { capacityOf } from "../../../../agent/jobs/task-lists.ts";
+import type { KnownLoad } from "../../../../common/contract.ts";
+import { testMember } from "../../../support/peer-pair.ts";
+
+const down = testMember(6, { architecture: "amd64" });
+const live = [
+  testMember(0, { name: "head", role: "head", architecture: "amd64", guests: false }),
+  testMember(1, { architecture: "amd64" }),
+  testMember(2, { architecture: "amd64", jobLimit: 3 }),
+  testMember(3, { architecture: "amd64", drained: true }),
+  testMember(4, { architecture: "arm64" }),
+];
+
+/** Every machine has 8 cores. */
+function capacity(options: Record<string, unknown>, directory = "/shared"): number | string {
+  const request = parseRunRequest({ ...options, task: true });
+  assert.ok(!("faults" in request));
+  const result = capacityOf(
+    { request, uid: 1000, directory },
+    {
+      known: () => ({ home: "head", live, all: [...live, down] }),
+      load: () => ({ state: "alive", cores: 8 }) as KnownLoad,
+      isShared: (path) => path === "/shared",
+    },
+  );
+  return typeof result === "number" ? result : result.message;
+}
+
+test("a list counts the cores of the home node, and of the nodes that accept its tasks", () => {
+  assert.equal(capacity({}), 8 + 8 + 3);
+  assert.equal(capacity({ cores: 4 }), 2 + 2 + 2);
+  assert.equal(capacity({ cores: 64 }), 3);
+  assert.equal(capacity({ architecture: "arm64" }), 8);
+  assert.equal(capacity({ nodes: "n003" }), 0);
+});
+
+test("only the home node counts in a directory that is not shared, unless nodes are named", () => {
+  assert.equal(capacity({}, "/tmp"), 8);
+  assert.equal(capacity({ nodes: "all" }, "/tmp"), 8 + 3);
+});
+
+test("a list's range may include nodes that are down, but not only those, and no unknown ones", () => {
+  assert.equal(capacity({ nodes: "n001,n006" }), 8);
+  assert.equal(capacity({ nodes: "n006" }), "all selected nodes are down or unreachable");
+  assert.equal(capacity({ nodes: "n001,n009" }), "no available node matches n009");
+});
