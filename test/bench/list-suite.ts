@@ -9,6 +9,8 @@ import { type SshNode, startSsh } from "./ssh-node.ts";
 const rivalName = "GNU parallel, ssh";
 /** GNU parallel gets as many tasks at once as mexec uses for short tasks. */
 const tasksPerCore = 2;
+/** This is below the limit of the SSH server for one connection. */
+const maxSessions = 48;
 
 type Scene = { bench: Bench; nodes: ClusterRack; measurements: Measurements };
 /** `command` runs the file `list`. `results` returns the output of all tasks. */
@@ -83,7 +85,7 @@ async function startParallel({ bench, nodes }: Scene, servers: SshNode[]): Promi
       address,
     });
     servers.push(server);
-    logins.push(`${tasksPerCore * cores}/${server.prefix}`);
+    logins.push(`${Math.min(tasksPerCore * cores, maxSessions)}/${server.prefix}`);
   }
   const file = join(nodes.place, "logins");
   writeFileSync(file, `${logins.join("\n")}\n`);

@@ -168,7 +168,7 @@ describe("a further run", { timeout: 170_000 }, () => {
 
 describe("a list", { timeout: 170_000 }, () => {
   it("gives the same log at home and on a node, and ends the processes that a task leaves", async () => {
-    const list = onCluster('echo "$A"; echo two >&2; sleep 61402 & cat; exit 7');
+    const list = onCluster('echo "$A"; echo two >/dev/stderr; sleep 61402 & cat; exit 7');
     for (const node of ["n001", "n002"]) {
       await list.run(`--nodes ${node} --env A=one`);
       const [task] = (await list.report()).tasks;
@@ -242,6 +242,16 @@ describe("a list", { timeout: 170_000 }, () => {
     await until("the progress line", () => shown.includes("\r1 of 3 done, 1 failed, 1 running, 0:"));
     list.write("gate");
     assert.match((await terminal).stdout, /2 of 3 tasks done, 1 failed, 0 left/);
+  });
+
+  it("fails a task that loses its node and has no retry left", async () => {
+    const list = onCluster("sleep 61402");
+    const running = list.run("--nodes n003 --retry 0");
+    await until("the task runs", () => sleepers() === 1);
+    await cluster.end(3, "SIGTERM");
+    assert.equal((await running).exitCode, 1);
+    const [task] = (await list.report()).tasks;
+    assert.deepEqual([task?.state, task?.lost, task?.node], ["failed", true, "n003"]);
   });
 
   it("goes on when a node in --nodes is down, and when the local agent restarts", async () => {

@@ -180,7 +180,8 @@ describe("jobs at home", { timeout: 100_000 }, () => {
     }
   });
 
-  it("keep the abbreviations of --nodes and --no-stdin", async () => {
+  it("keep the abbreviations of --nodes, --no-stdin and --detach", async () => {
+    assert.match((await bash("mexec --d --tty true")).stderr, /--tty cannot be combined with --detach/);
     assert.equal((await bash("echo input | mexec --nod n001 --no- cat")).exitCode, 0);
   });
 });
