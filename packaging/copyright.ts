@@ -9,7 +9,7 @@ export function copyrightFiles(directories: readonly string[]): { copyright: str
   const packages = directories.map(readPackage);
   const copyright = [
     readFileSync(join(installationRoot, "LICENSE"), "utf8").trim(),
-    "mexec, mps, mkill and mpmake are statically linked with the GNU C Library; see /usr/share/common-licenses/LGPL-2.1.",
+    "mexec, mps, mkill, mpmake and mpcc are statically linked with the GNU C Library; see /usr/share/common-licenses/LGPL-2.1.",
     "This package also contains the following software. Its copyright notices and licences are in third-party-notices.gz.",
     packages.map(({ title, license }) => `${title}: ${license}`).join("\n"),
   ];

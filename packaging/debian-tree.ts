@@ -17,7 +17,7 @@ import { manPages } from "./man-pages.ts";
 /** The identity of one build of the package. */
 export type Release = { version: string; maintainer: string; date: Date };
 
-const commands = ["provision", "mon", "mexec", "mps", "mkill", "mpmake"];
+const commands = ["provision", "mon", "mexec", "mps", "mkill", "mpmake", "mpcc"];
 
 /** What the bundle reads at run time, as paths from the top of the checkout. */
 const runtimeFiles = [

@@ -41,7 +41,8 @@ export function manPages(footer: string, date: string): Map<string, string> {
     programPage("mexec", "run a command on the best node of the cluster", nativeHelp("mexec")),
     programPage("mps", "list the jobs of the cluster", nativeHelp("mps")),
     programPage("mkill", "send a signal to jobs of the cluster", nativeHelp("mkill")),
-    programPage("mpmake", "run make on the whole cluster", mpmakeHelp),
+    programPage("mpmake", "run make or another build tool on the whole cluster", mpmakeHelp),
+    programPage("mpcc", "run a compiler on a node, in a build of mpmake", nativeHelp("mpcc")),
     programPage("mon", "show the load of every node", monHelp.slice(monHelp.indexOf("Usage:"))),
   ];
   return new Map(

@@ -27,7 +27,7 @@ const ownNode = join(root, ".node/bin/node");
 /** The pinned Node. Child processes run on it, and it is copied into node images. With npm, it is a dependency that runs this process. */
 export const pinnedNode: string = existsSync(ownNode) ? ownNode : process.execPath;
 
-/** Directory of the commands: provision, mon, mexec, mps, mkill and mpmake. */
+/** Directory of the commands: provision, mon, mexec, mps, mkill, mpmake and mpcc. */
 export const commandDirectory: string = join(root, "scripts");
 
 /** The `provision` command. */
@@ -65,7 +65,7 @@ export function packageManagerScript(manager: string): string {
 /** Script that points the APT sources of a tree at mirrors, and back. */
 export const aptMirrorsScript: string = join(imageDefinitions, "packages/apt-mirrors.pl");
 
-/** C sources of mexec, mps, mkill, mpmake and mexecd. */
+/** C sources of mexec, mps, mkill, mpmake, mpcc and mexecd. */
 export const nativeSources: string = join(root, "agent/native");
 
 /** Returns those sources, compiled, if the Debian package has them. `subdirectory` is empty, or names another architecture. */

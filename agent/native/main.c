@@ -1,10 +1,11 @@
-/* A multi-call program. It runs as mexec, mps, mkill and mpmake for users, as mexecd for the agent, and as sh for make. */
+/* A multi-call program. It runs as mexec, mps, mkill, mpmake and mpcc for users, as mexecd for the agent, and as sh for make. */
 #include <string.h>
 
 #include "client/client.h"
 #include "kexec/kexec.h"
 #include "mexec-init/job-init.h"
 #include "owner-access/owner-access.h"
+#include "mpcc/mpcc.h"
 #include "mpmake/mpmake.h"
 #include "mpsh/line.h"
 #include "watchdog/watchdog.h"
@@ -13,7 +14,7 @@
 int main(int argc, char **argv) {
   static const struct { const char *name; int (*main)(int, char **); } commands[] = {
       {"mexec", mexec_main}, {"mps", mps_main}, {"mkill", mkill_main}, {"mexecd", daemon_main}, {"mpmake", mpmake_main}, {"sh", mpsh_main},
-      {"mexec-init", init_main}};
+      {"mpcc", mpcc_main}, {"mexec-init", init_main}};
   if (argc > 1 && strcmp(argv[1], "--owner-access") == 0) return owner_access_main(argc, argv);
   if (argc > 1 && strcmp(argv[1], "--kexec") == 0) return kexec_main(argc, argv);
   if (argc > 1 && strcmp(argv[1], "--watchdog") == 0) return watchdog_main(argc, argv);

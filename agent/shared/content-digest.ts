@@ -5,6 +5,8 @@ import { type FileHandle, open, opendir, readlink } from "node:fs/promises";
 /** A larger ELF file is identified by its build ID, so that a node does not read a whole compiler over the network. */
 const maxHashedElfBytes = 1 << 20;
 const maxHashedBytes = 8 << 20;
+/** A file that only root can change is read once, so its limits are this much higher. Rust's standard library alone has over 100 MiB. */
+const rootOnlyFactor = 16;
 const maxNames = 10_000;
 export const maxListedNames = 512;
 
@@ -15,9 +17,14 @@ const elfStartBytes = 16 << 10;
 /** O_PATH, which Node does not export, has this value on amd64 and arm64. */
 const pathOnly = 0o10000000;
 
-/** Returns how many bytes `contentDigest` reads at most. */
-export function digestCost({ size }: Stats): number {
-  return size > maxHashedBytes ? elfStartBytes : size;
+/** Returns what `contentDigest` takes from a request's budget of bytes. */
+export function digestCost({ size }: Stats, isRootOnly: boolean): number {
+  if (size > sizeLimit(isRootOnly)) return elfStartBytes;
+  return isRootOnly ? size / rootOnlyFactor : size;
+}
+
+function sizeLimit(isRootOnly: boolean): number {
+  return maxHashedBytes * (isRootOnly ? rootOnlyFactor : 1);
 }
 
 /**
@@ -25,7 +32,11 @@ export function digestCost({ size }: Stats): number {
  * replaced since `status` was read. For a small directory, the digest is the names themselves, each after a slash.
  * `path` must be free of symbolic links.
  */
-export async function contentDigest(path: string, status: Stats): Promise<string | undefined> {
+export async function contentDigest(
+  path: string,
+  status: Stats,
+  isRootOnly: boolean,
+): Promise<string | undefined> {
   // An O_PATH descriptor opens no device or FIFO, even if a user has just put one at this path.
   await using pinned = await open(path, pathOnly | constants.O_NOFOLLOW);
   const link = `/proc/self/fd/${pinned.fd}`;
@@ -42,7 +53,7 @@ export async function contentDigest(path: string, status: Stats): Promise<string
     const id = buildId(buffer.subarray(0, bytesRead));
     if (id !== undefined) return `build-id:${id}`;
   }
-  return status.size > maxHashedBytes ? undefined : await bytesDigest(file, status.size);
+  return status.size > sizeLimit(isRootOnly) ? undefined : await bytesDigest(file, status.size);
 }
 
 export function textDigest(text: string): string {

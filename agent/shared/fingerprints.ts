@@ -200,9 +200,9 @@ export class Fingerprints {
     const known = this.#digests.get(key);
     const nowMs = this.#deps.nowMs();
     if (known !== undefined && known.finalFromMs === undefined) return known.digest;
-    batch.bytesRead += digestCost(status);
+    batch.bytesRead += digestCost(status, isRootOnly);
     if (batch.bytesRead > maxBatchBytes) return Promise.resolve(undefined);
-    const digest = this.#queue.run(path, () => contentDigest(path, status));
+    const digest = this.#queue.run(path, () => contentDigest(path, status, isRootOnly));
     // Users could fill the cache with the names in their directories.
     if (status.isDirectory() && !isRootOnly) return digest;
     const finalFromMs = known?.finalFromMs ?? nowMs + settleMs;

@@ -39,6 +39,7 @@ export function renderCliPage(): string {
     mps: nativeHelp("mps"),
     mkill: nativeHelp("mkill"),
     mon: monHelp,
+    mpcc: nativeHelp("mpcc"),
   };
   const index = [
     ...groups.map(([group, commands]) => [

@@ -188,6 +188,8 @@ async function measureTree(
   const { say } = bench.workplace;
   const copyFor = await layTree(tree, nodes.shared, say);
   const name = `${tree.name}, ${tree.machines} machines of ${tree.share} processors`;
+  const tool = tree.cmake === undefined ? "make" : "ninja";
+  const launcher = { CMAKE_C_COMPILER_LAUNCHER: nodes.command(1, "mpcc").file };
   const prepare = async (server: string, on: Cluster, file: string, words: string[], more = {}) => {
     const copy = await copyFor(server);
     const run = (targets: readonly string[] = []): Promise<Spent> =>
@@ -197,6 +199,13 @@ async function measureTree(
         words: [...words, ...copy.arguments, ...targets],
         env: { ...tree.environment, ...more },
       });
+    if (tree.cmake !== undefined)
+      await build(on, {
+        cwd: copy.cwd,
+        file: "cmake",
+        words: tree.cmake,
+        env: { ...tree.environment, ...more },
+      });
     if (tree.prepared !== undefined) await run(tree.prepared);
     await copy.save();
     const measure = async (): Promise<void> => {
@@ -204,20 +213,26 @@ async function measureTree(
       const { seconds, cpuSeconds } = await run(tree.targets);
       say(`mpmake, ${name}: ${server}: ${seconds.toFixed(1)} s`);
       measurements.add(name, server, "s", seconds);
-      measurements.add(`${name}, make's processes on the home node`, server, "ms CPU", cpuSeconds * 1000);
+      measurements.add(`${name}, ${tool}'s processes on the home node`, server, "ms CPU", cpuSeconds * 1000);
     };
     return { server, copy, measure };
   };
   const farms = await startFarms(bench, cluster, tree, (farm, error) => measurements.fail(farm, error, name));
   try {
     const [own, ...rivals] = await Promise.all([
-      prepare(ours, cluster, nodes.command(1, "mpmake").file, []),
+      prepare(
+        ours,
+        cluster,
+        nodes.command(1, "mpmake").file,
+        tool === "make" ? [] : ["--run", tool],
+        launcher,
+      ),
       ...[...farms].map(([rival, { groups, environment }]) =>
-        prepare(rival, { ...cluster, groups }, "make", [`-j${2 * tree.machines - 1}`], environment),
+        prepare(rival, { ...cluster, groups }, tool, [`-j${2 * tree.machines - 1}`], environment),
       ),
     ]);
-    say(`mpmake, ${name}: make, for the expected files`);
-    await execa("make", ["-j2", ...own.copy.arguments, ...(tree.targets ?? [])], {
+    say(`mpmake, ${name}: ${tool}, for the expected files`);
+    await execa(tool, ["-j2", ...own.copy.arguments, ...(tree.targets ?? [])], {
       cwd: own.copy.cwd,
       env: { ...nodes.command(1, "mpmake").env, ...tree.environment },
       extendEnv: false,
@@ -228,7 +243,11 @@ async function measureTree(
       await own.measure();
       const differing = differences(digestsBelow(own.copy.output), expected);
       if (differing.length > 0)
-        measurements.fail(ours, `files differ from those of make: ${differing.slice(0, 20).join(" ")}`, name);
+        measurements.fail(
+          ours,
+          `files differ from those of ${tool}: ${differing.slice(0, 20).join(" ")}`,
+          name,
+        );
       await Promise.all(
         rivals.map(({ server, measure }) =>
           measure().catch((error: unknown) => measurements.fail(server, error, name)),
@@ -271,8 +290,8 @@ async function startFarms(
   return farms;
 }
 
-/** Files that are missing or other on either side. */
+/** Returns the files that are missing or differ on either side, except for Ninja's records of times. */
 function differences(one: ReadonlyMap<string, string>, other: ReadonlyMap<string, string>): string[] {
   const names = new Set([...one.keys(), ...other.keys()]);
-  return [...names].filter((name) => one.get(name) !== other.get(name));
+  return [...names].filter((name) => one.get(name) !== other.get(name) && !name.includes("/.ninja_"));
 }

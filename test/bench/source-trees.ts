@@ -5,7 +5,7 @@ import { sourceOf } from "./sources.ts";
 import { cacheDirectory } from "./workplace.ts";
 
 /** What mpmake is measured with: real trees as Debian has their sources. */
-export const treeNames = ["lua", "sed", "redis", "linux"] as const;
+export const treeNames = ["lua", "sed", "redis", "libuv", "linux"] as const;
 export type TreeName = (typeof treeNames)[number];
 
 export type Tree = {
@@ -20,6 +20,8 @@ export type Tree = {
   environment?: Readonly<Record<string, string>>;
   /** Done once, before anything is timed. */
   configure?: string;
+  /** The tree is built with Ninja. CMake gets these arguments in each copy, because it stores absolute paths. */
+  cmake?: readonly string[];
   /** Each tool makes these targets before anything is timed. */
   prepared?: readonly string[];
   targets?: readonly string[];
@@ -50,6 +52,15 @@ export const trees: Readonly<Record<TreeName, Tree>> = {
     share: 0.36,
     arguments: ["MALLOC=libc"],
     environment: { SOURCE_DATE_EPOCH: "1767225600" },
+  },
+  libuv: {
+    name: "libuv and its tests (CMake and Ninja)",
+    package: "libuv1",
+    machines: 14,
+    share: 0.14,
+    cmake: ["-G", "Ninja", "-B", "out", "-DCMAKE_BUILD_TYPE=Release", "-DLIBUV_BUILD_TESTS=ON"],
+    arguments: ["-C", "out"],
+    targets: ["uv_run_tests_a"],
   },
   linux: {
     name: "Linux 6.1 tinyconfig, kernel/",

@@ -64,6 +64,7 @@ async function useWholeHead(installed: Installed, place: string): Promise<void> 
       assert.match(await run("mkill", "--help"), /^Usage: mkill/);
       writeFileSync(join(place, "Makefile"), "all:\n\t@echo built\n");
       assert.equal(await run("mpmake", "--silent", "-C", place), "built");
+      assert.equal(await run("mpmake", "--run", "mpcc", "echo", "built"), "built");
       for (const mon of [["mon"], ["provision", "mon"]])
         assert.match(await run(...mon, "--once", "--json"), /"role":"head"/);
     } finally {
@@ -134,7 +135,16 @@ describe("the Debian package", () => {
       /^PROVISION-ADD-NODE\(1\)[^]*^OPTIONS\n[^]*--mac [^]*^EXIT STATUS\n/m,
     );
     assert.match(await man("mexec"), /^ +-n, --nodes NODES\n +run on one of these nodes/m);
-    for (const name of ["provision", "mon", "mps", "mkill", "mpmake", "provision-lab-up", "provision-ranges"])
+    for (const name of [
+      "provision",
+      "mon",
+      "mps",
+      "mkill",
+      "mpmake",
+      "mpcc",
+      "provision-lab-up",
+      "provision-ranges",
+    ])
       assert.equal(globSync(`man?/${name}.?.gz`, { cwd: pages }).length, 1, name);
   });
 

@@ -26,6 +26,7 @@ const files = [
   "jobs-slots.test.ts",
   "jobs-ties.test.ts",
   "migration.test.ts",
+  "mpcc.test.ts",
   "mpmake-nodes.test.ts",
   "mpmake-same-result.test.ts",
   "mpmake.test.ts",

@@ -2,6 +2,7 @@ import type { Selection } from "./plan.ts";
 
 /** These files only wait until their nodes are up, so a fast boot cannot make them miss a step. */
 const waitForUp = [
+  "build-tools.full",
   "file-server.full",
   "images.full",
   "proxy.full",

@@ -80,7 +80,7 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
   chmodSync(shared, 0o1777);
   const program = await cachedNativeProgram(join(place, "native"));
   const agentProgram = await bundledAgent(place);
-  for (const name of ["mexec", "mps", "mkill", "mpmake"]) symlinkSync(program, join(place, name));
+  for (const name of ["mexec", "mps", "mkill", "mpmake", "mpcc"]) symlinkSync(program, join(place, name));
   const authority = makeAuthority();
   const ids = Array.from({ length: count }, (_, index) => index + 1);
   const membership: Membership = {

@@ -17,7 +17,15 @@ test("the commands find the system's install, even if scripts/ comes first in PA
 
 test("bin/ has only the commands for users, and they run from there", async () => {
   const bin = join(checkout, "bin");
-  assert.deepEqual(readdirSync(bin).toSorted(), ["mexec", "mkill", "mon", "mpmake", "mps", "provision"]);
+  assert.deepEqual(readdirSync(bin).toSorted(), [
+    "mexec",
+    "mkill",
+    "mon",
+    "mpcc",
+    "mpmake",
+    "mps",
+    "provision",
+  ]);
   const { stdout } = await execa("provision", ["--version"], { env: { PATH: `${bin}:/usr/bin:/bin` } });
   assert.match(stdout, /\d+\.\d+\.\d+/);
 });

@@ -55,7 +55,7 @@ int mexec_main(int argc, char **argv);
 int mps_main(int argc, char **argv);
 int mkill_main(int argc, char **argv);
 
-extern const char mexec_help[], mps_help[], mkill_help[], mpmake_help[];
+extern const char mexec_help[], mps_help[], mkill_help[], mpmake_help[], mpcc_help[];
 
 _Noreturn void usage_fault(const char *program, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -124,6 +124,7 @@ const char mkill_help[] =
 
 const char mpmake_help[] =
     "Usage: mpmake [--architecture ARCH] [--summary] [--force-remote] [MAKE-ARGUMENT...]\n"
+    "       mpmake [--architecture ARCH] [--summary] [--force-remote] [-j N] --run COMMAND [ARGUMENT...]\n"
     "\n"
     "Runs GNU make and spreads the recipes over the nodes that have this machine's architecture. The working\n"
     "directory must be shared with the nodes. All other arguments are passed to make. A recipe runs on this\n"
@@ -135,4 +136,24 @@ const char mpmake_help[] =
     "                        whose results do not depend on the architecture\n"
     "      --summary         at the end, print how many recipe lines ran on this machine, and why\n"
     "      --force-remote    send every recipe line that can leave to a node, even if it is short or a local CPU\n"
-    "                        is free. Without -j, the lines run one at a time\n";
+    "                        is free. Without -j, the lines run one at a time\n"
+    "      --run COMMAND     run this command instead of make, with all following arguments. Ninja, Meson and\n"
+    "                        cargo then need no -j. The steps that start with mpcc are spread, and the others\n"
+    "                        share this machine's CPUs. See mpcc --help\n";
+
+const char mpcc_help[] =
+    "Usage: mpcc COMMAND [ARGUMENT...]\n"
+    "\n"
+    "A compiler launcher. In a build that mpmake has started, it runs the command on this machine or on a node,\n"
+    "by mpmake's rules for a recipe. Anywhere else, it just runs the command.\n"
+    "\n"
+    "  -h, --help  print this help\n"
+    "\n"
+    "Exit status: that of the command, 2 usage error, 127 the command cannot be started.\n"
+    "\n"
+    "Examples:\n"
+    "  cmake -G Ninja -B build -DCMAKE_C_COMPILER_LAUNCHER=mpcc -DCMAKE_CXX_COMPILER_LAUNCHER=mpcc\n"
+    "  mpmake --run cmake --build build\n"
+    "  CC='mpcc cc' CXX='mpcc c++' meson setup build\n"
+    "  mpmake --run meson compile -C build\n"
+    "  RUSTC_WRAPPER=mpcc mpmake --run cargo build --release\n";

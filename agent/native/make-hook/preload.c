@@ -3,6 +3,8 @@
  * its flags and the arguments by then, so SHELL, .SHELLFLAGS, .ONESHELL and .POSIX work as they always do. make 4.2.1 to 4.4.1 start
  * programs only with posix_spawn and execvp.
  *
+ * With mpmake --run, it does the same in Ninja and cargo, which start their steps with those two functions as well.
+ *
  * The programs between two makes, such as a shell, load this library too. It does nothing in them. It is linked without the C library,
  * so that it loads with any version of it.
  */
@@ -11,21 +13,28 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <spawn.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
+#include <sys/resource.h>
 
 #include "../mpsh/line.h"
 #include "swap-jobserver.h"
 
 #pragma weak dlsym
 
+/* Ninja needs a descriptor for each step, and fewer than this many others. */
+#define NINJA_OWN_FILES 32
+
 /* GNU make exports this function, unless it was built without the `load` directive. */
 extern void gmk_eval(void) __attribute__((weak));
 
 static struct build_setup setup;
 static char build[PROC_PATH_BYTES + 16];
-/* The PID of make; 0 in any other program. */
+/* The PID of the build tool; 0 in any other program. */
 static pid_t make_pid;
+static const char *line_mode;
 
 /* AddressSanitizer otherwise refuses to start a program in which another library is preloaded. */
 const char *__asan_default_options(void) { return "verify_asan_link_order=0"; }
@@ -74,15 +83,36 @@ static void add_makefile(char **own) {
   if (entry != NULL) remove_variable(own);
 }
 
-__attribute__((constructor)) static void join_build(void) {
+/* Restarts Ninja with -j, unless it has that option. Before 1.13, Ninja cannot use a jobserver. */
+static void set_ninja_jobs(int argc, char **argv) {
+  char *words[argc + 2], option[16];
+  struct rlimit files;
+  unsigned jobs = setup.tool_jobs;
+  for (int i = 1; i < argc; i++)
+    if (strncmp(argv[i], "-j", 2) == 0) return;
+  if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < jobs + NINJA_OWN_FILES) jobs = files.rlim_cur > NINJA_OWN_FILES ? (unsigned)files.rlim_cur - NINJA_OWN_FILES : 1;
+  snprintf(option, sizeof option, "-j%u", jobs);
+  memcpy(words + 1, argv, (size_t)(argc + 1) * sizeof *words);
+  words[0] = argv[0];
+  words[1] = option;
+  execve((const char *)getauxval(AT_EXECFN), words, environ);
+}
+
+/* glibc passes the program's arguments to a constructor. */
+__attribute__((constructor)) static void join_build(int argc, char **argv) {
   const char *name = program_invocation_short_name;
-  if (gmk_eval == NULL && strcmp(name, "make") != 0 && strcmp(name, "gmake") != 0) return;
+  const bool is_make = gmk_eval != NULL || strcmp(name, "make") == 0 || strcmp(name, "gmake") == 0;
+  const bool is_ninja = strcmp(name, "ninja") == 0 || strcmp(name, "ninja-build") == 0;
+  if (!is_make && !is_ninja && strcmp(name, "cargo") != 0) return;
   char **own = variable(BUILD_VARIABLE);
-  if (own == NULL || !read_setup(strchr(*own, '=') + 1)) return;
-  add_makefile(own);
+  if (own == NULL || !read_setup(strchr(*own, '=') + 1) || (!is_make && setup.tool_jobs == 0)) return;
+  if (is_ninja) set_ninja_jobs(argc, argv);
+  if (is_make) add_makefile(own);
+  else remove_variable(own);
   hide_library();
   /* Without O_CLOEXEC, make 4.3 leaves an inherited jobserver open in every line until it has run a recursive one. */
-  swap_jobserver(&setup, &setup.local, &setup.cluster, O_CLOEXEC);
+  if (!is_ninja) swap_jobserver(&setup, &setup.local, &setup.cluster, is_make ? O_CLOEXEC : 0);
+  line_mode = is_make ? LINE_MODE : STEP_MODE;
   make_pid = getpid();
 }
 
@@ -106,7 +136,7 @@ int posix_spawn(pid_t *pid, const char *file, const posix_spawn_file_actions_t *
   __typeof__(posix_spawn) *spawn = dlsym != NULL ? (__typeof__(posix_spawn) *)dlsym(RTLD_NEXT, "posix_spawn") : posix_spawnp;
   if (!is_in_build()) return spawn(pid, file, actions, attributes, arguments, environment);
   char *words[LINE_ARGUMENTS + count_words(arguments) + 1];
-  wrap(words, LINE_MODE, file, arguments);
+  wrap(words, line_mode, file, arguments);
   return spawn(pid, setup.program, actions, attributes, words, environment);
 }
 
@@ -114,6 +144,6 @@ int posix_spawn(pid_t *pid, const char *file, const posix_spawn_file_actions_t *
 int execvp(const char *file, char *const arguments[]) {
   if (!is_in_build()) return execvpe(file, arguments, environ);
   char *words[LINE_ARGUMENTS + count_words(arguments) + 1];
-  wrap(words, getpid() == make_pid ? RESTART_MODE : LINE_MODE, file, arguments);
+  wrap(words, getpid() == make_pid ? RESTART_MODE : line_mode, file, arguments);
   return execve(setup.program, words, environ);
 }

@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 /* Holds the path of the state, and optionally ":" and the PID of the enclosing recipe line that has a local slot. Only lines that may
- * start make receive this variable, and each make removes it before it reads its environment. */
+ * start make or mpcc receive this variable, and each build tool removes it before it reads its environment. */
 #define BUILD_VARIABLE "MPMAKE_BUILD"
 
 #define PROC_PATH_BYTES 40
@@ -23,6 +23,7 @@ struct build_setup {
   char program[PROC_PATH_BYTES], library[PROC_PATH_BYTES], makefile[PROC_PATH_BYTES];
   int jobserver[2]; /* the descriptors that MAKEFLAGS names, or -1 in a serial build */
   struct token_pipe local, cluster;
+  unsigned tool_jobs; /* with --run, the most steps that the cluster could run at once; otherwise 0, and only make joins the build */
 };
 
 struct build_state {
@@ -35,5 +36,11 @@ struct build_state {
 
 /* Adds the variables that make the next make part of the build. `holder` is the PID of a line that has a local slot, or 0. */
 void build_enter(const struct build_setup *setup, const char *path, int holder);
+
+/* Removes those variables again. */
+void build_leave(const struct build_setup *setup);
+
+/* Maps the state that a value of BUILD_VARIABLE names, and sets `path` and `holder`. Returns NULL if mpmake has exited. */
+struct build_state *build_open(const char *value, const char **path, int *holder);
 
 #endif

@@ -59,8 +59,10 @@ void view_read(struct driver *driver) {
     const size_t length = read32(bytes);
     if (view->length < HEADER_BYTES + length) return;
     if (bytes[4] == FRAME_TEXT) driver->slots.away = slots_away_in((const char *)bytes + HEADER_BYTES, length, driver->slots.busy[CHOICE_AWAY]);
+    if (bytes[4] == FRAME_TEXT) driver->slots.away_most = slots_away_in((const char *)bytes + HEADER_BYTES, length, PLACES_MOST);
     if (bytes[4] == FRAME_TEXT) warn_of_architecture(driver, (const char *)bytes + HEADER_BYTES, length);
     if (driver->slots.away > PLACES_MOST) driver->slots.away = PLACES_MOST;
+    if (driver->slots.away_most > PLACES_MOST) driver->slots.away_most = PLACES_MOST;
     buffer_take(view, HEADER_BYTES + length);
   }
 }

@@ -3,6 +3,8 @@
  *
  * A library in make (make-hook/preload.c) hands each recipe line to mpsh, which asks mpmake over a socket where to run it. mpmake is also
  * make's jobserver, and adjusts the number of tokens to the load of the cluster.
+ *
+ * With --run, it starts another command in make's place. The library then works in Ninja and cargo too, and mpcc asks for the slots.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -28,13 +30,14 @@
 
 /* Linux has pidfds since 5.3. Without them, mpmake polls the processes of recipe lines at this interval. */
 #define PROCESS_POLL_MS 10
-/* A forced build waits this long for the agent's first report of the free slots. */
+/* A forced build and one with --run wait this long for the agent's first report of the free slots. */
 #define FIRST_VIEW_MS 10000
 
 /* mpmake's own options. No option of make begins like one of them. */
 struct options {
   const char *architecture;
   bool force_remote, summary;
+  int run_at; /* the position of --run among the remaining arguments, or 0 */
 };
 
 static unsigned processors(void) {
@@ -89,6 +92,11 @@ static bool take_signal(struct driver *driver, int *status) {
 
 static bool has_ended(pid_t pid) { return kill(pid, 0) != 0 && errno == ESRCH; }
 
+static void offer_jobs(struct driver *driver) {
+  if (driver->has_jobserver) jobserver_adjust(&driver->jobserver, slots_total(&driver->slots));
+  if (driver->tool_setup != NULL) driver->tool_setup->tool_jobs = slots_most(&driver->slots);
+}
+
 static int serve(struct driver *driver) {
   static struct pollfd files[RUNNING_MOST + 3];
   int status = 0;
@@ -107,7 +115,7 @@ static int serve(struct driver *driver) {
       if (files[3 + i].fd >= 0 ? files[3 + i].revents != 0 : has_ended(driver->running[i].pid)) line_end(driver, i);
     if (files[2].revents != 0) view_read(driver);
     lines_answer(driver);
-    if (driver->has_jobserver) jobserver_adjust(&driver->jobserver, slots_total(&driver->slots));
+    offer_jobs(driver);
     summary_show_progress(&driver->summary, &driver->slots);
   }
   return status;
@@ -121,7 +129,7 @@ static int run_build(struct driver *driver, char **words) {
   for (size_t i = 0; i < 5; i++) sigaddset(&taken, (int[]){SIGCHLD, SIGINT, SIGTERM, SIGHUP, SIGQUIT}[i]);
   sigprocmask(SIG_BLOCK, &taken, &before);
   driver->signals = signalfd(-1, &taken, SFD_CLOEXEC);
-  if (driver->has_jobserver) jobserver_adjust(&driver->jobserver, slots_total(&driver->slots));
+  offer_jobs(driver);
   driver->summary.began = now_seconds();
   start_make(driver, words, &before);
   const int status = serve(driver);
@@ -134,7 +142,7 @@ static int run_build(struct driver *driver, char **words) {
 static struct options take_options(int *argc, char **argv) {
   struct options options = {.summary = getenv("MPMAKE_SUMMARY") != NULL};
   int kept = 1, at = 1;
-  for (; at < *argc && strcmp(argv[at], "--") != 0; at++) {
+  for (; at < *argc && strcmp(argv[at], "--") != 0 && strcmp(argv[at], "--run") != 0; at++) {
     const char *word = argv[at];
     const size_t length = strcspn(word, "=");
     if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0) dprintf(STDOUT_FILENO, "%s\n", mpmake_help);
@@ -145,6 +153,7 @@ static struct options take_options(int *argc, char **argv) {
     else if (++at < *argc) options.architecture = architecture_parse("mpmake", argv[at]);
     else usage_fault("mpmake", "--architecture requires a value: amd64, arm64 or any");
   }
+  if (at < *argc && strcmp(argv[at], "--run") == 0) options.run_at = kept;
   while (at < *argc) argv[kept++] = argv[at++];
   argv[*argc = kept] = NULL;
   return options;
@@ -166,12 +175,21 @@ static int build_elsewhere(const struct options *options, int argc, char **argv)
   return run_command(&(struct run_options){.arguments = words, .architecture = options->architecture, .environment = environment});
 }
 
+/* Returns the command that follows --run. `arguments` are those before it. */
+static char **command_to_run(char **words, const struct make_arguments *arguments) {
+  if (arguments->count > 1) usage_fault("mpmake", "%s cannot be used with --run; put the command's arguments after the command", arguments->words[1]);
+  if (words[0] != NULL && strcmp(words[0], "--") == 0) words++;
+  if (words[0] == NULL || words[0][0] == '-') usage_fault("mpmake", "--run requires a command as its next argument, such as ninja");
+  return words;
+}
+
 int mpmake_main(int argc, char **argv) {
   static struct driver driver;
   const struct options options = take_options(&argc, argv);
   if (architecture_is_foreign(options.architecture)) return build_elsewhere(&options, argc, argv);
   const bool any_architecture = options.architecture != NULL && strcmp(options.architecture, "any") == 0;
-  struct make_arguments arguments = make_arguments_read(argc, argv);
+  struct make_arguments arguments = make_arguments_read(options.run_at > 0 ? options.run_at : argc, argv);
+  char **command = options.run_at > 0 ? command_to_run(argv + options.run_at + 1, &arguments) : NULL;
   struct slots *slots = &driver.slots;
   const char *places = getenv("MPMAKE_SLOTS");
   arguments.words[0] = getenv("MPMAKE_MAKE") != NULL ? getenv("MPMAKE_MAKE") : "make";
@@ -180,28 +198,34 @@ int mpmake_main(int argc, char **argv) {
   slots->force_remote = options.force_remote;
   const bool is_nested = getenv(BUILD_VARIABLE) != NULL;
   if (!is_nested) refresh_files();
+  if (command != NULL && is_nested) become_make(command);
+  /* Other tools than make are parallel by default, so only the slots can make their forced builds serial. */
+  if (command != NULL && options.force_remote && !arguments.has_jobs && slots->limit == 0) slots->limit = 1;
   /* Plain make runs if there is nothing to distribute: with options such as -n or -j1, or inside another mpmake. */
-  if (arguments.passive || (slots->limit == 1 && !options.force_remote) || is_nested) {
+  if (command == NULL && (arguments.passive || (slots->limit == 1 && !options.force_remote) || is_nested)) {
     argv[0] = arguments.words[0];
     become_make(argv);
   }
   driver.agent = places == NULL ? view_begin(any_architecture, argv) : -1;
-  if (places != NULL) slots->away = (unsigned)strtoul(places, NULL, 10);
-  struct build_state *build = driver.agent < 0 && slots->away == 0 ? NULL : build_files_create(&driver.listener);
+  if (places != NULL) slots->away = slots->away_most = (unsigned)strtoul(places, NULL, 10);
+  const bool needs_slots = driver.agent >= 0 || slots->away > 0 || (command != NULL && slots->limit > 0 && !options.force_remote);
+  struct build_state *build = needs_slots ? build_files_create(&driver.listener) : NULL;
   if (build == NULL) {
     if (options.force_remote) usage_fault("mpmake", "--force-remote: no node can be reached; check that an agent is running on this machine");
+    if (command != NULL) become_make(command);
     set_jobs(&arguments, slots->limit > 0 ? slots->limit : slots->here);
     become_make(arguments.words);
   }
   build->any_architecture = any_architecture;
   build->force_remote = options.force_remote;
-  if (options.force_remote && driver.agent >= 0 && poll(&(struct pollfd){.fd = driver.agent, .events = POLLIN}, 1, FIRST_VIEW_MS) == 1) view_read(&driver);
+  if (command != NULL) driver.tool_setup = &build->setup;
+  if ((options.force_remote || command != NULL) && driver.agent >= 0 && poll(&(struct pollfd){.fd = driver.agent, .events = POLLIN}, 1, FIRST_VIEW_MS) == 1) view_read(&driver);
   /* A forced build is serial without -j, as make is, so that its output can be compared with make's. */
   driver.has_jobserver = slots->limit != 1 && (!options.force_remote || arguments.has_jobs || slots->limit > 0);
   if (driver.has_jobserver) jobserver_begin(&driver.jobserver, &build->setup, slots->here, slots->limit);
   else if (arguments.has_jobs) set_jobs(&arguments, 1);
-  driver.summary.shows_progress = isatty(STDERR_FILENO) && (arguments.silent || !isatty(STDOUT_FILENO));
-  const int status = run_build(&driver, arguments.words);
+  driver.summary.shows_progress = command == NULL && isatty(STDERR_FILENO) && (arguments.silent || !isatty(STDOUT_FILENO));
+  const int status = run_build(&driver, command != NULL ? command : arguments.words);
   summary_end(&driver.summary, options.summary);
   if (WIFSIGNALED(status)) signals_die_by(WTERMSIG(status));
   return WEXITSTATUS(status);

@@ -30,10 +30,11 @@ static struct known_command *command_named(struct slots *slots, const char *name
 
 static bool mostly_fails(struct outcomes outcomes, unsigned tolerated) { return outcomes.failures >= tolerated && outcomes.failures > outcomes.successes; }
 
-unsigned slots_total(const struct slots *slots) {
-  const unsigned total = slots->here + slots->away;
-  return slots->limit > 0 && slots->limit < total ? slots->limit : total;
-}
+static unsigned limited(const struct slots *slots, unsigned total) { return slots->limit > 0 && slots->limit < total ? slots->limit : total; }
+
+unsigned slots_total(const struct slots *slots) { return limited(slots, slots->here + slots->away); }
+
+unsigned slots_most(const struct slots *slots) { return limited(slots, slots->here + slots->away_most); }
 
 /* Prefers local slots, so that the first job and builds without parallelism run locally. */
 enum slots_choice slots_choose(struct slots *slots, struct question *question) {

@@ -26,6 +26,7 @@ struct outcomes {
 
 struct slots {
   unsigned here, away;    /* number of local and remote slots */
+  unsigned away_most;     /* the remote slots that the nodes would have if they were idle */
   unsigned limit;         /* the value of -j, or 0 */
   bool force_remote;
   unsigned busy[CHOICES]; /* number of lines in each state */
@@ -43,6 +44,8 @@ struct slots {
 enum slots_choice slots_choose(struct slots *slots, struct question *question);
 /* Returns how many lines make may run at once. */
 unsigned slots_total(const struct slots *slots);
+/* Returns that number for an idle cluster. */
+unsigned slots_most(const struct slots *slots);
 
 void slots_learn_time(struct slots *slots, const char *command, double seconds);
 void slots_learn_success(struct slots *slots, const struct question *question);

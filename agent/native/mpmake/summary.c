@@ -24,6 +24,8 @@ static const char *const reasons[STAY_REASONS] = {
     [STAY_FAILED] = "failed on a node",
     [STAY_UNWATCHED] = "a node could not check the recipe",
     [STAY_NO_NODE] = "no node accepted it",
+    [STAY_NO_LAUNCHER] = "does not start with mpcc",
+    [STAY_INCREMENTAL] = "uses rustc's incremental cache, which CARGO_INCREMENTAL=0 turns off",
 };
 
 double now_seconds(void) {
@@ -41,6 +43,7 @@ static void print_line(char *text) {
 
 void summary_count(struct summary *summary, const struct question *question, bool is_remote, double seconds) {
   summary->busy_seconds += seconds;
+  if (question->compiles) *(question->stay == STAY_NO_LAUNCHER ? &summary->has_missed_launcher : &summary->has_placed_compiler) = true;
   if (is_remote) summary->remote++;
   else if (summary->local[question->stay].count++ == 0) summary->local[question->stay].first = *question;
 }
@@ -78,6 +81,7 @@ void summary_show_progress(struct summary *summary, const struct slots *slots) {
 void summary_end(const struct summary *summary, bool wanted) {
   const double seconds = now_seconds() - summary->began;
   if (summary->shows_progress) fputs("\r\033[K", stderr);
+  if (summary->has_missed_launcher && !summary->has_placed_compiler) fputs("mpmake: warning: the compiler ran only on this machine, because the build does not start it with mpcc; see mpcc --help\n", stderr);
   if (!wanted) return;
   fprintf(stderr, "mpmake: %u recipes here, %u on other nodes, in %.2f s; average parallelism %.2f\n", local_count(summary), summary->remote, seconds, summary->busy_seconds / (seconds + 1e-9));
   for (int stay = 0; stay < STAY_REASONS; stay++) {

@@ -9,6 +9,7 @@
 
 struct summary {
   bool shows_progress;
+  bool has_missed_launcher, has_placed_compiler; /* a compilation could not leave because it lacked mpcc; another did not lack it */
   unsigned remote;
   struct { unsigned count; struct question first; } local[STAY_REASONS];
   unsigned warnings[STAY_REASONS];

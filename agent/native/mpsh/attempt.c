@@ -62,6 +62,7 @@ static int run_job(const void *context) {
   memcpy(mempcpy(words, first, sizeof first), line->arguments, count * sizeof *words);
   remove_jobserver_flags("MAKEFLAGS");
   remove_jobserver_flags("MFLAGS");
+  unsetenv("CARGO_MAKEFLAGS");
   set_watch_variable(job);
   dup2(job->output >= 0 ? job->output : job->errors, STDOUT_FILENO);
   dup2(job->errors, STDERR_FILENO);

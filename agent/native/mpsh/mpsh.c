@@ -1,5 +1,5 @@
 /*
- * Receives each program that make starts (make-hook/preload.c), and runs it here or on a node.
+ * Receives each program that make or another build tool starts (make-hook/preload.c), and runs it here or on a node.
  *
  * A line on a node is observed (mpwatch/mpwatch.c). Its result counts only if it has succeeded, and if every file that it has used is the
  * same here. Otherwise its changes are undone, and it runs here.
@@ -15,7 +15,9 @@
 #include <sys/wait.h>
 
 #include "../client/signals.h"
+#include "../common/words.h"
 #include "../make-hook/swap-jobserver.h"
+#include "../mpcc/mpcc.h"
 #include "../mpwatch/report.h"
 #include "../mpwatch/shared-list.h"
 #include "attempt.h"
@@ -30,23 +32,13 @@
 /* The user lists the patterns of targets that must be built here. */
 #define HOME_VARIABLE "MPMAKE_HOME"
 
-/* Executes the line's program. If that fails, prints make's own message and returns make's status for it. */
-static int become(const void *context) {
+int line_become(const void *context) {
   const struct line *line = context;
   execvp(line->file, line->arguments);
   const char *error = strerror(errno), *level = getenv("MAKELEVEL");
   if (level != NULL && atoi(level) > 1) fprintf(stderr, "%s[%d]: %s: %s\n", line->make, atoi(level) - 1, line->arguments[0], error);
   else fprintf(stderr, "%s: %s: %s\n", line->make, line->arguments[0], error);
   return 127;
-}
-
-/* Returns NULL if mpmake has exited. */
-static struct build_state *open_build(const char *path) {
-  const int file = open(path, O_RDWR | O_CLOEXEC);
-  if (file < 0) return NULL;
-  struct build_state *build = mmap(NULL, sizeof *build, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-  close(file);
-  return build == MAP_FAILED ? NULL : build;
 }
 
 /* mpmake's makefile takes itself out of MAKEFILES, but that has no effect with -e, or on the environment of make's own process. */
@@ -63,7 +55,7 @@ static int become_recursive(const struct line *line, const char *path, int holde
   const struct build_setup *setup = &line->build->setup;
   swap_jobserver(setup, &setup->cluster, &setup->local, 0);
   build_enter(setup, path, holder);
-  return become(line);
+  return line_become(line);
 }
 
 /* Returns true if a path, or the nearest of its parents that exists, is in a shared directory. Sets `resolved`. */
@@ -84,7 +76,7 @@ static enum stay first_reason(const struct line *line, const struct recipe *reci
   const bool is_local = getcwd(path, sizeof path) == NULL || shared_root_length(line->build->shared, path) == 0 ||
                         (strchr(directory, '/') != NULL && !is_shared(line->build, dirname(directory), path));
   snprintf(question->detail, sizeof question->detail, "%.255s", is_local ? path : recipe->native);
-  return is_local ? STAY_UNSHARED : recipe->native[0] != '\0' ? STAY_PROCESSOR : STAY_NONE;
+  return is_local ? STAY_UNSHARED : recipe->native[0] != '\0' ? STAY_PROCESSOR : recipe->is_incremental ? STAY_INCREMENTAL : STAY_NONE;
 }
 
 /* Returns the signal with which somebody has ended the attempt on purpose, or 0. The kernel sends the others, as for lack of memory. */
@@ -144,7 +136,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
 
 /* A large target is not saved before an attempt, so the line's result is right only if it writes the target here too. */
 static int repeat_here(const struct line *line, struct question *question, bool has_lost_target) {
-  const int status = child_run(become, NULL, line);
+  const int status = child_run(line_become, NULL, line);
   if (status != 0) end_as(status);
   question->kind = QUESTION_ONLY_HERE;
   if (question->stay == STAY_FAILED) question_send(line->build->socket, question);
@@ -153,37 +145,60 @@ static int repeat_here(const struct line *line, struct question *question, bool 
   return 1;
 }
 
+static struct question question_for(const struct line *line, const struct recipe *recipe, int holder) {
+  struct question question = {.kind = QUESTION_SLOT, .holder = holder, .compiles = recipe->compiles};
+  strcpy(question.command, recipe->command);
+  snprintf(question.target, sizeof question.target, "%.127s", line->target[0] != '\0' ? line->target : recipe->output[0] != '\0' ? recipe->output : recipe->command);
+  return question;
+}
+
+int line_run(const struct line *line, const struct recipe *recipe, int holder) {
+  struct question question = question_for(line, recipe, holder);
+  question.stay = first_reason(line, recipe, &question);
+  const struct answer answer = question_send(line->build->socket, &question);
+  if (!answer.is_remote) return line_become(line);
+  const bool had_target = is_intact(line->target);
+  question.stay = run_remotely(line, recipe, &question, answer.excluded);
+  const bool has_lost_target = had_target && !is_intact(line->target);
+  question_send(line->build->socket, &question);
+  return question.stay == STAY_FAILED || has_lost_target ? repeat_here(line, &question, has_lost_target) : line_become(line);
+}
+
+/* Runs the line in a local slot. It gives the slot up if it starts a build tool or mpcc, which request slots of their own. */
+static int run_as_holder(const struct line *line, const struct recipe *recipe, const char *path, int holder, enum stay stay) {
+  struct question question = question_for(line, recipe, holder);
+  question.stay = stay;
+  question_send(line->build->socket, &question);
+  return become_recursive(line, path, getpid());
+}
+
 static int run_recipe(const struct line *line, const char *path, int holder) {
   const struct recipe recipe = recipe_read(line->arguments, line->make);
-  const char *socket_name = line->build->socket;
   if (recipe.is_idle) return 0;
   const bool is_recursive = has_jobserver(&line->build->setup);
   if (recipe.runs_make || (is_recursive && (recipe.names_make || recipe.command[0] == '\0'))) return become_recursive(line, path, holder);
-  struct question question = {.kind = QUESTION_SLOT, .holder = holder};
-  strcpy(question.command, recipe.command);
-  snprintf(question.target, sizeof question.target, "%.127s", line->target);
-  question.stay = is_recursive || recipe.names_make ? STAY_JOBSERVER : first_reason(line, &recipe, &question);
-  const struct answer answer = question_send(socket_name, &question);
-  if (question.stay == STAY_JOBSERVER) return become_recursive(line, path, getpid());
-  if (!answer.is_remote) return become(line);
-  const bool had_target = is_intact(line->target);
-  question.stay = run_remotely(line, &recipe, &question, answer.excluded);
-  const bool has_lost_target = had_target && !is_intact(line->target);
-  question_send(socket_name, &question);
-  return question.stay == STAY_FAILED || has_lost_target ? repeat_here(line, &question, has_lost_target) : become(line);
+  /* The head's mpcc differs from that of the nodes, so the line as a whole could not leave the head. */
+  if (strcmp(recipe.command, LAUNCHER_NAME) == 0 && !matches_any(line->target, getenv(HOME_VARIABLE))) return become_recursive(line, path, holder);
+  return is_recursive || recipe.names_make ? run_as_holder(line, &recipe, path, holder, STAY_JOBSERVER) : line_run(line, &recipe, holder);
+}
+
+/* Ninja and cargo start as many steps as the cluster has slots, so those without mpcc have to wait for a local CPU. */
+static int run_step(const struct line *line, const char *path, int holder) {
+  const struct recipe recipe = recipe_read(line->arguments, "make");
+  if (strcmp(recipe.command, LAUNCHER_NAME) == 0) return become_recursive(line, path, holder);
+  return run_as_holder(line, &recipe, path, holder, recipe.command[0] == '\0' ? STAY_SHORT : STAY_NO_LAUNCHER);
 }
 
 int mpsh_main(int argc, char **argv) {
-  const char *mode = argc > 1 ? argv[1] : "";
+  const char *mode = argc > 1 ? argv[1] : "", *target = getenv(TARGET_VARIABLE), *path;
   if (strcmp(mode, RELEASED_MODE) == 0) return released_line_main(argc, argv);
-  if (argc <= LINE_ARGUMENTS || (strcmp(mode, LINE_MODE) != 0 && strcmp(mode, RESTART_MODE) != 0)) return mpwatch_main(argc, argv);
-  char *rest = must(strdup(argv[2]));
-  const char *path = strsep(&rest, ":"), *target = getenv(TARGET_VARIABLE);
-  const int holder = rest == NULL ? 0 : atoi(rest);
-  const struct line line = {.build = open_build(path), .make = argv[3], .file = argv[4], .arguments = argv + LINE_ARGUMENTS, .target = target == NULL ? "" : target};
+  if (argc <= LINE_ARGUMENTS || !is_listed(LINE_MODE " " STEP_MODE " " RESTART_MODE, mode)) return mpwatch_main(argc, argv);
+  int holder;
+  const struct line line = {.build = build_open(argv[2], &path, &holder), .make = argv[3], .file = argv[4], .arguments = argv + LINE_ARGUMENTS, .target = target == NULL ? "" : target};
   unsetenv(TARGET_VARIABLE);
-  if (line.build == NULL) return become(&line);
+  if (line.build == NULL) return line_become(&line);
+  if (strcmp(mode, STEP_MODE) == 0) return run_step(&line, path, holder);
   restore_makefiles(line.build->setup.makefile);
   if (strcmp(mode, RESTART_MODE) == 0) return become_recursive(&line, path, holder);
-  return is_read_by_parent() ? become(&line) : run_recipe(&line, path, holder);
+  return is_read_by_parent() ? line_become(&line) : run_recipe(&line, path, holder);
 }

@@ -16,6 +16,7 @@ enum question_kind {
 struct question {
   uint8_t kind;
   uint8_t stay;
+  bool compiles;
   int holder;       /* the PID of an enclosing line that no longer needs its slot, or 0 */
   char command[32]; /* mpmake records run times and failures under this name */
   char target[128];

@@ -86,15 +86,28 @@ struct reading {
   struct recipe recipe;
   const char *make;
   bool expects_command, is_utility, has_compile_option, has_source;
+  char previous[16]; /* the start of the word before the current one */
+  char crate[256], out_directory[3800];
 };
+
+static void read_option_value(struct reading *reading, const char *word) {
+  struct recipe *recipe = &reading->recipe;
+  const char *option = reading->previous;
+  if (strcmp(option, "-o") == 0 && !reading->is_utility && !is_listed("- /dev/*", word)) snprintf(recipe->output, sizeof recipe->output, "%s", word);
+  if (strcmp(option, "--crate-name") == 0) snprintf(reading->crate, sizeof reading->crate, "%s", word);
+  if (strcmp(option, "--out-dir") == 0) snprintf(reading->out_directory, sizeof reading->out_directory, "%s", word);
+  recipe->is_incremental |= behind(word, strcmp(option, "-C") == 0 ? "incremental=" : "-Cincremental=") != NULL;
+  snprintf(reading->previous, sizeof reading->previous, "%.15s", word);
+}
 
 static void read_word(struct reading *reading, const char *word) {
   struct recipe *recipe = &reading->recipe;
   const char *name = last_part(word), *suffix = strrchr(name, '.');
   const bool is_make = strcmp(name, reading->make) == 0 || is_listed("make gmake mpmake $MAKE ${MAKE}", name);
   recipe->names_make |= is_make;
-  reading->has_compile_option |= !reading->is_utility && is_listed("-c -S -E", word);
-  reading->has_source |= suffix != NULL && is_listed("c C cc cpp cxx c++ m mm s S f F f90 F90 f95 cu", suffix + 1);
+  reading->has_compile_option |= !reading->is_utility && is_listed("-c -S -E --emit --emit=*", word);
+  reading->has_source |= suffix != NULL && is_listed("c C cc cpp cxx c++ m mm s S f F f90 F90 f95 cu rs", suffix + 1);
+  read_option_value(reading, word);
   if (native_option_in(word) != NULL) snprintf(recipe->native, sizeof recipe->native, "%.63s", word);
   if (!reading->expects_command || *word == '\0' || is_assignment(word) || is_listed(opening, word)) return;
   reading->expects_command = false;
@@ -123,6 +136,7 @@ struct recipe recipe_read(char **arguments, const char *make) {
     if (strcspn(at, ")`") < strspn(at, SEPARATORS)) reading.is_utility = false;
     read_word(&reading, word);
   }
+  if (reading.crate[0] != '\0' && reading.out_directory[0] != '\0') snprintf(reading.recipe.output, sizeof reading.recipe.output, "%s/%s", reading.out_directory, reading.crate);
   reading.recipe.compiles = reading.has_compile_option && reading.has_source;
   reading.recipe.is_idle = script != NULL && arguments[2] == script && strcmp(arguments[0], "/bin/sh") == 0 && is_listed("-c -ec", arguments[1]) && does_nothing(script);
   return reading.recipe;

@@ -8,8 +8,10 @@ struct recipe {
   char command[32]; /* the first program that is not trivial; empty if all finish faster than a remote job could start */
   bool runs_make;   /* one of the commands is make */
   bool names_make;  /* any word is make, as in `xargs make` */
-  bool compiles;    /* the line has a compiler's option -c, -S or -E, and a source file */
+  bool compiles;    /* the line has a compiler's option -c, -S, -E or --emit, and a source file */
   bool is_idle;     /* the line only prepares its shell, and then ends */
+  bool is_incremental; /* the line has rustc's option for a cache, which rustc locks and changes in place */
+  char output[4096]; /* the value of -o, or rustc's output directory and crate name, or empty */
   char native[64];  /* an option that selects the processor of the compiling machine, or empty */
 };
 

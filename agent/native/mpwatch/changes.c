@@ -148,6 +148,7 @@ void change_mkdir(struct watch *watch, pid_t pid, const char *path, mode_t mode)
   /* Other lines may already be using any other directory, so it cannot be removed again. A repeated line would then fail, or take another
    * branch if it has tested for the directory. libtool accepts an existing one. */
   else if (!watch->compiles && is_utility && (!accepts_existing || (change.entry->flags & PATH_MISSED))) refuse(watch, &change);
+  else if (watch->compiles) change.entry->flags |= PATH_MADE;
 }
 
 /* A pipeline or a test driver can hide that a program had no space for its temporary file. */
@@ -160,6 +161,8 @@ void change_remove(struct watch *watch, const char *path) {
   struct change change;
   if (examine(watch, path, false, &change)) {
     if (change.file.mode == 0) use_resolved(watch, path, &change.file);
+    /* rustc lists and removes the temporary directories that it has created beside its results. */
+    else if (S_ISDIR(change.file.mode) && (change.entry->flags & PATH_MADE)) change.entry->flags &= ~(unsigned)PATH_MADE;
     else if (!may_remove(watch, &change)) refuse(watch, &change);
     else save(watch, &change);
   } else if (change.entry->flags & PATH_LOCAL) check_space(watch, change.file.path);

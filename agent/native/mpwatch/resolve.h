@@ -16,6 +16,7 @@ enum path_flag {
   PATH_REMOVABLE = 128, /* the line has created the directory, which is removed if the line is undone */
   PATH_MISSED = 256,   /* the line has looked for the resolved path and not found it */
   PATH_ALIAS = 512,    /* the line has created this name as a hard link to a file that is not its own */
+  PATH_MADE = 1024,    /* the line has created the directory, which stays if the line is undone */
 };
 
 struct resolved {

@@ -3,7 +3,15 @@
 /** Name under which the manifest records the head's own changes. */
 export const headFeature = "head";
 
-export const commandNames: readonly string[] = ["provision", "mon", "mexec", "mps", "mkill", "mpmake"];
+export const commandNames: readonly string[] = [
+  "provision",
+  "mon",
+  "mexec",
+  "mps",
+  "mkill",
+  "mpmake",
+  "mpcc",
+];
 
 /** Where a checkout or an npm package links its commands. */
 export const linkDirectory = "/usr/local/bin";

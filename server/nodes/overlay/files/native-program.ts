@@ -109,7 +109,7 @@ export async function compileNativeProgram(
 }
 
 /** These are the commands for users. `mpmake/sh` is linked separately, because it only runs the recipe lines that other machines send. */
-const userNames = ["mexec", "mps", "mkill", "mpmake"];
+const userNames = ["mexec", "mps", "mkill", "mpmake", "mpcc"];
 
 async function link(directory: string, path: string, program: string): Promise<void> {
   await mkdir(dirname(join(directory, path)), { recursive: true });

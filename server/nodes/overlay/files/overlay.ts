@@ -200,7 +200,7 @@ function unitLinks(services: Readonly<Record<string, "on" | "off">>): OverlayFil
 
 /** The program that is mexec, mps and mkill, by whichever name it is called, and mexecd for the agent. */
 const nativeFile = "/usr/lib/provision/mexec";
-const nativeNames = ["mexec", "mps", "mkill", "mpmake"];
+const nativeNames = ["mexec", "mps", "mkill", "mpmake", "mpcc"];
 
 function nativeFiles(program: Uint8Array): OverlayFile[] {
   return [

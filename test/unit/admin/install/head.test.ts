@@ -14,7 +14,7 @@ const uninstall = (session: Session): Promise<void> => uninstallHead(session, { 
 
 const unit = "/etc/systemd/system/provision.service";
 const enabled = "/etc/systemd/system/multi-user.target.wants/provision.service";
-const commands = ["provision", "mon", "mexec", "mps", "mkill", "mpmake"];
+const commands = ["provision", "mon", "mexec", "mps", "mkill", "mpmake", "mpcc"];
 
 /** Returns a system on which the script of the first release has installed a checkout, and the service is enabled. */
 function released(t: TestContext, { checkoutExists = true } = {}): System {

@@ -169,6 +169,7 @@ describe("files of a node", () => {
       "root 644 /usr/bin/mps",
       "root 644 /usr/bin/mkill",
       "root 644 /usr/bin/mpmake",
+      "root 644 /usr/bin/mpcc",
       "root 644 /usr/lib/provision/mpmake/sh",
       "root 644 /etc/systemd/system/provision-agent.service.d/jobs.conf",
       "root 644 /usr/lib/tmpfiles.d/provision-locale.conf",
@@ -232,6 +233,7 @@ describe("files of a node", () => {
         "/usr/bin/mps",
         "/usr/bin/mkill",
         "/usr/bin/mpmake",
+        "/usr/bin/mpcc",
         "/usr/lib/provision/mpmake/sh",
       ],
     );
@@ -264,7 +266,7 @@ describe("files of a node", () => {
   for (const { path, content } of overlayFiles(templates, inputOf())) {
     // The programs, the keys and the fixed systemd files come from no template.
     if (
-      /^\/usr\/lib\/(?:systemd|tmpfiles|provision\/keep-job-files)|\.mjs$|ssh_host_|\/(?:mexec|mps|mkill|mpmake|mpmake\/sh)$/.test(
+      /^\/usr\/lib\/(?:systemd|tmpfiles|provision\/keep-job-files)|\.mjs$|ssh_host_|\/(?:mexec|mps|mkill|mpmake|mpcc|mpmake\/sh)$/.test(
         path,
       )
     )
