@@ -2,7 +2,8 @@
 _provision_jobs() {
     local words
     if [[ $3 == --run ]]; then
-        words=$(compgen -c -- "$2")
+        mapfile -t COMPREPLY < <(compgen -c -- "$2")
+        return
     elif [[ $3 == --architecture ]]; then
         words="amd64 arm64 any"
     elif [[ $2 == -* ]]; then

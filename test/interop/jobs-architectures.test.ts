@@ -159,5 +159,6 @@ describe("a cluster of two architectures", { timeout: 160_000 }, () => {
       assert.equal(await complete(cluster.command(1, name).file, "--ar", name), "--architecture");
       assert.equal(await complete(name, "ar", "--architecture"), "arm64");
     }
+    assert.match(await complete("mpmake", "readlin", "--run"), /^readlink\b/);
   });
 });

@@ -110,7 +110,7 @@ test("CMake and Ninja compile on both machines, and rebuild only what an edit af
   assert.deepEqual(digestsBelow(join(work, "build/CMakeFiles/parts.dir")), spread);
 });
 
-test("cargo does the same", limit, () => assertBuilds(toolProjects.cargo));
+longTest("cargo does the same", limit, () => assertBuilds(toolProjects.cargo));
 
 longTest("Meson does the same", limit, () => assertBuilds(toolProjects.meson));
 
@@ -141,7 +141,7 @@ longTest(
   limit,
   async () => {
     const names = ["a", "b", "c"];
-    const script = `cd ${work} && ${alone} && [[ $CARGO_MAKEFLAGS =~ auth=([0-9]+) ]] && ! read -t 0.1 -n 1 -u $\{BASH_REMATCH[1]}`;
+    const script = `cd ${work} && ${alone} && [[ $CARGO_MAKEFLAGS =~ auth=([0-9]+) && -p /dev/fd/$\{BASH_REMATCH[1]} ]] && ! read -t 0.1 -n 1 -u $\{BASH_REMATCH[1]}`;
     const crates = names.flatMap((name) => [
       [`${name}/Cargo.toml`, `[package]\nname = "${name}"\nversion = "1.0.0"\nbuild = "../build.rs"\n`],
       [`${name}/src/lib.rs`, ""],
@@ -214,21 +214,28 @@ test("mpmake warns if the build never uses mpcc", limit, async () => {
   assert.match(await output("mpmake --run ninja"), /warning: the compiler ran only on this machine/);
 });
 
-test("outside mpmake, mpcc only runs its command, also as the head's script", limit, async () => {
-  await lay({ stale: "text" });
-  const script = join(import.meta.dirname, "../../scripts/mpcc");
-  for (const file of [nodes.command(1, "mpcc").file, script]) {
-    const run = (words: readonly string[], env = {}) =>
-      execa(file, words, { env: { ...nodes.command(1, "mpcc").env, ...env }, input: "in", reject: false });
-    const { stdout, exitCode } = await run(["sh", "-c", 'cat; echo " $PPID $1"; exit 7', "sh", "a  *"]);
-    assert.deepEqual([stdout, exitCode], [`in ${process.pid} a  *`, 7]);
-    assert.equal((await run(["printenv", "A-B"], { "A-B": "kept" })).stdout, "kept");
-    assert.equal((await run(["cat"], { MPMAKE_BUILD: `${work}/stale:0` })).stdout, "in");
-    assert.equal((await run(["/nonexistent"])).exitCode, 127);
-    assert.equal((await run([])).exitCode, 2);
-    assert.match((await run(["--help"])).stdout, /^Usage: mpcc/);
-  }
-});
+test(
+  "mpcc and the head's script for it only run their command, unless they are in a build",
+  limit,
+  async () => {
+    await lay({ stale: "text" });
+    const script = join(import.meta.dirname, "../../scripts/mpcc");
+    for (const file of [nodes.command(1, "mpcc").file, script]) {
+      const run = (words: readonly string[], env = {}) =>
+        execa(file, words, { env: { ...nodes.command(1, "mpcc").env, ...env }, input: "in", reject: false });
+      const { stdout, exitCode } = await run(["sh", "-c", 'cat; echo " $PPID $1"; exit 7', "sh", "a  *"]);
+      assert.deepEqual([stdout, exitCode], [`in ${process.pid} a  *`, 7]);
+      assert.equal((await run(["printenv", "A-B"], { "A-B": "kept" })).stdout, "kept");
+      assert.equal((await run(["cat"], { MPMAKE_BUILD: `${work}/stale:0` })).stdout, "in");
+      assert.equal((await run(["/nonexistent"])).exitCode, 127);
+      assert.equal((await run([])).exitCode, 2);
+      assert.match((await run(["--help"])).stdout, /^Usage: mpcc/);
+      const { file: mpmake, env } = nodes.command(1, "mpmake");
+      const build = await execa(mpmake, ["--summary", "--run", file, "true"], { env });
+      assert.match(build.stderr, /^mpmake: 1 recipes here/m);
+    }
+  },
+);
 
 test("--run passes on arguments and the exit status, and refuses make's options", limit, async () => {
   await lay({});
