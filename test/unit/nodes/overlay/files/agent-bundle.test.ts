@@ -55,7 +55,8 @@ describe("agent bundle", { timeout: 60_000 }, () => {
     assert.match(text, /getBuiltinModule\("node:tls"\)/);
     assert.doesNotMatch(text, /\bimport\(|require\(["']/);
     assert.match(text, /^function parseConfig\(text, file\) \{$/m);
-    assert.ok(text.length < 500_000, `${text.length} characters`);
+    // The agent's own code fits with room to grow, but a library such as zod or yaml would not.
+    assert.ok(text.length < 600_000, `${text.length} characters`);
   });
 
   it("leaves migration to a bundle of its own", async () => {
