@@ -5,8 +5,8 @@ import type { RedfishSession } from "../../../../server/nodes/power/redfish/sess
 
 const manager = "/redfish/v1/Managers/1";
 
-function read(LastResetTime: unknown, DateTime: unknown): Promise<number | undefined> {
-  const get = async (path: string) => ({ body: path === manager ? { DateTime } : {} });
+function read(LastResetTime: unknown, DateTime: unknown, more = {}): Promise<number | undefined> {
+  const get = async (path: string) => ({ body: path === manager ? { DateTime, ...more } : {} });
   const system = { LastResetTime, Links: { ManagedBy: [{ "@odata.id": manager }] } };
   return resetAgoMs(system, { get } as unknown as RedfishSession);
 }
@@ -18,4 +18,17 @@ test("the age of a reset comes from the BMC's own clock, and only if that agrees
     assert.equal(await read("2026-03-01T11:50:00Z", bmcNow), undefined, bmcNow);
   for (const reset of ["0000-00-00T00:00:00+00:00", "2026-03-01T11:50:00", "", null, 5])
     assert.equal(await read(reset, "2026-03-01T12:00:00Z"), undefined, String(reset));
+});
+
+test("a restart of OpenBMC is not taken for a reset of its host", async (t) => {
+  const now = "2026-03-01T12:00:00Z";
+  t.mock.timers.enable({ apis: ["Date"], now: Date.parse(now) });
+  const after = (bmc: object, LastResetTime?: string) =>
+    read("2026-03-01T11:50:00Z", now, { ...bmc, LastResetTime });
+  for (const bmc of [{ Name: "OpenBmc Manager" }, { Name: "BMC", Oem: { OpenBmc: {} } }]) {
+    assert.equal(await after(bmc, "2026-03-01T11:48:30Z"), undefined);
+    assert.equal(await after(bmc), undefined);
+    assert.equal(await after(bmc, "2026-02-01T00:00:00Z"), 600_000);
+  }
+  assert.equal(await after({ Name: "Manager" }, "2026-03-01T11:48:30Z"), 600_000);
 });
