@@ -24,7 +24,7 @@ export function readRedfishInventory(
       read(new Resources(session, omit));
   const readers = {
     health: reader(async (resources) => ({
-      health: healthOf(healthProblems(await machineOf(system, resources)), bmc),
+      health: healthOf(await healthProblems(await machineOf(system, resources), resources), bmc),
     })),
     log: reader(async (resources) =>
       problemsIn(await readLogs(await machineOf(system, resources), resources), bmc, resources.omit),

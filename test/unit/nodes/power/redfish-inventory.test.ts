@@ -93,6 +93,36 @@ test("the health covers the host, its boards and its chassis, and subsystems onl
   });
 });
 
+test("without a rollup, the health includes the installed parts", async (t) => {
+  const status = (Health: string, State = "Enabled") => ({ Status: { Health, State } });
+  const tree = {
+    Memory: list("Memory/0", "Memory/1", "Memory/2"),
+    "Memory/0": { Id: "dimm0", ...status("Critical") },
+    "Memory/1": { Id: "dimm1", ...status("OK") },
+    "Memory/2": { Id: "dimm2", ...status("Critical", "Absent") },
+    Storage: list("Storage/1"),
+    "Storage/1": { Id: "1", Drives: [link("Drives/3")] },
+    "Drives/3": { Id: "bay3", ...status("Warning") },
+    "Chassis/Box": { ...status("OK"), ThermalSubsystem: link("Cooling"), Power: link("Power") },
+    Cooling: { ...status("OK"), Fans: link("Fans") },
+    Fans: list("Fans/4"),
+    "Fans/4": { Id: "fan4", ...status("Critical") },
+    Power: { PowerSupplies: [link("Power#/0"), { ...link("Power#/1"), Name: "PS2", ...status("Warning") }] },
+  };
+  const parts = { Memory: link("Memory"), Storage: link("Storage"), Processors: link("Missing") };
+  const host = { ...parts, ...status("OK"), Links: { Chassis: [link("Chassis/Box")] } };
+  const { health, errors } = await read(t, mockOf(host, tree), ["health"]);
+  assert.deepEqual(health, {
+    state: "critical",
+    problems: ["Memory dimm0", "Fans fan4", "Drives bay3", "PowerSupplies PS2"],
+  });
+  assert.match(errors.health ?? "", /^[^;]*Missing \(HTTP 404\)[^;]*$/);
+  assert.deepEqual(await read(t, mockOf({ ...parts, Status: { HealthRollup: "OK" } }, tree), ["health"]), {
+    health: { state: "ok", problems: [] },
+    errors: {},
+  });
+});
+
 test("all hardware logs of a machine are read, and those about logins and the BMC itself are not", async (t) => {
   const login = [entry("Warning", "Login failed")];
   const mock = mockOf(
