@@ -36,10 +36,11 @@ const severities: readonly (readonly [RegExp, BmcSeverity | "ok"])[] = [
   [/redundancy lost|non-redundant|\bAC (?:lost|out-of-range)|intrusion|logging disabled/i, "warning"],
   [/critical|recoverable|uncorrectable|fatal|\bfail(?!safe)|\bfault|error|mismatch|corrupt/i, "critical"],
   [
-    /\b[IPS]ERR\b|CATERR|thermal trip|\bhang\b|parity(?! check)|bus timeout|\bno (?:usable )?system memory/i,
+    /\b[IPS]ERR\b|CATERR|therm(?:al)? ?trip|channel check|\bhang\b|parity(?! check)|bus timeout|\bno (?:usable )?system memory/i,
     "critical",
   ],
   [/(?:memory|processor|CPU|DIMM).*\bdisabled|battery.*\blow\b/i, "warning"],
+  [/PROCHOT|performance lags|rebuild aborted|incompatibility|unsupported hardware|240VA/i, "warning"],
 ];
 
 /** Judges an event or a sensor's state for which the BMC gives no severity. Returns undefined if the text names no known state. */

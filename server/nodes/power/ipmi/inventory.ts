@@ -4,9 +4,17 @@ import { headTime, type LogEntry, problemsIn, severityOfText } from "../event-lo
 import { refused } from "../failures.ts";
 import { healthOf, type HealthProblem } from "../health.ts";
 import { readParts } from "../inventory-parts.ts";
+import type { ProgramResult } from "../program.ts";
 import type { Ipmitool } from "./ipmitool.ts";
 
-type Run = (command: string, expected?: RegExp) => Promise<string>;
+type Run = (command: string, expected?: RegExp) => Promise<ProgramResult>;
+
+/** ipmitool prints one of these and exits with 0 if the BMC fails in the middle of its list of sensors. */
+const brokenList =
+  /Get SDR \w+ command failed|Unable to renew SDR reservation|SDR record id .*invalid length/;
+
+/** This is the entity ID of a processor (IPMI 2.0, table 43-13). */
+const processorEntity = "3.";
 
 /** Reads the present state of the sensors, and the system event log (SEL). It changes nothing. */
 export function readIpmiInventory(
@@ -15,14 +23,19 @@ export function readIpmiInventory(
   ipmitool: Ipmitool,
 ): Promise<BmcInventory> {
   const run: Run = async (command, expected) => {
-    const output = await ipmitool.run(command.split(" "), expected);
-    onAnswer?.(`ipmitool ${command}`, output);
-    return output;
+    const result = await ipmitool.runWithErrors(command.split(" "), expected);
+    onAnswer?.(`ipmitool ${command}`, result.output);
+    return result;
   };
   return readParts(
     parts,
     {
-      health: async () => ({ health: healthOf(sensorProblems(await run("sdr elist")), bmc) }),
+      health: async (omit) => {
+        const { output, errors } = await run("sdr elist");
+        if (brokenList.test(errors))
+          omit("the BMC failed while it listed its sensors, so some may be missing");
+        return { health: healthOf(sensorProblems(output), bmc) };
+      },
       log: async (omit) => problemsIn(await readSel(run, omit), bmc, omit),
     },
     signal,
@@ -31,16 +44,21 @@ export function readIpmiInventory(
 
 /** A line has the sensor's name, number, status and entity, and then its reading or its states. */
 function sensorProblems(output: string): HealthProblem[] {
-  const sensors = rowsOf(output).filter(([, , status = "ns"]) => status !== "ns");
+  // ipmitool lists each management controller like a sensor with the status `ok`.
+  const sensors = rowsOf(output).filter(
+    ([, , status = "ns", , reading = ""]) => status !== "ns" && !reading.includes(" MC @ "),
+  );
   if (sensors.length === 0) throw refused("the BMC has no sensor with a reading");
-  return sensors.flatMap(([name = "", , status = "", , reading = ""]): HealthProblem[] => {
+  return sensors.flatMap(([name = "", , status = "", entity = "", reading = ""]): HealthProblem[] => {
     if (status !== "ok") {
       const text = `${name}: ${reading} is too ${status.startsWith("l") ? "low" : "high"}`;
       return [{ severity: status.endsWith("nc") ? "warning" : "critical", text }];
     }
     // ipmitool gives the status `ok` to every sensor without thresholds, even if its state is a failure.
     return reading.split(/, (?!but)/).flatMap((state) => {
-      const severity = severityOfState(name, state);
+      const subject = entity.startsWith(processorEntity) ? `processor ${name}` : name;
+      // A sensor that has improved to a warning still has that warning.
+      const severity = severityOfState(subject, state.replace(" from more severe", ""));
       return severity === "ok" ? [] : [{ severity, text: `${name}: ${state}` }];
     });
   });
@@ -48,12 +66,12 @@ function sensorProblems(output: string): HealthProblem[] {
 
 async function readSel(run: Run, omit: (reason: string) => void): Promise<LogEntry[]> {
   const countLine = /^Entries *: (\d+)/m;
-  const info = await run("sel info", countLine);
+  const { output: info } = await run("sel info", countLine);
   const count = Number(countLine.exec(info)?.[1]);
   if (count === 0) return [];
   if (/^Overflow *: true/m.test(info)) omit("the log is full, and has lost events");
-  const bmcNowMs = timeOf(await run("sel time get").catch(() => ""));
-  const rows = rowsOf(await run("sel elist"));
+  const bmcNowMs = timeOf((await run("sel time get").catch(() => undefined))?.output ?? "");
+  const rows = rowsOf((await run("sel elist")).output);
   // ipmitool exits with 0 if the BMC stops responding in the middle of the list.
   if (rows.length < count) omit(`the BMC sent ${rows.length} of the ${count} entries of its log`);
   return rows.map(([, date = "", time = "", sensor = "", state = "", direction = "", ...details]) => {
@@ -72,9 +90,10 @@ async function readSel(run: Run, omit: (reason: string) => void): Promise<LogEnt
 
 /** The sensor's name counts only for a state that means nothing by itself, because a name may contain a word such as "Critical". */
 function severityOfState(sensor: string, state: string): BmcSeverity | "ok" {
-  return (
-    severityOfText(/^(?:State Asserted|Disabled|Low)$/.test(state) ? `${sensor} ${state}` : state) ?? "ok"
-  );
+  // Only a battery has this state.
+  if (state === "Low") return "warning";
+  const needsName = /^(?:State Asserted|Disabled)$/.test(state);
+  return severityOfText(needsName ? `${sensor.replaceAll("_", " ")} ${state}` : state) ?? "ok";
 }
 
 function rowsOf(output: string): string[][] {

@@ -2,7 +2,7 @@ import { AppError } from "../../../base/lib/errors.ts";
 import type { PowerTarget } from "../../../state/model/power.ts";
 import { requireProgram } from "../../../base/os/processes.ts";
 import { busy, needsPowerOff, noResponse, quoted, refused } from "../failures.ts";
-import { lastLine, type Program, runProgram } from "../program.ts";
+import { lastLine, type Program, type ProgramResult, runProgram } from "../program.ts";
 import { required } from "../required-setting.ts";
 
 /** Tried in this order. ipmitool's own negotiation takes 10 s or more on some BMCs. */
@@ -44,7 +44,12 @@ export class Ipmitool {
    * Runs a command and returns its output, which must match `expected`. The exit status alone proves nothing: ipmitool exits
    * with 0 when a command returns the BMC's completion code, as `chassis bootdev` does.
    */
-  async run(words: readonly string[], expected: RegExp = /^/): Promise<string> {
+  async run(words: readonly string[], expected?: RegExp): Promise<string> {
+    return (await this.runWithErrors(words, expected)).output;
+  }
+
+  /** Like `run`, but also returns standard error, which alone shows that some commands have ended early. */
+  async runWithErrors(words: readonly string[], expected: RegExp = /^/): Promise<ProgramResult> {
     const { bmc, signal } = this.#target;
     // Some BMCs report a disabled cipher suite as a lack of resources, so that means busy only if every suite gets it.
     let isBusy = true;
@@ -57,7 +62,7 @@ export class Ipmitool {
       }
       this.#known.set(this.#key(), cipher);
       this.#ciphers = [cipher];
-      if (ok && expected.test(output)) return output;
+      if (ok && expected.test(output)) return { ok, output, errors };
       throw this.#commandFailure(lastLine(errors.replaceAll(noisePattern, "")) || "no result");
     }
     if (isBusy) throw busy(`${bmc.address} is too busy for another IPMI session`);

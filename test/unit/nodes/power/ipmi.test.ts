@@ -200,3 +200,39 @@ test("IPMI does not call a machine healthy without a sensor, and tries no part a
   await assert.rejects(inventoryOf(t, driver), /cannot log in/);
   assert.doesNotMatch(read("arguments"), /sdr|sel/);
 });
+
+test("IPMI reports a list of sensors that broke off, and a controller is no sensor", async (t) => {
+  const healthOf = (sensors: string) =>
+    inventoryOf(t, bmcThat(t, `*"sel info") echo "Entries : 0" ;; *"sdr elist") ${sensors} ;;`).driver);
+  const { health, errors } = await healthOf(
+    'echo "Fan 2 | 31h | lcr | 7.1 | 0 RPM"; echo "Get SDR 0042 command failed: Unspecified error" >&2',
+  );
+  assert.deepEqual(health?.problems, ["Fan 2: 0 RPM is too low"]);
+  assert.match(errors.health ?? "", /some may be missing/);
+  assert.deepEqual((await healthOf('echo "BMC | 00h | ok | 6.1 | Dynamic MC @ 20h"')).errors, {
+    health: "the BMC has no sensor with a reading",
+  });
+});
+
+test("IPMI finds the faults whose state does not name them", async (t) => {
+  const faulty = [
+    "PSU1_FAULT | 10.1 | State Asserted",
+    "CPU0_THERMTRIP | 3.1 | State Asserted",
+    "Status | 3.2 | Disabled",
+    "VBAT | 40.1 | Low",
+    "VR Temp | 7.1 | Transition to Non-critical from more severe",
+    "Bay 2 | 26.2 | Rebuild Aborted",
+  ];
+  const healthy = [
+    "PSU1_AC_OK | 10.1 | State Asserted",
+    "PSU2_FAULT | 10.2 | State Deasserted",
+    "OCP Presence | 44.1 | Device Absent",
+    "Riser | 16.1 | Disabled",
+  ];
+  const lines = [...faulty, ...healthy].map((line) => line.replace("|", "| 01h | ok |")).join("\n");
+  const { health } = await inventoryOf(t, bmcThat(t, `*"sdr elist") echo "${lines}" ;;`).driver);
+  assert.deepEqual(
+    health?.problems,
+    faulty.map((line) => line.replace(/ \|.*\|/, ":")),
+  );
+});
