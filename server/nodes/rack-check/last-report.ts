@@ -1,8 +1,8 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf, orUndefined } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
-import { replaceFile } from "../../base/os/files.ts";
+import { createFile, replaceWith } from "../../base/os/files.ts";
 import { type RackCheck, rackCheckSchema } from "../../state/model/responses/rack-check.ts";
 
 /** The result of the last check. It is a file, because it can be too large for the log that two heads share. */
@@ -28,8 +28,11 @@ export class LastReport {
   set(report: RackCheck): void {
     this.#cached = { report };
     try {
-      replaceFile(this.#file, JSON.stringify(report));
+      // The draft has a fixed name, so that the next check removes one that a killed head has left.
+      replaceWith(this.#file, (draft) => createFile(draft, JSON.stringify(report), {}), `${this.#file}.new`);
     } catch (error) {
+      // After a restart, the earlier result would pass for the last one, although it may lack the new findings.
+      orUndefined(() => rmSync(this.#file, { force: true }));
       this.#log.warn({ error: messageOf(error) }, "cannot store the result of the rack check");
     }
   }

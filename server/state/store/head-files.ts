@@ -33,7 +33,7 @@ export const stateFiles: readonly StateFile[] = [
   { directory: "", name: /^(?:accounts\.json|head-name)$/, role: "needed" },
   { directory: "", name: /^token-[0-9a-f]{64}\.(?:removed|expired)$/, role: "needed" },
   { directory: "", name: /^(?:leases\.log|accounts\.json)[.-].*$/, role: "local" },
-  { directory: "", name: /^rack-check\.json$/, role: "local" },
+  { directory: "", name: /^rack-check\.json(?:\.new)?$/, role: "local" },
   { directory: "", name: /^snapshot-[0-9a-f]{16}\.db(?:[.-].*)?$/, role: "local" },
   { directory: "", name: /^(?:replaced|restored)-\d{4}-\d\d-\d\dT.*-\w{6}$/, role: "local" },
   { directory: "", name: /^(?:\.restore-\d+-\w{6}|\.provision-[0-9a-f]{16})$/, role: "local" },

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { parse } from "csv-parse/sync";
@@ -176,6 +176,15 @@ test("text from firmware stays text in the terminal and the CSV file, and a file
   assert.equal(useCases.rackCheck.latest()?.findings.length, 5);
   const afterRestart = () => new LastReport(config.stateDirectory, silentLog).get();
   assert.deepEqual(afterRestart(), useCases.rackCheck.latest());
+  // A result that cannot be stored is still shown, and the earlier one does not return after a restart.
+  const draft = join(config.stateDirectory, "rack-check.json.new");
+  mkdirSync(draft);
+  await head.run("check-rack", "n1");
+  assert.deepEqual([useCases.rackCheck.latest()?.range, afterRestart()], ["n1", undefined]);
+  rmdirSync(draft);
+  writeFileSync(draft, "left by a killed head");
+  await head.run("check-rack", "n1");
+  assert.deepEqual([afterRestart()?.range, existsSync(draft)], ["n1", false]);
   writeFileSync(join(config.stateDirectory, "rack-check.json"), "{");
   assert.equal(afterRestart(), undefined);
   assert.match(await head.refuse("check-rack", "n99"), /n99/);
