@@ -1,9 +1,11 @@
 import { readFileSync } from "node:fs";
 import { AppError, errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
+import { createImageCatalog } from "../../nodes/image/versions.ts";
 import type { Config } from "../../state/config/config.ts";
 import { parseConfigYaml } from "../../state/config/syntax.ts";
 import { collectHeadFiles } from "../../state/store/backups/collect.ts";
 import { bulkDirectories, sitePlaces } from "../../state/store/head-files.ts";
+import { secretsInArguments } from "./kernel-arguments.ts";
 import { isPublicValue, mapTexts, secretKey } from "./public-fields.ts";
 import { evidentSecretsIn, fragmentsOf, Redactor } from "./redactor.ts";
 import { visitStoredValues } from "./stored-values.ts";
@@ -24,7 +26,9 @@ class Texts {
     const add = (text: string, path: readonly string[]): string => {
       const key = path.at(-1) ?? "";
       if (namesFiles && text.startsWith("/")) this.paths.add(text);
-      if (isPublicValue(path, text)) this.#public.add(text);
+      if (/^kernel_?arguments$/i.test(key) && isPublicValue(path, text))
+        this.addContent(text, secretsInArguments);
+      else if (isPublicValue(path, text)) this.#addPublic(text);
       else this.addContent(text);
       if (secretKey.test(key)) this.#secret.add(text);
       if (key === "base64") this.addContent(Buffer.from(text, "base64").toString());
@@ -37,6 +41,13 @@ class Texts {
     for (const fragment of partsOf(content)) this.#suspected.add(fragment);
   }
 
+  /** A public value can contain a secret, as a URL can contain a password. */
+  #addPublic(text: string): void {
+    if (this.#public.has(text)) return;
+    this.#public.add(text);
+    this.addContent(text, evidentSecretsIn);
+  }
+
   redactor(): Redactor {
     const redactor = new Redactor();
     for (const secret of this.#suspected.difference(this.#public).union(this.#secret)) redactor.add(secret);
@@ -45,8 +56,9 @@ class Texts {
 }
 
 /**
- * Reads everything that may be a secret: each text in the configuration and the database that is not public, the files that a backup
- * holds, and those that the configuration and the HTTP services name. `config` is undefined if the file is unusable.
+ * Reads everything that may be a secret: each text in the configuration and the database that is not public, the images' kernel
+ * arguments, the files that a backup holds, and those that the configuration and the HTTP services name. `config` is undefined if the
+ * file is unusable.
  * @throws AppError if this user may not read them
  */
 export async function readKnownSecrets(
@@ -69,6 +81,8 @@ export async function readKnownSecrets(
     if (errnoOf(error) === "EACCES") throw needsRoot(config.stateDirectory);
     gap = `cannot read the database: ${messageOf(error)}`;
   }
+  for (const { kernelArguments } of createImageCatalog(config.imageStore).list())
+    texts.addContent(kernelArguments.join(" "), secretsInArguments);
   const directories = new Set([
     config.stateDirectory,
     config.slurmDirectory,

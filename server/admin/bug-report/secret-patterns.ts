@@ -4,9 +4,19 @@
 const patterns: readonly RegExp[] = [
   /(?<secret>-----BEGIN [A-Z ]*PRIVATE KEY[^]*?(?:-----END [A-Z ]*-----|$))/dg,
   /:\/\/[^\s/:@]{0,200}:(?<secret>[^\s/]{1,500})@/dg,
+  // A password in a URL may have a slash that is not encoded. Digits before a slash are a port.
+  /:\/\/[^\s/:@[]{1,200}:(?!\d*\/)(?<secret>[^\s@]{1,500})@/dg,
   /:\/\/(?<secret>[^\s/:@]{1,500})@/dg,
   /\b(?:Bearer|Basic) +(?<secret>[\w+/=.~-]{16,})/dg,
   /(?:pass(?:word|wd|phrase)?|pwd|secret|token|community|key)["']?=(?<secret>"[^"\n]*"|'[^'\n]*'|[^\s"',;&]+)/dgi,
+  // A password may contain the characters that otherwise end a value.
+  /(?:pass(?:word|wd|phrase)|secret|token)(?:[_.-]\w{1,20})?[ \t]*=[ \t]*(?<secret>"[^"\n]*"|'[^'\n]*'|\S+)/dgi,
+  /(?:pass|pwd?|psk|community|key)(?:=|[ \t]+=[ \t]*)(?<secret>"[^"\n]*"|'[^'\n]*'|[^\s"',;&]+)/dgi,
+  /(?<!\S)--?[\w-]{0,30}(?:pass(?:word|wd|phrase)?|secret|token|community|key) +(?<secret>"[^"\n]*"|'[^'\n]*'|[^\s-]\S*)/dgi,
+  /(?:password|secret)\w{0,20} +(?:--value|-v) +(?<secret>\S+)/dgi,
+  /(?<!\S)(?:-[uU]|--(?:proxy-)?user)[ =]+["']?[^\s:]{1,200}:(?<secret>\S+)/dg,
+  // sudo logs whole command lines, and each program has its own option for a password.
+  /\bCOMMAND=\S+ (?<secret>.+)/dg,
   /(?:passw(?:or)?d|passphrase|pwd|secret|token|community)["']: *(?<secret>"[^"\n]*"|'[^'\n]*')/dgi,
   // In a sentence, a colon after such a word is followed by more than one word.
   /(?:passw(?:or)?d|passphrase|pwd|secret|token|community): +(?<secret>\S+) *$/dgim,

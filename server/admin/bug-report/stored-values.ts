@@ -25,6 +25,8 @@ export function visitStoredValues(
   using directory = mkdtempDisposableSync(join(parent, "provision-report-"));
   using database = new DatabaseSync(copyDatabase(file, directory.path));
   const tables = database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all();
+  // SQLite now has the files open. Without their names, they disappear even if this process is killed.
+  directory.remove();
   if (tables.length === 0) throw new Error(`${file} is empty`);
   for (const table of tables.map(({ name }) => String(name))) {
     if (isPublicRecord(table) || table.startsWith("sqlite_")) continue;

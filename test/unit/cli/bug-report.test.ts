@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
-import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import fs, { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { strFromU8, unzipSync } from "fflate";
+import { visitStoredValues } from "../../../server/admin/bug-report/stored-values.ts";
+import { orUndefined } from "../../../server/base/lib/errors.ts";
 import { editDatabase, offlineHead } from "../../support/offline-head.ts";
 import { RedfishMock } from "../../support/redfish-mock.ts";
 import { serveHead } from "../../support/served-head.ts";
@@ -54,6 +57,13 @@ test("with the head stopped, the archive has no kind of secret, even if the logs
     `healthChecks.web.command=curl -u me:${mark("command")} localhost`,
   );
   await head.run("add-group", "rack", "--setting", `bmc.password=@${outside("group", mark("group"))}`);
+  const argument = (text: string): string[] => ["--kernel-argument", text];
+  await head.run("set-group", "rack", ...argument(`site.join=${mark("argument", "opensesame")}`));
+  await head.run(
+    "add-node",
+    "n2",
+    ...argument(`rd.iscsi.target=me:${mark("chap")}@10.9.0.5::::iqn.2001-04.a`),
+  );
   mark("token", (await head.json<{ secret: string }>("add-token", "ci", "--role", "viewer")).secret);
   await head.withCore(async ({ bmcAccounts, directory, database, credentials, registry }) => {
     await registry.membership(0);
@@ -86,6 +96,7 @@ test("with the head stopped, the archive has no kind of secret, even if the logs
     `  credentialsFile: ${outside("mirrors", `https://me:${mark("mirror", "otherpw")}@mirror.example\n`)}`,
     `templates: ${dirname(outside("templates/key.hbs", `licence ${mark("template")}\n`))}`,
     `api: { tls: { certificate: ${outside("api.crt", "")}, key: ${outside("api.key", mark("tls"))} } }`,
+    `kernelArguments: ["fetch=ftp://me:${mark("site", "ftppass")}@10.9.0.5/a", "nr_cpus=64", "pin=4711"]`,
     `laterKey: ${mark("key")}`,
   ];
   appendFileSync(head.config, `\n${configuration.join("\n")}\n`);
@@ -115,6 +126,7 @@ test("with the head stopped, the archive has no kind of secret, even if the logs
   assert.match(files.get("logs/head.log") ?? "", /an R750xa/);
   assert.match(files.get("versions.yaml") ?? "", /^provision: \d/);
   assert.match(files.get("configuration.yaml") ?? "", /^subnet: 10.9.0.0\/24$[^]*address: 10.16.0.2$/m);
+  assert.match(files.get("configuration.yaml") ?? "", /fetch=\(secret-\d+\)\n.*nr_cpus=64\n +- \(secret-/);
   assert.match(files.get("doctor.txt") ?? "", /^x +configuration[^]*laterKey/m);
   assert.match(files.get("nodes/n1/node.json") ?? "", /52:54:00:00:00:01[^]*console=ttyS1,115200/);
   assert.match(files.get("nodes/n1/why.txt") ?? "", /^the head is not running, so n1 cannot boot/);
@@ -174,4 +186,37 @@ test("a running head adds a node's journal, and a recording of its BMC that give
   const wrong = await report(t, config, "", "--switch", "sw9");
   assert.deepEqual([wrong.status, wrong.files.size], [2, 0]);
   assert.match((await provision(["bugreport", password, "--config", config])).stderr, /already exists/);
+});
+
+test("a full disk leaves no part of an archive", async (t) => {
+  const head = offlineHead(t);
+  await head.run("add-node", "n1");
+  const write = fs.writeFileSync;
+  const full = t.mock.method(fs, "writeFileSync", (...[file, content, options]: Parameters<typeof write>) => {
+    const isArchive = content instanceof Uint8Array && strFromU8(content.subarray(0, 2)) === "PK";
+    write(file, isArchive ? content.subarray(0, 100) : content, options);
+    if (isArchive) throw new Error("ENOSPC: no space left on device, write");
+  });
+  syncBuiltinESMExports();
+  t.after(() => {
+    full.mock.restore();
+    syncBuiltinESMExports();
+  });
+  const directory = temporaryDirectory(t);
+  const { status, stderr } = await provision(["bugreport", directory, "--config", head.config]);
+  assert.deepEqual([status, fs.readdirSync(directory)], [1, []]);
+  assert.match(stderr, /cannot write .*no space left/);
+});
+
+test("the copy of the database has no name while it is read, so a kill does not leave it behind", async (t) => {
+  const head = offlineHead(t);
+  await head.run("add-node", "n1");
+  const copies = new Set<string>();
+  visitStoredValues(head.state, () => {
+    for (const descriptor of fs.readdirSync("/proc/self/fd")) {
+      const path = orUndefined(() => fs.readlinkSync(`/proc/self/fd/${descriptor}`)) ?? "";
+      if (path.includes("provision-report-")) copies.add(path);
+    }
+  });
+  assert.deepEqual(new Set([...copies].map((path) => path.endsWith(" (deleted)"))), new Set([true]));
 });

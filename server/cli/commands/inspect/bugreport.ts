@@ -1,10 +1,10 @@
-import { existsSync, statSync } from "node:fs";
+import { existsSync, lstatSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import type { ArchiveListing } from "../../../admin/bug-report/archive.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
-import { createFile } from "../../../base/os/files.ts";
+import { replaceFile } from "../../../base/os/files.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import { type Column, renderTable } from "../../output/table.ts";
@@ -15,7 +15,7 @@ const text: CommandText = {
   summary: "write an archive for a bug report, without secrets",
   description: `Writes a ZIP file with versions, the configuration, the inventory, the output of doctor and why, and the logs of the head and of nodes. It lists the contents, and sends nothing anywhere. It works whether or not the head is running, and lists what it could not read.
 
-Passwords, keys, tokens, the contents of files and the values of variables are removed, also where a log quotes them. Names, addresses, serial numbers and kernel arguments remain, and a log can hold a secret that the head does not know. Read the files before you publish them.
+Passwords, keys, tokens, the contents of files, and the values of variables and of uncommon kernel arguments are removed, also where a log quotes them. Names, addresses and serial numbers remain, and a log can hold a secret that the head does not know. Read the files before you publish them.
 
 It needs root, because it reads the head's secrets to search for them. If the database is damaged, it omits the logs.`,
   examples: [
@@ -72,14 +72,20 @@ function targetFile(destination: string, defaultName: string): string {
   const file = isDirectory === true ? join(path, defaultName) : path;
   if (!existsSync(dirname(file)))
     throw new AppError("not-found", `the directory ${dirname(file)} does not exist`);
-  if (existsSync(file))
-    throw new AppError("conflict", `${file} already exists`, { hint: "choose another name" });
+  checkIsFree(file);
   return file;
 }
 
+function checkIsFree(file: string): void {
+  if (lstatSync(file, { throwIfNoEntry: false }) !== undefined)
+    throw new AppError("conflict", `${file} already exists`, { hint: "choose another name" });
+}
+
+/** A full disk or a signal must not leave a part of an archive under its name. */
 function write(file: string, bytes: Uint8Array): void {
+  checkIsFree(file);
   try {
-    createFile(file, bytes, { mode: 0o600 });
+    replaceFile(file, bytes, { mode: 0o600 });
   } catch (error) {
     throw new AppError("environment", `cannot write ${file}: ${messageOf(error)}`, { cause: error });
   }

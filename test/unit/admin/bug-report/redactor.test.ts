@@ -33,6 +33,14 @@ test("text with the form of a secret is removed, and paths and names stay", () =
     "root:$6$salt$MARKMARKMARKMARK:1",
     "-----BEGIN OPENSSH PRIVATE KEY-----\nMARK\nMARK",
     "prv_MARKMARK",
+    "node.session.auth.password_in = MARK,MARK'MARK",
+    "bindpw = MARK",
+    "password=MARK;MARK",
+    "tool --upload-pass MARK --batch",
+    "iscsiadm --name node.session.auth.password --value MARK",
+    "curl --proxy-user me:MARK -u me:MARK",
+    "ftp://me:MARK/MARK@host/",
+    "anna : USER=root ; COMMAND=/usr/bin/ipmitool -U admin -P MARK sel list",
   ];
   for (const text of secrets) assert.doesNotMatch(new Redactor().redact(text), /MARK/);
   for (const encoding of ["hex", "base64", "base64url"] as const)
@@ -42,6 +50,7 @@ test("text with the form of a secret is removed, and paths and names stay", () =
     "/redfish/v1/UpdateService/FirmwareInventory/HGX_FW_ERoT_NVSwitch_0",
     "DevicesandIOPorts_Com1ActiveAfterBoot_Slot12",
     "cannot store the password: the disk is full",
+    "http://10.9.0.1:8080/images/base@2 http://[fd00::1]:8080/images/base@2",
     "4c4c4544-0058-4b10-8032-b7c04f513133",
   ])
     assert.equal(new Redactor().redact(text), text);
