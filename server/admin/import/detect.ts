@@ -31,6 +31,8 @@ const lineSigns: readonly (readonly [Format | "cluster", RegExp])[] = [
     "slurm",
     /^[ \t]*(?:(?:NodeName|PartitionName|NodeSet|DownNodes|Slurm(?:ctld|d)[a-z]+|SlurmUser|SelectType|ControlMachine)[ \t]*=(?![ \t]*["$])|NodeName="[^"$\n]*\[|Include[ \t]+[\w./*%-]+\.conf[ \t]*$)/im,
   ],
+  // A shell variable can have the same name and a quoted value, but is seldom spelled like this.
+  ["slurm", /^[ \t]*(?:NodeName|PartitionName)="[\w.,-]+"(?:[ \t]+\w+=|[ \t]*(?:[#\\].*)?$)/m],
   [
     "confluent",
     /^[ \t]*[^\s:]+:[ \t]+(?:groups|(?:net|hardwaremanagement|deployment|console|id|secret)\.[\w.-]+):(?:\s|$)/m,

@@ -245,6 +245,8 @@ describe("other tools' files keep what tells two nodes apart", () => {
       "[CPUs=16, Sockets=2, CoresPerSocket=8, ThreadsPerCore=2]",
     ],
     ["NodeName=n1 CPUs=32 Sockets=2 CoresPerSocket=8 ThreadsPerCore=2", "n1: {}"],
+    ['NodeName="n1"', "n1: {}"],
+    ['NodeName="n1" NodeAddr="10.0.1.11"', "10.0.1.11"],
   ];
   for (const [text, ...parts] of cases)
     it(JSON.stringify(text), () => {
