@@ -95,7 +95,9 @@ async function setNetwork(bmc: Bmc, channel: number, network: BmcNetwork): Promi
     const differs = !isSame(value, former);
     changesSource ||= differs && name === "source";
     // An address from DHCP can be lost when the source changes, so everything after a changed source is written.
-    if (changesSource || differs) changes.push([value, former]);
+    // A VLAN that is already off is the exception, because some BMCs refuse to set that.
+    const mayBeLost = changesSource && !(name === "vlan" && network.vlan === 0);
+    if (mayBeLost || differs) changes.push([value, former]);
   }
   if (changes.length === 0) return;
   await mark(progress.started);

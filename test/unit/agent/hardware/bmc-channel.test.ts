@@ -29,6 +29,8 @@ async function setUp(channels: readonly string[], change: Partial<BmcTask> = {})
     };
     if (netFunction === 0x0c && command === 2)
       return Buffer.from(lan[parameter] === undefined ? [0x80] : [0, 0x11, ...lan[parameter]]);
+    // This BMC has no VLANs.
+    if (netFunction === 0x0c && parameter === 20) return Buffer.of(0x80);
     if (command === 0x42) return Buffer.from(source === undefined ? [0xcc] : [0, first, Number(medium), 1]);
     if (command === 0x44) return Buffer.of(0, 4, 1, 1, 0x0f);
     if (command === 0x46) return Buffer.alloc(17);
@@ -69,4 +71,9 @@ test("nothing is changed if another device has the address", async () => {
   // Behind a router, the head learns no MAC address.
   assert.match(await setUp([unused], { responder: {} }), /in use by another device;.* changed none$/);
   assert.equal(await setUp(["dhcp 10.16.1.7"], { responder: {} }), "1; changed 1");
+});
+
+test("a BMC without VLANs accepts a setup that turns the VLAN off", async () => {
+  assert.equal(await setUp(["dhcp 10.16.0.201"], { vlan: 0 }), "1; changed 1");
+  assert.match(await setUp(["dhcp 10.16.0.201"], { vlan: 11 }), /^cannot set the vlan/);
 });
