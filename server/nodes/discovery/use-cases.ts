@@ -5,6 +5,7 @@ import { type InventoryView, noChange, type NodeUpdate } from "../../state/inven
 import { allFiles, diffNode } from "../../state/inventory/diff.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
 import { validateChange } from "../../state/inventory/validate/change.ts";
+import { matchLine } from "../../state/model/learned-machine.ts";
 import { relayPortText } from "../../state/model/machine-identity.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -159,8 +160,7 @@ export class DiscoveryUseCases {
     const lines = sorted.map(({ node, machine, rule, kind }, index) => {
       const serial = updated[index]?.after.serial;
       const former = [...node.macs, ...(serial === node.serial ? [] : [`serial number ${node.serial}`])];
-      const replaces = kind === "replacement" && former.length > 0 ? `, replaces ${former.join(", ")}` : "";
-      return `${node.name}: mac ${machine.mac}, found by ${rule}${replaces}`;
+      return matchLine(node.name, machine.mac, rule, kind === "replacement" ? former : []);
     });
     const faults = await inSlices(validateChange({ ...noChange, updated }, view));
     if (faults.length > 0)

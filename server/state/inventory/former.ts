@@ -2,6 +2,7 @@ import { AppError, limitErrors, type ValidationError } from "../../base/lib/erro
 import { inSlices, mapInSteps, pacer, type Steps } from "../../base/lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
+import type { LearnedMachine } from "../model/learned-machine.ts";
 import type { Serial } from "../model/serial-number.ts";
 import type { FormerNode, HistoryStore } from "../store/history-store.ts";
 import { describeNode } from "./merge.ts";
@@ -38,9 +39,7 @@ export async function describeFormer(
   const description: Description = {
     groups: restored(directory.groups(), former.groups),
     services: restored(directory.services(), former.services),
-    nodes: await inSlices(
-      withLearnedMacs(await nodesOf(directory, former.nodes, history), former.learned, directory),
-    ),
+    nodes: await inSlices(withLearnedMacs(await nodesOf(directory, former.nodes, history), former.learned)),
     hasSecrets: true,
     isFormer: true,
   };
@@ -78,17 +77,24 @@ async function nodesOf(
   return [...kept, ...back];
 }
 
-/** Keeps the MAC addresses that the head has learned at first boots. They are facts about the machines, not changes by an administrator. */
+/** Keeps the MAC addresses that the head has learned by serial number. They are facts about the machines, not changes by an administrator. */
 function* withLearnedMacs(
   nodes: readonly DescribedNode[],
-  learned: ReadonlySet<Serial>,
-  directory: Directory,
+  learned: ReadonlyMap<Serial | undefined, LearnedMachine>,
 ): Steps<readonly DescribedNode[]> {
   if (learned.size === 0) return nodes;
-  const used = new Set(nodes.flatMap(({ macs }) => macs));
+  const used = new Set(nodes.flatMap(({ serial, macs }) => (learned.has(serial) ? [] : macs)));
+  // A NIC that has moved belongs to the machine in which it was seen last, which comes first in `learned`.
+  const owners = new Map(
+    [...learned].toReversed().flatMap(([serial, { macs }]) => macs.map((mac) => [mac, serial] as const)),
+  );
   return yield* mapInSteps(nodes, (node) => {
-    if (node.macs.length > 0 || node.serial === undefined || !learned.has(node.serial)) return node;
-    return { ...node, macs: directory.bySerial(node.serial)?.macs.filter((mac) => !used.has(mac)) ?? [] };
+    const machine = learned.get(node.serial);
+    if (machine === undefined) return node;
+    const macs = machine.macs.filter((mac) => !used.has(mac) && owners.get(mac) === node.serial);
+    const { uuid: _uuid, clientIds: _ids, ...rest } = node;
+    // Any identifier of the former machine would let it boot as the node again.
+    return { ...(machine.isNew ? rest : node), macs };
   });
 }
 

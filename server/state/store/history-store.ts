@@ -1,6 +1,7 @@
 import { clipped } from "../../base/lib/limits.ts";
 import { inBatches, inSlices, mapInSlices, pacer, type Steps } from "../../base/lib/steps.ts";
 import type { HttpService } from "../model/http-service.ts";
+import { type LearnedMachine, learnedMachines } from "../model/learned-machine.ts";
 import type { ActionReport } from "../model/requests.ts";
 import type { ActionResponse, HistoryEntryResponse } from "../model/responses/changes.ts";
 import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
@@ -174,16 +175,16 @@ export class HistoryStore {
     return (row?.number ?? 1) - 1;
   }
 
-  /** Returns the combined data needed to undo all changes after change `number`, and the serial numbers whose MAC addresses they learned. */
+  /** Returns the combined data needed to undo all changes after change `number`, and the machines that they identified by serial number. */
   async before(number: number): Promise<{
     nodes: Map<string, FormerNode | undefined>;
     groups: Map<string, Group | undefined>;
     services: Map<string, HttpService | undefined>;
-    learned: Set<Serial>;
+    learned: Map<Serial, LearnedMachine>;
   }> {
     const rows = await this.#database.db
       .selectFrom("history")
-      .select(["before", "user", "command"])
+      .select(["before", "lines"])
       .where("number", ">", number)
       .orderBy("number", "desc")
       .execute();
@@ -191,7 +192,7 @@ export class HistoryStore {
     const nodes = new Map<string, FormerNode | undefined>();
     const groups = new Map<string, Group | undefined>();
     const services = new Map<string, HttpService | undefined>();
-    const learned = new Set<Serial>();
+    const learned = new Map<Serial, LearnedMachine>();
     for (const row of rows) {
       const before = await inSlices(parseBefore(row.before)).catch((error: unknown) => {
         throw this.#database.health.damaged("a change in the history is invalid", error);
@@ -200,8 +201,12 @@ export class HistoryStore {
       for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
       for (const [name, group] of before.groups) groups.set(name, group ?? undefined);
       for (const [name, service] of before.services ?? []) services.set(name, service ?? undefined);
-      if (row.user === firstBoot.user && row.command === firstBoot.command)
-        for (const [, node] of before.nodes) if (node?.serial !== undefined) learned.add(node.serial);
+      if (row.lines.includes("found by serial number")) {
+        const lines = this.#database.parse(row.lines) as string[];
+        const changed = before.nodes.flatMap(([, node]) => node ?? []);
+        for (const [serial, machine] of learnedMachines(lines, changed))
+          if (!learned.has(serial)) learned.set(serial, machine);
+      }
       await pause();
     }
     return { nodes, groups, services, learned };

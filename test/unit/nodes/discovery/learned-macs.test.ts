@@ -79,6 +79,23 @@ test("a rollback keeps the addresses of first boots with their serial numbers, a
   assert.match(warnings.join(), /^n3: no MAC address is left, so the machine waits/);
 });
 
+test("a rollback keeps what discover has found by serial number, but not a later address from a command", async (t) => {
+  const { core, run, wait, discover, machines } = await learnedScene(t);
+  const uuid = "4c4c4544-0000-1000-8000-000000000001";
+  await run("set-node", "n1", "--uuid", uuid);
+  await run("set-node", "n2", "--serial", "CCC3");
+  wait(8, "AAA1");
+  wait(9, "CCC3");
+  await discover({ apply: true, replace: true });
+  await run("set-node", "n1", "--mac", macOf(7));
+  await run("rollback", "4");
+  assert.deepEqual(machines(), [`n1 AAA1 ${macOf(8)}`, `n2 CCC3 ${macOf(9)}`]);
+  assert.equal(core.directory.byIdentifier(uuid), undefined);
+  await run("remove-node", "n2");
+  await run("rollback", "1");
+  assert.deepEqual(machines(), [`n1 AAA1 ${macOf(8)}`, learned[1]]);
+});
+
 test("discover never gives a node that is up another machine", async (t) => {
   const { core, wait, learn, discover, machines } = await learnedScene(t);
   await healthScene(core).report("n1");
