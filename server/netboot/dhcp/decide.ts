@@ -52,6 +52,8 @@ export type Decision =
       to: Destination;
       leases: readonly Lease[];
       hold?: { ip: Ipv4; untilMs: number };
+      /** Set for the offer of a BMC's reserved address, which another device may have. */
+      bmcIp?: Ipv4;
       events: readonly BootEvent[];
     }
   /** RELEASE and DECLINE are recorded and get no reply. */
@@ -138,6 +140,7 @@ function discover(context: Context): Decision {
     to: destinationOf("OFFER", request, ip),
     leases: [],
     ...(reserved === undefined ? { hold: { ip, untilMs: nowMs + holdMs } } : {}),
+    ...(bmcIp !== undefined && { bmcIp }),
     events: bmcIp === undefined ? offerEvents(context, ip) : [],
   };
 }

@@ -5,7 +5,7 @@ import { DecodeError, messageOf } from "../../base/lib/errors.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../base/lib/ipv4.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Record as RecordEvent } from "../../state/model/boot-event.ts";
-import type { NoteContact } from "../../state/model/contact.ts";
+import { addressInUse, type NoteContact } from "../../state/model/contact.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { Lease } from "../../state/model/node.ts";
 import { type AddressProbe, openAddressProbe } from "../../base/net/address-probe.ts";
@@ -315,6 +315,7 @@ class Server {
 
   #answer(request: DhcpRequest, reply: Reply): void {
     if (reply.hold !== undefined && !this.#mayOffer(request, reply, reply.hold)) return;
+    if (reply.bmcIp !== undefined && !this.#mayOfferBmc(request, reply, reply.bmcIp)) return;
     const bytes = this.#encode(request, reply);
     if (reply.leases.length === 0) {
       this.#send(request, reply, bytes);
@@ -367,6 +368,33 @@ class Server {
       if (verdict.kind === "taken" && verdict.mac !== asker.mac) return this.#avoid(hold.ip, asker, verdict);
       this.#send(request, reply, bytes);
       this.#tell(reply);
+    });
+    return false;
+  }
+
+  /**
+   * Like `#mayOffer`, for the reserved address of a BMC. No other address can be offered instead, and no boot waits for
+   * it, so a busy server drops the request and does not skip the probe.
+   */
+  #mayOfferBmc(request: DhcpRequest, reply: Reply, ip: Ipv4): boolean {
+    const { mac } = request;
+    const conflicts = this.#conflicts;
+    const by = request.packet.giaddr === noAddress ? "arp" : "echo";
+    // An echo does not show who has replied, and that may be the BMC itself.
+    if (conflicts === undefined || (by === "echo" && this.#view.leases.get(ip)?.mac === mac)) return true;
+    if (conflicts.isAsking(ip) || !conflicts.isReady) {
+      this.#drop(request, "probing");
+      return false;
+    }
+    this.#counters.add("probe.asked");
+    const bytes = Buffer.from(this.#encode(request, reply));
+    conflicts.ask(ip, by, (verdict) => {
+      if (verdict.kind === "free" || verdict.mac === mac) return this.#send(request, reply, bytes);
+      this.#drop(request, addressInUse);
+      this.#options.log.warn(
+        { mac, ip, holder: verdict.mac },
+        "DHCP: another device has the address of a BMC",
+      );
     });
     return false;
   }

@@ -27,6 +27,7 @@ const reasons: ReadonlyMap<string, string> = new Map(
     "not-saved": "the lease could not be written to disk",
     "not-active": "the head had lost contact with the other head and the witness",
     probing: "the head was checking that the address is free",
+    "address-in-use": "another device has the address that is reserved for this BMC",
     busy: "the head was overloaded",
     overloaded: "the head was overloaded",
     defect: "an internal error occurred; see the head's log",

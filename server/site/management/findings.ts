@@ -6,6 +6,13 @@ import { misplacedBmcFix, misplacedBmcs, type MisplacedBmcsDeps } from "./mispla
 
 export const managementFindings: FeatureFindings<MisplacedBmcsDeps> = {
   why: (why, { node, nowMs }, deps) => {
+    const reserved = bmcReservation(node);
+    if (reserved !== undefined && deps.unknownBmcs.hasConflict(reserved.mac))
+      return withFindings(
+        why,
+        [`its BMC gets no address, because another device has ${reserved.ip}; the head's log names it`],
+        ["change bmc.address, or disconnect that device"],
+      );
     const [bmc] = misplacedBmcs([node], deps, nowMs);
     if (bmc === undefined) return why;
     const result = bmc.ip === undefined ? "" : ` and got ${bmc.ip}, which users can reach`;

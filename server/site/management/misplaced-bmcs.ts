@@ -13,7 +13,7 @@ export type MisplacedBmcsDeps = {
   directory: Directory;
   /** The contacts are the requests on the nodes' network. */
   tracker: { contacts: { of: (nodeId: undefined, addresses: readonly string[]) => Contact[] } };
-  unknownBmcs: Pick<UnknownBmcs, "lastSeenOnManagement">;
+  unknownBmcs: Pick<UnknownBmcs, "lastSeenOnManagement" | "hasConflict">;
   running: () => { leases: () => readonly Lease[] } | undefined;
 };
 

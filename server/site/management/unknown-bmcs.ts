@@ -2,7 +2,7 @@ import { onClockStep } from "../../base/lib/clock.ts";
 import { type Ipv4, isIpv4, subnetContains } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { ManagementNetwork } from "../../state/config/config.ts";
-import type { Contact } from "../../state/model/contact.ts";
+import { addressInUse, type Contact } from "../../state/model/contact.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { Lease } from "../../state/model/node.ts";
 import type { DiscoveredBmcResponse } from "../../state/model/responses/leases.ts";
@@ -13,6 +13,8 @@ const mostBmcs = 10_000;
 /** Remembers the BMCs that have requested an address since the head started, including those that got none. */
 export class UnknownBmcs {
   readonly #byMac = new Map<Mac, DiscoveredBmcResponse>();
+  /** Only the BMCs of nodes can be in this set, so it needs no limit. */
+  readonly #withoutAddress = new Set<Mac>();
 
   constructor() {
     onClockStep(({ move }) => {
@@ -20,8 +22,11 @@ export class UnknownBmcs {
     });
   }
 
-  note(network: DiscoveredBmcResponse["network"], { mac, address = "", vendorClass, atMs }: Contact): void {
+  note(network: DiscoveredBmcResponse["network"], contact: Contact): void {
+    const { mac, address = "", vendorClass, atMs, outcome, detail } = contact;
     if (mac === undefined) return;
+    if (detail === addressInUse) this.#withoutAddress.add(mac);
+    else if (outcome === "answered") this.#withoutAddress.delete(mac);
     const ip: Ipv4 | undefined = isIpv4(address) ? address : undefined;
     const before = this.#byMac.get(mac);
     this.#byMac.delete(mac);
@@ -35,6 +40,11 @@ export class UnknownBmcs {
     });
     const [oldest] = this.#byMac.keys();
     if (oldest !== undefined && this.#byMac.size > mostBmcs) this.#byMac.delete(oldest);
+  }
+
+  /** Returns true if a BMC has got no address because another device has its reserved one. */
+  hasConflict(mac: Mac): boolean {
+    return this.#withoutAddress.has(mac);
   }
 
   /** Returns when a client last sent a request on the management network, also if it is the BMC of a node. */

@@ -156,7 +156,7 @@ export const networkKeys = {
     ),
     probe: described(
       z.enum(["auto", "off"]).default("auto"),
-      "`auto` checks that a pool address is unused before offering it to a machine that never had it. `off` skips the check.",
+      "`auto` checks that a pool address is unused before offering it to a machine that never had it, and does the same for the reserved address of a BMC. `off` skips the check.",
     ),
     broadcast: described(
       z.enum(["asked", "always"]).default("asked"),

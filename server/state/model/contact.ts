@@ -20,6 +20,9 @@ export type Contact = {
 /** Records a request. `identifiers` (such as the UUID) are used to find the node if the MAC address is unknown. Never throws. */
 export type NoteContact = (contact: Contact, identifiers?: Said) => void;
 
+/** The `detail` of a BMC's request that got no reply because another device has its reserved address. */
+export const addressInUse = "address-in-use";
+
 const notMeantForTheHead: ReadonlySet<string> = new Set([
   "other-server",
   "not-booting",

@@ -647,6 +647,23 @@ test("nodes and lease holders get an offer without a probe", async () => {
   assert.deepEqual(probe.asked, []);
 });
 
+test("a BMC is offered its reserved address only if no other device has it", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  const probe = new Neighbours({ "10.77.0.101": "52:54:00:00:00:99", "10.77.0.102": bert.mac });
+  const { wire, time, nodes, server } = await bench({ probe });
+  for (const [index, bmc] of [anna, bert, carl].entries()) {
+    const settings = { bmc: { mac: bmc.mac, address: `10.77.0.10${index + 1}` } };
+    nodes.push({ ...nodeOf(`n00${index + 1}`, `10.77.0.1${index + 1}`, []), settings });
+    wire.receive(ask("DISCOVER", bmc));
+  }
+  await later(t, time);
+  assert.deepEqual(
+    wire.sent.map(({ packet }) => packet.yiaddr),
+    ["10.77.0.102", "10.77.0.103"],
+  );
+  assert.equal(server.counters()["dropped.address-in-use"], 1);
+});
+
 test("a busy server offers addresses without probing them", async () => {
   const probe = new Neighbours({});
   const { wire, server } = await bench({ probe });

@@ -39,3 +39,20 @@ test("a node's BMC on the nodes' network is reported until it appears on the man
   assert.deepEqual(await warnings(), []);
   assert.doesNotMatch(await run("why", "n1"), /its BMC 02/);
 });
+
+test("why reports a BMC whose reserved address another device has, until it gets an offer", async (t) => {
+  const { core, run } = await serveHead(t);
+  const mac = "02:00:00:00:02:01" as Mac;
+  await run("add-node", "n1", "--setting", `bmc.mac=${mac}`, "--setting", "bmc.address=10.9.1.1");
+  const request = {
+    protocol: "DHCP",
+    atMs: Date.now(),
+    mac,
+    address: undefined,
+    request: "DISCOVER",
+  } as const;
+  core.unknownBmcs.note("management", { ...request, outcome: "failed", detail: "address-in-use" });
+  assert.match(await run("why", "n1"), /its BMC gets no address, because another device has 10.9.1.1/);
+  core.unknownBmcs.note("management", { ...request, outcome: "answered", detail: "OFFER" });
+  assert.doesNotMatch(await run("why", "n1"), /another device/);
+});
