@@ -91,8 +91,9 @@ async function crash(nfsServer: string, alsoKill: readonly string[] = []): Promi
 
 test("the package installs, and the service boots a node", limit, async () => {
   const kernelArguments = labKernelArguments("tcg").map((argument) => `--kernel-argument ${argument}`);
+  // Neither this head nor the image busybox has chronyd.
   await head(`apt-get install -y --no-install-recommends /opt/old.deb
-    provision init --interface eth0 --pool 10.77.0.200-10.77.0.250 --image busybox --authorized-key "$(cat /root/.ssh/authorized_keys)"
+    provision init --interface eth0 --pool 10.77.0.200-10.77.0.250 --without ntp --image busybox --authorized-key "$(cat /root/.ssh/authorized_keys)"
     echo 'cluster: { rootJobs: true }' >>/etc/provision/provision.yaml
     cp -al /opt/busybox /var/lib/provision/images/
     provision add-node n001 --mac ${nodeMac} --ip ${nodeAddress} ${kernelArguments.join(" ")}
