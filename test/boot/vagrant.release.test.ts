@@ -86,6 +86,12 @@ describe("a Vagrant cluster", { timeout: 3_600_000 }, () => {
   });
 
   it("halts and starts again with the same firmware", async (t) => {
+    // On a slow host, systemd stops waiting for the NIC before udev has announced it.
+    const dropIns = "/etc/systemd/system/sys-subsystem-net-devices-eth1.device.d";
+    await ssh(
+      "pc1",
+      `sudo mkdir ${dropIns}; printf '[Unit]\\nJobRunningTimeoutSec=1ms\\n' | sudo tee ${dropIns}/slow.conf`,
+    );
     await vagrant(t, "halt");
     assert.deepEqual(await states(t), ["pc1 shutoff", "n001 shutoff", "n002 shutoff"]);
     const output = await vagrant(t, "up");

@@ -49,7 +49,11 @@ install_package() {
 
 # A unit of its own works whichever network manager the box uses.
 configure_network() {
-  is_applied address "$fixed_address" && return
+  if is_applied address "$fixed_address"; then
+    # The unit that an earlier release has written fails if the boot was slow.
+    systemctl start provision-cluster-network.service
+    return
+  fi
   [ ! -e "$applied/address" ] ||
     fail "The head's address would change to $fixed_address with these settings. Run:" "" "    vagrant destroy --force && vagrant up"
   echo "$name" >/etc/hostname
@@ -59,13 +63,16 @@ configure_network() {
   cat >/etc/systemd/system/provision-cluster-network.service <<UNIT
 [Unit]
 Description=Address of the head on the cluster network
-Requires=sys-subsystem-net-devices-$interface.device
+# Under emulation, udev can announce the NIC after systemd has stopped waiting for it.
+Wants=sys-subsystem-net-devices-$interface.device
 After=sys-subsystem-net-devices-$interface.device
 Before=provision.service
 
 [Service]
 Type=oneshot
 RemainAfterExit=yes
+Restart=on-failure
+RestartSec=5
 ExecStart=ip link set $interface up
 ExecStart=ip address replace $fixed_address broadcast + dev $interface
 
