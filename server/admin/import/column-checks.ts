@@ -48,7 +48,7 @@ export function chooseSerial(columns: readonly Column[], rows: readonly Row[]): 
   const machines = Math.max(0, ...names.map((column) => distinct(rows, column)));
   const counts = new Map(candidates.map((column) => [column, new Set(column.values).size]));
   const countOf = (column: Column): number => counts.get(column) ?? 0;
-  // Of two columns with one rank, the one with more values lists parts, unless the names or the BMCs show as many machines.
+  // If two columns have the same rank, the one with more values lists parts, unless the names or BMCs show as many machines.
   const distance = (column: Column): number => Math.abs(countOf(column) - machines);
   const fullest = Math.max(0, ...candidates.map(({ values }) => values.length));
   const isSparse = ({ values }: Column): number =>

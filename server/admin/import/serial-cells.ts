@@ -3,7 +3,7 @@ import { readSerial } from "../../state/model/serial-number.ts";
 import { splitWords } from "./draft.ts";
 import { classifyHeader } from "./table-headers.ts";
 
-/** What a cell in the column of serial numbers holds. `isText` marks a heading or a sentence, which does not stand for a machine. */
+/** A serial cell holds the serial numbers of one row. `isText` marks a heading or a sentence, which does not stand for a machine. */
 export type SerialCell = { serials: readonly string[]; remark?: string; error?: string; isText?: boolean };
 
 const notSerial = "is not a serial number";

@@ -21,7 +21,7 @@ export async function knownAddresses(
   const add = (address: string | undefined, owner: Owner): void => {
     if (address === undefined) return;
     const earlier = owners.get(address) ?? [];
-    // Of any two owners, one is not the BMC in question.
+    // Two owners are enough for a lookup, because at least one of them is not the BMC that is being checked.
     if (earlier.length < 2) owners.set(address, [...earlier, owner]);
   };
   for (const address of [head, management?.address]) add(address, { name: "the head" });

@@ -2,7 +2,7 @@ import { naturalOrder } from "../../../common/natural-order.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { Results } from "./results.ts";
 
-/** What one machine has. Machines with the same `value` are equal. */
+/** A sample is the value that one machine has. Machines with the same `value` are equal. */
 export type Sample = { node: ClusterNode; value: string };
 
 export type Comparison<T extends Sample> = {

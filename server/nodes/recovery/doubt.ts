@@ -3,7 +3,7 @@ import { crowdDoubt, type Facts, networkDoubt, type Refusal, type Verdict } from
 import { togetherMs } from "./records.ts";
 import { stallMs } from "./stalled-boots.ts";
 
-/** What the head has found out about an absent node. */
+/** An observation holds what the head has found out about an absent node. */
 export type Observation = {
   verdict?: Verdict;
   /** The refusal from the latest probe or inspection. */
