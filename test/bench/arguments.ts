@@ -25,7 +25,7 @@ downloaded from the Debian archive into a cache and are not installed. Requires 
   --trees TREES   in the mpmake suite, build only these source trees: ${treeNames.join(",")}; each takes a few minutes
   --roots ROOTS   in the root suite, boot a lab node only with these roots: ${rootNames.join(",")}
   --machines N    in the storm suite, run only the storm with real files and roots, with N machines instead of 500
-  --rounds N      the number of rounds of the root, tls, tpm, list, failover, takeover and idle-pair suites, of that storm and
+  --rounds N      the number of rounds of the root, tls, tpm, list, quiet, failover, takeover and idle-pair suites, of that storm and
                   of the builds of source trees
   --quick         run for only a few minutes; results vary more
   --json          {"machine":…,"rows":[{"suite","case","ours","rival","rivalName","unit","ratio","spread"}]}

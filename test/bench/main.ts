@@ -19,6 +19,7 @@ import { migrationSuite } from "./migration-suite.ts";
 import { mpmakeSuite } from "./mpmake-suite.ts";
 import { nfsSuite } from "./nfs-suite.ts";
 import { placementSuite } from "./placement-suite.ts";
+import { quietSuite } from "./quiet-suite.ts";
 import { ours, type Row, type Suite } from "./report.ts";
 import { Rivals } from "./rivals.ts";
 import { runningSuite } from "./running-suite.ts";
@@ -53,6 +54,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   mpmake: mpmakeSuite,
   mexec: mexecSuite,
   list: listSuite,
+  quiet: quietSuite,
   migration: migrationSuite,
   frontend: frontendSuite,
   nfs: nfsSuite,
