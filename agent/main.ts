@@ -1,14 +1,15 @@
 import { existsSync } from "node:fs";
 import { uptime } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../common/errors.ts";
 import { taskProgram } from "../common/tasks.ts";
+import { type Confinement, confineProcesses } from "./confinement/confinement.ts";
 import { type AgentChecks, agentChecks } from "./health/agent-checks.ts";
 import { nvidiaDeviceCreator } from "./health/nvidia-devices.ts";
 import { IncidentQueue } from "./incidents/queue.ts";
 import { watchIncidents } from "./incidents/watch.ts";
 import { readText } from "./lib/files.ts";
+import { nextTick, sleepUntil, tickAfter } from "./lib/tick.ts";
 import { applyLimitsWithoutSystemd, watchRamFiles } from "./limits/node-limits.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { authorityOf, loadConfig } from "./config.ts";
@@ -79,6 +80,7 @@ async function run(): Promise<void> {
   process.once("SIGINT", () => stop.abort());
   const config = loadConfig(configFile);
   say(`agent started on ${config.node}, reporting to ${config.url}`);
+  const confinement = confineProcesses(root);
   // This can load the watchdog's driver, which knows whether the watchdog caused this boot.
   await checkWatchdog();
   startPulse(stateDirectory);
@@ -107,6 +109,7 @@ async function run(): Promise<void> {
     onJobStart: (uid) => void jobStartsMs.set(uid, performance.now()),
     program: nativeProgram,
     socket: join(stateDirectory, "agent.sock"),
+    jobCpus: confinement.jobCpus,
     shared: [],
     say,
   });
@@ -136,8 +139,9 @@ async function run(): Promise<void> {
     root,
     localMountPoints,
     () => void problems.query(checks.siteSource),
+    confinement.unconfined,
   );
-  const { problems, pendingChecks } = problemMonitor(updater, checks);
+  const { problems, pendingChecks } = problemMonitor(updater, checks, confinement);
   const readiness = nodeReadiness(
     {
       root,
@@ -153,7 +157,8 @@ async function run(): Promise<void> {
   const rootKeeper = machineRootKeeper(stateDirectory, say);
   const tasks = new TaskRunner({
     head,
-    run: (task) => runTaskProgram([process.argv[0] ?? "", taskProgram], task),
+    // The speed tests measure all CPUs.
+    run: (task) => confinement.unconfined(() => runTaskProgram([process.argv[0] ?? "", taskProgram], task)),
     say,
   });
   const session = new Session(
@@ -180,7 +185,8 @@ async function run(): Promise<void> {
       clock: {
         nowMs: () => performance.now(),
         uptimeSeconds: uptime,
-        sleep: (ms, signal) => sleep(ms, undefined, { signal }),
+        sleep: (ms, signal) => sleepUntil(performance.now() + ms, signal),
+        tickAfter,
         chance: Math.random,
       },
       updates: () => updater.report(),
@@ -284,7 +290,7 @@ async function watchDisks(signal: AbortSignal): Promise<void> {
   let asked = "";
   let seen = { event: "", outline: "" };
   for (;;) {
-    await sleep(diskCheckMs, undefined, { signal });
+    await nextTick(diskCheckMs, signal);
     if (!existsSync(storageConfigFile)) continue;
     // The kernel counts what it tells udev: of a disk that comes or goes too. Read first, so that nothing is missed.
     const event = readText("/sys/kernel/uevent_seqnum") ?? "";
@@ -320,6 +326,7 @@ function missingLocalMounts(): readonly string[] {
 function problemMonitor(
   updater: Updater,
   checks: AgentChecks,
+  confinement: Confinement,
 ): { problems: ProblemMonitor; pendingChecks: () => string[] } {
   const missing = (): string[] => [
     ...missingNetworkMounts().map(({ target }) => target),
@@ -346,6 +353,7 @@ function problemMonitor(
     () => recordedProblems(join(stateDirectory, "problems")),
     missingUnits(),
     checkWatchdog,
+    confinement.check,
     ...(readText("/proc/cmdline")?.includes(" provision.verity=") === true ? [rootDamage()] : []),
     () => updater.problems(),
   ];
@@ -372,7 +380,7 @@ function currentProblems(monitor: ProblemMonitor): readonly NodeProblem[] {
 async function checkRegularly(subject: ProblemMonitor | RootKeeper, signal: AbortSignal): Promise<void> {
   for (;;) {
     await subject.check();
-    await sleep(problemCheckMs, undefined, { signal });
+    await nextTick(problemCheckMs, signal);
   }
 }
 

@@ -10,7 +10,7 @@ import {
   type GossipMessage,
   type Verdict,
 } from "./message.ts";
-import { type Plan, planFor } from "./plan.ts";
+import { type Plan, planFor, restingPlan, shortestPeriodMs } from "./plan.ts";
 import { type Suspect, Suspicions } from "./suspicion.ts";
 import { LoadTable, type Version } from "./table.ts";
 
@@ -50,6 +50,10 @@ const askedForMs = 3000;
 const greetEveryMs = 1000;
 /** Maximum number of members that are checked when searching for one to send a handshake to. */
 const greetLimit = 64;
+/** Rounds do not start exactly on time. What is due this soon is sent now, because the next round may be a second away. */
+const earlyMs = shortestPeriodMs / 2;
+/** A new member does not rest in its first rounds, which it needs for the handshakes with the others. */
+const joiningRounds = 40;
 
 /**
  * Implements the gossip protocol for one member, without I/O: takes the time, incoming messages and the local
@@ -63,7 +67,10 @@ export class Gossip {
   /** Maps the ID of each probed member to the members that requested the probe and are waiting for its result. */
   readonly #asked = new Map<number, { by: Peer; untilMs: number }[]>();
   #roster: Roster = rosterOf([], []);
+  #usual: Plan;
+  /** The plan until the next round: the usual one, or that of a resting member. */
   #plan: Plan;
+  #rounds = 0;
   #counter = 0;
   #sequence = 0;
   #heads: readonly Peer[] = [];
@@ -75,7 +82,8 @@ export class Gossip {
 
   constructor(deps: GossipDeps) {
     this.#deps = deps;
-    this.#plan = planFor(1, "node");
+    this.#usual = planFor(1, "node");
+    this.#plan = this.#usual;
     this.table = new LoadTable({ own: deps.own.id });
     this.#suspicions = new Suspicions(this.table);
   }
@@ -84,11 +92,17 @@ export class Gossip {
     return this.#plan;
   }
 
+  get isResting(): boolean {
+    return this.#plan !== this.#usual;
+  }
+
   setRoster(roster: Roster): void {
     this.#roster = roster;
     this.#heads = roster.peers.filter(({ id, role }) => role === "head" && id !== this.#deps.own.id);
     const role = roster.byId.get(this.#deps.own.id)?.role ?? "node";
-    this.#plan = planFor(roster.peers.length, role, roster.slowdown);
+    const { isResting } = this;
+    this.#usual = planFor(roster.peers.length, role, roster.slowdown);
+    this.#plan = isResting ? restingPlan(this.#usual) : this.#usual;
     this.table.setLimit(this.#plan.tableLimit);
     this.table.forget(this.#isMember);
     this.#acquaintances.forget(this.#isMember);
@@ -96,14 +110,23 @@ export class Gossip {
     this.#queued = 0;
   }
 
-  /** Runs one gossip round and returns the messages to send. Call it once per period. */
-  tick(own: OwnLoad, nowMs: number): readonly Outgoing[] {
+  /**
+   * Runs one gossip round and returns the messages to send. Call it again after the period that `plan` has afterwards.
+   * If `isIdle` is true, the member rests until then, unless it is detecting or announcing a failure.
+   */
+  tick(own: OwnLoad, nowMs: number, isIdle = false): readonly Outgoing[] {
     this.#setOwn(own, nowMs);
     if (!this.#isMember(this.#deps.own.id)) return [];
-    const suspects = this.#suspicions.round(nowMs, this.#plan, this.#roster.byId.size);
+    const ended = this.#plan;
+    const suspects = this.#suspicions.round(nowMs, ended, this.#roster.byId.size);
+    this.#rounds += 1;
+    const rests = isIdle && this.#suspicions.isCalm && this.#rounds > joiningRounds;
+    this.#plan = rests ? restingPlan(this.#usual) : this.#usual;
     const saying = this.#news(nowMs);
     return [
-      ...this.#targets(this.#plan.fanout).map((peer) => this.#say(peer, saying, nowMs)),
+      ...this.#targets(Math.max(ended.fanout, this.#plan.fanout)).map((peer) =>
+        this.#say(peer, saying, nowMs),
+      ),
       ...this.#tellHeads(nowMs),
       ...this.#greetUnknown(nowMs),
       ...suspects.slice(0, suspectLimit).flatMap((suspect) => this.#ask(suspect, nowMs)),
@@ -195,7 +218,7 @@ export class Gossip {
 
   #tellHeads(nowMs: number): readonly Outgoing[] {
     const { headEveryMs } = this.#plan;
-    if (headEveryMs === 0 || nowMs - this.#sentToHeadsAtMs < headEveryMs - 1) return [];
+    if (headEveryMs === 0 || nowMs - this.#sentToHeadsAtMs < headEveryMs - earlyMs) return [];
     this.#sentToHeadsAtMs = nowMs;
     return this.#heads.map((head) => this.#sayOwn(head, nowMs));
   }
@@ -207,7 +230,7 @@ export class Gossip {
 
   /** Contacts a member that was never seen, has left or is dead, because it may be reachable again. */
   #greetUnknown(nowMs: number): readonly Outgoing[] {
-    if (nowMs - this.#greetedAtMs < greetEveryMs - 1) return [];
+    if (nowMs - this.#greetedAtMs < greetEveryMs - earlyMs) return [];
     this.#greetedAtMs = nowMs;
     const { peers } = this.#roster;
     const first = Math.floor(this.#deps.chance() * peers.length);

@@ -20,9 +20,14 @@ export type Plan = {
   suspectAfterMs: number;
   /** Time until a silent suspect is declared dead: `least` if enough members confirm the suspicion, `most` if no member confirms it. */
   deadAfterMs: { least: number; most: number };
+  /** How much later than at the usual pace a round can notice that a member is silent. The suspect gets that much less time. */
+  lagMs: number;
 };
 
-const shortestPeriodMs = 250;
+export const shortestPeriodMs = 250;
+
+/** A resting member wakes once in the time of this many polls of the socket. */
+const pollsPerRest = 4;
 
 /** Up to this cluster size, the entries of all members fit in every message. */
 const smallCluster = 48;
@@ -45,6 +50,7 @@ export function planFor(members: number, role: Peer["role"], slowdown = 1): Plan
       watches: true,
       suspectAfterMs: 2250 * slowdown,
       deadAfterMs: { least: 1250 * slowdown, most: 2250 * slowdown },
+      lagMs: 0,
     };
   }
   return {
@@ -57,5 +63,21 @@ export function planFor(members: number, role: Peer["role"], slowdown = 1): Plan
     watches: role === "head",
     suspectAfterMs: 5000,
     deadAfterMs: { least: 3000, most: 4000 },
+    lagMs: 0,
+  };
+}
+
+/**
+ * Returns the parameters for a member whose load no placement needs. It wakes once a second, and sends as many messages then as it
+ * otherwise does in a second. News therefore spreads as fast, and the other members need not know its pace.
+ */
+export function restingPlan(usual: Plan): Plan {
+  const periodMs = usual.listenEveryMs * pollsPerRest;
+  return {
+    ...usual,
+    periodMs,
+    listenEveryMs: periodMs,
+    fanout: (usual.fanout * periodMs) / usual.periodMs,
+    lagMs: periodMs - usual.periodMs,
   };
 }

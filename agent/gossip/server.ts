@@ -1,7 +1,9 @@
 import { messageOf } from "../../common/errors.ts";
+import { callAt, tickAfter } from "../lib/tick.ts";
 import { bootClockMs } from "./clock.ts";
 import { Gossip, type Outgoing, type OwnLoad } from "./gossip.ts";
 import type { MembershipSource } from "./membership.ts";
+import { shortestPeriodMs } from "./plan.ts";
 import { RefusalLog } from "./refusal-log.ts";
 import { GossipSocket } from "./socket.ts";
 import type { LoadTable } from "./table.ts";
@@ -16,6 +18,8 @@ export type GossipServerDeps = {
   membership: MembershipSource;
   /** Returns this member's load. It is called once per gossip round. */
   sample: (nowMs: number) => OwnLoad;
+  /** Returns true if no placement needs this member's load, so that it may gossip at a slower pace. */
+  isIdle?: () => boolean;
   /** Writes one line of plain text to the journal. */
   say: (line: string) => void;
 };
@@ -37,7 +41,7 @@ export class GossipServer {
   readonly #refusals = new RefusalLog();
   readonly #endMembership: () => void;
   #socket: GossipSocket | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #cancelWake: (() => void) | undefined;
   #rebinding: NodeJS.Timeout | undefined;
   #listenedAtMs = -Infinity;
   #failure = "";
@@ -48,7 +52,7 @@ export class GossipServer {
     this.#gossip = new Gossip({ own, session: randomInt(1, 2 ** 32), chance: Math.random });
     this.#endMembership = deps.membership.onChange(() => this.#membershipChanged());
     this.#membershipChanged();
-    this.#wake(bootClockMs());
+    this.#wake(performance.now());
   }
 
   /**
@@ -63,7 +67,7 @@ export class GossipServer {
   /** Stops gossip. If `leaving` is true, it first announces the departure to other members. */
   stop({ leaving }: { leaving: boolean }): void {
     this.#endMembership();
-    clearTimeout(this.#timer);
+    this.#cancelWake?.();
     if (leaving) {
       // Read pending messages first to learn the new session number of any restarted peer. The peer ignores messages without it.
       this.#listen();
@@ -77,6 +81,8 @@ export class GossipServer {
     const roster = this.#deps.membership.roster();
     if (roster === undefined) return;
     this.#gossip.setRoster(roster);
+    // The member may take jobs again, and the others should learn that at once.
+    if (this.#gossip.isResting) this.#wakeAt(performance.now(), performance.now());
     const address = roster.byId.get(this.#deps.membership.own.id)?.address;
     if (address === this.#socket?.address) return;
     this.#close();
@@ -102,24 +108,28 @@ export class GossipServer {
   }
 
   /**
-   * Reads pending datagrams and runs a gossip round if one is due.
+   * Reads pending datagrams and runs a gossip round if one is due. `roundMs` is a time of `performance.now`, as those of the ticks are.
    * A round that is almost due runs too, because Node's timers can fire a millisecond early.
    */
   #wake(roundMs: number): void {
     const heard = this.#listen();
-    const nextMs = bootClockMs() > roundMs - freshForMs ? this.#round(roundMs) : roundMs;
-    const { listenEveryMs } = this.#gossip.plan;
-    const restMs = heard === batchDatagrams ? 1 : heard >= busy.datagrams ? busy.everyMs : listenEveryMs;
-    const waitMs = Math.max(1, Math.min(restMs, Math.ceil(nextMs - bootClockMs())));
-    this.#timer = setTimeout(() => this.#wake(nextMs), waitMs);
+    const nextMs = performance.now() > roundMs - freshForMs ? this.#round() : roundMs;
+    const nowMs = performance.now();
+    const pollMs =
+      heard >= busy.datagrams ? nowMs + busy.everyMs : tickAfter(nowMs, this.#gossip.plan.listenEveryMs);
+    this.#wakeAt(heard === batchDatagrams ? 0 : Math.min(pollMs, nextMs), nextMs);
   }
 
-  /** Runs a gossip round and returns when the next is due. The period counts from `dueMs`, so that the schedule does not drift. */
-  #round(dueMs: number): number {
+  #wakeAt(atMs: number, roundMs: number): void {
+    this.#cancelWake?.();
+    this.#cancelWake = callAt(atMs, () => this.#wake(roundMs));
+  }
+
+  /** Runs a gossip round and returns when the next is due. After a late round, a tick that would follow very soon is skipped. */
+  #round(): number {
     const nowMs = bootClockMs();
-    this.#send(this.#gossip.tick(this.#deps.sample(nowMs), nowMs));
-    const { periodMs } = this.#gossip.plan;
-    return Math.max(dueMs + periodMs, nowMs + periodMs / 2);
+    this.#send(this.#gossip.tick(this.#deps.sample(nowMs), nowMs, this.#deps.isIdle?.()));
+    return tickAfter(performance.now() + shortestPeriodMs / 2, this.#gossip.plan.periodMs);
   }
 
   /** Reads one batch of datagrams and returns their number. */

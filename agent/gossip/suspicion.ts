@@ -44,7 +44,12 @@ export class Suspicions {
     this.#table = table;
   }
 
-  /** Updates the suspicions and returns the members to probe now. Call it once per period. */
+  /** True if no member is suspected and no death is being announced. */
+  get isCalm(): boolean {
+    return this.#suspected.size === 0 && this.#dead.size === 0;
+  }
+
+  /** Updates the suspicions and returns the members to probe now. Call it once per period, with the plan of the period that has ended. */
   round(nowMs: number, plan: Plan, members: number): readonly Suspect[] {
     const awakeMs = this.#awake(nowMs, plan);
     for (const [id, { untilMs }] of this.#dead) if (nowMs > untilMs) this.#dead.delete(id);
@@ -62,7 +67,7 @@ export class Suspicions {
       if (version === undefined) continue;
       // Start to suspect the member. Start again if the member has sent a newer load entry but has been silent since.
       if (suspicion === undefined || compareVersions(version, suspicion.version) > 0) {
-        asked.push(this.#suspect(id, version));
+        asked.push(this.#suspect(id, version, this.#missedMs(id, nowMs, plan)));
         continue;
       }
       suspicion.awakeMs += awakeMs;
@@ -126,8 +131,14 @@ export class Suspicions {
     }
   }
 
-  #suspect(id: number, version: Version): Suspect {
-    this.#suspected.set(id, { version, awakeMs: 0, confirmedBy: new Set() });
+  /** Returns for how long a member would already have been suspected if the local agent had not been resting. */
+  #missedMs(id: number, nowMs: number, { suspectAfterMs, lagMs }: Plan): number {
+    const overdueMs = (this.#table.get(id, nowMs)?.ageMs ?? 0) - suspectAfterMs - this.#asleepMs;
+    return Math.max(0, Math.min(overdueMs, lagMs));
+  }
+
+  #suspect(id: number, version: Version, awakeMs: number): Suspect {
+    this.#suspected.set(id, { version, awakeMs, confirmedBy: new Set() });
     this.#table.mark(id, version, "suspect");
     return { id, version, isNew: true };
   }

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { reportIntervalMs } from "../../common/contract.ts";
 import { messageOf } from "../../common/errors.ts";
 import { readText } from "../lib/files.ts";
+import { nextTick } from "../lib/tick.ts";
 import { kernelLog } from "../probes/kernel-log.ts";
 import type { Run } from "../lib/run-program.ts";
 import { queueKernelIncidents } from "./kernel-incidents.ts";
@@ -39,7 +39,7 @@ export async function watchIncidents(
   const repeat = async (step: () => unknown): Promise<void> => {
     for (;;) {
       await attempt(step);
-      await sleep(reportIntervalMs, undefined, { signal });
+      await nextTick(reportIntervalMs, signal);
     }
   };
   await Promise.all([

@@ -1,12 +1,12 @@
 import { existsSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../common/errors.ts";
 import { type FileCleanup, fileCleanupFile, limitsScript, slurmCommandPath } from "../../common/limits.ts";
 import { UserNames } from "../jobs/user-names.ts";
 import { readJson, readText } from "../lib/files.ts";
 import { type Run, runProgram } from "../lib/run-program.ts";
+import { nextTick } from "../lib/tick.ts";
 import { FileCleaner } from "./file-cleaner.ts";
 import { isInUse, usersWithProcesses } from "./job-users.ts";
 import { ipcStores, tmpfsStore } from "./ram-stores.ts";
@@ -55,7 +55,7 @@ export async function watchRamFiles(
       }),
   );
   for (;;) {
-    await sleep(checkMs, undefined, { signal });
+    await nextTick(checkMs, signal);
     for (const cleaner of cleaners)
       await cleaner.check().catch((error: unknown) => say(`cannot remove files: ${messageOf(error)}`));
   }

@@ -33,6 +33,8 @@ export type NativeOptions = {
   program: string;
   /** Where users find the agent. */
   socket: string;
+  /** The CPUs of jobs, such as `0-63`. By default, jobs inherit those of the agent. */
+  jobCpus?: string | undefined;
   onConnection: (connection: Connection) => void;
   say: (line: string) => void;
 };
@@ -62,7 +64,7 @@ export class Native {
     this.#child = spawn(options.program, ["3", options.socket], {
       argv0: "mexecd",
       stdio: ["ignore", "inherit", "inherit", "pipe"],
-      env: {},
+      env: options.jobCpus === undefined ? {} : { PROVISION_JOB_CPUS: options.jobCpus },
     });
     this.#socket = this.#child.stdio[3] as Socket;
     const ready = Promise.withResolvers<void>();

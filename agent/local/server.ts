@@ -1,7 +1,7 @@
 import { messageOf } from "../../common/errors.ts";
 import { parseJson } from "../../common/parse-json.ts";
 import { frame } from "./frames.ts";
-import { type Connection, type LocalConnection, Native } from "./native.ts";
+import { type Connection, type LocalConnection, Native, type NativeOptions } from "./native.ts";
 
 /** A question as it came: JSON of the client, of which only `kind` is known. */
 export type LocalRequest = Readonly<Record<string, unknown>>;
@@ -9,7 +9,7 @@ export type LocalRequest = Readonly<Record<string, unknown>>;
 /** Answers by frames to the connection; further frames of the client go to the connection's `onFrame`, which it sets. */
 export type LocalHandler = (connection: LocalConnection, request: LocalRequest) => void | Promise<void>;
 
-export type LocalServerOptions = {
+export type LocalServerOptions = Pick<NativeOptions, "jobCpus"> & {
   /** mexecd. */
   program: string;
   socket: string;
@@ -51,13 +51,14 @@ export class LocalServer {
 
   /** Until the signal aborts. What is in the way is said, and tried again. */
   async run(signal: AbortSignal): Promise<void> {
-    const { program, socket, say, sleep } = this.#options;
+    const { program, socket, jobCpus, say, sleep } = this.#options;
     let said = "";
     let failures = 0;
     while (!signal.aborted) {
       const native = new Native({
         program,
         socket,
+        jobCpus,
         say,
         onConnection: (connection) => this.#take(connection),
       });

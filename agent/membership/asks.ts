@@ -20,7 +20,7 @@ const connectionLimitMs = 3000;
 /** A node that takes longer is busy, or dead and not yet known to be: the job goes elsewhere. */
 const answerLimitMs = 1000;
 
-/** So long a conversation without questions goes on where there are too many members to be connected to all. */
+/** So long a conversation without questions stays open, unless its connection is held ready for jobs. */
 const idleLimitMs = 60_000;
 
 export type AskDeps = {
@@ -114,11 +114,11 @@ export class Asks {
     this.#conversation(member).channel.then(ended, ended);
   }
 
-  /** A connection is given up only when nothing is open on it. */
-  endIdle(): void {
+  /** Closes the unused channels, except those to members that `keeps` accepts. A connection is given up only when nothing is open on it. */
+  endIdle(keeps: (member: number) => boolean = () => false): void {
     const sinceMs = this.#deps.nowMs() - idleLimitMs;
     for (const [member, { channel, asked, usedMs }] of this.#conversations) {
-      if (asked.size > 0 || usedMs > sinceMs) continue;
+      if (asked.size > 0 || usedMs > sinceMs || keeps(member)) continue;
       // At once, as the next question needs another channel.
       this.#conversations.delete(member);
       channel.then(

@@ -75,6 +75,8 @@ export class ClusterMember {
   #migration: Migration | undefined;
   #usageAtMs = -Infinity;
   #lastMet = 0;
+  /** The local programs, such as mon and mpmake, that follow the load. */
+  #followers = 0;
   #stopped = false;
 
   constructor(deps: MemberDeps) {
@@ -196,7 +198,9 @@ export class ClusterMember {
     const unlist = typeof build === "string" ? this.#submitted.addBuild(connection, build) : undefined;
     followLoad(connection, view, (ms, step) => {
       const timer = setInterval(step, ms);
+      this.#followers += 1;
       return () => {
+        this.#followers -= 1;
         clearInterval(timer);
         unlist?.();
       };
@@ -238,7 +242,8 @@ export class ClusterMember {
     const best = new BestSpeed();
     for (let time = 0; !this.#stopped; time += 1) {
       const pause = () => sleep(speedPauseMs);
-      this.#sampler.setSpeed(best.add(await measureSpeed(() => performance.now(), pause)));
+      if (time < measuredAgainMs.length || !this.#isIdle())
+        this.#sampler.setSpeed(best.add(await measureSpeed(() => performance.now(), pause)));
       await sleep(measuredAgainMs[time] ?? measuredAgainMs.at(-1), undefined, { ref: false });
     }
   }
@@ -257,9 +262,17 @@ export class ClusterMember {
         this.#meet();
         return this.#sampler.sample(nowMs);
       },
+      isIdle: () => this.#isIdle(),
       say,
     });
     this.#gossip = { server, boot };
+  }
+
+  /** Returns true if no job can arrive, as on a Slurm node, and if no local user and no HTTP service needs the cluster's load. */
+  #isIdle(): boolean {
+    const own = this.#deps.members.byId(this.#deps.own.id);
+    if (own?.role !== "node" || own.guests || own.serves === true) return false;
+    return this.#followers + this.#placement.guests + this.ownJobs() === 0;
   }
 
   /** Another certificate is of another boot, as the head counts them: what was said before is not to be mistaken for it. */
@@ -285,18 +298,20 @@ export class ClusterMember {
     });
   }
 
-  /** In turn, so that one that refuses keeps nobody from the others. In a large cluster only those stay connected who have work for each other. */
+  /**
+   * Connects to the nodes that take jobs, in turn, so that one that refuses does not delay the others. An idle member, and every member
+   * of a large cluster, keeps only the connections that it uses, because the checks of a connection wake both sides.
+   */
   #meet(): void {
     if (this.#stopped) return;
     const asks = this.#asks;
     const { members, own } = this.#deps;
-    if ((members.current?.members.length ?? 0) > meetMost) {
-      asks.endIdle();
-      return;
-    }
+    const connects = (members.current?.members.length ?? 0) <= meetMost && !this.#isIdle();
+    const isWanted = (id: number): boolean => connects && id !== own.id && members.byId(id)?.guests === true;
+    asks.endIdle(isWanted);
     // On a busy node, concurrent handshakes would all exceed their time limit and be repeated.
-    if (asks.isMeeting) return;
-    const others = this.#alive().filter(({ id, role }) => id !== own.id && role === "node");
+    if (!connects || asks.isMeeting) return;
+    const others = this.#alive().filter(({ id, role }) => role === "node" && isWanted(id));
     const unconnected = others.filter(({ id }) => !asks.knows(id));
     const next = unconnected.find(({ id }) => id > this.#lastMet) ?? unconnected[0];
     if (next === undefined) return;

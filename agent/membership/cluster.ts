@@ -16,6 +16,8 @@ export type ClusterDeps = Pick<
   program: string;
   /** Where mexec finds the agent. */
   socket: string;
+  /** The CPUs of jobs, if the agent is confined to others. */
+  jobCpus?: string | undefined;
 };
 
 export type Cluster = {
@@ -35,12 +37,13 @@ export type Cluster = {
  * the others.
  */
 export function startCluster(deps: ClusterDeps): Cluster {
-  const { members, program, socket, say } = deps;
+  const { members, program, socket, jobCpus, say } = deps;
   const mesh = new Mesh({ members, say, nowMs: bootClockMs });
   const stop = new AbortController();
   const local = new LocalServer({
     program,
     socket,
+    jobCpus,
     say,
     sleep: (ms, signal) => sleep(ms, undefined, { signal }),
   });

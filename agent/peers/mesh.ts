@@ -5,6 +5,7 @@ import { messageOf } from "../../common/errors.ts";
 import { type Member, peerPort } from "../../common/membership.ts";
 import { RepeatFilter } from "../../common/repeat-filter.ts";
 import { certificatesIn, isSignedByAny } from "../lib/certificates.ts";
+import { everyTick } from "../lib/tick.ts";
 import { type Backoff, retryDelayMs } from "../session/retry.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "./channel.ts";
 import { frameHeader, frameType } from "./frames.ts";
@@ -68,7 +69,8 @@ export class Mesh implements Peers {
   #address: string | undefined;
   #own: MeshMembers["own"];
   #unsubscribe: (() => void) | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  /** It is set while the connections are being checked, which is only while there are any. */
+  #stopChecks: (() => void) | undefined;
   #listenTimer: NodeJS.Timeout | undefined;
 
   constructor(deps: MeshDeps) {
@@ -79,13 +81,12 @@ export class Mesh implements Peers {
   /** Listens as soon as this member has its certificate, at its address only. */
   start(): void {
     this.#unsubscribe = this.#deps.members.onChange(() => this.#membersChanged());
-    this.#timer = setInterval(() => this.#check(), checkIntervalMs);
     this.#membersChanged();
   }
 
   stop(): void {
     this.#unsubscribe?.();
-    clearInterval(this.#timer);
+    this.#stopChecks?.();
     clearTimeout(this.#listenTimer);
     this.#listener?.close();
     this.#server = undefined;
@@ -216,6 +217,7 @@ export class Mesh implements Peers {
     });
     const links = this.#links.get(member.id) ?? new Set();
     this.#links.set(member.id, links.add(link));
+    if (!this.#stopping.signal.aborted) this.#stopChecks ??= everyTick(checkIntervalMs, () => this.#check());
     this.#endSuperseded();
     return link;
   }
@@ -325,6 +327,9 @@ export class Mesh implements Peers {
   #check(): void {
     const nowMs = this.#deps.nowMs();
     for (const link of this.#all()) link.check(nowMs);
+    if (this.#all().length > 0) return;
+    this.#stopChecks?.();
+    this.#stopChecks = undefined;
   }
 
   #all(): Link[] {

@@ -5,6 +5,7 @@ import { orUndefined } from "../../common/errors.ts";
 import { readText } from "../lib/files.ts";
 import { readWatchdogs } from "../probes/watchdogs.ts";
 import { failureText, type Run } from "../lib/run-program.ts";
+import { everyTick } from "../lib/tick.ts";
 
 const pulseMs = 5000;
 
@@ -44,5 +45,5 @@ export function startPulse(stateDirectory: string): void {
   const beat = (): unknown =>
     orUndefined(() => writeSync(file, `${process.pid} ${startTicks} ${count++}`.padEnd(60), 0));
   beat();
-  setInterval(beat, pulseMs).unref();
+  everyTick(pulseMs, beat);
 }

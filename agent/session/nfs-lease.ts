@@ -1,5 +1,6 @@
 import { statfs } from "node:fs/promises";
 import { readText } from "../lib/files.ts";
+import { everyTick } from "../lib/tick.ts";
 import { nfsMountsFrom } from "../probes/mounts.ts";
 
 /** This is half of the shortest grace period of the head's NFS servers. */
@@ -24,6 +25,5 @@ export function renewNfsLease(
     for (const target of nfsMountsFrom(address, mounts())) await request(target).catch(() => undefined);
     isWaiting = false;
   };
-  const timer = setInterval(() => void renew(), renewalMs).unref();
-  return () => clearInterval(timer);
+  return everyTick(renewalMs, () => void renew());
 }

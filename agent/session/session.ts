@@ -49,6 +49,8 @@ export type SessionClock = {
   uptimeSeconds: () => number;
   /** Rejects when the signal aborts. */
   sleep: (ms: number, signal: AbortSignal) => Promise<unknown>;
+  /** Returns when to repeat work that began at `fromMs`, so that it shares a wake-up with other work. Default: after `periodMs`. */
+  tickAfter?: (fromMs: number, periodMs: number) => number;
   /** 0 to 1. */
   chance: () => number;
 };
@@ -161,7 +163,7 @@ export class Session {
     const goesOn = this.#heartbeats.areOffered
       ? await this.#sendHeartbeat()
       : await this.#insist("/report", () => this.#sample());
-    if (goesOn) await this.#sleepUntil(startedMs + reportIntervalMs);
+    if (goesOn) await this.#sleepUntil(this.#tickAfter(startedMs, reportIntervalMs));
     return goesOn;
   }
 
@@ -213,11 +215,16 @@ export class Session {
   /** Until the next report is due, or a bond has changed. */
   async #sleepUntil(dueMs: number): Promise<void> {
     const { clock } = this.#deps;
-    for (let leftMs = dueMs - clock.nowMs(); ; leftMs = dueMs - clock.nowMs()) {
-      const napMs = this.#sampler.hasBonds ? Math.min(bondCheckMs, leftMs) : leftMs;
-      await this.#sleep(Math.max(0, napMs));
-      if (napMs === leftMs || this.#sampler.bondsChanged()) return;
+    for (;;) {
+      const nowMs = clock.nowMs();
+      const wakeMs = this.#sampler.hasBonds ? Math.min(this.#tickAfter(nowMs, bondCheckMs), dueMs) : dueMs;
+      await this.#sleep(Math.max(0, wakeMs - nowMs));
+      if (wakeMs === dueMs || this.#sampler.bondsChanged()) return;
     }
+  }
+
+  #tickAfter(fromMs: number, periodMs: number): number {
+    return this.#deps.clock.tickAfter?.(fromMs, periodMs) ?? fromMs + periodMs;
   }
 
   /** Posts until the head answers. True: it accepted; false: it refused, and would again. */

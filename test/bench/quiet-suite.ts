@@ -103,10 +103,16 @@ async function startAgent({ rack, scratch }: Workplace, head: Head, index: numbe
   const address = network.firstNode.replace(/\d+$/, (last) => String(Number(last) + index));
   await rack.exec(host, ["ip", "address", "replace", `${address}/32`, "dev", host.device]);
   const mac = (firstNodeMac + index).toString(16).match(/../g)?.join("-");
-  const script = await rack.exec(host, ["curl", "-fsS", `http://${network.head}:8080/boot/${mac}/script.ipxe`]);
+  const script = await rack.exec(host, [
+    "curl",
+    "-fsS",
+    `http://${network.head}:8080/boot/${mac}/script.ipxe`,
+  ]);
   const directory = scratch("node");
   const [overlay, root] = [join(directory, "overlay"), join(directory, "root")];
-  await rack.exec(host, ["curl", "-fsS", "-o", overlay, /http\S+\/overlay/.exec(script.stdout)?.[0] ?? ""]);
+  const url = /http\S+\/overlay/.exec(script.stdout)?.[0] ?? "";
+  // The first overlay waits until the head has compiled the native program.
+  await rack.exec(host, ["curl", "-fsS", "-o", overlay, url], { timeout: 600_000 });
   const image = join(head.directory, "image");
   writeTree(image, imageFiles);
   layRoot(root, image, readFileSync(overlay));

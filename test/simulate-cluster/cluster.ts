@@ -17,6 +17,8 @@ export type ClusterOptions = {
   seed?: number;
   /** What a member says of itself. Default: an idle node of one core. */
   load?: (id: number, nowMs: number, chance: () => number) => OwnLoad;
+  /** Returns true for a member that may rest, as a Slurm node does. Default: none. */
+  isIdle?: (id: number) => boolean;
 };
 
 type Machine = {
@@ -95,7 +97,15 @@ export class SimulatedCluster {
   #lives = 0;
 
   constructor({ head = true, ...options }: ClusterOptions) {
-    this.#options = { loss: 0, delayMs: 0.1, seed: 1, slowdown: 1, load: () => idleLoad, ...options };
+    this.#options = {
+      loss: 0,
+      delayMs: 0.1,
+      seed: 1,
+      slowdown: 1,
+      load: () => idleLoad,
+      isIdle: () => false,
+      ...options,
+    };
     this.#chance = randomFrom(this.#options.seed);
     const peers = Array.from({ length: options.nodes + (head ? 1 : 0) }, (_each, index): Peer => {
       const id = head ? index : index + 1;
@@ -179,6 +189,10 @@ export class SimulatedCluster {
     return this.#machine(id).gossip.table.state(of);
   }
 
+  isResting(id: number): boolean {
+    return this.#machine(id).gossip.isResting;
+  }
+
   /** The clock of a member: what its table is asked with. */
   nowOf(id: number): number {
     return this.#nowMs + this.#machine(id).clockMs;
@@ -208,7 +222,7 @@ export class SimulatedCluster {
         return;
       }
       this.#listen(id);
-      this.#send(id, machine.gossip.tick(this.#load(id), this.nowOf(id)));
+      this.#send(id, machine.gossip.tick(this.#load(id), this.nowOf(id), this.#options.isIdle(id)));
       const { periodMs, listenEveryMs } = machine.gossip.plan;
       for (let afterMs = listenEveryMs; afterMs < periodMs; afterMs += listenEveryMs)
         this.#events.add(this.#nowMs + afterMs, () => this.#listen(id));

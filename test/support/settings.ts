@@ -39,6 +39,7 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
   rootDisk: fc.constantFrom("/scratch", "/data"),
   timezone: fc.constantFrom("head", "Europe/Vienna"),
   locale: fc.constantFrom("C.UTF-8", "en_US.UTF-8"),
+  agentCpus: fc.constantFrom("0", "0-1,64"),
   tpm: fields({
     required: fc.boolean(),
     enrol: fc.constantFrom("first-boot", "approval", "never"),

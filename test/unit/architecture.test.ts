@@ -150,6 +150,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/reboot": agent("probes", "session"),
   "agent/root-disk": agent("probes", "problems/root-damage.ts"),
   "agent/problems": agent("probes"),
+  "agent/confinement": agent("probes", "problems/monitor.ts"),
   "agent/incidents": agent("probes"),
   "agent/health": agent("probes", "problems/monitor.ts"),
   "agent/readiness": agent("probes", "health/settings.ts", "storage/status.ts", "storage/watch.ts"),

@@ -3,7 +3,7 @@
  * kernel, and starts job processes, relays their streams and reaps them. The agent starts it with one end of a socket pair and makes all
  * decisions. When the agent exits, mexecd kills every job.
  *
- *     mexecd CONTROL-DESCRIPTOR [SOCKET-PATH]
+ *     [PROVISION_JOB_CPUS=LIST] mexecd CONTROL-DESCRIPTOR [SOCKET-PATH]
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -20,6 +20,7 @@
 #include "endpoint.h"
 #include "file-sync.h"
 #include "groups.h"
+#include "job-cpus.h"
 #include "jobs.h"
 #include "../common/wire.h"
 
@@ -97,6 +98,7 @@ int daemon_main(int argc, char **argv) {
   }
   control_begin(atoi(argv[1]));
   raise_files();
+  job_cpus_begin(getenv("PROVISION_JOB_CPUS"));
   signal(SIGPIPE, SIG_IGN);
   sigset_t children;
   sigemptyset(&children);

@@ -9,6 +9,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "job-cpus.h"
 #include "job.h"
 #include "jobs.h"
 
@@ -109,9 +110,11 @@ static pid_t fork_and_move(const struct group *group, uint64_t flags) {
 pid_t job_fork(const struct group *group, uint64_t flags) {
   struct clone_args arguments = {
       .flags = CLONE_INTO_CGROUP | flags, .exit_signal = SIGCHLD, .cgroup = (uint64_t)group->directory};
-  const pid_t pid = (pid_t)syscall(SYS_clone3, &arguments, sizeof arguments);
+  pid_t pid = (pid_t)syscall(SYS_clone3, &arguments, sizeof arguments);
   /* Fall back on old kernels. Linux 5.3 to 5.6 have clone3, but return E2BIG because they do not know the `cgroup` field. */
-  return pid < 0 && (errno == ENOSYS || errno == E2BIG) ? fork_and_move(group, flags) : pid;
+  if (pid < 0 && (errno == ENOSYS || errno == E2BIG)) pid = fork_and_move(group, flags);
+  if (pid == 0) job_cpus_take();
+  return pid;
 }
 
 /* Does not use vfork, because mexecd would then hang if the job's working directory is on an unresponsive file server. */

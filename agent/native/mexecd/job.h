@@ -56,7 +56,7 @@ int job_null_file(void);
 bool job_make_pipe(int ends[2], int of_job, const struct owner *owner);
 bool job_make_streams(struct job *job, const struct process *process, const struct owner *owner, int streams[3]);
 void job_close_streams(const int streams[3]);
-/* Like fork(2), but creates the child in the control group, with the given clone(2) flags. */
+/* Like fork(2), but creates the child in the control group and on the CPUs of jobs, with the given clone(2) flags. */
 pid_t job_fork(const struct group *group, uint64_t flags);
 
 /* Writes as much buffered input to the job's stdin as is possible without blocking. */

@@ -14,7 +14,7 @@ const publicFields = namesIn(`
   imageStore stateDirectory socket sharedDirectory slurmDirectory loaderDirectory raspberryPiDirectory templates
   credentials credentialsFile keyring certificate check checkHost users extraUsers extraGroups loginGroups user by createdBy role state
   card pci ports pairs parent primary mode path model size disks spares chunk scrub on label type options rootDisk
-  template link owner reload parameters reservedMemory tmp varTmp shm address system applied verified
+  template link owner reload parameters reservedMemory tmp varTmp shm agentCpus address system applied verified
 `);
 
 /** The site chooses the keys of these maps, so a key proves nothing. */

@@ -53,6 +53,7 @@ nodes:
       allowPlainBoot: true
       timezone: Europe/Vienna
       locale: C.UTF-8
+      agentCpus: 0-1,64
       interfaces:
         lan0: { mac: "52:54:00:00:00:06" }
       infiniband:

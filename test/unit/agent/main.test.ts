@@ -4,6 +4,10 @@ import { once } from "node:events";
 import { closeSync, existsSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { agentCpusFile } from "../../../common/agent-cpus.ts";
+import { readText } from "../../../agent/lib/files.ts";
+import { allCpus, cpusOf, firstCpu, needsTwoCpus, printCpus } from "../../support/cpu-affinity.ts";
+import { writeTree } from "../../support/node-root.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { until } from "../../support/until.ts";
 import { FakeHead } from "./fake-head.ts";
@@ -38,6 +42,28 @@ test("a node is neither ready nor up until its check with beforeJobs passes", as
   agent.kill("SIGTERM");
   await once(agent, "exit");
   assert.equal(isReady(), false);
+});
+
+test("a confined agent runs the site's checks on all CPUs", needsTwoCpus, async (t) => {
+  const directory = temporaryDirectory(t);
+  const head = new FakeHead();
+  await head.start();
+  t.after(() => head.stop());
+  const seen = join(directory, "seen");
+  writeTree(directory, {
+    "agent.json": JSON.stringify({ url: head.url, node: "n001", token: "token" }),
+    "etc/provision/health-checks.json": JSON.stringify({ cpus: { command: `${printCpus} >${seen}` } }),
+    [agentCpusFile]: firstCpu,
+    stopping: "",
+  });
+  const argv = [program, join(directory, "agent.json"), directory, directory];
+  const agent = spawn(process.execPath, argv, { stdio: "ignore" });
+  t.after(() => agent.kill("SIGTERM"));
+  await until("the check has run", () => Boolean(readText(seen)));
+  assert.equal(readText(seen), allCpus);
+  await until("the agent is confined", () => cpusOf(agent.pid).join(" ") === firstCpu);
+  agent.kill("SIGTERM");
+  await once(agent, "exit");
 });
 
 test("an agent whose log has no room goes on", async (t) => {

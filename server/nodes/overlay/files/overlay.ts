@@ -1,3 +1,4 @@
+import { agentCpusFile } from "../../../../common/agent-cpus.ts";
 import { taskProgram } from "../../../../common/tasks.ts";
 import { healthChecksFile } from "../../../../common/health-checks.ts";
 import { hostKeyFile, knownHostsFile } from "../../../../common/secrets.ts";
@@ -107,6 +108,7 @@ export function overlayFiles(
       };
     });
   const { tls } = input;
+  const { agentCpus } = input.settings;
   const siteFiles = ownFiles(input.settings, view, input.ownTemplates).map((file) =>
     withSshdReload(file, input),
   );
@@ -132,6 +134,7 @@ export function overlayFiles(
     ...watchdogFiles,
     ...limitFiles(templates, input),
     ...lockedMemoryFiles,
+    ...(agentCpus === undefined ? [] : [textFile(agentCpusFile, `${agentCpus}\n`)]),
     ...(input.accounts === true ? runtimeDirectoryFiles : []),
     ...libraryCacheFiles(siteFiles, view),
     ...healthCheckFiles(input.settings),

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { maxCpus, parseCpuList } from "../../../../common/agent-cpus.ts";
 import { optional } from "../../../base/lib/described.ts";
 import { lengthError } from "../../../base/lib/limits.ts";
 import { checkedBy } from "../../../base/lib/schema-messages.ts";
@@ -274,6 +275,13 @@ export const settingsSchema = z.strictObject(
     healthChecks: optional(
       named(name, healthCheck, "health checks"),
       "[Health checks](health.md) by name: the site's own, and changes to the built-in ones.",
+    ),
+    agentCpus: optional(
+      read(parseCpuList, `a list of CPU numbers below ${maxCpus}, such as 0 or 0-1,64`).max(
+        256,
+        "must have at most 256 characters",
+      ),
+      "The CPUs to which [Provision's processes](node-system.md#keep-the-agent-off-the-cpus-of-jobs) on the node are confined, such as `0` or `0-1,64`. Jobs keep all CPUs. A change needs a reboot. Default: all.",
     ),
     limits: optional(
       limitSettings,

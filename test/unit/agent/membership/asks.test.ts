@@ -147,6 +147,9 @@ test("a member that was not asked for a minute is left, so that its connection c
   assert.deepEqual(await channels(59_000), [1, 1]);
   await asks.ask(2, ask);
   assert.deepEqual(await channels(118_000), [1, 1]);
+  clock.nowMs = 120_000;
+  asks.endIdle((member) => member === 2);
+  assert.equal(asks.knows(2), true);
   assert.deepEqual(await channels(120_000), [0, 0]);
   assert.deepEqual(await asks.ask(2, ask), accepted);
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { renewNfsLease } from "../../../../agent/session/nfs-lease.ts";
+import { mockTicks } from "../../../support/mock-ticks.ts";
 
 const mounts = `10.0.1.10:/data /data nfs4 rw,vers=4.2,clientaddr=10.0.1.1,addr=10.0.1.10 0 0
 10.0.1.1:/srv/shared /shared nfs4 rw,vers=4.1,addr=10.0.1.1 0 0
@@ -9,7 +10,7 @@ const mounts = `10.0.1.10:/data /data nfs4 rw,vers=4.2,clientaddr=10.0.1.1,addr=
 `;
 
 test("the lease at the head is renewed every 5 s, with one request at a time", async (t) => {
-  t.mock.timers.enable({ apis: ["setInterval"] });
+  const pass = mockTicks(t);
   const targets: string[] = [];
   let response = Promise.withResolvers<void>();
   const stop = renewNfsLease(
@@ -21,23 +22,23 @@ test("the lease at the head is renewed every 5 s, with one request at a time", a
       return response.promise;
     },
   );
-  t.mock.timers.tick(5000);
+  pass(5000);
   assert.deepEqual(targets, ["/shared"]);
-  t.mock.timers.tick(90_000);
+  pass(20_000);
   assert.equal(targets.length, 1);
   response.reject(new Error("EACCES"));
   await turn();
-  t.mock.timers.tick(5000);
+  pass(5000);
   assert.equal(targets.length, 2);
   response.resolve();
   await turn();
   stop();
-  t.mock.timers.tick(5000);
+  pass(5000);
   assert.equal(targets.length, 2);
 });
 
 test("a mount with NFS 4.2 has a lease of its own", async (t) => {
-  t.mock.timers.enable({ apis: ["setInterval"] });
+  const pass = mockTicks(t);
   const targets: string[] = [];
   const both = `${mounts}10.0.1.1:/work /work nfs4 rw,vers=4.2,addr=10.0.1.1 0 0\n`;
   t.after(
@@ -47,7 +48,7 @@ test("a mount with NFS 4.2 has a lease of its own", async (t) => {
       async (target) => targets.push(target),
     ),
   );
-  t.mock.timers.tick(5000);
+  pass(5000);
   await turn();
   assert.deepEqual(targets, ["/shared", "/work"]);
 });
