@@ -122,11 +122,11 @@ export class Gossip {
     this.#rounds += 1;
     const rests = isIdle && this.#suspicions.isCalm && this.#rounds > joiningRounds;
     this.#plan = rests ? restingPlan(this.#usual) : this.#usual;
+    const forDeath = this.#suspicions.hasDeclaredDeath ? ended.deathFanout : 0;
+    const fanout = Math.max(ended.fanout, this.#plan.fanout, forDeath);
     const saying = this.#news(nowMs);
     return [
-      ...this.#targets(Math.max(ended.fanout, this.#plan.fanout)).map((peer) =>
-        this.#say(peer, saying, nowMs),
-      ),
+      ...this.#targets(fanout).map((peer) => this.#say(peer, saying, nowMs)),
       ...this.#tellHeads(nowMs),
       ...this.#greetUnknown(nowMs),
       ...suspects.slice(0, suspectLimit).flatMap((suspect) => this.#ask(suspect, nowMs)),

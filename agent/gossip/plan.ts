@@ -8,6 +8,8 @@ export type Plan = {
   listenEveryMs: number;
   /** Number of members that receive a message in each round. */
   fanout: number;
+  /** The same for a round in which this member declares a death. Where only heads do, a wide start makes up for members that rest. */
+  deathFanout: number;
   /** Maximum number of load entries per message. The newest entries are sent first. */
   window: number;
   /** Maximum number of members whose load entries this member stores. */
@@ -44,6 +46,7 @@ export function planFor(members: number, role: Peer["role"], slowdown = 1): Plan
       periodMs: shortestPeriodMs * slowdown,
       listenEveryMs: shortestPeriodMs * slowdown,
       fanout: 2,
+      deathFanout: 2,
       window: smallCluster,
       tableLimit: Infinity,
       headEveryMs: 0,
@@ -57,6 +60,7 @@ export function planFor(members: number, role: Peer["role"], slowdown = 1): Plan
     periodMs: members <= largeCluster ? 500 : 1000,
     listenEveryMs: shortestPeriodMs,
     fanout: 4,
+    deathFanout: 64,
     window: members <= largeCluster ? 128 : smallCluster,
     tableLimit: members <= largeCluster || role === "head" ? Infinity : 256,
     headEveryMs: 1000,

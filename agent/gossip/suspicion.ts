@@ -37,6 +37,7 @@ export class Suspicions {
   readonly #suspected = new Map<number, Suspicion>();
   readonly #dead = new Map<number, { version: Version; untilMs: number }>();
   #lastRoundMs: number | undefined;
+  #hasDeclaredDeath = false;
   /** Extra time before a silent member is suspected, because the local agent was stalled and could not receive messages. */
   #asleepMs = 0;
 
@@ -49,9 +50,15 @@ export class Suspicions {
     return this.#suspected.size === 0 && this.#dead.size === 0;
   }
 
+  /** True if the last round has declared a member dead. */
+  get hasDeclaredDeath(): boolean {
+    return this.#hasDeclaredDeath;
+  }
+
   /** Updates the suspicions and returns the members to probe now. Call it once per period, with the plan of the period that has ended. */
   round(nowMs: number, plan: Plan, members: number): readonly Suspect[] {
     const awakeMs = this.#awake(nowMs, plan);
+    this.#hasDeclaredDeath = false;
     for (const [id, { untilMs }] of this.#dead) if (nowMs > untilMs) this.#dead.delete(id);
     if (!plan.watches) {
       this.#giveUpSilent(nowMs);
@@ -71,9 +78,10 @@ export class Suspicions {
         continue;
       }
       suspicion.awakeMs += awakeMs;
-      if (suspicion.awakeMs >= patienceMs(plan, suspicion.confirmedBy.size, members - 2))
+      if (suspicion.awakeMs >= patienceMs(plan, suspicion.confirmedBy.size, members - 2)) {
         this.#convict(id, suspicion.version, nowMs);
-      else asked.push({ id, version: suspicion.version, isNew: false });
+        this.#hasDeclaredDeath = true;
+      } else asked.push({ id, version: suspicion.version, isNew: false });
     }
     return asked;
   }
