@@ -10,6 +10,7 @@ import { IncidentQueue } from "./incidents/queue.ts";
 import { watchIncidents } from "./incidents/watch.ts";
 import { readText } from "./lib/files.ts";
 import { nextTick, sleepUntil, tickAfter } from "./lib/tick.ts";
+import { calmHelperThreads } from "./lib/v8-flags.ts";
 import { applyLimitsWithoutSystemd, watchRamFiles } from "./limits/node-limits.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { authorityOf, loadConfig } from "./config.ts";
@@ -75,6 +76,7 @@ function say(line: string): void {
 process.stdout.on("error", () => undefined);
 
 async function run(): Promise<void> {
+  calmHelperThreads();
   const stop = new AbortController();
   process.once("SIGTERM", () => stop.abort());
   process.once("SIGINT", () => stop.abort());

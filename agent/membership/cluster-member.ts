@@ -15,6 +15,7 @@ import type { Place } from "../jobs/sending.ts";
 import { UserNames } from "../jobs/user-names.ts";
 import { serveJobs } from "../jobs/serve-jobs.ts";
 import type { SubmittedJobs } from "../jobs/submitted.ts";
+import { optimizeForJobs } from "../lib/v8-flags.ts";
 import { followLoad, type LoadView, loadView } from "../local/load-view.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest, LocalServer } from "../local/server.ts";
@@ -260,6 +261,7 @@ export class ClusterMember {
       sample: (nowMs) => {
         // In gossip's turn: that a timer of its own wakes the process costs more than the look.
         this.#meet();
+        if (!this.#isIdle()) optimizeForJobs();
         return this.#sampler.sample(nowMs);
       },
       isIdle: () => this.#isIdle(),

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { calmHelperThreads } from "../../agent/lib/v8-flags.ts";
 import { startCluster } from "../../agent/membership/cluster.ts";
 import { Members, type OwnIdentity } from "../../agent/membership/members.ts";
 import type { Membership } from "../../common/membership.ts";
@@ -28,6 +29,7 @@ function readKernelFile(path: string): string | undefined {
   return path === "proc/meminfo" ? textOf("/proc/meminfo") : undefined;
 }
 
+calmHelperThreads();
 const members = new Members();
 const cluster = startCluster({
   members,
