@@ -1,7 +1,7 @@
 import { setFlagsFromString } from "node:v8";
 
 /** docs/design/runtime.md gives the reason for each flag. V8 reads them at each use, so they can be set after its start. */
-const flags = ["--no-parallel-scavenge", "--no-concurrent-array-buffer-sweeping", "--memory-pool-timeout=60"];
+const flags = ["--no-parallel-scavenge", "--no-concurrent-array-buffer-sweeping"];
 
 let isMaglevOff = false;
 
