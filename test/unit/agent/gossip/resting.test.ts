@@ -66,3 +66,17 @@ test("a resting member is not marked dead after a stall of two seconds or with 1
     }
   }
 });
+
+test("the head of a large cluster announces a death to many resting members at once", () => {
+  const cluster = settled({ nodes: 48, isIdle: allNodes });
+  cluster.runFor(8000);
+  assert.equal(cluster.isResting(2), true);
+  cluster.kill(1);
+  // This is the time that the head needs without resting members.
+  for (let waitedMs = 0; cluster.state(0, 1) !== "dead"; waitedMs += 50) {
+    assert.ok(waitedMs < 9500);
+    cluster.runFor(50);
+  }
+  cluster.runFor(1);
+  assert.deepEqual(new Set(cluster.running.map((id) => cluster.table(id).state(1))), new Set(["dead"]));
+});
