@@ -2,12 +2,14 @@ import { type Suite, suites } from "./report.ts";
 import { type TreeName, treeNames } from "./source-trees.ts";
 
 export const rootNames = ["file", "directory", "disk"] as const;
+export const imageNames = ["busybox", "debian-13"] as const;
 
 /** The options that narrow single suites. Without one, `quick` decides. */
 export type Choices = {
   /** The mpmake suite builds only these trees, and measures nothing else. */
   trees?: readonly TreeName[];
   roots?: readonly (typeof rootNames)[number][];
+  images?: readonly (typeof imageNames)[number][];
   /** The storm suite runs only the storm with roots, with this many machines. */
   machines?: number;
   rounds?: number;
@@ -15,7 +17,7 @@ export type Choices = {
 
 export type BenchArguments = Choices & { only: readonly Suite[]; quick: boolean; json: boolean };
 
-export const usage = `Usage: npm run bench -- [--only SUITES] [--trees TREES] [--roots ROOTS] [--machines N] [--rounds N] [--quick] [--json]
+export const usage = `Usage: npm run bench -- [--only SUITES] [--trees TREES] [--roots ROOTS] [--images IMAGES] [--machines N] [--rounds N] [--quick] [--json]
 
 Benchmarks the head against widely used servers ("rivals") and prints a table. Each round measures all servers one after
 another. The server runs on the first core and the load generator on the second, in two network namespaces. Rivals are
@@ -24,15 +26,16 @@ downloaded from the Debian archive into a cache and are not installed. Requires 
   --only SUITES   suites to run, from ${suites.join(",")} (default: all)
   --trees TREES   in the mpmake suite, build only these source trees: ${treeNames.join(",")}; each takes a few minutes
   --roots ROOTS   in the root suite, boot a lab node only with these roots: ${rootNames.join(",")}
-  --machines N    in the storm suite, run only the storm with real files and roots, with N machines instead of 500
+  --images IMAGES in the takeover suite, boot a lab node only with these images: ${imageNames.join(",")}
+  --machines N    boot N machines instead of 500; the storm suite then runs only the storm with real files and roots
   --rounds N      the number of rounds of the root, tls, tpm, list, quiet, failover, takeover and idle-pair suites, of that storm and
-                  of the builds of source trees
+                  of the builds of source trees; also of dhcp-start and link-storm
   --quick         run for only a few minutes; results vary more
   --json          {"machine":…,"rows":[{"suite","case","ours","rival","rivalName","unit","ratio","spread"}]}
 
-The root, tpm and storm suites need the image debian-13 in PROVISION_TEST_IMAGES (default: /var/lib/provision/images). The root
-suite also boots the last release, which it takes from the Git history; the first run may build that release's image. The storm
-replays the NFS requests of the root suite's last boots, and boots a lab node itself if the cache has none for that image.
+The root, tpm, takeover and both storm suites need the image debian-13 in PROVISION_TEST_IMAGES (default: /var/lib/provision/images).
+The root suite also boots the last release, which it takes from the Git history; the first run may build that release's image. The
+storms replay the NFS requests of the root suite's last boots, and boot a lab node themselves if the cache has none for that image.
 
 A ratio above 1 means that Provision is better, whether the unit is a rate or a cost. The spread is the smallest and largest
 ratio over the rounds. The rival "goal" is a target value. A row that could not be measured has a "note" with the reason.
@@ -58,6 +61,8 @@ export function parseArguments(
       chosen.trees = listOf("tree", treeNames, "--trees", word, queue, faults);
     else if (/^--roots(=|$)/.test(word))
       chosen.roots = listOf("root", rootNames, "--roots", word, queue, faults);
+    else if (/^--images(=|$)/.test(word))
+      chosen.images = listOf("image", imageNames, "--images", word, queue, faults);
     else if (/^--machines(=|$)/.test(word)) chosen.machines = countOf("--machines", word, queue, faults);
     else if (/^--rounds(=|$)/.test(word)) chosen.rounds = countOf("--rounds", word, queue, faults);
     else faults.push(`unknown option ${word}`);

@@ -15,6 +15,8 @@ export type DhcpServer = {
   slowToFill: boolean;
 };
 
+type Pool = { from: string; to: string };
+
 /** A machine and the address it has. */
 export type Holder = { mac: string; ip: string };
 
@@ -41,7 +43,12 @@ export async function provisionServer(workplace: Workplace, reserved: number): P
   return { name: ours, slowToFill: false, start: () => head.start() };
 }
 
-export async function keaServer(workplace: Workplace, rivals: Rivals, reserved: number): Promise<DhcpServer> {
+export async function keaServer(
+  workplace: Workplace,
+  rivals: Rivals,
+  reserved: number,
+  pool: Pool = network.pool,
+): Promise<DhcpServer> {
   const { command } = await rivals.get("kea");
   return {
     name: "Kea",
@@ -49,7 +56,7 @@ export async function keaServer(workplace: Workplace, rivals: Rivals, reserved: 
     start: async () => {
       const directory = workplace.scratch("kea");
       const config = join(directory, "kea.json");
-      writeFileSync(config, keaConfig(join(directory, "leases.csv"), reservations(reserved)));
+      writeFileSync(config, keaConfig(join(directory, "leases.csv"), reservations(reserved), pool));
       // Kea's own directories are below /run and /var/lib, where nothing of ours belongs.
       const variables = ["KEA_PIDFILE_DIR", "KEA_LOCKFILE_DIR", "KEA_DHCP_DATA_DIR", "KEA_LOG_FILE_DIR"];
       const environment = ["env", ...variables.map((name) => `${name}=${directory}`)];
@@ -60,7 +67,7 @@ export async function keaServer(workplace: Workplace, rivals: Rivals, reserved: 
 }
 
 /** Kea as fast as it goes; each setting that is not its default has its reason. */
-export function keaConfig(leaseFile: string, reserved: readonly Holder[]): string {
+export function keaConfig(leaseFile: string, reserved: readonly Holder[], pool: Pool = network.pool): string {
   const config = {
     Dhcp4: {
       // UDP sockets: everything comes through a relay, and there is no link layer to be taken care of.
@@ -81,7 +88,7 @@ export function keaConfig(leaseFile: string, reserved: readonly Holder[]): strin
         {
           id: 1,
           subnet: network.subnet,
-          pools: [{ pool: `${network.pool.from} - ${network.pool.to}` }],
+          pools: [{ pool: `${pool.from} - ${pool.to}` }],
           "option-data": [{ name: "routers", data: network.head }],
           reservations: reserved.map(({ mac, ip }) => ({ "hw-address": mac, "ip-address": ip })),
         },

@@ -1,36 +1,22 @@
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { execa } from "execa";
 import { keaServer } from "./dhcp-servers.ts";
 import { firstPoolMac, prepareHead } from "./head.ts";
 import { loadDhcp } from "./loads.ts";
 import type { Bench, Measurements } from "./measuring.ts";
 import { ours } from "./report.ts";
+import { simulatedDisk, syncName, thisDisk } from "./simulated-disk.ts";
 import type { RunningServer } from "./workplace.ts";
 
-/** The time of one sync in ms. -1 stands for this machine's disk. */
-const syncTimes = [-1, 0, 1, 3, 10];
+/** The time of one sync in ms. */
+const syncTimes = [thisDisk, 0, 1, 3, 10];
 
 const clientsEach = 10_000;
 
-const nameOf = (ms: number): string =>
-  `60k pool, new clients, ${ms < 0 ? "syncs on this disk" : `syncs of ${ms} ms`}`;
+const nameOf = (ms: number): string => `60k pool, new clients, ${syncName(ms)}`;
 
 /** Measures how the rate of new clients, 128 at a time, depends on the disk. Kea does not sync, so it has one figure for each round. */
 export async function measureSyncTimes(bench: Bench, measurements: Measurements): Promise<void> {
   const { workplace, rivals, loads, quick } = bench;
-  const directory = workplace.scratch("sync-time");
-  const [library, file] = [join(directory, "sync-time.so"), join(directory, "microseconds")];
-  await execa("cc", [
-    "-O2",
-    "-Wall",
-    "-shared",
-    "-fPIC",
-    "-o",
-    library,
-    join(import.meta.dirname, "sync-time.c"),
-  ]);
-  writeFileSync(file, Int32Array.of(-1));
+  const disk = await simulatedDisk(workplace);
   const [head, kea] = [await prepareHead(workplace, 0), await keaServer(workplace, rivals, 0)];
   const load = { mode: "closed", pace: 128, seconds: 2, firstMac: firstPoolMac } as const;
   const warmUp = (running: RunningServer) =>
@@ -42,10 +28,10 @@ export async function measureSyncTimes(bench: Bench, measurements: Measurements)
   };
   for (let round = 1; round <= (quick ? 1 : 3); round += 1) {
     workplace.say(`dhcp, by the time of a sync, round ${round}`);
-    const own = await head.start([`LD_PRELOAD=${library}`, `BENCH_SYNC_FILE=${file}`]);
+    const own = await head.start(disk.variables);
     try {
       for (const [step, ms] of syncTimes.entries()) {
-        writeFileSync(file, Int32Array.of(ms * 1000), { flag: "r+" });
+        disk.setSyncTime(ms);
         if (step === 0) await warmUp(own);
         measurements.add(nameOf(ms), ours, "exchanges/s", await rateOf(own, step));
       }

@@ -8,7 +8,7 @@ import type { NodeResponse } from "../../server/state/model/responses/nodes.ts";
 import { type BootLab, bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { readExchanges } from "./nfs-capture.ts";
-import { traceOf } from "./nfs-trace.ts";
+import { type Trace, traceOf } from "./nfs-trace.ts";
 import type { Installation } from "./release.ts";
 import { cpuSecondsIn, type Workplace } from "./workplace.ts";
 
@@ -20,7 +20,13 @@ export type RootName = keyof typeof rootSettings;
 export type BootCost = { seconds: number; nfsCpuSeconds: number; sentBytes: number; nfsRequests: number };
 
 /** The files from which the storm replays real boots. The traces contain file handles, which are valid only with `handleKey`. */
-export type Recordings = { file: string; directory: string; handleKey: string };
+export type Recordings = {
+  file: string;
+  directory: string;
+  /** The parts of files that the boot from the directory has read, as JSON. */
+  directoryReads: string;
+  handleKey: string;
+};
 
 /** The path of the key that signs file handles, in a head's state directory. */
 export const handleKeyFile = "nfs/handle-key";
@@ -42,12 +48,22 @@ export function benchImage(): ImageVersion {
   throw new Error(`${imageStore} has no debian-13 with a root file; run: provision build-image debian-13`);
 }
 
-/** Returns where the recordings are kept between runs. File handles contain inode numbers, so each copy of an image has its own. */
-function recordingsOf({ cache }: Workplace): Recordings {
+/** Returns the image's directory in the cache. Recorded file handles contain inode numbers, so each copy of an image has its own. */
+export function imageCache({ cache }: Workplace): string {
   const { version, builtAtMs, root } = benchImage();
   const place = join(cache, "boots", `${version}-${builtAtMs}-${statSync(root).ino}`);
   mkdirSync(place, { recursive: true });
-  return { file: join(place, "file"), directory: join(place, "directory"), handleKey: join(place, "key") };
+  return place;
+}
+
+function recordingsOf(workplace: Workplace): Recordings {
+  const place = imageCache(workplace);
+  return {
+    file: join(place, "file"),
+    directory: join(place, "directory"),
+    directoryReads: join(place, "directory-reads.json"),
+    handleKey: join(place, "key"),
+  };
 }
 
 /** Returns the recordings of a boot from the root file and of one from the directory. It boots a lab node if they are missing. */
@@ -88,7 +104,7 @@ export class LabNode {
   readonly #cluster: BootLab;
   readonly #store: string;
   /** The traces of this lab's boots. They are saved together, because they must share one key. */
-  readonly #traces = new Map<RootName, Buffer>();
+  readonly #traces = new Map<RootName, Trace>();
   #root: RootName = "file";
 
   constructor(workplace: Workplace, cluster: BootLab, store: string) {
@@ -119,7 +135,7 @@ export class LabNode {
     await this.#run("power", "off", node);
     const trace = traceOf(readExchanges(readFileSync(capture), 2049), this.#store);
     rmSync(capture);
-    if (root !== "disk" && this.#store === imageStore) this.#save(root, trace.bytes);
+    if (root !== "disk" && this.#store === imageStore) this.#save(root, trace);
     return { ...cost, nfsRequests: trace.requests };
   }
 
@@ -184,13 +200,14 @@ export class LabNode {
     }
   }
 
-  #save(root: RootName, trace: Buffer): void {
+  #save(root: RootName, trace: Trace): void {
     this.#traces.set(root, trace);
     const [file, directory] = [this.#traces.get("file"), this.#traces.get("directory")];
     if (file === undefined || directory === undefined) return;
     const recordings = recordingsOf(this.#workplace);
-    writeFileSync(recordings.file, file);
-    writeFileSync(recordings.directory, directory);
+    writeFileSync(recordings.file, file.bytes);
+    writeFileSync(recordings.directory, directory.bytes);
+    writeFileSync(recordings.directoryReads, JSON.stringify(directory.reads));
     copyFileSync(join(this.#cluster.paths.headState, handleKeyFile), recordings.handleKey);
   }
 

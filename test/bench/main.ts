@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { execa } from "execa";
 import { parseArguments, usage } from "./arguments.ts";
 import { dashboardSuite } from "./dashboard-suite.ts";
+import { dhcpStartSuite } from "./dhcp-start-suite.ts";
 import { dhcpSuite } from "./dhcp-suite.ts";
 import { dnsSuite } from "./dns-suite.ts";
 import { failoverSuite } from "./failover-suite.ts";
@@ -11,6 +12,7 @@ import { gossipSuite } from "./gossip-suite.ts";
 import { httpSuite } from "./http-suite.ts";
 import { idlePairSuite } from "./idle-pair-suite.ts";
 import { importSuite } from "./import-suite.ts";
+import { linkStormSuite } from "./link-storm-suite.ts";
 import { listSuite } from "./list-suite.ts";
 import { compileLoads } from "./loads.ts";
 import type { Bench } from "./measuring.ts";
@@ -38,12 +40,14 @@ import { cacheDirectory, openWorkplace } from "./workplace.ts";
 
 const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   dhcp: dhcpSuite,
+  "dhcp-start": dhcpStartSuite,
   tftp: tftpSuite,
   http: httpSuite,
   dns: dnsSuite,
   root: rootSuite,
   tpm: tpmSuite,
   storm: stormSuite,
+  "link-storm": linkStormSuite,
   tls: tlsSuite,
   scale: scaleSuite,
   import: importSuite,

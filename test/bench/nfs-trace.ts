@@ -7,7 +7,10 @@ import { type Compound, op, type Operation, readCompound } from "./nfs-compounds
  * The requests of one boot, for nfs-load.c. `bytes` has a record for each: the status of the real reply, the bytes that it read, a number
  * for its file, and an NFSv4.0 COMPOUND with its length.
  */
-export type Trace = { bytes: Buffer; requests: number; readBytes: number };
+export type Trace = { bytes: Buffer; requests: number; reads: readonly FileRead[] };
+
+export type FileRead = { path: string; offset: number; bytes: number };
+export type ReadTotals = { requests: number; bytes: number };
 
 /** A file that the node has found. `parent` is the handle of its directory. */
 type Found = { path: string; parent?: Buffer | undefined; name?: Buffer };
@@ -28,6 +31,30 @@ export function traceOf(exchanges: readonly RpcExchange[], store: string): Trace
   return translation.trace();
 }
 
+/** Replaces the READs of a trace that reads only one file. The new ones have equal sizes, and run from the start of the file. */
+export function withReads(trace: Buffer, { requests, bytes }: ReadTotals): Buffer {
+  const records: Buffer[] = [];
+  for (let rest = trace; rest.length > 0;) {
+    const length = 16 + rest.readUInt32BE(12);
+    records.push(rest.subarray(0, length));
+    rest = rest.subarray(length);
+  }
+  const isRead = (record: Buffer): boolean => record.readUInt32BE(4) > 0;
+  const first = records.findIndex(isRead);
+  const model = records[first];
+  if (model === undefined) throw new Error("the trace has no READ");
+  const size = Math.round(bytes / requests);
+  const reads = Array.from({ length: requests }, (_, index) => {
+    const record = Buffer.from(model);
+    record.writeUInt32BE(size, 4);
+    // The offset and the count of the READ are the end of the request.
+    record.writeBigUInt64BE(BigInt(index * size), record.length - 12);
+    record.writeUInt32BE(size, record.length - 4);
+    return record;
+  });
+  return Buffer.concat(records.filter((record) => !isRead(record)).toSpliced(first, 0, ...reads));
+}
+
 class Translation {
   readonly #store: string;
   /** The files by handle. */
@@ -36,7 +63,7 @@ class Translation {
   /** The files that were opened or read, by path, with their open states. */
   readonly #opened = new Map<string, { number: number; states: Set<string> }>();
   readonly #records: Buffer[] = [];
-  #readBytes = 0;
+  readonly #reads: FileRead[] = [];
 
   constructor(store: string) {
     this.#store = store;
@@ -50,7 +77,7 @@ class Translation {
       for (const state of states)
         this.add({ operations: [...operations, { code: op.close, state }], status: 0 });
     }
-    return { bytes: Buffer.concat(this.#records), requests, readBytes: this.#readBytes };
+    return { bytes: Buffer.concat(this.#records), requests, reads: this.#reads };
   }
 
   add({ operations, status }: Compound): void {
@@ -89,7 +116,9 @@ class Translation {
     const [tagLength, minorVersion] = [0, 0];
     const call = Buffer.concat([words(tagLength, minorVersion, encoded.length), ...encoded]);
     this.#records.push(Buffer.concat([words(status, readBytes, fileNumber), opaque(call)]));
-    this.#readBytes += readBytes;
+    const read = operations.find(({ code }) => code === op.read)?.plain;
+    if (read !== undefined)
+      this.#reads.push({ path: current.path, offset: Number(read.readBigUInt64BE()), bytes: readBytes });
   }
 
   #isOfStore(path: string): boolean {

@@ -2,12 +2,14 @@
 
 export const suites = [
   "dhcp",
+  "dhcp-start",
   "tftp",
   "http",
   "dns",
   "root",
   "tpm",
   "storm",
+  "link-storm",
   "tls",
   "scale",
   "import",

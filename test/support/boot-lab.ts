@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { execa, execaSync } from "execa";
+import { execa } from "execa";
 import { labPaths, type LabPaths } from "../../server/testbed/lab/paths.ts";
 import type { LabStatus } from "../../server/testbed/lab/status.ts";
 import type { WhyResponse } from "../../server/state/model/responses/boots.ts";
@@ -9,6 +9,7 @@ import type { EventResponse, EventsResponse } from "../../server/state/model/res
 import type { NodeResponse, NodesResponse } from "../../server/state/model/responses/nodes.ts";
 import { cachedCompilerEnv } from "./cached-compiler.ts";
 import { readFromHead } from "./head-socket.ts";
+import { removeOnInterrupt } from "./lab-removal.ts";
 import { nodeShell } from "./node-shell.ts";
 
 export const checkout = join(import.meta.dirname, "../..");
@@ -65,13 +66,7 @@ export function bootLab(name = `test-${process.pid}`, program = command): BootLa
     if (found === undefined) throw new Error(`the lab has no node ${node}`);
     return found;
   };
-  // A lab outlives the process that started it, and an interrupted test does not run its hooks.
-  for (const signal of ["SIGINT", "SIGTERM"]) {
-    process.on(signal, () => {
-      execaSync("setsid", ["--wait", program, "lab", "down", "--name", name], { reject: false });
-      process.exit(130);
-    });
-  }
+  removeOnInterrupt(name, program);
   return {
     nodeOf,
     eventsOf: async (node) =>

@@ -20,7 +20,7 @@ export type SquashfsJob = {
 };
 
 /** Nodes may hold the squashfs in memory, so it omits what they have already loaded: kernel, initrd and CPU microcode. */
-const leftOut = [
+export const leftOut = [
   "boot/vmlinuz",
   "boot/initrd.img",
   "boot/initrd-common.img",

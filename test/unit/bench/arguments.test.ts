@@ -34,6 +34,12 @@ test("roots, machines and rounds can be chosen", () => {
   assert.deepEqual(parseArguments(["--rounds", "0", "--roots=ram"]), { kind: "faults", faults });
 });
 
+test("the images of the takeover suite can be chosen", () => {
+  const run = { only: suites, quick: false, json: false, images: ["debian-13"] };
+  assert.deepEqual(parseArguments(["--images", "debian-13"]), { kind: "run", run });
+  assert.deepEqual(parseArguments(["--images=plan9"]), { kind: "faults", faults: ["unknown image plan9"] });
+});
+
 test("every fault is told at once", () => {
   assert.deepEqual(parseArguments(["--fast", "--only", "dhcp,ftp"]), {
     kind: "faults",
