@@ -18,7 +18,7 @@ export type Report = { machine: Machine; rows: readonly Row[] };
 /** How it is measured, below every report. */
 const method =
   "Values are medians over the rounds; each round measures all servers one after another. The rounds column shows the smallest and largest ratio. " +
-  "The server and the load generator have one core each. Every server gets an untimed warm-up, because V8 compiles frequently run code.";
+  "The server and the load generator have one core each. Except in dhcp-start, every server gets an untimed warm-up, because V8 compiles frequently run code.";
 
 /** The report in Markdown, one table a suite, the machine below. */
 export function renderReport({ machine, rows }: Report): string {
