@@ -28,7 +28,9 @@ export async function dhcpStartSuite(bench: Bench): Promise<Row[]> {
   const subjects = await prepareSubjects(bench, measurements);
   for (let round = 1; round <= rounds; round += 1)
     for (const subject of subjects) {
-      workplace.say(`dhcp-start, round ${round} of ${rounds}: ${subject.name}, ${subject.syncTimes.map(syncName).join(" and ")}`);
+      workplace.say(
+        `dhcp-start, round ${round} of ${rounds}: ${subject.name}, ${subject.syncTimes.map(syncName).join(" and ")}`,
+      );
       await measure(bench, subject, measurements).catch((error: unknown) =>
         measurements.fail(subject.name, error),
       );
