@@ -64,6 +64,7 @@ async function measureLab(
   measurements: Measurements,
 ): Promise<void> {
   const { version, image, rounds } = subject;
+  // With less memory than any real node has, debian-13 would read its most common programs from NFS (reuse-programs.sh).
   const memory = image === "busybox" ? [] : ["--memory", "1024"];
   const words = ["--heads", "2", "--nodes", "1", "--firmware", "bios", ...memory, "--no-wait"];
   await lab(cluster, "up", ...words, "--image", image, "--image-store", imageStore);
@@ -115,11 +116,14 @@ async function measureRound(
   );
   const { stdout, stderr, failed } = await probe;
   if (failed) throw new Error(`the probe of the NFS server has failed: ${stderr}`);
+  const nfsPause = Number(stdout);
+  if (nfsPause < takeoverMs / 2000)
+    throw new Error(`NFS paused for only ${nfsPause} s, so the takeover time is not in effect`);
   await lab(cluster, "head", "start");
   const handover = await longestRead(cluster, takeoverMs, async () =>
     expectSuccess(await cluster.provision("head", "handover"), ["handover"]),
   );
-  return { undisturbed, crash, nfsPause: Number(stdout), handover };
+  return { undisturbed, crash, nfsPause, handover };
 }
 
 async function lab(cluster: BootLab, ...words: [string, ...string[]]): Promise<void> {
