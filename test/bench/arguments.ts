@@ -10,7 +10,7 @@ export type Choices = {
   trees?: readonly TreeName[];
   roots?: readonly (typeof rootNames)[number][];
   images?: readonly (typeof imageNames)[number][];
-  /** The storm suite runs only the storm with roots, with this many machines. */
+  /** The storm suite runs only the storm with roots, with this many machines. The nfs-build suite starts this many guests. */
   machines?: number;
   rounds?: number;
 };
@@ -27,7 +27,8 @@ downloaded from the Debian archive into a cache and are not installed. Requires 
   --trees TREES   in the mpmake suite, build only these source trees: ${treeNames.join(",")}; each takes a few minutes
   --roots ROOTS   in the root suite, boot a lab node only with these roots: ${rootNames.join(",")}
   --images IMAGES in the takeover suite, boot a lab node only with these images: ${imageNames.join(",")}
-  --machines N    boot N machines instead of 500; the storm suite then runs only the storm with real files and roots
+  --machines N    boot N machines instead of 500; the storm suite then runs only the storm with real files and roots.
+                  In the nfs-build suite, start N guests instead of 4
   --rounds N      the number of rounds of the root, tls, tpm, list, quiet, failover, takeover and idle-pair suites, of that storm and
                   of the builds of source trees; also of dhcp-start and link-storm
   --quick         run for only a few minutes; results vary more

@@ -2,6 +2,7 @@ import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, writeFileSy
 import { join } from "node:path";
 import { execa } from "execa";
 import type { Bench } from "./measuring.ts";
+import type { RivalProgram } from "./rivals.ts";
 import { pause } from "./workplace.ts";
 
 /** A machine of the farm; the first is the home. */
@@ -37,7 +38,7 @@ async function end(servers: readonly Running[]): Promise<void> {
 }
 
 /** In a larger farm the home node is busy with preprocessing, and compiling there would only starve the others. */
-const compilesAtHome = (machines: readonly FarmMachine[]): boolean => machines.length <= 5;
+export const compilesAtHome = (machines: number): boolean => machines <= 5;
 
 /**
  * Returns a PATH whose compiler passes C files to the rival. Other calls go straight to gcc: Linux's makefiles test some 40 options at each start,
@@ -70,7 +71,7 @@ async function startDistcc(bench: Bench, machines: readonly FarmMachine[], place
   return {
     environment: {
       PATH: masquerade(command, directory),
-      DISTCC_HOSTS: [...(compilesAtHome(machines) ? ["localhost/1"] : []), ...hosts].join(" "),
+      DISTCC_HOSTS: [...(compilesAtHome(machines.length) ? ["localhost/1"] : []), ...hosts].join(" "),
       DISTCC_DIR: directory,
     },
     stop: async () => await end(servers),
@@ -83,10 +84,7 @@ async function startIcecream(bench: Bench, machines: readonly FarmMachine[], pla
   const directory = join(place, "icecream");
   const [home] = machines;
   if (home === undefined) throw new Error("no machines");
-  mkdirSync(directory, { recursive: true });
-  chmodSync(directory, 0o1777);
-  await execa(join(root, "usr/bin/icecc-create-env"), ["/usr/bin/gcc", "/usr/bin/g++"], { cwd: directory });
-  const archive = readdirSync(directory).find((name) => name.endsWith(".tar.gz")) ?? "";
+  const client = await icecreamClient({ command, root }, directory);
   const prefix = command.slice(0, -1);
   const servers = [run(home, [...prefix, join(root, "usr/sbin/icecc-scheduler"), "-n", "bench"])];
   await pause(500);
@@ -94,7 +92,7 @@ async function startIcecream(bench: Bench, machines: readonly FarmMachine[], pla
   const counters = join(directory, "stat");
   writeFileSync(counters, readFileSync("/proc/stat"));
   const idle = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/stat && exec "$@"', counters];
-  const jobsAtHome = compilesAtHome(machines) ? "1" : "0";
+  const jobsAtHome = compilesAtHome(machines.length) ? "1" : "0";
   const logs = machines.map((machine, index) => {
     const base = join(directory, `${index}`);
     mkdirSync(base);
@@ -113,14 +111,25 @@ async function startIcecream(bench: Bench, machines: readonly FarmMachine[], pla
   }
   // The scheduler sends nothing to a machine before it has tried to reach it.
   await pause(5000);
-  const environment = {
+  const environment = { ...client, ICECC_TEST_SOCKET: join(directory, "0.sock") };
+  return { environment, stop: async () => await end(servers) };
+}
+
+/** Packs the compiler into `directory`, and returns the variables with which a build uses icecream. */
+export async function icecreamClient(
+  { command, root }: Pick<RivalProgram, "command" | "root">,
+  directory: string,
+): Promise<Record<string, string>> {
+  mkdirSync(directory, { recursive: true });
+  chmodSync(directory, 0o1777);
+  await execa(join(root, "usr/bin/icecc-create-env"), ["/usr/bin/gcc", "/usr/bin/g++"], { cwd: directory });
+  const archive = readdirSync(directory).find((name) => name.endsWith(".tar.gz")) ?? "";
+  return {
     PATH: masquerade(command, directory),
     // Otherwise a file with warnings is compiled again on the home node.
     ICECC_CARET_WORKAROUND: "0",
-    ICECC_TEST_SOCKET: join(directory, "0.sock"),
     ICECC_VERSION: join(directory, archive),
   };
-  return { environment, stop: async () => await end(servers) };
 }
 
 function isConnected(log: string): boolean {

@@ -19,6 +19,8 @@ import type { Bench } from "./measuring.ts";
 import { mexecSuite } from "./mexec-suite.ts";
 import { migrationSuite } from "./migration-suite.ts";
 import { mpmakeSuite } from "./mpmake-suite.ts";
+import { nfsBuildSuite } from "./nfs-build-suite.ts";
+import { nfsObjectsSuite } from "./nfs-objects-suite.ts";
 import { nfsSuite } from "./nfs-suite.ts";
 import { placementSuite } from "./placement-suite.ts";
 import { quietSuite } from "./quiet-suite.ts";
@@ -62,6 +64,8 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   migration: migrationSuite,
   frontend: frontendSuite,
   nfs: nfsSuite,
+  "nfs-build": nfsBuildSuite,
+  "nfs-objects": nfsObjectsSuite,
   startup: startupSuite,
   dashboard: dashboardSuite,
   "rack-check": rackCheckSuite,

@@ -24,6 +24,8 @@ export const suites = [
   "migration",
   "frontend",
   "nfs",
+  "nfs-build",
+  "nfs-objects",
   "startup",
   "dashboard",
   "rack-check",

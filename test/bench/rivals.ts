@@ -24,6 +24,7 @@ const packages = {
   distcc: { package: "distcc", file: "usr/bin/distcc" },
   icecream: { package: "icecc", file: "usr/bin/icecc" },
   sshd: { package: "openssh-server", file: "usr/sbin/sshd" },
+  "user-mode-linux": { package: "user-mode-linux", file: "usr/bin/linux.uml" },
   parallel: { package: "parallel", file: "usr/bin/parallel" },
   time: { package: "time", file: "usr/bin/time" },
   wrk: { package: "wrk", file: "usr/bin/wrk" },

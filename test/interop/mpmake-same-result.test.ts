@@ -263,6 +263,33 @@ describe("a recipe's result on a node", { timeout: 600_000 }, () => {
     await assertStays("./a.out && echo PASS || echo FAIL", "cannot be traced", "PASS", "cc a.c; build");
   });
 
+  it("does not count if the node's kernel does not show the arguments of system calls", async () => {
+    writeFileSync(
+      join(work, "a.c"),
+      `#include <errno.h>
+      #include <linux/filter.h>
+      #include <linux/seccomp.h>
+      #include <stddef.h>
+      #include <sys/prctl.h>
+      #include <sys/ptrace.h>
+      #include <sys/syscall.h>
+      #include <unistd.h>
+      #define LOAD(field) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
+      #define IF(value, yes, no) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, yes, no)
+      enum { GET_REGISTERS = 12 };
+      int main(int argc, char **argv) {
+        struct sock_filter rules[] = {
+          LOAD(nr), IF(SYS_ptrace, 0, 4), LOAD(args[0]), IF(GET_REGISTERS, 1, 0), IF(PTRACE_GETREGSET, 0, 1),
+          BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EIO), BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+        prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+        prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &(struct sock_fprog){7, rules});
+        argv[0] = "${nodes.place}/native/mpmake/sh";
+        return execv(argv[0], argv);
+      }`,
+    );
+    await assertStays("cat $$L/data", "could not check", "home", "cc a.c; MPMAKE_NODE_SHELL=$PWD/a.out build");
+  });
+
   it("does not depend on the node's processor", async () => {
     await bash(
       "echo 'int a;' >a.c; echo -O2 -march=native >flags; printf '#!/bin/sh\\nexec cc -mtune=native \"$@\"\\n' >cc; chmod +x cc",

@@ -12,6 +12,8 @@ export type ClusterFile = {
   program: string;
   socket: string;
   shared: readonly string[];
+  /** The address from which other members mount `shared` over NFS. Without it, all members share one file system. */
+  server?: string;
   criu: string;
   /** A control group's list of processes. With it, the member is a machine with one core that runs only those. */
   processes?: string;
@@ -20,7 +22,7 @@ export type ClusterFile = {
 /** An agent without a head: its members are those of the file, read again at SIGHUP. */
 const file = process.argv[2] ?? "";
 const read = (): ClusterFile => JSON.parse(readFileSync(file, "utf8")) as ClusterFile;
-const { own, membership, program, socket, shared, criu, processes } = read();
+const { own, membership, program, socket, shared, server, criu, processes } = read();
 
 /** A network namespace has no load of its own in /proc, and placement would see the same load on every member. */
 function readKernelFile(path: string): string | undefined {
@@ -35,7 +37,7 @@ const cluster = startCluster({
   members,
   program,
   socket,
-  shared: shared.map((path) => ({ path, location: path })),
+  shared: shared.map((path) => ({ path, location: server === undefined ? path : `${server}:${path}` })),
   criuPaths: [criu],
   ...(processes === undefined ? {} : { readKernelFile }),
   say: (line) => process.stdout.write(`${line}\n`),

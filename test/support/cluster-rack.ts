@@ -225,7 +225,7 @@ function isThere(pid: string, command: string, network: number | undefined): boo
 }
 
 /** One file, as nodes get it: it starts as quickly, and is as large. */
-async function bundledAgent(place: string): Promise<string> {
+export async function bundledAgent(place: string): Promise<string> {
   const outfile = join(place, "cluster-driver.mjs");
   await build({
     entryPoints: { "cluster-driver": driver, "native/migration": agentEntryPoints.migration },

@@ -106,10 +106,12 @@ bool calls_trap(const struct watch *watch) {
 
 static bool read_arguments(pid_t pid, unsigned long long *arguments) {
   struct user_regs_struct registers;
-  if (ptrace(PTRACE_GETREGSET, pid, NT_PRSTATUS, &(struct iovec){&registers, sizeof registers}) != 0) return false;
 #ifdef __x86_64__
+  /* User-mode Linux 6.1, in which the benchmark runs, lacks PTRACE_GETREGSET. */
+  if (ptrace(PTRACE_GETREGS, pid, 0, &registers) != 0) return false;
   memcpy(arguments, (unsigned long long[]){registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8}, 5 * sizeof *arguments);
 #else
+  if (ptrace(PTRACE_GETREGSET, pid, NT_PRSTATUS, &(struct iovec){&registers, sizeof registers}) != 0) return false;
   memcpy(arguments, registers.regs, 5 * sizeof *arguments);
 #endif
   return true;
@@ -222,7 +224,11 @@ void calls_examine(struct watch *watch, pid_t pid) {
   unsigned long index;
   unsigned long long arguments[5];
   char path[PATH_MAX];
-  if (ptrace(PTRACE_GETEVENTMSG, pid, 0, &index) != 0 || !read_arguments(pid, arguments)) return;
+  if (ptrace(PTRACE_GETEVENTMSG, pid, 0, &index) != 0 || !read_arguments(pid, arguments)) {
+    /* A process that has been killed meanwhile does not make its call. */
+    if (errno != ESRCH) watch_stop(watch, STAY_UNWATCHED, strerror(errno));
+    return;
+  }
   if (index >= CALL_COUNT) {
     watch_stop(watch, STAY_MACHINE, "a 32-bit program");
     return;

@@ -1,0 +1,101 @@
+import { join } from "node:path";
+import { execa } from "execa";
+import { compilesAtHome, icecreamClient } from "./compile-farms.ts";
+import { exportOf, nfsServers, serverTitles } from "./guest-nfs.ts";
+import { kernelObjects } from "./linux-part.ts";
+import { type Bench, Measurements } from "./measuring.ts";
+import { kbuild, localTree, mpmake, type NfsBuildRack, withNfsBuildRack } from "./nfs-build-rack.ts";
+import { ours, type Row } from "./report.ts";
+import type { RivalProgram } from "./rivals.ts";
+import { waitInGuest } from "./uml-guests.ts";
+
+/** The guests share this much of the two cores. */
+const processors = 1.9;
+
+/**
+ * Builds a part of Linux with mpmake through each NFS server, and with icecream, in the same guests. make runs on the machine that has the
+ * sources on its disk, so icecream needs no NFS, and the NFS server takes its CPU time from mpmake's home node.
+ */
+export async function nfsBuildSuite(bench: Bench): Promise<Row[]> {
+  const measurements = new Measurements();
+  const count = bench.machines ?? (bench.quick ? 2 : 8);
+  try {
+    const icecream = await bench.rivals.get("icecream");
+    await withNfsBuildRack(bench, { count, visible: [icecream.root] }, (rack) =>
+      measureBuilds(bench, rack, icecream, measurements),
+    );
+  } catch (error) {
+    measurements.fail(ours, error);
+  }
+  return measurements.rows("nfs-build");
+}
+
+async function measureBuilds(
+  { workplace, quick, rounds = quick ? 1 : 3 }: Bench,
+  rack: NfsBuildRack,
+  icecream: RivalProgram,
+  measurements: Measurements,
+): Promise<void> {
+  const { home, nodes } = rack;
+  const count = nodes.length + 1;
+  const all = kernelObjects(rack.part);
+  const objects = quick ? all.slice(-4) : all;
+  const names = objects.join(" ");
+  const expected = await expectedDigests(rack.part, workplace.scratch("expected"), objects);
+  const variables = await startIcecream(rack, icecream);
+  const withIcecream = async (): Promise<string> => {
+    await home.run(": >/run/scheduler.log");
+    await home.run(kbuild(localTree, `make -j${2 * count - 1} ${names}`, variables));
+    return `${await home.run("grep -ac 'END [0-9]* status=0' /run/scheduler.log")} jobs`;
+  };
+  const timed = async (tool: string, tree: string, build: () => Promise<string>): Promise<number> => {
+    await home.run(`cd ${tree}/build; rm -f ${names} kernel/.*.o.cmd; sync`);
+    const start = performance.now();
+    const summary = await build();
+    const seconds = (performance.now() - start) / 1000;
+    workplace.say(`nfs-build, ${tool}: ${seconds.toFixed(1)} s; ${summary}`);
+    return seconds;
+  };
+  const share = Math.min(1, processors / count);
+  const size = `${objects.length} objects of Linux, ${count} machines of ${share.toFixed(2)} processors`;
+  // The untimed round 0 sends icecream's compiler to the nodes, and fills their caches.
+  for (let round = 0; round <= rounds; round += 1) {
+    if (round === 1) rack.limit(share);
+    const theirs = await timed("icecream", localTree, withIcecream);
+    for (const server of nfsServers) {
+      const tree = exportOf(server);
+      const own = await timed(`mpmake, ${serverTitles[server]}`, tree, () => mpmake(rack, server, objects));
+      if ((await home.run(`cd ${tree}/build; sha256sum ${names}`)) !== expected)
+        throw new Error(`with ${serverTitles[server]}, the objects differ from those of make`);
+      if (round === 0) continue;
+      measurements.add(`${size}, ${serverTitles[server]}`, ours, "s", own);
+      measurements.add(`${size}, ${serverTitles[server]}`, "icecream", "s", theirs);
+    }
+  }
+}
+
+/** Builds the objects with make on this machine. */
+async function expectedDigests(part: string, directory: string, objects: readonly string[]): Promise<string> {
+  await execa("cp", ["-a", `${part}/.`, directory]);
+  const inBuild = execa({ cwd: join(directory, "build"), env: { PATH: "/usr/bin" }, extendEnv: false });
+  await inBuild("./kbuild", ["make", "-j2", ...objects]);
+  return (await inBuild("sha256sum", objects)).stdout;
+}
+
+/** Returns the variables with which a build uses the daemons. As in the mpmake suite, the home node of a larger farm only preprocesses. */
+async function startIcecream(
+  { home, nodes, place }: NfsBuildRack,
+  icecream: RivalProgram,
+): Promise<Record<string, string>> {
+  const variables = await icecreamClient(icecream, join(place, "icecream"));
+  const program = (name: string): string =>
+    [...icecream.command.slice(0, -1), join(icecream.root, "usr/sbin", name), "-n bench -u nobody -vvv"].join(" ");
+  await home.run(`${program("icecc-scheduler")} &>>/run/scheduler.log &`);
+  for (const guest of [home, ...nodes]) {
+    const jobs = guest === home ? Number(compilesAtHome(nodes.length + 1)) : 2;
+    await guest.run(`install -d -o nobody /run/icecc /tmp/icecc
+${program("iceccd")} -s ${home.address} -b /tmp/icecc -m ${jobs} &>/run/iceccd.log &
+${waitInGuest("grep -q 'Connected to scheduler' /run/iceccd.log", "/run/iceccd.log")}`);
+  }
+  return variables;
+}
