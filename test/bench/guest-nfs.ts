@@ -62,7 +62,10 @@ async function ganeshaScript(exports: NfsExports, place: string): Promise<string
   const directory = join(place, "ganesha");
   mkdirSync(directory);
   const environment = Object.entries(await prepareHandleSigning(directory, exports));
-  writeFileSync(join(directory, "config"), ganeshaConfig(exports, clientsOf(exports), "/run/ganesha", { release }));
+  writeFileSync(
+    join(directory, "config"),
+    ganeshaConfig(exports, clientsOf(exports), "/run/ganesha", { release }),
+  );
   const command = `ganesha.nfsd -F -f ${directory}/config -L /run/ganesha.log -p /run/ganesha.pid`;
   // A client takes two servers with the same host name for one.
   return `mkdir /run/ganesha

@@ -79,7 +79,7 @@ async function diskWith(part: string, { scratch }: Workplace): Promise<string> {
 
 async function startAgents(home: Guest, nodes: readonly Guest[], place: string): Promise<void> {
   const program = await cachedNativeProgram(join(place, "native"));
-  symlinkSync(program, join(place, "mpmake"));
+  for (const name of ["mexec", "mpmake"]) symlinkSync(program, join(place, name));
   const agent = await bundledAgent(place);
   const authority = makeAuthority();
   const guests = [home, ...nodes];
@@ -105,10 +105,19 @@ async function startAgents(home: Guest, nodes: readonly Guest[], place: string):
     await guest.run(`nice -n -10 ${process.execPath} ${agent} ${file} &>/run/agent.log &
 ${waitInGuest(`[ -S ${socket} ]`, "/run/agent.log")}`);
   }
+  const mexec = `PROVISION_AGENT_SOCKET=${socket} ${asUser} ${place}/mexec`;
+  for (const { id } of nodes) {
+    const acceptsJobs = `${mexec} -n ${testMember(id).name} true &>/run/mexec.log`;
+    await home.run(`cd ${exportOf("kernel")}\n${waitInGuest(acceptsJobs, "/run/mexec.log")}`);
+  }
 }
 
 /** Returns a script that runs a command as an ordinary user, with the variables that Linux's top makefile would pass to it. */
-export function kbuild(tree: string, command: string, variables: Readonly<Record<string, string>> = {}): string {
+export function kbuild(
+  tree: string,
+  command: string,
+  variables: Readonly<Record<string, string>> = {},
+): string {
   const environment = Object.entries({ PATH: "/usr/bin", ...variables }).map((entry) => entry.join("="));
   return `cd ${tree}/build; ${asUser} env -i ${environment.join(" ")} ./kbuild ${command} -s`;
 }
@@ -120,7 +129,9 @@ export async function mpmake(
   words: readonly string[],
 ): Promise<string> {
   const variables = { PROVISION_AGENT_SOCKET: socket, MPMAKE_NODE_SHELL: join(place, "native/mpmake/sh") };
-  const summary = await home.run(kbuild(exportOf(server), `${place}/mpmake --summary ${words.join(" ")}`, variables));
+  const summary = await home.run(
+    kbuild(exportOf(server), `${place}/mpmake --summary ${words.join(" ")}`, variables),
+  );
   if (!/ [1-9]\d* on other nodes/.test(summary) || summary.includes("warning"))
     throw new Error(`the build was not spread as expected: ${summary.replaceAll("\n", "; ")}`);
   return summary;

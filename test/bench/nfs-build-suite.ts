@@ -89,7 +89,9 @@ async function startIcecream(
 ): Promise<Record<string, string>> {
   const variables = await icecreamClient(icecream, join(place, "icecream"));
   const program = (name: string): string =>
-    [...icecream.command.slice(0, -1), join(icecream.root, "usr/sbin", name), "-n bench -u nobody -vvv"].join(" ");
+    [...icecream.command.slice(0, -1), join(icecream.root, "usr/sbin", name), "-n bench -u nobody -vvv"].join(
+      " ",
+    );
   await home.run(`${program("icecc-scheduler")} &>>/run/scheduler.log &`);
   for (const guest of [home, ...nodes]) {
     const jobs = guest === home ? Number(compilesAtHome(nodes.length + 1)) : 2;

@@ -48,6 +48,7 @@ async function countRequests(
       throw new Error(`a recipe has stayed on the home node: ${summary.replaceAll("\n", "; ")}`);
   };
   await onNode([firstObject]);
+  workplace.say(`nfs-objects, ${serverTitles[server]}: the first object is built`);
   await count(ours, () => onNode(objects));
   if (server === "ganesha") measurements.add(name, goal, "requests", wantedRequests);
   await node.run(`cd ${exportOf(server)}/build; ${asUser} rm ${objects.join(" ")} kernel/.*.o.cmd`);

@@ -49,7 +49,10 @@ export async function startGuests(bench: Bench, options: GuestOptions): Promise<
   try {
     const all: Guest[] = [];
     for (let id = 1; id <= options.count; id += 1) {
-      const kernel = [join(root, "usr/bin/linux.uml"), ...(id === 1 ? [`ubd0=${directory}/changes,${options.disk}`] : [])];
+      const kernel = [
+        join(root, "usr/bin/linux.uml"),
+        ...(id === 1 ? [`ubd0=${directory}/changes,${options.disk}`] : []),
+      ];
       const { guest, exit } = await boot(rack, id, kernel, directory, shares.make(`guest-${id}`));
       exits.push(exit);
       all.push(guest);

@@ -287,7 +287,12 @@ describe("a recipe's result on a node", { timeout: 600_000 }, () => {
         return execv(argv[0], argv);
       }`,
     );
-    await assertStays("cat $$L/data", "could not check", "home", "cc a.c; MPMAKE_NODE_SHELL=$PWD/a.out build");
+    await assertStays(
+      "cat $$L/data",
+      "could not check",
+      "home",
+      "cc a.c; MPMAKE_NODE_SHELL=$PWD/a.out build",
+    );
   });
 
   it("does not depend on the node's processor", async () => {
