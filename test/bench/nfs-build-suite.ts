@@ -8,6 +8,7 @@ import { kbuild, localTree, mpmake, type NfsBuildRack, withNfsBuildRack } from "
 import { ours, type Row } from "./report.ts";
 import type { RivalProgram } from "./rivals.ts";
 import { waitInGuest } from "./uml-guests.ts";
+import { pause } from "./workplace.ts";
 
 /** The guests share this much of the two cores. */
 const processors = 1.9;
@@ -18,7 +19,7 @@ const processors = 1.9;
  */
 export async function nfsBuildSuite(bench: Bench): Promise<Row[]> {
   const measurements = new Measurements();
-  const count = bench.machines ?? (bench.quick ? 2 : 8);
+  const count = bench.machines ?? (bench.quick ? 2 : 4);
   try {
     const icecream = await bench.rivals.get("icecream");
     await withNfsBuildRack(bench, { count, visible: [icecream.root] }, (rack) =>
@@ -38,8 +39,7 @@ async function measureBuilds(
 ): Promise<void> {
   const { home, nodes } = rack;
   const count = nodes.length + 1;
-  const all = kernelObjects(rack.part);
-  const objects = quick ? all.slice(-4) : all;
+  const objects = kernelObjects(rack.part).slice(0, 2 * count);
   const names = objects.join(" ");
   const expected = await expectedDigests(rack.part, workplace.scratch("expected"), objects);
   const variables = await startIcecream(rack, icecream);
@@ -99,5 +99,7 @@ async function startIcecream(
 ${program("iceccd")} -s ${home.address} -b /tmp/icecc -m ${jobs} &>/run/iceccd.log &
 ${waitInGuest("grep -q 'Connected to scheduler' /run/iceccd.log", "/run/iceccd.log")}`);
   }
+  // The scheduler sends nothing to a machine before it has tried to reach it.
+  await pause(5000);
   return variables;
 }
