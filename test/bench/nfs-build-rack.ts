@@ -105,7 +105,7 @@ async function startAgents(home: Guest, nodes: readonly Guest[], place: string):
     await guest.run(`nice -n -10 ${process.execPath} ${agent} ${file} &>/run/agent.log &
 ${waitInGuest(`[ -S ${socket} ]`, "/run/agent.log")}`);
   }
-  const mexec = `PROVISION_AGENT_SOCKET=${socket} ${asUser} ${place}/mexec`;
+  const mexec = `${asUser} env -i PATH=/usr/bin PROVISION_AGENT_SOCKET=${socket} ${place}/mexec`;
   for (const { id } of nodes) {
     const acceptsJobs = `${mexec} -n ${testMember(id).name} true &>/run/mexec.log`;
     await home.run(`cd ${exportOf("kernel")}\n${waitInGuest(acceptsJobs, "/run/mexec.log")}`);
