@@ -1,22 +1,18 @@
-import type { Config } from "../../state/config/config.ts";
 import { ByteWriter } from "../../base/lib/bytes.ts";
-import { type Clock, monotonicClock, onClockStep } from "../../base/lib/clock.ts";
-import { DecodeError, messageOf } from "../../base/lib/errors.ts";
+import { type Clock, onClockStep } from "../../base/lib/clock.ts";
+import { DecodeError } from "../../base/lib/errors.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../base/lib/ipv4.ts";
-import type { Log } from "../../base/lib/log.ts";
 import type { Record as RecordEvent } from "../../state/model/boot-event.ts";
-import { addressInUse, type NoteContact } from "../../state/model/contact.ts";
+import type { NoteContact } from "../../state/model/contact.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { Lease } from "../../state/model/node.ts";
-import { type AddressProbe, openAddressProbe } from "../../base/net/address-probe.ts";
 import { type DatagramPort, type OpenDatagramPort, openDatagramPort } from "../../base/net/datagram-port.ts";
-import { type LinkSender, openLinkSender } from "../../base/net/link-sender.ts";
+import type { LinkSender } from "../../base/net/link-sender.ts";
 import { type Admission, admissionFor, beginsExchange } from "./admission.ts";
 import { type DhcpRequest, readRequest } from "./client.ts";
-import { ConflictCheck, type Verdict } from "./conflict-check.ts";
 import { DhcpContacts } from "./contacts.ts";
 import { Counters, namesUnder } from "../../base/lib/counters.ts";
-import { type Decision, type Note, decide, foundTaken } from "./decide.ts";
+import { type Decision, type Note, decide } from "./decide.ts";
 import { decodeLeniently } from "./decode.ts";
 import { everybody } from "./destination.ts";
 import { encode, replyLimit } from "./encode.ts";
@@ -24,63 +20,10 @@ import { type LeaseStore, LeaseWriter } from "./lease-writer.ts";
 import type { LeaseNameIndex } from "./lease-names.ts";
 import { leaseAfterStep, shortenedLeases } from "./lease-times.ts";
 import { LeaseTable } from "./leases.ts";
-import { noAddress } from "./packet.ts";
+import { OfferProbes, type Reply } from "./offer-probes.ts";
+import { openConflictCheck, openReplyLink, type RawSocketOptions } from "./raw-sockets.ts";
 import type { BootUrls, DhcpSite, DhcpView } from "./site.ts";
 import { UuidSightings } from "../../state/model/uuid-sightings.ts";
-
-/**
- * Options for the raw sockets that send probes and unicast replies. Tests replace the functions that open these
- * sockets.
- */
-type RawSocketOptions = {
-  config: Pick<Config, "interface" | "address" | "ports"> & {
-    dhcp: Pick<Config["dhcp"], "probe" | "broadcast">;
-  };
-  log: Log;
-  /** The clock for probe timeouts. The default is the monotonic clock. */
-  probeClock?: Clock;
-  /** Opens the probe sockets. The default uses ARP on the local segment, and ICMP behind relays. */
-  openProbe?: (device: string) => AddressProbe;
-  /** Opens the sender for unicast replies. The default is a packet socket on the interface. */
-  openLink?: typeof openLinkSender;
-};
-
-/**
- * Opens the sockets for address probes. Returns undefined if probing is disabled or the process lacks permission;
- * addresses are then offered without a probe.
- */
-function openConflictCheck(options: RawSocketOptions): ConflictCheck | undefined {
-  const { config, log, openProbe = openAddressProbe, probeClock = monotonicClock } = options;
-  if (config.dhcp.probe === "off") return undefined;
-  return orWithout(
-    log,
-    "conflict detection is unavailable; pool addresses are offered without probing",
-    () => new ConflictCheck(openProbe(config.interface), () => probeClock.nowMs()),
-  );
-}
-
-/**
- * Opens the packet socket for unicast replies. Returns undefined if unicast is disabled or the process lacks
- * permission; replies to clients without an address are then broadcast.
- */
-function openReplyLink(options: RawSocketOptions): LinkSender | undefined {
-  const { config, log, openLink = openLinkSender } = options;
-  if (config.dhcp.broadcast === "always") return undefined;
-  return orWithout(
-    log,
-    "unicast replies are unavailable; replies to clients without an address are broadcast",
-    () => openLink(config.interface, { address: ipv4ToNumber(config.address), port: config.ports.dhcp }),
-  );
-}
-
-function orWithout<T>(log: Log, lack: string, open: () => T): T | undefined {
-  try {
-    return open();
-  } catch (error) {
-    log.warn({ error: messageOf(error) }, `DHCP: ${lack}`);
-    return undefined;
-  }
-}
 
 export type DhcpServerOptions = {
   config: RawSocketOptions["config"] & Omit<DhcpSite, "urls">;
@@ -121,8 +64,6 @@ export function createDhcpServer(options: DhcpServerOptions): DhcpServer {
   };
 }
 
-type Reply = Decision & { kind: "reply" };
-
 const receivedName = namesUnder("received");
 const sentName = namesUnder("sent");
 const droppedName = namesUnder("dropped");
@@ -158,7 +99,7 @@ class Server {
   #view: DhcpView;
   #writer: LeaseWriter;
   #port: DatagramPort | undefined;
-  #conflicts: ConflictCheck | undefined;
+  #probes: OfferProbes | undefined;
   /** Sends unicast replies to clients that have no address yet. */
   #link: LinkSender | undefined;
   #admission: Admission = "all";
@@ -188,7 +129,7 @@ class Server {
       this.#writer.correct(shortenedLeases(this.leases(), clock.nowMs(), this.#site.networks));
       this.#hasLeases = true;
     }
-    this.#conflicts = openConflictCheck(this.#options);
+    this.#probes = this.#openProbes();
     this.#link = openReplyLink(this.#options);
     // Bind to the wildcard address in order to receive broadcasts. The socket is also bound to one interface, so
     // packets from other interfaces do not reach it.
@@ -208,8 +149,8 @@ class Server {
   }
 
   async stop(): Promise<void> {
-    this.#conflicts?.stop();
-    this.#conflicts = undefined;
+    this.#probes?.stop();
+    this.#probes = undefined;
     this.#link?.close();
     this.#link = undefined;
     this.#port?.close();
@@ -228,6 +169,29 @@ class Server {
 
   names(): LeaseNameIndex {
     return this.#view.leases.names;
+  }
+
+  #openProbes(): OfferProbes | undefined {
+    const conflicts = openConflictCheck(this.#options);
+    if (conflicts === undefined) return undefined;
+    return new OfferProbes({
+      conflicts,
+      leases: this.#view.leases,
+      counters: this.#counters,
+      contacts: this.#contacts,
+      clock: this.#options.clock,
+      log: this.#options.log,
+      isBusy: () => this.#admission !== "all",
+      postpone: (request, reply) => {
+        const bytes = Buffer.from(this.#encode(request, reply));
+        return () => {
+          this.#send(request, reply, bytes);
+          this.#tell(reply);
+        };
+      },
+      drop: (request, reason) => this.#drop(request, reason),
+      save: (note) => this.#note(note),
+    });
   }
 
   #viewOf(leases: readonly Lease[]): DhcpView {
@@ -314,8 +278,12 @@ class Server {
   }
 
   #answer(request: DhcpRequest, reply: Reply): void {
-    if (reply.hold !== undefined && !this.#mayOffer(request, reply, reply.hold)) return;
-    if (reply.bmcIp !== undefined && !this.#mayOfferBmc(request, reply, reply.bmcIp)) return;
+    const { hold, bmcIp } = reply;
+    if (hold !== undefined) {
+      if (this.#probes === undefined) this.#view.leases.hold(hold.ip, request.mac, hold.untilMs);
+      else if (!this.#probes.mayOffer(request, reply, hold)) return;
+    }
+    if (bmcIp !== undefined && this.#probes?.mayOfferBmc(request, reply, bmcIp) === false) return;
     const bytes = this.#encode(request, reply);
     if (reply.leases.length === 0) {
       this.#send(request, reply, bytes);
@@ -337,78 +305,6 @@ class Server {
       if (!saved) return this.#counters.add("dropped.not-saved");
       this.#tell(decision);
     });
-  }
-
-  /**
-   * Reserves the address for the client, and probes whether another host uses the address. The probe is skipped if this
-   * client had the address before, or if the server is busy. Returns true if the OFFER can be sent now. Returns false
-   * if a probe is in progress; the OFFER is then sent when the probe finds the address free.
-   */
-  #mayOffer(request: DhcpRequest, reply: Reply, hold: NonNullable<Reply["hold"]>): boolean {
-    const { leases } = this.#view;
-    const conflicts = this.#conflicts;
-    conflicts?.count();
-    if (conflicts?.isAsking(hold.ip) === true) {
-      this.#drop(request, "probing");
-      return false;
-    }
-    const wasHeld = leases.holder(hold.ip, this.#options.clock.nowMs()) !== undefined;
-    leases.hold(hold.ip, request.mac, hold.untilMs);
-    if (conflicts === undefined || wasHeld || leases.get(hold.ip)?.mac === request.mac) return true;
-    if (!conflicts.isReady || this.#admission !== "all") {
-      this.#counters.add("probe.skipped");
-      return true;
-    }
-    this.#counters.add("probe.asked");
-    this.#contacts.dropped(request, "probing"); // this record is replaced when the offer is sent
-    const bytes = Buffer.from(this.#encode(request, reply));
-    const by = request.packet.giaddr === noAddress ? "arp" : "echo";
-    const asker = { mac: request.mac, identity: request.identity };
-    conflicts.ask(hold.ip, by, (verdict) => {
-      if (verdict.kind === "taken" && verdict.mac !== asker.mac) return this.#avoid(hold.ip, asker, verdict);
-      this.#send(request, reply, bytes);
-      this.#tell(reply);
-    });
-    return false;
-  }
-
-  /**
-   * Like `#mayOffer`, for the reserved address of a BMC. No other address can be offered instead, and no boot waits for
-   * it, so a busy server drops the request and does not skip the probe.
-   */
-  #mayOfferBmc(request: DhcpRequest, reply: Reply, ip: Ipv4): boolean {
-    const { mac } = request;
-    const conflicts = this.#conflicts;
-    const by = request.packet.giaddr === noAddress ? "arp" : "echo";
-    // An echo does not show who has replied, and that may be the BMC itself.
-    if (conflicts === undefined || (by === "echo" && this.#view.leases.get(ip)?.mac === mac)) return true;
-    if (conflicts.isAsking(ip) || !conflicts.isReady) {
-      this.#drop(request, "probing");
-      return false;
-    }
-    this.#counters.add("probe.asked");
-    const bytes = Buffer.from(this.#encode(request, reply));
-    conflicts.ask(ip, by, (verdict) => {
-      if (verdict.kind === "free" || verdict.mac === mac) return this.#send(request, reply, bytes);
-      this.#drop(request, addressInUse);
-      this.#options.log.warn(
-        { mac, ip, holder: verdict.mac },
-        "DHCP: another device has the address of a BMC",
-      );
-    });
-    return false;
-  }
-
-  /**
-   * Quarantines an address that is in use. No OFFER is sent: the client retries within seconds and gets another
-   * address.
-   */
-  #avoid(ip: Ipv4, asker: Pick<DhcpRequest, "mac" | "identity">, verdict: Verdict & { kind: "taken" }): void {
-    const nowMs = this.#options.clock.nowMs();
-    this.#counters.add("probe.taken");
-    const holder = this.#view.leases.holder(ip, nowMs);
-    if (holder?.kind !== "machine" || holder.mac !== asker.mac) return; // the address was reassigned during the probe
-    this.#note(foundTaken(ip, asker, verdict.mac, nowMs));
   }
 
   /** Encodes a reply. The result is valid only until the next reply is encoded. */
