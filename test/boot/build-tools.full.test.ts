@@ -5,16 +5,18 @@ import { execa } from "execa";
 import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
 import { type PrivateStore, storeWithPackages } from "../support/private-store.ts";
 import { takeCompilations, toolPackages, toolProjects, writeToolProject } from "../support/tool-projects.ts";
+import { testTaskLists } from "./build-tools/task-lists.ts";
 
 /** A user builds with `mpmake --run` on n001, in a home directory that both nodes mount over NFS. */
-const { lab, on, paths } = bootLab(`build-tools-${process.pid}`);
+const rack = bootLab(`build-tools-${process.pid}`);
+const { lab, on, paths } = rack;
 let images: PrivateStore | undefined;
 
 before(
   async () => {
     images = await storeWithPackages(toolPackages);
-    const rack = ["--nodes", "2", "--memory", "1536", "--image-store", images.store];
-    expectSuccess(await lab("up", ...rack), ["lab up"]);
+    const options = ["--nodes", "2", "--memory", "1536", "--image-store", images.store];
+    expectSuccess(await lab("up", ...options), ["lab up"]);
     expectSuccess(await lab("add-user", "ada"), ["lab add-user"]);
   },
   { timeout: 2_400_000 },
@@ -73,3 +75,5 @@ for (const name of ["cmake", "meson", "cargo"] as const) {
     },
   );
 }
+
+testTaskLists(rack, waitForFreeSlots);

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import type { ClusterRack } from "./cluster-rack.ts";
 
-type ListReport = {
+export type ListReport = {
   done: number;
   failed: number;
   left: number;
