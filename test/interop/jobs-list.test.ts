@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, test } from "node:test";
+import { execa } from "execa";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { longTest } from "../support/long-test.ts";
@@ -83,6 +84,29 @@ describe("the text of a list", { timeout: 170_000 }, () => {
     assert.deepEqual(readdirSync(list.path), ["list"]);
   });
 
+  it("cannot have lines that would succeed without doing their work", async () => {
+    const invalid = [
+      ["false &> log", "contains &>"],
+      ["echo 'a' &>>log", "contains &>"],
+      ["false & # comment", "ends with &"],
+      ...["cd data", "export A=1", "A='b c' # d", "set -e", "wait"].map((line) => [line, "has no effect"]),
+    ];
+    const valid = [
+      `bash -c 'a &>log' "&>" \\&>log # &> &`,
+      "a &&>log",
+      "a 2>&1 & b \\ #; wait",
+      "cd data && a",
+      "A='b c' d",
+      "cdo a",
+    ];
+    const list = withoutAgent(...invalid.map(([line = ""]) => line), ...valid);
+    const { stderr, exitCode } = await list.run("--dry-run");
+    assert.equal(exitCode, 2);
+    assert.match(stderr, /: 8 lines are invalid/);
+    for (const [index, [, error]] of invalid.entries())
+      assert.ok(stderr.includes(`line ${index + 1} ${error}`), stderr);
+  });
+
   it("can come from standard input or a pipe, which no task reads", async () => {
     const list = withoutAgent("cat >>ran", "echo a >>ran");
     assert.equal((await list.bash("cat list | mexec --list -")).exitCode, 0);
@@ -152,7 +176,7 @@ describe("a further run", { timeout: 170_000 }, () => {
   });
 
   it("is refused while the first runs, and possible after that was killed with its tasks", async () => {
-    const list = withoutAgent("test -e second || { sleep 61402 & wait; }");
+    const list = withoutAgent("test -e second || { timeout 900 sleep 61402 & wait; }");
     const first = list.run();
     await until("the task runs", () => sleepers() === 1);
     const second = await list.bash("ln -s list link && mexec --list link --fresh");
@@ -180,6 +204,54 @@ describe("a list", { timeout: 170_000 }, () => {
     }
   });
 
+  it("waits briefly for background processes, and fails a task that leaves some other than daemons", async () => {
+    const check = async (node: string): Promise<void> => {
+      const list = onCluster(
+        "(timeout 900 sleep 61402 >/dev/null 2>&1 &)",
+        "{ sleep 1.2; echo late; } & true",
+        "setsid sleep 61402 >/dev/null 2>&1 & true",
+      );
+      assert.equal((await list.run(`--nodes ${node} --jobs 3`)).exitCode, 1);
+      const { tasks } = await list.report();
+      const [left = "", ...logs] = tasks.map(({ log = "" }) => list.lines(log).join());
+      assert.deepEqual(
+        [tasks.map(({ exitStatus }) => exitStatus), logs],
+        [
+          [255, 0, 0],
+          ["late", ""],
+        ],
+        node,
+      );
+      assert.match(left, /has left background processes/);
+    };
+    await Promise.all(["n001", "n002"].map(check));
+    await until("the processes have ended", () => sleepers() === 0);
+  });
+
+  it("starts no task after its working directory was removed", async () => {
+    const list = onCluster("rmdir ../work", "pwd");
+    const { stderr, exitCode } = await list.bash(
+      "mkdir work; cd work; mexec --list $OLDPWD/list --nodes n002 -j1",
+    );
+    assert.equal(exitCode, 255);
+    assert.match(stderr, /line 2 cannot start: cannot find the working directory/);
+  });
+
+  it("stops with the reason when the disk of its logs is full", async (t) => {
+    const list = onCluster("head -c 200000 /dev/zero", "touch ran");
+    const disk = mkdtempSync(join(cluster.place, "disk-"));
+    await execa("mount", ["-t", "tmpfs", "-o", "size=64k,mode=1777", "logs", disk]);
+    t.after(() => execa("umount", [disk]));
+    for (const node of ["n001", "n002"]) {
+      const { stderr, exitCode } = await list.bash(
+        `rm -rf ${disk}/*; mexec --list list -j1 -n ${node} -o ${disk}`,
+      );
+      assert.equal(exitCode, 255, stderr);
+      assert.match(stderr, /stopping: cannot write the log of line 1: No space left on device/);
+    }
+    assert.deepEqual(readdirSync(list.path), ["list"]);
+  });
+
   it("runs a long task for each core, and mkill stops it without counting them as done", async () => {
     const list = onCluster(...Array<string>(6).fill("trap 'exit 0' TERM; echo a >>ran; sleep 61402 & wait"));
     const running = list.run();
@@ -192,7 +264,7 @@ describe("a list", { timeout: 170_000 }, () => {
   });
 
   it("kills tasks that ignore an interrupt at the second one", async () => {
-    const list = withoutAgent("trap '' INT; sleep 61402");
+    const list = withoutAgent("trap '' INT; timeout 900 sleep 61402; true");
     const running = list.run();
     let messages = "";
     running.stderr.on("data", (chunk: Buffer) => (messages += chunk.toString()));

@@ -13,6 +13,7 @@ struct run_loss {
   bool lost;
   char node[128];   /* the node on which the last attempt started; empty if it did not start */
   bool declined;    /* the agent chose no other node for a recipe line, which therefore has not run */
+  int output_error; /* the errno with which writing the command's output has failed, or 0 */
   char nodes[4096]; /* comma-separated names of the nodes that failed; a retry excludes them */
   char reason[512]; /* why the agent has refused the command, or has kept it on this machine */
 };

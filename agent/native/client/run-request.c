@@ -21,6 +21,7 @@ static uint8_t process_flags(const struct run *run) {
   uint8_t flags = 0;
   if (run->options->detach) return PROCESS_DETACHED;
   if (run->attached_tty) return PROCESS_TTY;
+  if (run->options->task) flags |= PROCESS_TASK;
   if (run->input_null) flags |= PROCESS_STDIN_NULL;
   if (run->input_is_pipe && !run->options->migratable) flags |= PROCESS_STDIN_PEEKED;
   if (run_is_null_device(STDOUT_FILENO)) flags |= PROCESS_STDOUT_NULL;

@@ -58,6 +58,7 @@ static void output_failed(struct run *run, int stream) {
   /* The command learns of EPIPE through SIGPIPE. It never learns of other write errors, so mexec must fail in its place. */
   if (errno != EPIPE) {
     run->write_failed = true;
+    run->loss->output_error = errno;
     if (stream == 0) say("cannot write standard output: %s", strerror(errno));
   }
   out->closed = true;

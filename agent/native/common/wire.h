@@ -82,8 +82,13 @@ enum process_flag {
   PROCESS_STDERR_TO_STDOUT = 16,
   PROCESS_DETACHED = 32,
   PROCESS_STDIN_PEEKED = 64, /* mexecd must report with a STDIN_GRANT of 0 when the job has read the first STDIN frame */
+  PROCESS_TASK = 128,        /* the job is a task of a list, which fails if it leaves background processes */
 };
 #define PROCESS_VERSION 1
+/* A task whose shell has succeeded fails if other processes of its session still run after this time. Daemons have their own session. */
+#define TASK_BACKGROUND_MS 5000
+#define TASK_BACKGROUND_CHECK_MS 50
+#define TASK_BACKGROUND_NOTICE "the task has left background processes, which were killed; end it with `wait`, or stop them"
 /* With PROCESS_STDIN_PEEKED, the first STDIN frame is at most this long, so that it fits in a pipe of one page. */
 #define PEEK_BYTES 4096u
 

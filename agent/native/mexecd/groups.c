@@ -293,6 +293,18 @@ bool group_add_process(const struct group *group, int pid) {
   return write_to(path, "cgroup.procs", text);
 }
 
+bool group_has_session(const struct group *group, int session) {
+  char path[PATH_MAX];
+  bool found = false;
+  if (is_empty(group)) return false;
+  snprintf(path, sizeof path, "%s/%s/cgroup.procs", base, group->name);
+  FILE *list = fopen(path, "re");
+  if (list == NULL) return true;
+  for (int pid; !found && fscanf(list, "%d", &pid) == 1;) found = pid > 0 && getsid(pid) == session;
+  fclose(list);
+  return found;
+}
+
 void group_kill(struct group *group) {
   group->killed = true;
   if (group->kill >= 0 && write(group->kill, "1", 1) == 1) return;

@@ -23,6 +23,8 @@ const char *groups_begin(char *fault, size_t length);
 struct group *group_take(void);
 /* Moves a process into the group. Returns false with errno set on failure. */
 bool group_add_process(const struct group *group, int pid);
+/* Returns true if a process of the group belongs to this session. */
+bool group_has_session(const struct group *group, int session);
 /* Kills every process in the group. */
 void group_kill(struct group *group);
 /* Releases the group and kills any remaining processes. `processor` is the job's CPU time in µs. */

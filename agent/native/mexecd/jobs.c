@@ -128,6 +128,7 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable) {
     return;
   }
   struct job *job = new_job(id);
+  job->is_task = !migratable && (process.flags & PROCESS_TASK) != 0;
   const bool started = job_files_refresh(job, process.directory, &process.gate) &&
                        (migratable ? migratable_start(job, &process, &owner) : job_start(job, &process, &owner));
   if (started) job_remember_output(job, &process, &owner);
@@ -174,7 +175,7 @@ static void end_job(struct job *job) {
 static bool is_drained(const struct job *job) { return job->out[0].file < 0 && job->out[1].file < 0; }
 
 static void finish(struct job *job) {
-  if (job->reaped && is_drained(job)) end_job(job);
+  if (job->reaped && job->background_until_ms == 0 && is_drained(job)) end_job(job);
 }
 
 /* Records the command's exit. Frees the job if all its output has been read. */
@@ -183,8 +184,27 @@ static void job_exited(struct job *job, int status, const struct rusage *usage) 
   job->status = status;
   job->usage = *usage;
   job_close_input(job);
-  if (is_drained(job)) end_job(job);
+  if (job->is_task && status == 0 && group_has_session(job->group, job->pid)) {
+    /* The task counts as failed until these processes have ended by themselves. */
+    job->status = W_EXITCODE(255, 0);
+    job->background_until_ms = monotonic_ms() + TASK_BACKGROUND_MS;
+    add_ending(job, monotonic_ms() + TASK_BACKGROUND_CHECK_MS);
+  } else if (is_drained(job)) end_job(job);
   else add_ending(job, monotonic_ms() + LINGER_MS);
+}
+
+/* Ends the wait for a task's background processes when they have exited, or when their time is over. */
+static void check_background(struct job *job, int64_t now) {
+  job->deadline = now + TASK_BACKGROUND_CHECK_MS;
+  if (!job->killed && !group_has_session(job->group, job->pid)) job->status = 0;
+  else if (now < job->background_until_ms && !job->killed) return;
+  else {
+    job_notify(job, TASK_BACKGROUND_NOTICE);
+    job->killed = true;
+    group_kill(job->group);
+  }
+  job->background_until_ms = 0;
+  job->deadline = now + LINGER_MS;
 }
 
 /* Reports the exit or the failed restore of a migratable job, which may free the job. Returns false if `end` names no job. */
@@ -223,6 +243,13 @@ int jobs_check_ending(void) {
   const int64_t now = ending == NULL ? 0 : monotonic_ms();
   for (struct job *job = ending, *after = NULL; job != NULL; job = after) {
     after = job->next_ending;
+    if (job->background_until_ms != 0 && job->deadline <= now) {
+      check_background(job, now);
+      if (job->background_until_ms == 0 && is_drained(job)) {
+        end_job(job);
+        continue;
+      }
+    }
     const bool waits_for_reader = (job->out[0].file >= 0 && job->credit[0] == 0) || (job->out[1].file >= 0 && job->credit[1] == 0);
     if (job->deadline <= now && !waits_for_reader) {
       if (!job->killed) {

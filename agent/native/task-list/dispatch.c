@@ -22,6 +22,8 @@
 #define MAX_REFUSALS 3
 /* Interrupted tasks are killed after this time. */
 #define GRACE_MS 10000
+/* A worker that has not killed its task this much later is waiting for a file server, which only SIGKILL interrupts. */
+#define STUCK_MS 5000
 #define TICK_MS 250
 
 struct slot {
@@ -126,12 +128,20 @@ static void record_result(struct loop *loop, const struct slot *slot, const stru
   if (dispatch->job.verbose) report_task(&dispatch->progress, &dispatch->journal, task);
 }
 
+/* The log cannot hold the reason. Only a limit on the size of files would spare the other tasks. */
+static void log_failed(struct dispatch *dispatch, const struct task *task, int error) {
+  if (dispatch->has_failed) return;
+  dispatch->has_failed = error != EFBIG;
+  report_note(&dispatch->progress, "%scannot write the log of line %u: %s", dispatch->has_failed ? "stopping: " : "", task->line, strerror(error));
+}
+
 static void end_task(struct loop *loop, struct slot *slot, int status) {
   const struct run_loss *loss = &loop->losses[slot - loop->slots];
   slot->worker = 0;
   loop->running--;
   /* An interrupted task is not done even with status 0, because it may have caught the signal and stopped early. */
   if (loop->dispatch->stopped_by != 0) return;
+  if (loss->output_error != 0) log_failed(loop->dispatch, slot->task, loss->output_error);
   if (loss->lost && loss->reason[0] != '\0') take_refusal(loop, slot->task, loss->reason);
   else if (!loss->lost || !repeat_lost(loop, slot->task, loss->nodes)) record_result(loop, slot, loss, status);
   if (loss->lost || loss->node[0] != '\0' || loss->reason[0] == '\0' || loop->has_explained_home) return;
@@ -144,7 +154,7 @@ static void reap_workers(struct loop *loop) {
     struct slot *slot = loop->slots, *const end = loop->slots + MAX_RUNNING_TASKS;
     int status;
     while (slot < end && slot->worker != ended.si_pid) slot++;
-    /* Kills what the task has left running, as a node does. The group's ID cannot be reused until the worker is reaped. */
+    /* Kills what a worker has left running if it was killed itself. The group's ID cannot be reused until the worker is reaped. */
     if (slot < end) worker_signal(ended.si_pid, SIGKILL);
     waitpid(ended.si_pid, &status, 0);
     if (slot < end) end_task(loop, slot, status);
@@ -156,6 +166,13 @@ static void signal_workers(const struct loop *loop, int number) {
     if (slot->worker != 0) worker_signal(slot->worker, number);
 }
 
+static void kill_workers(const struct loop *loop) {
+  const int64_t overdue_ms = monotonic_ms() - loop->kill_at_ms;
+  if (overdue_ms >= STUCK_MS) signal_workers(loop, SIGKILL);
+  for (const struct slot *slot = loop->slots; overdue_ms >= 0 && slot < loop->slots + MAX_RUNNING_TASKS; slot++)
+    if (slot->worker != 0) worker_kill(slot->worker);
+}
+
 static void take_signals(struct loop *loop) {
   struct dispatch *dispatch = loop->dispatch;
   for (struct signalfd_siginfo received; read(loop->signals, &received, sizeof received) == sizeof received;) {
@@ -163,7 +180,7 @@ static void take_signals(struct loop *loop) {
     reap_workers(loop);
     if (received.ssi_signo == SIGCHLD) continue;
     if (dispatch->stopped_by != 0) {
-      signal_workers(loop, SIGKILL);
+      if (monotonic_ms() < loop->kill_at_ms) loop->kill_at_ms = monotonic_ms();
       continue;
     }
     dispatch->stopped_by = (int)received.ssi_signo;
@@ -218,7 +235,7 @@ void dispatch_tasks(struct dispatch *dispatch) {
     if (has_more(&loop)) check_capacity(&loop);
     /* Only one task starts between two checks for signals, because thousands of forks take seconds. */
     if (may_start(&loop)) start_task(&loop);
-    if (dispatch->stopped_by != 0 && monotonic_ms() >= loop.kill_at_ms) signal_workers(&loop, SIGKILL);
+    if (dispatch->stopped_by != 0) kill_workers(&loop);
     report_progress(&dispatch->progress, loop.running);
     struct pollfd files[2] = {{.fd = loop.signals, .events = POLLIN}, {.fd = dispatch->capacity.agent, .events = POLLIN}};
     if (poll(files, 2, may_start(&loop) ? 0 : TICK_MS) <= 0) continue;

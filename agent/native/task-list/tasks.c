@@ -13,6 +13,7 @@
 
 #include "../client/client.h"
 #include "../client/terminal.h"
+#include "command-check.h"
 
 #define MAX_TASKS 1000000
 #define MAX_LIST_MIB 256
@@ -54,20 +55,9 @@ static struct buffer read_text(const char *path, bool *is_stream) {
   return text;
 }
 
-static bool is_escaped(const char *line, size_t position) {
-  size_t backslashes = 0;
-  while (backslashes < position && line[position - backslashes - 1] == '\\') backslashes++;
-  return backslashes % 2 == 1;
-}
-
-/* Returns why a command is invalid, or NULL. A shell would accept the last two kinds, and report a success for work that was not done. */
+/* Returns why a command is invalid, or NULL. */
 static const char *error_in(const char *command, size_t length) {
-  size_t end = length;
-  while (command[end - 1] == ' ' || command[end - 1] == '\t') end--;
-  if (length > MAX_LINE_BYTES) return "is longer than 131,071 bytes; put the command in a script";
-  if (is_escaped(command, length)) return "ends with a backslash; put each command on one line";
-  if (command[end - 1] == '&' && !is_escaped(command, end - 1)) return "ends with &; remove it, because mexec runs the lines in parallel itself";
-  return NULL;
+  return length > MAX_LINE_BYTES ? "is longer than 131,071 bytes; put the command in a script" : command_error(command);
 }
 
 /* This is FNV-1a with 128 bits. */

@@ -1,0 +1,155 @@
+#define _GNU_SOURCE
+#include "local-task.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "../client/run.h"
+#include "../client/signals.h"
+#include "../client/terminal.h"
+#include "../mexecd/endpoint.h"
+#include "worker.h"
+
+/* After the shell has exited, its other processes have this long to finish their output. mexecd allows the same on a node. */
+#define LINGER_MS 1000
+/* Each pass kills one generation. The limit is for processes that cannot be killed, such as those of sudo. */
+#define KILL_PASSES 200
+#define KILL_PAUSE_MS 5
+
+struct shell {
+  pid_t pid;
+  int output; /* -1 after its end */
+  int exits;  /* a signalfd for SIGCHLD */
+  int status;
+  int64_t exited_ms; /* -1 while it runs */
+  struct run_loss *loss;
+};
+
+/* Returns true if `visit` does so for any other process. It avoids opendir, which is not safe in a signal handler. */
+static bool find_process(bool (*visit)(pid_t pid)) {
+  _Alignas(struct dirent64) char entries[8192];
+  const int directory = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const pid_t own = getpid();
+  bool found = false;
+  for (long length; !found && (length = syscall(SYS_getdents64, directory, entries, sizeof entries)) > 0;) {
+    for (long at = 0; !found && at < length;) {
+      const struct dirent64 *entry = (const struct dirent64 *)(entries + at);
+      const pid_t pid = atoi(entry->d_name);
+      found = pid > 0 && pid != own && visit(pid);
+      at += entry->d_reclen;
+    }
+  }
+  close(directory);
+  return found;
+}
+
+/* P_ALL tests whether there is any child. */
+static bool is_child(idtype_t type, pid_t pid) { return waitid(type, (id_t)pid, &(siginfo_t){0}, WEXITED | WNOHANG | WNOWAIT) == 0; }
+
+static bool kill_if_child(pid_t pid) {
+  if (is_child(P_PID, pid)) kill(pid, SIGKILL);
+  return false;
+}
+
+static bool is_in_session(pid_t pid) { return getsid(pid) == getpid(); }
+
+static bool has_background_processes(void) { return is_child(P_ALL, 0) && find_process(is_in_session); }
+
+/* A signal to the process group would miss programs such as timeout, which create their own. */
+void local_task_kill(void) {
+  for (int pass = 0; pass < KILL_PASSES && is_child(P_ALL, 0); pass++) {
+    find_process(kill_if_child);
+    poll(NULL, 0, KILL_PAUSE_MS);
+    while (waitpid(-1, NULL, WNOHANG) > 0) continue;
+  }
+}
+
+/* Copies one chunk to the log and returns its length. Closes the pipe at its end, or if the log cannot be written. */
+static ssize_t copy_output(struct shell *shell) {
+  static char bytes[CHUNK];
+  const ssize_t length = read(shell->output, bytes, sizeof bytes);
+  ssize_t wrote = 0;
+  for (ssize_t at = 0; at < length && wrote >= 0; at += wrote) wrote = write(STDOUT_FILENO, bytes + at, (size_t)(length - at));
+  if (length > 0 && wrote >= 0) return length;
+  if (length != 0) shell->loss->output_error = errno;
+  close(shell->output);
+  shell->output = -1;
+  return 0;
+}
+
+static void reap_children(struct shell *shell) {
+  struct signalfd_siginfo exited;
+  int status;
+  while (read(shell->exits, &exited, sizeof exited) > 0) continue;
+  for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+    if (pid != shell->pid || shell->exited_ms >= 0) continue;
+    shell->status = status;
+    shell->exited_ms = monotonic_ms();
+  }
+}
+
+/* Copies the output until the task has ended. Returns false if its shell has succeeded, but background processes are still running. */
+static bool follow_shell(struct shell *shell) {
+  for (;;) {
+    const bool has_exited = shell->exited_ms >= 0, is_unfinished = has_exited && shell->status == 0 && has_background_processes();
+    const int64_t allowed_ms = is_unfinished ? TASK_BACKGROUND_MS : shell->output >= 0 ? LINGER_MS : 0;
+    if (has_exited && monotonic_ms() - shell->exited_ms >= allowed_ms) return !is_unfinished;
+    struct pollfd files[2] = {{.fd = shell->output, .events = POLLIN}, {.fd = shell->exits, .events = POLLIN}};
+    if (poll(files, 2, has_exited ? TASK_BACKGROUND_CHECK_MS : -1) <= 0) continue;
+    if (files[0].revents != 0) copy_output(shell);
+    if (files[1].revents != 0) reap_children(shell);
+  }
+}
+
+/* A slow file server can use up the time while the task's last output is still in the pipe. */
+static void copy_unread(struct shell *shell) {
+  int unread = 0;
+  if (shell->output >= 0) ioctl(shell->output, FIONREAD, &unread);
+  while (unread > 0 && shell->output >= 0) unread -= (int)copy_output(shell);
+}
+
+/* The task's output is a pipe, so that `>/dev/stderr` cannot truncate the log and a full disk fails the task. */
+int local_task_run(const struct run_options *options) {
+  int ends[2];
+  /* The watcher must outlive this process, so it starts before this process adopts orphans. */
+  run_watch_memory();
+  prctl(PR_SET_CHILD_SUBREAPER, 1);
+  if (pipe2(ends, O_CLOEXEC) != 0) worker_refuse(options->loss, "create a pipe");
+  struct shell shell = {.pid = fork(), .output = ends[0], .exited_ms = -1, .loss = options->loss};
+  if (shell.pid < 0) worker_refuse(options->loss, "start a process");
+  if (shell.pid == 0) {
+    dup2(ends[1], STDOUT_FILENO);
+    dup2(ends[1], STDERR_FILENO);
+    execve(options->arguments[0], options->arguments, options->environment != NULL ? options->environment : environ);
+    say("cannot run %s: %s", options->arguments[0], strerror(errno));
+    _exit(126);
+  }
+  close(ends[1]);
+  /* Signals go to the whole process group, and only the task reacts to them. */
+  sigset_t signals;
+  sigfillset(&signals);
+  sigdelset(&signals, WORKER_KILL_SIGNAL);
+  sigprocmask(SIG_SETMASK, &signals, NULL);
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGCHLD);
+  shell.exits = signalfd(-1, &signals, SFD_NONBLOCK);
+  if (shell.exits < 0) worker_refuse(options->loss, "wait for a process");
+  reap_children(&shell);
+  const bool is_finished = follow_shell(&shell);
+  local_task_kill();
+  copy_unread(&shell);
+  if (!is_finished) say("%s", TASK_BACKGROUND_NOTICE);
+  if (!is_finished || options->loss->output_error != 0) return STATUS_FAILED;
+  if (WIFSIGNALED(shell.status)) signals_die_by(WTERMSIG(shell.status));
+  return WEXITSTATUS(shell.status);
+}
