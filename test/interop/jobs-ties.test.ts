@@ -225,6 +225,15 @@ async function request(body: object): Promise<[number, string][]> {
   return frames;
 }
 
+test("a command from a removed directory does not run in another one", async () => {
+  const inRemoved = (line: string) => bash(`cd $(mktemp -d -p ${shared}) && rmdir $PWD && ${line}`);
+  const named = await inRemoved("mexec -n n002 ls");
+  assert.deepEqual([named.exitCode, named.stdout], [255, ""]);
+  assert.match(named.stderr, /removed working directory/);
+  const placed = await inRemoved("mexec ls");
+  assert.deepEqual([placed.exitCode, placed.stdout], [0, ""], placed.stderr);
+});
+
 test("the agent lists the shared directories and compares paths for mpmake", async () => {
   const [[type, list] = []] = await request({ kind: "shared" });
   assert.equal(type, frame.text);

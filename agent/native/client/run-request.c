@@ -63,8 +63,9 @@ void run_add_process(const struct run *run, struct buffer *words, uint64_t ignor
   buffer_add32(words, count_strings(environment));
   const char *directory = options->directory != NULL ? options->directory : "";
   if (directory[0] != '/') {
-    /* Uses getcwd, not $PWD, which may contain a symlink that points to a different directory on another node. */
-    const char *from = getcwd(here, sizeof here) != NULL ? here : "/";
+    /* Uses getcwd, not $PWD, which may contain a symlink that points to a different directory on another node.
+     * A removed directory gets a name that no node has, so that the command fails there instead of running in another directory. */
+    const char *from = getcwd(here, sizeof here) != NULL ? here : "/(the removed working directory)";
     buffer_add(words, from, strlen(from));
     if (directory[0] != '\0') buffer_add8(words, '/');
   }

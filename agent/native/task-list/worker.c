@@ -26,7 +26,7 @@ void worker_refuse(struct run_loss *loss, const char *action) {
   _exit(STATUS_FAILED);
 }
 
-/* A node would run a job from a removed directory in /. */
+/* Every task would fail in a removed directory, so the list stops instead. */
 static void check_directory(const struct run_options *options) {
   char path[PATH_MAX];
   const bool is_absolute = options->directory != NULL && options->directory[0] == '/';
