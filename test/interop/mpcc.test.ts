@@ -191,6 +191,56 @@ test("a step that starts Ninja or hides mpcc in a script gives up its slot", lim
   assert.match(await output("mpmake --summary --force-remote --run ninja"), /0 recipes here, 1 on other/);
 });
 
+test("a nested build is not blocked by a step that waits for its lock", limit, async () => {
+  await lay({
+    "build.ninja": ninjaFile({ a: "flock lock ninja -f inner.ninja", b: "flock lock ninja -f inner.ninja" }),
+    "inner.ninja": `${ninjaFile({ c: alone, d: alone })}build e: step || c d\n  script = ${alone}\n`,
+  });
+  assert.match(await output("timeout 120 mpmake --summary --run ninja"), / 6 here: does not start with mpcc/);
+});
+
+test("the commands of a pipeline do not wait for each other's slot", limit, async () => {
+  await lay({ "build.ninja": ninjaFile({ a: "mpcc seq 100000 | mpcc tac | mpcc wc -l >a" }) });
+  await output("MPMAKE_HOME='*' timeout 120 mpmake -j 2 --run ninja");
+  assert.equal(read("a"), "100000\n");
+  const inherited = "yes | mpmake --summary --force-remote --run mpcc true";
+  assert.match(await output(inherited), /0 recipes here, 1 on other/);
+});
+
+test("cargo gets the cluster's tokens from a script that closes descriptors", limit, async () => {
+  await lay({
+    "bin/count": `#!/bin/bash
+[[ $MAKEFLAGS =~ auth=([0-9]+) ]]
+read -t 60 -N 3 -u "$\{BASH_REMATCH[1]}" tokens && echo "$tokens"
+`,
+    "start.py": `import subprocess\nsubprocess.run(["cargo", "bin/count"], executable="/bin/bash")\n`,
+  });
+  assert.equal(await output("mpmake --run python3 start.py"), "+++");
+});
+
+test("a build tool that outlives mpmake starts no more steps", limit, async () => {
+  const step = "bin/step";
+  await lay({
+    "build.ninja": ninjaFile({ a: step, b: step, c: step, d: `mpcc ${step}`, e: step, f: step }),
+    "bin/step": "#!/bin/sh\necho started >>log\nuntil [ -e go ]; do sleep 0.1; done\n",
+  });
+  const log = await output(`
+    MPMAKE_HOME='*' mpmake --run sh -c '(ninja -k 0; echo $? >status); true' &
+    # mpmake has one socket that listens, and one for each of the three waiting steps.
+    until [ -e log ] && [ "$(grep -c "provision-mpmake-$!-" /proc/net/unix)" = 4 ]; do sleep 0.1; done
+    kill -KILL $!; wait; touch go
+    until [ -s status ]; do sleep 0.1; done`);
+  assert.deepEqual([read("log"), read("status")], ["started\n", "1\n"], log);
+  assert.equal(log.match(/^mpmake: this step was not started, because mpmake has exited$/gm)?.length, 5, log);
+});
+
+test("-march=native is found in nested response files", limit, async () => {
+  await lay({ "a.c": "int a;\n", outer: '-O2 "@in ner"\n', "in ner": "-march=native\n", loop: "@loop @loop" });
+  const launch = "mpmake --summary --force-remote --run mpcc";
+  assert.match(await output(`${launch} cc @outer -c a.c -o a.o`), /1 here: depends on this machine's processor/);
+  assert.match(await output(`${launch} true @loop`), /1 recipes here/);
+});
+
 test("mpcc follows the rules for recipes", limit, async () => {
   await lay({ "a.c": "#include <site.h>\n", "b.c": "int b;\n", "bad.c": "int bad = ;\n" });
   const launch = "mpmake --summary --force-remote --run mpcc";

@@ -98,6 +98,18 @@ static void set_ninja_jobs(int argc, char **argv) {
   execve((const char *)getauxval(AT_EXECFN), words, environ);
 }
 
+/* Python and Node.js close inherited descriptors in the programs that they start. cargo would then silently use only the local CPUs. */
+static void reopen_jobserver(void) {
+  const int *ends = setup.jobserver;
+  if (ends[0] < 0 || syscall(SYS_fcntl, ends[0], F_GETFD) >= 0 || syscall(SYS_fcntl, ends[1], F_GETFD) >= 0) return;
+  for (int end = 0; end < 2; end++) {
+    const int file = open(setup.local.path, end == 0 ? O_RDONLY : O_WRONLY);
+    if (file < 0 || file == ends[end]) continue;
+    dup2(file, ends[end]);
+    close(file);
+  }
+}
+
 /* glibc passes the program's arguments to a constructor. */
 __attribute__((constructor)) static void join_build(int argc, char **argv) {
   const char *name = program_invocation_short_name;
@@ -110,6 +122,7 @@ __attribute__((constructor)) static void join_build(int argc, char **argv) {
   if (is_make) add_makefile(own);
   else remove_variable(own);
   hide_library();
+  if (!is_make && !is_ninja) reopen_jobserver();
   /* Without O_CLOEXEC, make 4.3 leaves an inherited jobserver open in every line until it has run a recursive one. */
   if (!is_ninja) swap_jobserver(&setup, &setup.local, &setup.cluster, is_make ? O_CLOEXEC : 0);
   line_mode = is_make ? LINE_MODE : STEP_MODE;
@@ -125,6 +138,12 @@ static size_t count_words(char *const *words) {
 /* A make that a recipe has left in the background can outlive mpmake, and then continues by itself. */
 static bool is_in_build(void) { return make_pid != 0 && access(setup.program, X_OK) == 0; }
 
+/* With --run, a tool outlives mpmake if a program such as cmake is between them. Its steps then fail, because it would start as many on
+ * this machine as the cluster has slots. */
+static char *const refusal[] = {"/bin/sh", "-c", "echo '" ABANDONED_MESSAGE "' >&2; exit 1", NULL};
+
+static bool refuses_steps(void) { return make_pid != 0 && setup.tool_jobs != 0; }
+
 static void wrap(char **words, const char *mode, const char *file, char *const *arguments) {
   const char *const first[LINE_ARGUMENTS] = {"sh", mode, build, program_invocation_short_name, file};
   memcpy(words, first, sizeof first);
@@ -134,7 +153,7 @@ static void wrap(char **words, const char *mode, const char *file, char *const *
 int posix_spawn(pid_t *pid, const char *file, const posix_spawn_file_actions_t *actions, const posix_spawnattr_t *attributes, char *const arguments[], char *const environment[]) {
   /* Before glibc 2.34, only programs that link libdl have dlsym. posix_spawnp does the same for a path with a slash. */
   __typeof__(posix_spawn) *spawn = dlsym != NULL ? (__typeof__(posix_spawn) *)dlsym(RTLD_NEXT, "posix_spawn") : posix_spawnp;
-  if (!is_in_build()) return spawn(pid, file, actions, attributes, arguments, environment);
+  if (!is_in_build()) return refuses_steps() ? spawn(pid, refusal[0], actions, attributes, refusal, environment) : spawn(pid, file, actions, attributes, arguments, environment);
   char *words[LINE_ARGUMENTS + count_words(arguments) + 1];
   wrap(words, line_mode, file, arguments);
   return spawn(pid, setup.program, actions, attributes, words, environment);
@@ -142,7 +161,7 @@ int posix_spawn(pid_t *pid, const char *file, const posix_spawn_file_actions_t *
 
 /* make calls this after vfork, so it must not allocate memory. It also calls it without a fork, to restart after remaking a makefile. */
 int execvp(const char *file, char *const arguments[]) {
-  if (!is_in_build()) return execvpe(file, arguments, environ);
+  if (!is_in_build()) return refuses_steps() ? execve(refusal[0], refusal, environ) : execvpe(file, arguments, environ);
   char *words[LINE_ARGUMENTS + count_words(arguments) + 1];
   wrap(words, getpid() == make_pid ? RESTART_MODE : line_mode, file, arguments);
   return execve(setup.program, words, environ);

@@ -7,6 +7,7 @@
 
 #include "../client/client.h"
 #include "../common/words.h"
+#include "../mpsh/descriptors.h"
 #include "../mpsh/line.h"
 
 int mpcc_main(int argc, char **argv) {
@@ -20,6 +21,8 @@ int mpcc_main(int argc, char **argv) {
   struct line line = {.build = value == NULL ? NULL : build_open(value, &path, &holder), .make = LAUNCHER_NAME, .file = words[0], .arguments = words};
   if (line.build == NULL) return line_become(&line);
   build_leave(&line.build->setup);
+  /* The command cannot take its input to a node. It needs no slot, because the writer may hold the last one until this command reads. */
+  if (reads_pipeline(line.build)) return line_become(&line);
   const struct recipe recipe = recipe_read(words, "make");
   line.target = recipe.output;
   return line_run(&line, &recipe, holder);

@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -71,6 +72,8 @@ struct build_state *build_files_create(int *listener) {
   if (*listener < 0 || create_file(make_hook, (size_t)(make_hook_end - make_hook), setup->library) < 0 || create_file(makefile, sizeof makefile - 1, setup->makefile) < 0 ||
       access(setup->library, R_OK) != 0)
     return NULL;
+  struct stat input;
+  if (fstat(STDIN_FILENO, &input) == 0) build->input = input.st_ino;
   read_shared_list(build->shared);
   build_enter(setup, path, 0);
   return build;

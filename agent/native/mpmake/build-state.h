@@ -30,6 +30,7 @@ struct build_state {
   struct build_setup setup;
   char socket[80]; /* the abstract socket on which mpmake assigns slots */
   bool any_architecture, force_remote;
+  uint64_t input;                      /* the inode of mpmake's standard input */
   char shared[SHARED_LIST_BYTES];      /* the list of mpwatch/shared-list.h */
   uint64_t verified[VERIFIED_ENTRIES]; /* a hash set of the files that a node is known to have as this machine has them */
 };

@@ -52,6 +52,7 @@ static bool take_request(struct driver *driver, pid_t pid, int connection, const
   if (line == NULL) line = add_line(driver, pid);
   if (line == NULL || line->connection >= 0) return false;
   set_choice(driver, line, CHOICE_WAIT);
+  line->depth = holder == NULL || holder == line ? line->depth : holder->depth + 1;
   line->connection = connection;
   *line->question = *question;
   if (question->stay == STAY_DIFFERENT || question->stay == STAY_UNWATCHED || question->stay == STAY_BACKGROUND) slots_learn_failure(&driver->slots, question);
@@ -78,10 +79,19 @@ bool line_accept(struct driver *driver) {
   return true;
 }
 
+/* Returns true if the line belongs to a nested build, and only lines outside such builds have the local slots. These may be waiting for a
+ * lock that the nested build holds, as a second cargo does for the target directory. */
+static bool may_be_awaited(const struct driver *driver, const struct running *line) {
+  if (line->depth == 0) return false;
+  for (const struct running *other = driver->running; other < driver->running + driver->running_count; other++)
+    if (other->choice == CHOICE_HERE && other->depth >= line->depth) return false;
+  return true;
+}
+
 void lines_answer(struct driver *driver) {
   for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
     if (line->connection < 0) continue;
-    set_choice(driver, line, slots_choose(&driver->slots, line->question));
+    set_choice(driver, line, slots_choose(&driver->slots, line->question, may_be_awaited(driver, line)));
     if (line->choice == CHOICE_WAIT) continue;
     struct answer answer = {.is_remote = line->choice == CHOICE_AWAY};
     if (answer.is_remote) slots_excluded(&driver->slots, line->question->command, answer.excluded, sizeof answer.excluded);

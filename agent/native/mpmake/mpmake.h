@@ -19,6 +19,7 @@ struct running {
   int connection; /* socket to the line's mpsh; -1 after mpmake has replied */
   int process;    /* pidfd of mpsh; -1 if the kernel does not support pidfds */
   pid_t pid;
+  unsigned depth; /* the number of enclosing lines that have given up their slot */
   struct question *question;
   enum slots_choice choice;
   double since;

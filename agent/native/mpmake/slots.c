@@ -37,7 +37,7 @@ unsigned slots_total(const struct slots *slots) { return limited(slots, slots->h
 unsigned slots_most(const struct slots *slots) { return limited(slots, slots->here + slots->away_most); }
 
 /* Prefers local slots, so that the first job and builds without parallelism run locally. */
-enum slots_choice slots_choose(struct slots *slots, struct question *question) {
+enum slots_choice slots_choose(struct slots *slots, struct question *question, bool is_urgent) {
   const unsigned *busy = slots->busy;
   const struct known_command *command = command_named(slots, question->command);
   /* A makefile can give make a jobserver with more tokens than the user's -j allows. */
@@ -53,7 +53,8 @@ enum slots_choice slots_choose(struct slots *slots, struct question *question) {
   if (question->stay == STAY_NONE && slots->force_remote && slots->away == 0) question->stay = STAY_NO_NODE;
   const bool may_leave = question->stay == STAY_NONE && slots->away > 0;
   if (busy[CHOICE_HERE] < slots->here && !(may_leave && slots->force_remote)) return CHOICE_HERE;
-  return may_leave && busy[CHOICE_AWAY] < slots->away ? CHOICE_AWAY : CHOICE_WAIT;
+  if (!may_leave) return is_urgent ? CHOICE_HERE : CHOICE_WAIT;
+  return busy[CHOICE_AWAY] < slots->away ? CHOICE_AWAY : CHOICE_WAIT;
 }
 
 void slots_learn_time(struct slots *slots, const char *name, double seconds) {

@@ -40,8 +40,9 @@ struct slots {
   unsigned known_count, on_nodes_count;
 };
 
-/* Chooses where a recipe line runs. If it stays because of its command's earlier lines, sets the reason in `question`. */
-enum slots_choice slots_choose(struct slots *slots, struct question *question);
+/* Chooses where a recipe line runs. If it stays because of its command's earlier lines, sets the reason in `question`.
+ * With `is_urgent`, a line that cannot leave does not wait for a local CPU. */
+enum slots_choice slots_choose(struct slots *slots, struct question *question, bool is_urgent);
 /* Returns how many lines make may run at once. */
 unsigned slots_total(const struct slots *slots);
 /* Returns that number for an idle cluster. */

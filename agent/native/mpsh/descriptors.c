@@ -50,6 +50,11 @@ static bool may_have_input(void) {
   return !run_is_null_device(STDIN_FILENO) && (poll(&input, 1, 0) != 1 || (input.revents & POLLIN) != 0);
 }
 
+bool reads_pipeline(const struct build_state *build) {
+  struct stat status;
+  return fstat(STDIN_FILENO, &status) == 0 && S_ISFIFO(status.st_mode) && status.st_ino != build->input && may_have_input();
+}
+
 bool list_inherited(char *list, size_t size) {
   DIR *files = opendir("/proc/self/fd");
   if (files == NULL) return false;

@@ -16,4 +16,7 @@ bool has_jobserver(const struct build_setup *setup);
 /* Writes the numbers of the descriptors that a job would lack, separated by spaces. Returns false if they do not fit. */
 bool list_inherited(char *list, size_t size);
 
+/* Returns true if another command of the build may write to the standard input. */
+bool reads_pipeline(const struct build_state *build);
+
 #endif

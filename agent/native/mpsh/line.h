@@ -12,6 +12,8 @@
 /* The number of arguments before ARGUMENT0. */
 #define LINE_ARGUMENTS 5
 
+#define ABANDONED_MESSAGE "mpmake: this step was not started, because mpmake has exited"
+
 /* mpmake's makefile exports the current target in this variable. */
 #define TARGET_VARIABLE "MPMAKE_TARGET"
 

@@ -152,15 +152,24 @@ static struct question question_for(const struct line *line, const struct recipe
   return question;
 }
 
+/* If mpmake exits, all waiting lines get their reply at once. With --run, nothing else limits how many of them would then run here. */
+static struct answer wait_for_slot(const struct line *line, const struct question *question) {
+  const struct build_setup *setup = &line->build->setup;
+  const struct answer answer = question_send(line->build->socket, question);
+  if (setup->tool_jobs == 0 || access(setup->program, X_OK) == 0) return answer;
+  fputs(ABANDONED_MESSAGE "\n", stderr);
+  _exit(1);
+}
+
 int line_run(const struct line *line, const struct recipe *recipe, int holder) {
   struct question question = question_for(line, recipe, holder);
   question.stay = first_reason(line, recipe, &question);
-  const struct answer answer = question_send(line->build->socket, &question);
+  const struct answer answer = wait_for_slot(line, &question);
   if (!answer.is_remote) return line_become(line);
   const bool had_target = is_intact(line->target);
   question.stay = run_remotely(line, recipe, &question, answer.excluded);
   const bool has_lost_target = had_target && !is_intact(line->target);
-  question_send(line->build->socket, &question);
+  wait_for_slot(line, &question);
   return question.stay == STAY_FAILED || has_lost_target ? repeat_here(line, &question, has_lost_target) : line_become(line);
 }
 
@@ -168,7 +177,7 @@ int line_run(const struct line *line, const struct recipe *recipe, int holder) {
 static int run_as_holder(const struct line *line, const struct recipe *recipe, const char *path, int holder, enum stay stay) {
   struct question question = question_for(line, recipe, holder);
   question.stay = stay;
-  question_send(line->build->socket, &question);
+  wait_for_slot(line, &question);
   return become_recursive(line, path, getpid());
 }
 

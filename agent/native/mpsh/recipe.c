@@ -19,8 +19,7 @@ static const char trivial[] =
 /* The word after one of these is a command again. */
 static const char opening[] = "if then else elif do while until ! { env exec time nice eval";
 
-/* Copies the script's next word, unquoted, into `word`. Returns the position after it, or NULL at the end of the script. */
-static const char *next_word(const char *script, char *word, size_t size) {
+const char *next_word(const char *script, char *word, size_t size) {
   size_t length = 0;
   const char *c = script + strspn(script, SEPARATORS);
   if (*c == '\0') return NULL;

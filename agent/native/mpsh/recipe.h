@@ -3,6 +3,7 @@
 #define PROVISION_RECIPE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 struct recipe {
   char command[32]; /* the first program that is not trivial; empty if all finish faster than a remote job could start */
@@ -17,6 +18,9 @@ struct recipe {
 
 /* `arguments` is the command that make starts, and `make` the name of that make. */
 struct recipe recipe_read(char **arguments, const char *make);
+
+/* Copies the script's next word, unquoted, into `word`. Returns the position after it, or NULL at the end of the script. */
+const char *next_word(const char *script, char *word, size_t size);
 
 /* Returns true if the text matches one of the shell patterns in a list that blanks separate. `patterns` may be NULL. */
 bool matches_any(const char *text, const char *patterns);

@@ -23,8 +23,12 @@
 #include <unistd.h>
 
 #include "../common/words.h"
+#include "../mpsh/recipe.h"
 #include "changes.h"
 #include "uses.h"
+
+/* Response files can name each other in a cycle. */
+#define RESPONSE_DEPTH_MOST 8
 
 enum action { OPEN, LOOKUP, READ_LINK, EXECUTE, LIST, CREATE, LINK, MKDIR, REMOVE, RENAME, ATTRIBUTES, TRUNCATE, CREAT, CONNECT, SIGNAL, LOCK, UNTRACED, MACHINE, UNAVAILABLE };
 
@@ -243,22 +247,25 @@ void calls_examine(struct watch *watch, pid_t pid) {
   else if (read_descriptor(pid, (int)arguments[0], path) > 0) use_listing(watch, path);
 }
 
-/* Checks each word of a file. `reads_files` is set for a command line, in which @FILE stands for further arguments. */
-static void examine_words(struct watch *watch, pid_t pid, const char *path, int separator, bool reads_files) {
-  char *word = NULL, named[PATH_MAX];
+/* Checks the arguments in a command line, at depth 0, or in a response file. In both, @FILE stands for further arguments. */
+static void examine_words(struct watch *watch, pid_t pid, const char *path, unsigned depth) {
+  char *text = NULL, word[PATH_MAX], named[PATH_MAX];
   size_t size;
   struct stat status;
-  FILE *words = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
-  while (words != NULL && getdelim(&word, &size, separator, words) > 0) {
-    if (native_option_in(word) != NULL) watch_stop(watch, STAY_PROCESSOR, word);
-    if (reads_files && word[0] == '@' && make_absolute(watch, pid, AT_FDCWD, word + 1, named)) examine_words(watch, pid, named, '\n', false);
+  FILE *file = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "re") : NULL;
+  if (file != NULL && depth > RESPONSE_DEPTH_MOST) watch_stop(watch, STAY_MACHINE, path);
+  while (file != NULL && watch->stopped == STAY_NONE && getdelim(&text, &size, depth == 0 ? '\0' : '\n', file) > 0) {
+    if (native_option_in(text) != NULL) watch_stop(watch, STAY_PROCESSOR, depth == 0 ? text : native_option_in(text));
+    if (depth == 0 && text[0] == '@' && make_absolute(watch, pid, AT_FDCWD, text + 1, named)) examine_words(watch, pid, named, 1);
+    for (const char *at = text; depth > 0 && watch->stopped == STAY_NONE && (at = next_word(at, word, sizeof word)) != NULL;)
+      if (word[0] == '@' && make_absolute(watch, pid, AT_FDCWD, word + 1, named)) examine_words(watch, pid, named, depth + 1);
   }
-  free(word);
-  if (words != NULL) fclose(words);
+  free(text);
+  if (file != NULL) fclose(file);
 }
 
 void calls_examine_program(struct watch *watch, pid_t pid) {
   char path[32];
   snprintf(path, sizeof path, "/proc/%d/cmdline", pid);
-  examine_words(watch, pid, path, '\0', true);
+  examine_words(watch, pid, path, 0);
 }
