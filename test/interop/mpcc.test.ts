@@ -199,6 +199,15 @@ test("a nested build is not blocked by a step that waits for its lock", limit, a
   assert.match(await output("timeout 120 mpmake --summary --run ninja"), / 6 here: does not start with mpcc/);
 });
 
+test("a make in a step is serial unless it has -j, and a cargo gets tokens", limit, async () => {
+  await lay({
+    "build.ninja": ninjaFile({ out: "make && make -j 2 flags && echo $CARGO_MAKEFLAGS" }),
+    Makefile:
+      "all: a b\na: ; @sleep 0.3; echo made >a\nb: ; @cat a\nflags: ; @echo $(filter -j%,$(MAKEFLAGS))\n",
+  });
+  assert.match(await output("mpmake --run ninja"), /\nmade\n-j2\n-j --jobserver-auth=\d+,\d+$/);
+});
+
 test("the commands of a pipeline do not wait for each other's slot", limit, async () => {
   await lay({ "build.ninja": ninjaFile({ a: "mpcc seq 100000 | mpcc tac | mpcc wc -l >a" }) });
   await output("MPMAKE_HOME='*' timeout 120 mpmake -j 2 --run ninja");
@@ -235,9 +244,17 @@ test("a build tool that outlives mpmake starts no more steps", limit, async () =
 });
 
 test("-march=native is found in nested response files", limit, async () => {
-  await lay({ "a.c": "int a;\n", outer: '-O2 "@in ner"\n', "in ner": "-march=native\n", loop: "@loop @loop" });
+  await lay({
+    "a.c": "int a;\n",
+    outer: '-O2 "@in ner"\n',
+    "in ner": "-march=native\n",
+    loop: "@loop @loop",
+  });
   const launch = "mpmake --summary --force-remote --run mpcc";
-  assert.match(await output(`${launch} cc @outer -c a.c -o a.o`), /1 here: depends on this machine's processor/);
+  assert.match(
+    await output(`${launch} cc @outer -c a.c -o a.o`),
+    /1 here: depends on this machine's processor/,
+  );
   assert.match(await output(`${launch} true @loop`), /1 recipes here/);
 });
 
@@ -307,7 +324,7 @@ test("--run passes on arguments and the exit status, and refuses make's options"
 /** Starts a build whose only step hangs on n002, and waits until it does. */
 async function hangOnNode() {
   await lay({
-    "build.ninja": ninjaFile({ out: "mpcc bin/hang -o out" }),
+    "build.ninja": ninjaFile({ out: "mpcc bin/hang -o out 2>errors" }),
     "bin/hang": `#!/bin/sh\n[ ! -e ${local}/hangs ] || { echo partial >out; touch begun; exec sleep 86322; }\necho whole >out\n`,
   });
   writeFileSync(join(nodes.place, "node/hangs"), "");
@@ -335,4 +352,6 @@ longTest("the step of a lost node runs again", limit, async () => {
   assert.equal(exitCode, 0, all);
   assert.match(all, /retrying out because/);
   assert.equal(read("out"), "whole\n");
+  // cargo stores a compiler's error output, and prints it again in every later build.
+  assert.equal(read("errors"), "");
 });

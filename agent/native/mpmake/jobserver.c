@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "../common/wire.h"
+
 static void create_pipe(int *ends, struct token_pipe *described) {
   struct stat status;
   if (pipe2(ends, O_CLOEXEC) != 0 || fstat(ends[0], &status) != 0) abort();
@@ -40,4 +42,29 @@ void jobserver_adjust(struct jobserver *jobserver, unsigned jobs) {
   char token;
   while (jobserver->tokens + 1 < jobs && write(jobserver->cluster[1], "+", 1) == 1) jobserver->tokens++;
   while (jobserver->tokens > 0 && jobserver->tokens + 1 > jobs && read(jobserver->taker, &token, 1) == 1) jobserver->tokens--;
+}
+
+static void remove_flags(const char *name) {
+  const char *flags = getenv(name);
+  if (flags == NULL) return;
+  char *kept = must(calloc(1, strlen(flags) + 1)), *to = kept;
+  const char *variables = strstr(flags, " -- ");
+  for (const char *at = flags; *at != '\0';) {
+    const char *word = *at == ' ' ? at + 1 : at == flags ? at : "";
+    const bool is_option = variables == NULL || at < variables;
+    if (is_option && (strncmp(word, "-j", 2) == 0 || strncmp(word, "--jobserver-auth=", 17) == 0)) at = word + strcspn(word, " ");
+    else *to++ = *at++;
+  }
+  setenv(name, kept, 1);
+}
+
+void jobserver_hide(void) {
+  remove_flags("MAKEFLAGS");
+  remove_flags("MFLAGS");
+}
+
+void jobserver_offer_to_cargo(const struct build_setup *setup) {
+  char flags[64];
+  snprintf(flags, sizeof flags, "-j --jobserver-auth=%d,%d", setup->jobserver[0], setup->jobserver[1]);
+  if (setup->jobserver[0] >= 0) setenv("CARGO_MAKEFLAGS", flags, 0);
 }

@@ -15,5 +15,9 @@ void jobserver_begin(struct jobserver *jobserver, struct build_setup *setup, uns
 
 /* Adds or takes back tokens, so that make runs this many jobs. */
 void jobserver_adjust(struct jobserver *jobserver, unsigned jobs);
+/* Removes -j and the jobserver from make's variables in this process. */
+void jobserver_hide(void);
+/* Names the jobserver in the variable that only cargo and rustc read, unless it is set. */
+void jobserver_offer_to_cargo(const struct build_setup *setup);
 
 #endif

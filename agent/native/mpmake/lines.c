@@ -69,6 +69,7 @@ bool line_accept(struct driver *driver) {
   if (getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && (peer.uid == geteuid() || peer.uid == 0) && read_question(connection, &question)) {
     if (question.kind == QUESTION_SLOT && take_request(driver, peer.pid, connection, &question)) return true;
     if (question.kind == QUESTION_SUCCEEDED) slots_learn_success(&driver->slots, &question);
+    if (question.kind == QUESTION_LOST) summary_report_loss(&driver->summary, &question);
     if (question.kind == QUESTION_ONLY_HERE) {
       slots_learn_failure(&driver->slots, &question);
       summary_warn(&driver->summary, &question);

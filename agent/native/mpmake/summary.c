@@ -64,6 +64,14 @@ void summary_warn(struct summary *summary, const struct question *question) {
   print_line(text);
 }
 
+void summary_report_loss(const struct summary *summary, const struct question *question) {
+  char text[256];
+  if (summary->shows_progress) fputs("\r\033[K", stderr);
+  if (question->detail[0] != '\0') fprintf(stderr, "%s\n", question->detail);
+  snprintf(text, sizeof text, "retrying %s because its remote job was lost", question->target);
+  print_line(text);
+}
+
 static unsigned local_count(const struct summary *summary) {
   unsigned count = 0;
   for (int stay = 0; stay < STAY_REASONS; stay++) count += summary->local[stay].count;

@@ -22,6 +22,8 @@ double now_seconds(void);
 void summary_count(struct summary *summary, const struct question *question, bool is_remote, double seconds);
 /* Prints a warning if the line stays for a reason that the user or the administrator can remove. */
 void summary_warn(struct summary *summary, const struct question *question);
+/* Prints that a line runs again because its remote job was lost. */
+void summary_report_loss(const struct summary *summary, const struct question *question);
 void summary_show_progress(struct summary *summary, const struct slots *slots);
 /* Clears the progress line, and prints the summary if it is `wanted`. */
 void summary_end(const struct summary *summary, bool wanted);

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../mpmake/jobserver.h"
 #include "../mpwatch/report.h"
 #include "child.h"
 
@@ -27,21 +28,6 @@ struct job {
   int output, errors;
   bool *is_cancelled;
 };
-
-/* Removes -j from a variable, because a make on another node has no jobserver to limit its jobs. */
-static void remove_jobserver_flags(const char *name) {
-  const char *flags = getenv(name);
-  if (flags == NULL) return;
-  char *kept = must(calloc(1, strlen(flags) + 1)), *to = kept;
-  const char *variables = strstr(flags, " -- ");
-  for (const char *at = flags; *at != '\0';) {
-    const char *word = *at == ' ' ? at + 1 : at == flags ? at : "";
-    const bool is_option = variables == NULL || at < variables;
-    if (is_option && (strncmp(word, "-j", 2) == 0 || strncmp(word, "--jobserver-auth=", 17) == 0)) at = word + strcspn(word, " ");
-    else *to++ = *at++;
-  }
-  setenv(name, kept, 1);
-}
 
 static void set_watch_variable(const struct job *job) {
   const struct build_state *build = job->line->build;
@@ -60,8 +46,8 @@ static int run_job(const void *context) {
   while (line->arguments[count] != NULL) count++;
   char **words = must(calloc(count + 5, sizeof *words));
   memcpy(mempcpy(words, first, sizeof first), line->arguments, count * sizeof *words);
-  remove_jobserver_flags("MAKEFLAGS");
-  remove_jobserver_flags("MFLAGS");
+  /* A make on another node has no jobserver to limit its jobs. */
+  jobserver_hide();
   unsetenv("CARGO_MAKEFLAGS");
   set_watch_variable(job);
   dup2(job->output >= 0 ? job->output : job->errors, STDOUT_FILENO);

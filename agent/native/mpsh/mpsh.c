@@ -18,6 +18,7 @@
 #include "../common/words.h"
 #include "../make-hook/swap-jobserver.h"
 #include "../mpcc/mpcc.h"
+#include "../mpmake/jobserver.h"
 #include "../mpwatch/report.h"
 #include "../mpwatch/shared-list.h"
 #include "attempt.h"
@@ -86,11 +87,15 @@ static int ending_signal(const struct attempt *attempt) {
   return number == SIGTERM || number == SIGINT || number == SIGHUP || number == SIGQUIT ? number : 0;
 }
 
-/* mexec's own message is the last of the error output. */
-static void print_loss(const struct line *line, const struct attempt *attempt) {
+/* mpmake prints the loss, because the line's own error output is a result: cargo stores it, and configure scripts test it. */
+static void report_loss(const struct line *line, const struct attempt *attempt, struct question question) {
+  /* mexec's own message is the last of the error output. */
   const char *errors = (const char *)attempt->errors.data, *end = errors + attempt->errors.length, *last = end;
   for (const char *at = errors; at != NULL && (at = memmem(at, (size_t)(end - at), "mexec: ", 7)) != NULL; at++) last = at;
-  fprintf(stderr, "%.*smpmake: retrying %s because its remote job was lost\n", (int)(end - last), last == NULL ? "" : last, line->target);
+  question.kind = QUESTION_LOST;
+  snprintf(question.detail, sizeof question.detail, "%.*s", (int)(end - last), last == NULL ? "" : last);
+  question.detail[strcspn(question.detail, "\n")] = '\0';
+  question_send(line->build->socket, &question);
 }
 
 /* Runs the line on a node, and exits if that gives a valid result. Otherwise returns why the line has to run here. */
@@ -115,7 +120,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
     if (loss->declined || (loss->node[0] == '\0' && excluded[0] != '\0')) break;
     if (loss->lost) {
       attempt_undo(line, &attempt);
-      print_loss(line, &attempt);
+      report_loss(line, &attempt, *question);
       losses++;
       continue;
     }
@@ -194,6 +199,9 @@ static int run_recipe(const struct line *line, const char *path, int holder) {
 /* Ninja and cargo start as many steps as the cluster has slots, so those without mpcc have to wait for a local CPU. */
 static int run_step(const struct line *line, const char *path, int holder) {
   const struct recipe recipe = recipe_read(line->arguments, "make");
+  /* A make in a step is serial without mpmake, so its makefile may not be safe for parallel builds. */
+  jobserver_hide();
+  jobserver_offer_to_cargo(&line->build->setup);
   if (strcmp(recipe.command, LAUNCHER_NAME) == 0) return become_recursive(line, path, holder);
   return run_as_holder(line, &recipe, path, holder, recipe.command[0] == '\0' ? STAY_SHORT : STAY_NO_LAUNCHER);
 }

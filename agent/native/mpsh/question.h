@@ -11,6 +11,7 @@ enum question_kind {
   QUESTION_SLOT,      /* requests a slot, which the sender holds until it exits or requests another */
   QUESTION_SUCCEEDED, /* reports that the line has succeeded on `node`; has no reply */
   QUESTION_ONLY_HERE, /* reports that the line has succeeded here after it failed on `node`; has no reply */
+  QUESTION_LOST,      /* reports that the line's job was lost, with mexec's message in `detail`; has no reply */
 };
 
 struct question {
