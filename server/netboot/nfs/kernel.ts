@@ -254,7 +254,7 @@ export function kernelListensOn(port: number, control = controlDirectory): boole
 function checkForeignPort(control: string, port: number): void {
   if (kernelListensOn(port, control)) return;
   throw new AppError("conflict", `the kernel NFS server is already running, but not on port ${port}`, {
-    hint: 'set ports.nfs to its port, stop it ("systemctl stop nfs-server"), or set nfs.backend to "ganesha"',
+    hint: 'set ports.nfs to its port, stop it ("systemctl stop nfs-server nfsdcld"), or set nfs.backend to "ganesha"',
   });
 }
 
