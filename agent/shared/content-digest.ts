@@ -36,6 +36,7 @@ export async function contentDigest(
   path: string,
   status: Stats,
   isRootOnly: boolean,
+  onProgress: () => void,
 ): Promise<string | undefined> {
   // An O_PATH descriptor opens no device or FIFO, even if a user has just put one at this path.
   await using pinned = await open(path, pathOnly | constants.O_NOFOLLOW);
@@ -53,14 +54,18 @@ export async function contentDigest(
     const id = buildId(buffer.subarray(0, bytesRead));
     if (id !== undefined) return `build-id:${id}`;
   }
-  return status.size > sizeLimit(isRootOnly) ? undefined : await bytesDigest(file, status.size);
+  return status.size > sizeLimit(isRootOnly) ? undefined : await bytesDigest(file, status.size, onProgress);
 }
 
 export function textDigest(text: string): string {
   return createHash("sha256").update(text).digest("base64");
 }
 
-async function bytesDigest(file: FileHandle, size: number): Promise<string | undefined> {
+async function bytesDigest(
+  file: FileHandle,
+  size: number,
+  onProgress: () => void,
+): Promise<string | undefined> {
   const hash = createHash("sha256");
   const chunk = Buffer.allocUnsafe(Math.min(size, chunkBytes));
   for (let offset = 0; offset < size;) {
@@ -68,6 +73,7 @@ async function bytesDigest(file: FileHandle, size: number): Promise<string | und
     if (bytesRead === 0) return undefined;
     hash.update(chunk.subarray(0, bytesRead));
     offset += bytesRead;
+    onProgress();
   }
   return hash.digest("base64");
 }

@@ -3,7 +3,11 @@ export type FileQueueDeps = {
   mountOf: (path: string) => string;
 };
 
-type Waiting = { path: string; run: () => Promise<void>; reject: (error: Error) => void };
+type Waiting = {
+  path: string;
+  run: (onProgress: () => void) => Promise<void>;
+  reject: (error: Error) => void;
+};
 
 const stallMs = 10_000;
 
@@ -12,7 +16,7 @@ const maxStalled = 2;
 
 /**
  * Runs file operations one at a time. An operation on a dead mount never returns and keeps its thread, so it is
- * abandoned after a while, and further operations on that mount fail at once until it has returned.
+ * abandoned after a while without progress, and further operations on that mount fail at once until it has returned.
  */
 export class FileQueue {
   readonly #deps: FileQueueDeps;
@@ -25,9 +29,10 @@ export class FileQueue {
     this.#deps = deps;
   }
 
-  run<T>(path: string, operation: () => Promise<T>): Promise<T> {
+  /** A long operation calls `onProgress` after each step, so that a slow file system does not count as dead. */
+  run<T>(path: string, operation: (onProgress: () => void) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ path, run: () => operation().then(resolve, reject), reject });
+      this.#waiting.push({ path, run: (onProgress) => operation(onProgress).then(resolve, reject), reject });
       if (this.#current === undefined) this.#next();
     });
   }
@@ -43,13 +48,19 @@ export class FileQueue {
 
   async #start(operation: Waiting): Promise<void> {
     let mount = "";
-    this.#timer = setTimeout(() => {
+    const abandon = (): void => {
       mount = this.#deps.mountOf(operation.path);
       this.#stalled.add(mount);
       operation.reject(notResponding(operation.path));
       this.#next();
-    }, stallMs);
-    await operation.run();
+    };
+    const restartTimer = (): void => {
+      if (this.#current !== operation) return;
+      clearTimeout(this.#timer);
+      this.#timer = setTimeout(abandon, stallMs);
+    };
+    restartTimer();
+    await operation.run(restartTimer);
     if (this.#current === operation) this.#next();
     else this.#stalled.delete(mount);
   }

@@ -202,7 +202,7 @@ export class Fingerprints {
     if (known !== undefined && known.finalFromMs === undefined) return known.digest;
     batch.bytesRead += digestCost(status, isRootOnly);
     if (batch.bytesRead > maxBatchBytes) return Promise.resolve(undefined);
-    const digest = this.#queue.run(path, () => contentDigest(path, status, isRootOnly));
+    const digest = this.#queue.run(path, (onProgress) => contentDigest(path, status, isRootOnly, onProgress));
     // Users could fill the cache with the names in their directories.
     if (status.isDirectory() && !isRootOnly) return digest;
     const finalFromMs = known?.finalFromMs ?? nowMs + settleMs;

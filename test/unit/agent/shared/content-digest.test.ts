@@ -11,7 +11,7 @@ test("a file above 8 MiB is read to its end only if it is root's, and at most 12
     writeFileSync(path, "");
     truncateSync(path, size);
     appendFileSync(path, end);
-    return contentDigest(path, statSync(path), isRootOnly);
+    return contentDigest(path, statSync(path), isRootOnly, () => {});
   };
   assert.notEqual(await digest(9 << 20, "a", true), await digest(9 << 20, "b", true));
   assert.equal(await digest(9 << 20, "a", false), undefined);

@@ -198,3 +198,20 @@ test("a dead mount fails its own operations and delays no others for long", asyn
   await setImmediate();
   assert.equal(await queue.run("/dead/b", () => Promise.resolve("b")), "b");
 });
+
+test("a slow read counts as a dead mount only when it stops making progress", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const queue = new FileQueue({ mountOf: () => "/" });
+  const read = (chunks: number, pauseMs: number) =>
+    queue.run("/large", async (onProgress) => {
+      for (let chunk = 0; chunk < chunks; chunk += 1) {
+        t.mock.timers.tick(9000);
+        onProgress();
+      }
+      t.mock.timers.tick(pauseMs);
+      return "digest";
+    });
+  assert.equal(await read(5, 0), "digest");
+  await setImmediate();
+  await assert.rejects(read(5, 10_000), /not responding/);
+});
