@@ -43,7 +43,7 @@ function headExports({ address }: Guest, backend: BackendName, port: number): Nf
   });
 }
 
-const clientsOf = ({ address }: NfsExports): Subnet[] => [subnetOf(address as Ipv4, 24)];
+const clientsOf = ({ address }: NfsExports): Subnet[] => [subnetOf(address, 24)];
 const lineOf = ({ file, args }: Command): string => [file, ...args].join(" ");
 
 function kernelScript(exports: NfsExports): string {
