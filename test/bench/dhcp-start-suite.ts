@@ -11,9 +11,6 @@ const release = { commit: "6fbfaa9", name: "release 0.2.0" };
 const syncTimes = [thisDisk, 4];
 const atOnce = 256;
 
-/** A site meets only the beginning of the measured time, so these numbers of clients have figures of their own. */
-const firstClients = [2000, 10_000];
-
 /** The rest of the subnet has addresses for 30,000 new clients a second. */
 const pool = { from: network.pool.from, to: "10.71.255.254" };
 const clients = 450_000;
@@ -77,34 +74,15 @@ async function measure(
 ): Promise<void> {
   const seconds = quick ? 3 : 15;
   const running = await subject.start();
-  const total = { started: 0, finished: 0, seconds: 0 };
-  /** Continues the load until `upTo` clients have come in all, or for `limit` seconds. */
-  const continueLoad = async (upTo: number, limit: number): Promise<void> => {
-    const load = { mode: "closed", pace: atOnce, firstMac: firstPoolMac, clients, seconds: limit } as const;
-    const result = await loadDhcp(workplace, running, loads, {
-      ...load,
-      start: total.started,
-      most: upTo - total.started,
-    });
-    total.started += result.started;
-    total.finished += result.finished;
-    total.seconds += result.wholeSeconds;
-  };
-  const addRate = (span: string): void => {
-    for (const ms of subject.syncTimes) {
-      const name = `new clients, ${atOnce} at a time, ${syncName(ms)}, ${span}`;
-      measurements.add(name, subject.name, "exchanges/s", total.finished / total.seconds);
-    }
-  };
   try {
-    for (const count of firstClients) {
-      await continueLoad(count, 60);
-      if (total.finished < count)
-        throw new Error(`only ${total.finished} of ${count} clients got an address`);
-      addRate(`the first ${count.toLocaleString("en")}`);
+    const load = { mode: "closed", pace: atOnce, firstMac: firstPoolMac, clients, seconds } as const;
+    const result = await loadDhcp(workplace, running, loads, { ...load, most: clients });
+    // The time for which the last lost requests wait would count against a server that drops some.
+    const rate = result.inTime / result.seconds;
+    for (const ms of subject.syncTimes) {
+      const name = `new clients, ${atOnce} at a time, ${syncName(ms)}, the first ${seconds} s`;
+      measurements.add(name, subject.name, "exchanges/s", rate);
     }
-    if (total.seconds < seconds) await continueLoad(clients, seconds - total.seconds);
-    addRate(`the first ${seconds} s`);
   } finally {
     await running.stop();
   }
