@@ -213,12 +213,20 @@ export class Fingerprints {
 
   /** `inRootOnly`: only root can change the directories above this path. */
   async #entry(path: string, inRootOnly: boolean, batch: Batch): Promise<Entry> {
-    let entry = batch.entries.get(path) ?? this.#rootOnly.get(path);
-    if (entry === undefined) {
-      entry = await this.#queue.run(path, () => readEntry(path, inRootOnly));
-      if (entry.isRootOnly) this.#rootOnly.set(path, entry);
-    }
+    const entry =
+      batch.entries.get(path) ??
+      this.#rootOnly.get(path) ??
+      (await this.#queue.run(path, () => this.#read(path, inRootOnly)));
     batch.entries.set(path, entry);
+    return entry;
+  }
+
+  /** The first lines of a build ask for the same headers at once, so another request may have read the entry while this one was queued. */
+  async #read(path: string, inRootOnly: boolean): Promise<Entry> {
+    const known = this.#rootOnly.get(path);
+    if (known !== undefined) return known;
+    const entry = await readEntry(path, inRootOnly);
+    if (entry.isRootOnly) this.#rootOnly.set(path, entry);
     return entry;
   }
 }

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
+import fs from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -172,6 +174,19 @@ test("a node's fingerprints are cached for a few seconds", async (t) => {
   sh("echo b >file", "node");
   clock.ms += 6000;
   assert.deepEqual(await differing(["home/file"]), []);
+});
+
+test("requests that arrive together look up a system file once on each machine", async (t) => {
+  const { differing } = machines(t);
+  const { mock } = t.mock.method(fs, "lstat");
+  syncBuiltinESMExports();
+  t.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+  });
+  const results = await Promise.all(Array.from({ length: 20 }, () => differing(["/usr/no-such-header.h"])));
+  assert.deepEqual(results.flat(), []);
+  assert.equal(mock.calls.filter((call) => call.arguments[0] === "/usr/no-such-header.h").length, 2);
 });
 
 test("with an agent of an older release, only the shared mounts are compared", async (t) => {
