@@ -1,8 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { trees } from "./source-trees.ts";
-import { sourceOf } from "./sources.ts";
+import { sourceOfTree, trees } from "./source-trees.ts";
 import type { Workplace } from "./workplace.ts";
 
 /** The compilation of `kernelObjects` reads nothing else. */
@@ -16,7 +15,7 @@ export async function linuxPart({ cache, scratch, say }: Workplace): Promise<str
   const { stdout: compiler } = await execa("gcc", ["-dumpfullversion"]);
   const kept = join(cache, "sources", `linux-part-gcc-${compiler}`);
   if (existsSync(kept)) return kept;
-  const source = await sourceOf(cache, trees.linux.package, say);
+  const source = await sourceOfTree(trees.linux, cache, say);
   say(`preparing a part of the Linux tree (cached in ${kept})`);
   const work = scratch("linux");
   const [whole, part] = [join(work, "whole"), join(work, "part")];

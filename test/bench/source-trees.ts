@@ -1,6 +1,8 @@
 import { statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { execa } from "execa";
+import { findProgram } from "../../server/base/os/processes.ts";
+import { notInstalled } from "../../server/base/os/system-packages.ts";
 import { sourceOf } from "./sources.ts";
 import { cacheDirectory } from "./workplace.ts";
 
@@ -16,6 +18,8 @@ export type Tree = {
   /** Each machine is as fast as this share of a processor. Together they must fit on two cores. */
   share: number;
   arguments: readonly string[];
+  /** The build needs these programs besides make and the compiler. The values are their Debian packages. */
+  programs?: Readonly<Record<string, string>>;
   /** So that a build tells of no time and no machine. */
   environment?: Readonly<Record<string, string>>;
   /** Done once, before anything is timed. */
@@ -58,6 +62,7 @@ export const trees: Readonly<Record<TreeName, Tree>> = {
     package: "libuv1",
     machines: 14,
     share: 0.14,
+    programs: { cmake: "cmake", ninja: "ninja-build" },
     cmake: ["-G", "Ninja", "-B", "out", "-DCMAKE_BUILD_TYPE=Release", "-DLIBUV_BUILD_TESTS=ON"],
     arguments: ["-C", "out"],
     targets: ["uv_run_tests_a"],
@@ -67,6 +72,7 @@ export const trees: Readonly<Record<TreeName, Tree>> = {
     package: "linux",
     machines: 14,
     share: 0.14,
+    programs: { flex: "flex", bison: "bison", bc: "bc" },
     // Without a target, nm loads every linker plugin of this machine for each object file.
     arguments: ["NM=nm --target=elf32-i386"],
     prepared: ["prepare"],
@@ -91,6 +97,14 @@ export type TreeCopy = {
   restore: () => Promise<void>;
 };
 
+/** Returns the cached sources of a tree. It checks the programs first, because the download can take minutes. */
+export async function sourceOfTree(tree: Tree, cache: string, say: (text: string) => void): Promise<string> {
+  for (const [program, debianPackage] of Object.entries(tree.programs ?? {}))
+    if (findProgram(program, process.env["PATH"] ?? "") === undefined)
+      throw notInstalled(program, debianPackage);
+  return sourceOf(cache, tree.package, say);
+}
+
 async function replace(directory: string, by: string): Promise<void> {
   await execa("rm", ["-rf", directory]);
   await execa("cp", ["-a", "--reflink=auto", by, directory]);
@@ -102,7 +116,7 @@ export async function layTree(
   shared: string,
   say: (text: string) => void,
 ): Promise<(name: string) => Promise<TreeCopy>> {
-  const kept = await sourceOf(cacheDirectory(process.env), tree.package, say);
+  const kept = await sourceOfTree(tree, cacheDirectory(process.env), say);
   const source = join(shared, tree.package);
   say(`mpmake, ${tree.name}: copying and configuring`);
   const canLink = tree.hasOutputDirectory === true && statSync(kept).dev === statSync(shared).dev;
