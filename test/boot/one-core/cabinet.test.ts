@@ -155,9 +155,13 @@ async function reached(kind: string, seconds: number): Promise<readonly EventRes
   return boot;
 }
 
+/** A boot with storage setup takes about eight minutes if the node has a third of a slow core. */
+const bootSeconds = 900;
+const withBoot = { timeout: (bootSeconds + 300) * 1000 };
+
 /** Up in the boot that was begun last, and what it says of its disks is of this boot. */
 async function upWithDisks(): Promise<NodeResponse> {
-  const sinceMs = (await reached("up", 500)).find(({ kind }) => kind === "up")?.atMs ?? 0;
+  const sinceMs = (await reached("up", bootSeconds)).find(({ kind }) => kind === "up")?.atMs ?? 0;
   return eventually(
     "n001 has told of its disks",
     60,
@@ -240,10 +244,10 @@ async function assertNetwork({ name: node, macs, ip }: NodeResponse): Promise<vo
   assert.deepEqual((await on(node, networkScript)).split("\n"), [...macs, macs[0], ...bond], node);
 }
 
-longTest("a node without disks comes up as the cluster file describes it", { timeout: 400_000 }, async () => {
+longTest("a node without disks comes up as the cluster file describes it", withBoot, async () => {
   const plain = await eventually(
     "n009 is up",
-    300,
+    bootSeconds,
     async () => {
       const node = await nodeOf("n009");
       return node.phase === "up" && node.bonds !== undefined ? node : undefined;
@@ -255,7 +259,7 @@ longTest("a node without disks comes up as the cluster file describes it", { tim
   expectSuccess(await provision("power", "off", "n009"), ["power off"]);
 });
 
-test("a node with disks comes up as the cluster file describes it", { timeout: 600_000 }, async (t) => {
+test("a node with disks comes up as the cluster file describes it", withBoot, async (t) => {
   const withDisks = await upWithDisks();
   for (const { name: node, secondsToUp } of (await status()).nodes) t.diagnostic(`${node}: ${secondsToUp} s`);
   await assertNetwork(withDisks);
@@ -498,7 +502,7 @@ let sums = "";
 
 longTest(
   "files survive a power cut; the disk that may be wiped now is, once, and is used; a port that is not there is told of",
-  { timeout: 400_000 },
+  withBoot,
   async () => {
     sums = await on(
       "n001",
@@ -536,28 +540,24 @@ longTest(
   },
 );
 
-longTest(
-  "a new disk in its place is rebuilt, with a power cut in the middle",
-  { timeout: 400_000 },
-  async () => {
-    await on("n001", "echo 300 | tee /proc/sys/dev/raid/speed_limit_min /proc/sys/dev/raid/speed_limit_max");
-    expectSuccess(await lab("insert-disk", "n001", "disk2", "--blank"), ["insert-disk"]);
-    await stateReached("safe 5 rebuilding", 60);
-    await restart("zn3");
-    await upWithDisks();
-    await stateReached("safe 5 clean", 90);
-    assert.equal(await on("n001", "sha256sum /data/file; cat /data/more"), `${sums.split("\n")[1]}\nmore`);
-    const seen = await changes();
-    assert.ok(
-      seen.some((line) => line.startsWith("rebuilt array safe")),
-      seen.join("\n"),
-    );
-    assert.equal(
-      await on("n001", "cat $(grep -l raid5 /sys/block/md*/md/level | sed s/level/mismatch_cnt/)"),
-      "0",
-    );
-  },
-);
+longTest("a new disk in its place is rebuilt, with a power cut in the middle", withBoot, async () => {
+  await on("n001", "echo 300 | tee /proc/sys/dev/raid/speed_limit_min /proc/sys/dev/raid/speed_limit_max");
+  expectSuccess(await lab("insert-disk", "n001", "disk2", "--blank"), ["insert-disk"]);
+  await stateReached("safe 5 rebuilding", 60);
+  await restart("zn3");
+  await upWithDisks();
+  await stateReached("safe 5 clean", 90);
+  assert.equal(await on("n001", "sha256sum /data/file; cat /data/more"), `${sums.split("\n")[1]}\nmore`);
+  const seen = await changes();
+  assert.ok(
+    seen.some((line) => line.startsWith("rebuilt array safe")),
+    seen.join("\n"),
+  );
+  assert.equal(
+    await on("n001", "cat $(grep -l raid5 /sys/block/md*/md/level | sed s/level/mismatch_cnt/)"),
+    "0",
+  );
+});
 
 longTest(
   "a disk that was pulled comes back as it was, and is left alone, as it is out of date",
