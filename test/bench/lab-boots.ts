@@ -117,14 +117,9 @@ export class LabNode {
   async bootFirst(root: RootName): Promise<void> {
     await this.#select(root);
     await this.#powerOn();
-    await eventually("the node has reported its hardware and its disk", bootLimitSeconds, async () => {
-      const { hardware, storage } = await readFromHead<NodeResponse>(
-        this.#cluster.paths.socket,
-        `/api/v1/nodes/${node}`,
-      );
-      return (Boolean(hardware) && (root !== "disk" || storage?.root?.next.state === "stored")) || undefined;
-    });
-    await this.#run("power", "off", node);
+    await this.#powerOffAfterReport(
+      ({ storage }) => root !== "disk" || storage?.root?.next.state === "stored",
+    );
   }
 
   /** Boots the node with this root, and switches it off again. The root `disk` needs `bootFirst`. */
@@ -132,7 +127,7 @@ export class LabNode {
     await this.#select(root);
     const capture = join(this.#workplace.scratch("capture"), "nfs.pcap");
     const cost = await this.#capturing(capture, () => this.#measure());
-    await this.#run("power", "off", node);
+    await this.#powerOffAfterReport();
     const trace = traceOf(readExchanges(readFileSync(capture), 2049), this.#store);
     rmSync(capture);
     if (root !== "disk" && this.#store === imageStore) this.#save(root, trace);
@@ -153,9 +148,8 @@ export class LabNode {
     const startedMs = Date.now();
     await this.#powerOn();
     const after = await this.#counters();
-    const up = (await this.#cluster.eventsOf(node)).findLast(({ kind }) => kind === "up");
     return {
-      seconds: ((up?.atMs ?? Number.NaN) - startedMs) / 1000,
+      seconds: ((await this.#upAtMs()) - startedMs) / 1000,
       nfsCpuSeconds: after.nfsCpuSeconds - before.nfsCpuSeconds,
       sentBytes: after.sentBytes - before.sentBytes,
     };
@@ -164,6 +158,22 @@ export class LabNode {
   async #powerOn(): Promise<void> {
     expectSuccess(await this.#cluster.lab("power", node, "on"), ["lab power on"]);
     await this.#cluster.waitForPhase(node, bootLimitSeconds, "up");
+  }
+
+  /** A node is up before its first report. Without that report, the head would send the whole initrd at the next boot. */
+  async #powerOffAfterReport(isReady: (state: NodeResponse) => boolean = () => true): Promise<void> {
+    const upAtMs = await this.#upAtMs();
+    await eventually("the node has reported its hardware and its disk", bootLimitSeconds, async () => {
+      const state = await readFromHead<NodeResponse>(this.#cluster.paths.socket, `/api/v1/nodes/${node}`);
+      return (
+        ((state.lastHeartbeatMs ?? 0) >= upAtMs && Boolean(state.hardware) && isReady(state)) || undefined
+      );
+    });
+    await this.#run("power", "off", node);
+  }
+
+  async #upAtMs(): Promise<number> {
+    return (await this.#cluster.eventsOf(node)).findLast(({ kind }) => kind === "up")?.atMs ?? Number.NaN;
   }
 
   async #counters(): Promise<{ nfsCpuSeconds: number; sentBytes: number }> {
