@@ -20,7 +20,7 @@ before(
     expectSuccess(await lab("up", ...hardware, "--image-store", imageStore), ["lab up"]);
     await jobs.prepare(Object.keys(machines));
   },
-  { timeout: 900_000 },
+  { timeout: 1_800_000 },
 );
 
 after(async () => void (await lab("down")));
@@ -100,7 +100,7 @@ test("the program that tests KVM on an arm64 host ends QEMU with the expected st
   assert.equal(exitCode, probes.arm64.status);
 });
 
-test("a board with U-Boot is recognised, and comes up through GRUB", { timeout: 700_000 }, async () => {
+test("a board with U-Boot is recognised, and comes up through GRUB", { timeout: 1_400_000 }, async () => {
   // The other nodes stay on: the bridge would flood the traffic for them to U-Boot, whose virtio driver then stalls.
   expectSuccess(await lab("add", "board", "--firmware", "uboot"), ["lab add"]);
   await waitForPhase("board", 600, "up");

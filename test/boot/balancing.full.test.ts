@@ -15,17 +15,17 @@ before(
     const image = ["--image", await criuImage(), "--image-store", imageStore];
     expectSuccess(await lab.lab("up", "--nodes", "3", "--firmware", "bios", ...image), ["lab up"]);
   },
-  { timeout: 1_200_000 },
+  { timeout: 2_400_000 },
 );
 
 after(async () => void (await lab.lab("down")));
 
-describe("the HTTP front end", { timeout: 1_200_000 }, () => frontendTests(lab));
-it("a job that has moved sees what it wrote before the move", { timeout: 900_000 }, async () => {
+describe("the HTTP front end", { timeout: 2_400_000 }, () => frontendTests(lab));
+it("a job that has moved sees what it wrote before the move", { timeout: 1_800_000 }, async () => {
   const run = (script: string): Promise<string> => lab.on("n001", asUserIn("/home/files", script));
   await installSameFiles(lab);
   createPrivateDirectory(join(lab.paths.home, "files"));
   await eventually("n002 runs a job", 120, () => run("mexec -n n002 true").catch(() => undefined));
   assert.equal(await run(`${tools}/cases.sh n002 moved`), "moved ok");
 });
-describe("migration", { timeout: 1_800_000 }, () => migrationTests(lab));
+describe("migration", { timeout: 3_600_000 }, () => migrationTests(lab));

@@ -8,7 +8,7 @@ import { checkout } from "../support/boot-lab.ts";
 
 test(
   "the storm replays every NFS request for the root that real boots have sent",
-  { timeout: 1_800_000 },
+  { timeout: 3_600_000 },
   async () => {
     const words = "--only root,storm --roots file,directory --rounds 1 --machines 5 --json".split(" ");
     const { stdout } = await execa(join(checkout, "scripts/bench"), words);

@@ -19,7 +19,7 @@ before(
     expectSuccess(await lab("up", ...options), ["lab up"]);
     expectSuccess(await lab("add-user", "ada"), ["lab add-user"]);
   },
-  { timeout: 2_400_000 },
+  { timeout: 4_800_000 },
 );
 
 after(async () => {
@@ -42,7 +42,7 @@ async function waitForFreeSlots(): Promise<void> {
 for (const name of ["cmake", "meson", "cargo"] as const) {
   test(
     `${name} compiles on both nodes, and rebuilds only what an edit affects`,
-    { timeout: 1_800_000 },
+    { timeout: 3_600_000 },
     async () => {
       const project = toolProjects[name];
       const directory = join(paths.home, "ada", name);

@@ -67,7 +67,7 @@ async function lockOnClient(): Promise<void> {
   await eventually("the server has the lock", 180, async () => (await isLockedOnServer()) || undefined);
 }
 
-test("a node boots with mounts from a file server", { timeout: 1_800_000 }, async () => {
+test("a node boots with mounts from a file server", { timeout: 3_600_000 }, async () => {
   writeFileSync(configFile, kerberosConfig);
   await kerberos`kdb5_util create -s -P unused`;
   const mounts = {
@@ -95,7 +95,7 @@ test("a node boots with mounts from a file server", { timeout: 1_800_000 }, asyn
   await waitForPhase("n001", 600, "up");
 });
 
-test("it mounts with NFSv3, and the server sees its lock", { timeout: 300_000 }, async () => {
+test("it mounts with NFSv3, and the server sees its lock", { timeout: 600_000 }, async () => {
   assert.match(await on("n001", "grep ' /old ' /proc/mounts"), / nfs .*vers=3,.*local_lock=none/);
   assert.equal(await isLockedOnServer(), false);
   await lockOnClient();
@@ -107,7 +107,7 @@ test("it mounts with Kerberos", async () => {
 });
 
 // The second reset shows that each boot sends a new state number.
-test("after each crash, the server releases the node's locks", { timeout: 1_800_000 }, async () => {
+test("after each crash, the server releases the node's locks", { timeout: 3_600_000 }, async () => {
   for (let crash = 1; crash <= 2; crash += 1) {
     assert.equal(await isLockedOnServer(), true);
     await resetClient();

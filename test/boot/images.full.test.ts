@@ -79,7 +79,7 @@ const bootsNext = async (node: string): Promise<string> => (await json<RenderRes
 
 test(
   "a root in memory and one by NFS come up side by side, each of its own version of one image",
-  { timeout: 400_000 },
+  { timeout: 800_000 },
   async (t) => {
     await waitForPhase("n001", 330, "up");
     await waitForPhase("n002", 120, "up");

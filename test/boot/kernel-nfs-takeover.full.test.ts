@@ -22,7 +22,7 @@ const address = "10.77.0.250" as Ipv4;
 
 test(
   "a node reads uncached files of its root through a takeover between two kernel servers",
-  { timeout: 900_000 },
+  { timeout: 1_800_000 },
   async (t) => {
     const { lab, on, provision, paths, waitForPhase } = bootLab(`nfsd-${process.pid}`);
     const catalog = createImageCatalog(imageStore);

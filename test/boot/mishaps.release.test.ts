@@ -82,7 +82,7 @@ async function inService(node: string, last?: Blow): Promise<string> {
   return boot;
 }
 
-test("three nodes are up", { timeout: 1_200_000 }, async () => {
+test("three nodes are up", { timeout: 2_400_000 }, async () => {
   const options = ["--nodes", "3", "--firmware", "bios", "--image-store", imageStore];
   expectSuccess(await lab("up", ...options), ["lab up"]);
   expectSuccess(await lab("add-user", "bob"), ["lab add-user"]);

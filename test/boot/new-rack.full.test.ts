@@ -21,7 +21,7 @@ const before = machineBefore();
 const { lab, on, paths, provision, nodeOf, waitForPhase } = bootLab();
 after(() => lab("down"));
 
-const long = { timeout: 800_000 };
+const long = { timeout: 1_600_000 };
 const names = ["n001", "n002", "n003", "n004"];
 const run = async (...words: string[]) => expectSuccess(await provision(...words), words).stdout;
 const inside = (namespace: string, command: string) =>

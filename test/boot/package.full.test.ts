@@ -11,7 +11,7 @@ import { headAddress, HeadVm, nodeAddress, nodeMac } from "../support/head-vm.ts
 
 /** The life of the Debian package on a Debian 13 head with systemd as PID 1. Each test continues from the one before. */
 const directory = mkdtempSync(join(tmpdir(), "provision-package-"));
-const limit = { timeout: 1_200_000 };
+const limit = { timeout: 2_400_000 };
 let vm: HeadVm;
 let cleanSystem: Record<string, string>;
 

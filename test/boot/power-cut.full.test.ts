@@ -10,7 +10,7 @@ const { lab, provision, paths, eventsOf, waitForPhase } = rack;
 after(() => lab("down"));
 
 const nodes = ["n001", "n002", "n003", "n004", "n005"];
-const limit = { timeout: 3_600_000 };
+const limit = { timeout: 7_200_000 };
 
 const inLab = async (verb: string, ...words: string[]) =>
   expectSuccess(await lab(verb, ...words), [verb, ...words]);

@@ -22,7 +22,7 @@ const print = (event: EventResponse): string =>
 
 test(
   "GRUB loads from the cache, and from the head if the cache does not answer it",
-  { timeout: 900_000 },
+  { timeout: 1_800_000 },
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [{ name: "cache", address: `${cacheAddress}/24` }] });

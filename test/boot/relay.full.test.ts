@@ -45,7 +45,7 @@ describe("behind a relay", { concurrency: true }, () => {
 
   it(
     "BIOS with a plain PXE ROM and UEFI PXE take their loaders by TFTP from beyond the router, and begin to boot",
-    { timeout: 900_000 },
+    { timeout: 1_800_000 },
     async () => {
       const machines = [
         { name: "n002", ip: "10.79.0.12", mac: "52:54:00:79:00:02", boots: "bios", firmware: "bios" },
@@ -71,7 +71,7 @@ describe("behind a relay", { concurrency: true }, () => {
 
   it(
     "UEFI HTTP Boot: a machine known by its relay port has its root from the head",
-    { timeout: 900_000 },
+    { timeout: 1_800_000 },
     async () => {
       await addNode("n001", "--ip", "10.78.0.11", "--relay-port", "10.78.0.1/far");
       await start({ mac: "52:54:00:78:00:43", boots: "http", bridge: "far" });

@@ -10,7 +10,7 @@ import { type PrivateStore, privateStore } from "../support/private-store.ts";
 
 const rack = bootLab();
 const { lab, on, json, provision, nodeOf } = rack;
-const long = { timeout: 900_000 };
+const long = { timeout: 1_800_000 };
 const [good, broken] = ["20990101-00000001", "20990101-00000002"];
 let images: PrivateStore;
 

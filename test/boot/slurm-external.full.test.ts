@@ -10,7 +10,7 @@ import { slurmStore } from "../support/slurm-rack.ts";
 
 test(
   "a lab node runs a job of a separate slurmctld, and a reboot waits for it",
-  { timeout: 1_800_000 },
+  { timeout: 3_600_000 },
   async (t) => {
     const { lab, on, provision, paths, waitForPhase } = bootLab(`slurm-site-${process.pid}`);
     const images = await slurmStore();

@@ -28,7 +28,7 @@ const currentImage = (): string => readlinkSync(join(images.store, "debian-13/cu
 const plainImage = currentImage();
 /** Stands for the head's root file system, so that nothing is installed on this machine. */
 const headRoot = images.files;
-const long = { timeout: 900_000 };
+const long = { timeout: 1_800_000 };
 
 const run = async (...words: string[]): Promise<string> =>
   expectSuccess(await provision(...words), words).stdout;

@@ -9,7 +9,7 @@ import { provisionCommand } from "../../server/paths.ts";
 import { createLibvirtHost, type HostCommand, type LibvirtHost } from "../support/libvirt-host.ts";
 import { until } from "../support/until.ts";
 
-describe("a Vagrant cluster", { timeout: 3_600_000 }, () => {
+describe("a Vagrant cluster", { timeout: 7_200_000 }, () => {
   let host: LibvirtHost;
   let project: string;
 

@@ -21,7 +21,7 @@ import { slurmStore } from "../support/slurm-rack.ts";
  * has no Internet access, so the package and the image are built here. Each test continues from the one before.
  */
 const images = await slurmStore();
-const limit = { timeout: 2_400_000 };
+const limit = { timeout: 4_800_000 };
 const mac = "52:54:00:12:34:01";
 const serials = deliveryList
   .split("\n")

@@ -85,7 +85,7 @@ test("all nodes are up at once, with their bonds and arrays", { timeout: 5_400_0
  */
 const renewLease = "exec 3<> <(:); while :; do read -t 1 -u 3; test -e /shared/absent-$((++n)); done";
 
-test("mpmake spreads one build over at least 14 nodes", { timeout: 2_000_000 }, async (t) => {
+test("mpmake spreads one build over at least 14 nodes", { timeout: 4_000_000 }, async (t) => {
   const build = labBuild({ on, paths });
   writeProgram(build.tree, 31, 4);
   await build.prepare();

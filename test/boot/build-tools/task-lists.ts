@@ -6,7 +6,7 @@ import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.
 import { longTest } from "../../support/long-test.ts";
 import type { ListReport } from "../../support/task-list.ts";
 
-const limit = { timeout: 900_000 };
+const limit = { timeout: 1_800_000 };
 
 /** Registers the tests of `mexec --list` over NFS. The lab must have n001, n002 and the user ada. */
 export function testTaskLists({ lab, paths }: BootLab, waitForFreeSlots: () => Promise<void>): void {

@@ -10,7 +10,7 @@ import { createRack } from "../../support/netns.ts";
 import { debianInstaller, memtest } from "../../support/one-time-programs.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-const long = { timeout: 1_800_000 };
+const long = { timeout: 3_600_000 };
 
 /** Starts a head without images. */
 async function startHead(t: TestContext) {

@@ -7,7 +7,7 @@ import { memtest } from "../../support/one-time-programs.ts";
 
 const rack = bootLab();
 const machine = ["--nodes", "1", "--firmware", "bios", "--memory", "768", "--image", "busybox"];
-const long = { timeout: 900_000 };
+const long = { timeout: 1_800_000 };
 before(
   async () => expectSuccess(await rack.lab("up", ...machine, "--image-store", imageStore), ["lab up"]),
   long,

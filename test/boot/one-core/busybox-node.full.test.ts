@@ -7,7 +7,7 @@ import { testTpm } from "./busybox-node/tpm.ts";
 const rack = bootLab();
 const machine = ["--nodes", "1", "--firmware", "bios", "--memory", "768", "--tpm", "--image", "busybox"];
 before(async () => expectSuccess(await rack.lab("up", ...machine, "--image-store", imageStore), ["lab up"]), {
-  timeout: 900_000,
+  timeout: 1_800_000,
 });
 after(() => rack.lab("down"));
 

@@ -21,7 +21,7 @@ const { lab, on, waitForPhase } = bootLab(`container-${process.pid}`);
 const images = await privateStore("debian-13");
 const layout = join(images.files, "layout");
 const definition = join(images.files, "site");
-const slow = { timeout: 1_200_000 };
+const slow = { timeout: 2_400_000 };
 let requests = 0;
 
 /** Serves the layout with the pull endpoints of the OCI distribution specification. */

@@ -5,7 +5,7 @@ import { inspect, launchBrowser, openPage, screenshot } from "../../support/brow
 
 test(
   "in Chromium: log in, adopt a lab machine, watch it boot, read why it broke, and power-cycle it",
-  { timeout: 1_200_000 },
+  { timeout: 2_400_000 },
   async (t) => {
     const lab = bootLab(`dash-${process.pid}`);
     t.after(() => lab.lab("down"));

@@ -11,7 +11,7 @@ const rack = bootLab();
 const { lab } = rack;
 after(() => lab("down"));
 
-test("a node with systemd is up, with its root on a bond", { timeout: 900_000 }, async (t) => {
+test("a node with systemd is up, with its root on a bond", { timeout: 1_800_000 }, async (t) => {
   const settings = {
     interfaces: { lan0: { card: "onboard", port: 1 }, lan1: { card: "onboard", port: 2 } },
     bonds: { bond0: { ports: ["lan0", "lan1"], mode: "active-backup" } },

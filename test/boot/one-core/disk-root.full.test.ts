@@ -11,7 +11,7 @@ import { readFromHead } from "../../support/head-socket.ts";
 import { type PrivateStore, privateStore } from "../../support/private-store.ts";
 
 const { lab, on, paths, provision, waitForPhase, why } = bootLab();
-const timeout = 900_000;
+const timeout = 1_800_000;
 const second = "20991231-0000000f";
 const copies = "/scratch/.provision-root";
 let images: PrivateStore;

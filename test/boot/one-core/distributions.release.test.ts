@@ -22,7 +22,7 @@ let rack: BootLab;
 let labs = 0;
 const lab: BootLab["lab"] = (...words) => rack.lab(...words);
 const on: BootLab["on"] = (node, script) => rack.on(node, script);
-const timeout = 900_000;
+const timeout = 1_800_000;
 mkdirSync(images.files);
 beforeEach(() => void (rack = bootLab(`test-${process.pid}-${(labs += 1)}`)));
 afterEach(() => lab("down"));

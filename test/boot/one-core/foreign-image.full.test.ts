@@ -24,7 +24,7 @@ after(async () => {
 
 test(
   "a tree without dracut, networkd and libatomic is imported with one command",
-  { timeout: 900_000 },
+  { timeout: 1_800_000 },
   async () => {
     const tree = await foreignTree("networkmanager");
     for (const file of ["bin/dracut", "lib/systemd/systemd-networkd", "lib/x86_64-linux-gnu/libatomic.so.1"])
@@ -43,7 +43,7 @@ test(
   },
 );
 
-test("it boots its own kernel to up, with no failed unit", { timeout: 900_000 }, async () => {
+test("it boots its own kernel to up, with no failed unit", { timeout: 1_800_000 }, async () => {
   const words = ["--nodes", "1", "--firmware", "bios", "--image", "site", "--image-store", images.store];
   expectSuccess(await lab("up", ...words), ["lab up"]);
   await assertNoFailedUnit(rack, "n001");

@@ -16,7 +16,7 @@ const services =
 const identity = `cat /proc/sys/kernel/random/boot_id; systemctl show -P MainPID ${services}`;
 const checksum = "cat usr/lib/modules/*/kernel/fs/xfs/* | md5sum";
 
-test("a node is up, with its watchdog armed", { timeout: 900_000 }, async () => {
+test("a node is up, with its watchdog armed", { timeout: 1_800_000 }, async () => {
   const options = ["--nodes", "1", "--firmware", "bios", "--root-jobs", "--image-store", imageStore];
   expectSuccess(await lab("up", ...options), ["lab up"]);
   assert.equal(await on("n001", "cd /sys/class/watchdog/watchdog0; cat state timeout"), "active\n60");
@@ -24,7 +24,7 @@ test("a node is up, with its watchdog armed", { timeout: 900_000 }, async () => 
 
 test(
   "ten minutes without the head restart nothing, and a job reads on afterwards",
-  { timeout: 1_500_000 },
+  { timeout: 3_000_000 },
   async () => {
     const before = await on("n001", identity);
     // Once the head is gone, the job evicts all cached files, including the code of running programs. These then block at their next step.

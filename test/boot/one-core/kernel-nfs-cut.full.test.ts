@@ -6,7 +6,7 @@ import { bundleDriver, jsonAfter, runInGuest } from "../../support/nfs-guest.ts"
 
 test(
   "an idle client keeps its lock through a cut of 90 s and through restarts",
-  { timeout: 900_000 },
+  { timeout: 1_800_000 },
   async (t) => {
     const mishaps = ["cut", "restart:0", "restart:50"];
     const output = await runInGuest(

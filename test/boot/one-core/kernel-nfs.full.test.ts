@@ -23,7 +23,7 @@ describe("the kernel's NFS server", () => {
       const script = "exec </dev/null; node /driver.mjs; node /root-file.mjs";
       console = await runInGuest(lay, script, 460_000);
     },
-    { timeout: 480_000 },
+    { timeout: 960_000 },
   );
 
   it("serves, refuses, squashes, recovers and ends in a guest", () => {

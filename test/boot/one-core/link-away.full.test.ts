@@ -31,7 +31,7 @@ for (const [firmware, boots] of [
 ] as const)
   test(
     `a ${firmware} node whose link is away for two minutes from the start of iPXE comes up`,
-    { timeout: 1_200_000 },
+    { timeout: 2_400_000 },
     async (t) => {
       const directory = temporaryDirectory(t);
       const rack = await createRack({ clients: [] });

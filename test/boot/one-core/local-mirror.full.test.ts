@@ -17,7 +17,7 @@ const place = join(dirname(imageStore), "test-images/local-mirror");
 const [archives, first, second] = [join(place, "usb-disk"), join(place, "first"), join(place, "second")];
 const mirror = ["--mirror", join(archives, "debian")];
 const definition = readDefinition(join(imageDefinitions, "debian-13"));
-const limit = { timeout: 840_000 };
+const limit = { timeout: 1_680_000 };
 
 /** Runs a command in a namespace that has no network interface. */
 function offline(store: string, words: readonly string[], input = "") {

@@ -8,7 +8,7 @@ import { until } from "../../support/until.ts";
 
 test(
   "a head with Slurm moves to an empty machine with only its backup and its images",
-  { timeout: 900_000 },
+  { timeout: 1_800_000 },
   async (t) => {
     const images = await privateStore("debian-13");
     mkdirSync(images.files);

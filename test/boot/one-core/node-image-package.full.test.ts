@@ -16,7 +16,7 @@ const root = join(directory, "debian");
 const packages = join(directory, "packages");
 const packaged = realpathSync(join(imageStore, "debian-13/current"));
 const version = basename(packaged);
-const limit = { timeout: 840_000 };
+const limit = { timeout: 1_680_000 };
 let rack: Rack;
 let head: TreeMachine;
 

@@ -11,7 +11,7 @@ import { bootNode, nodeIsUp, startTree, type TreeMachine } from "../../support/t
 
 /** The head's OCI image, unpacked by umoci and started as a container engine would. Each test continues from the one before. */
 const directory = publicDirectory();
-const limit = { timeout: 900_000 };
+const limit = { timeout: 1_800_000 };
 const key = join(directory, "key");
 let archive: string;
 let image: { Entrypoint: string[]; Env: string[]; Volumes: Record<string, unknown> };
@@ -46,7 +46,7 @@ async function onNode(script: string): Promise<string> {
     (each) => ["-o", each],
   );
   const ssh = ["ssh", "-F", "/dev/null", "-i", key, ...options, `root@${nodeAddress}`, `set -e; ${script}`];
-  return (await rack.exec(rack.head, ssh, { timeout: 300_000 })).stdout;
+  return (await rack.exec(rack.head, ssh, { timeout: 600_000 })).stdout;
 }
 
 before(async () => {

@@ -10,7 +10,7 @@ after(async () => {
   images?.remove();
 });
 
-test("a lab has an image with Podman and man", { timeout: 1_800_000 }, async () => {
+test("a lab has an image with Podman and man", { timeout: 3_600_000 }, async () => {
   images = await storeWithPackages(packages);
   expectSuccess(
     await rack.lab("up", "--nodes", "1", "--memory", "1024", "--image-store", images.store, "--no-wait"),

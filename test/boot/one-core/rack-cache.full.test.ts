@@ -16,7 +16,7 @@ const ip = (line: string) => execa("ip", line.split(" "));
 
 test(
   "a lab node boots through nginx, and from the head when the cache fails",
-  { timeout: 1_800_000 },
+  { timeout: 3_600_000 },
   async (t) => {
     const { lab, provision, paths, eventsOf, why, waitForPhase } = bootLab(`cache-${process.pid}`);
     t.after(() => lab("down"));

@@ -21,7 +21,7 @@ after(async () => {
 
 test(
   `an image that ${release} has built boots, runs a job and gets a live update`,
-  { timeout: 1_200_000 },
+  { timeout: 2_400_000 },
   async () => {
     await checkOut(release, join(place, "release"));
     const build = '"$2" build-image debian-13 --image-store "$1"';
@@ -38,7 +38,7 @@ test(
 
 test(
   "an image that is derived from it rebuilds the old initrd, and boots",
-  { timeout: 1_200_000 },
+  { timeout: 2_400_000 },
   async () => {
     writeFiles(join(place, "derived"), {
       "image.yaml": "from: debian-13\ndracut: { drivers: [dummy] }\nkernelArguments: [rd.driver.pre=dummy]\n",

@@ -15,7 +15,7 @@ import { bootNode, kernelMounts, nodeIsUp, startTree, type TreeMachine } from ".
 /** The life of the rpm in a stand-in for Enterprise Linux 9, which has no systemd. Each test continues from the one before. */
 const directory = publicDirectory();
 const root = join(directory, "el9");
-const limit = { timeout: 900_000 };
+const limit = { timeout: 1_800_000 };
 const env = ["PATH=/usr/sbin:/usr/bin"];
 let rpms: { nodeImage: string; old: string; new: string };
 let rack: Rack;

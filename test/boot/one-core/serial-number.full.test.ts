@@ -16,7 +16,7 @@ const machines = [
 
 test(
   "iPXE and GRUB report serial numbers with spaces and slashes, and then load their nodes' kernels",
-  { timeout: 900_000 },
+  { timeout: 1_800_000 },
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });

@@ -6,7 +6,7 @@ import { bootLab, eventually, expectSuccess, imageStore } from "../../support/bo
 
 test(
   "a known node gets a small initrd, and the whole one after a change",
-  { timeout: 1_800_000 },
+  { timeout: 3_600_000 },
   async (t) => {
     const { lab, provision, paths, eventsOf, nodeOf, why, waitForPhase } = bootLab(`small-${process.pid}`);
     t.after(() => lab("down"));

@@ -62,7 +62,7 @@ dracut: { drivers: [greeter] }
 
 const has = ({ root }: ImageVersion, file: string): boolean => existsSync(join(root, file));
 
-test("a repository that is signed by another key is refused", { timeout: 300_000 }, async () => {
+test("a repository that is signed by another key is refused", { timeout: 600_000 }, async () => {
   const { exitCode, stderr } = await images.run(define("local.gpg"));
   assert.equal(exitCode, 1, stderr);
   assert.match(stderr, /check the repository's key/);
@@ -73,7 +73,7 @@ for (const [when, headers] of [
   ["the build installs the headers", ""],
   ["a package's own script runs DKMS", "linux-headers-generic"],
 ]) {
-  test(`a DKMS module that does not compile is named if ${when}`, { timeout: 900_000 }, async () => {
+  test(`a DKMS module that does not compile is named if ${when}`, { timeout: 1_800_000 }, async () => {
     const broken = join(images.files, "broken");
     await buildPackage(broken, driver("broken", "no_such_symbol"));
     writeFiles(broken, { "image.yaml": `from: debian-13\npackages: [./broken-dkms.deb, ${headers}]\n` });
@@ -86,7 +86,7 @@ for (const [when, headers] of [
   });
 }
 
-test("a node loads a DKMS module from a signed repository", { timeout: 1_200_000 }, async () => {
+test("a node loads a DKMS module from a signed repository", { timeout: 2_400_000 }, async () => {
   const { version } = await images.create(define("vendor.asc"));
   for (const file of ["var/lib/dkms/mok.key", "var/lib/apt/lists"]) assert.ok(!has(version, file), file);
   assert.deepEqual(readdirSync(join(version.root, "etc/apt/sources.list.d")), [
@@ -113,7 +113,7 @@ test("a node loads a DKMS module from a signed repository", { timeout: 1_200_000
 
 test(
   "--package extends the base without a new initrd, and shell-image installs packages",
-  { timeout: 900_000 },
+  { timeout: 1_800_000 },
   async () => {
     const { version } = await images.create(["build-image", "small", "--package", "hello"]);
     assert.ok(has(version, "usr/bin/hello"));

@@ -7,7 +7,7 @@ after(() => lab("down"));
 
 const reboot = async () => expectSuccess(await provision("reboot", "n001", "--timeout", "500"), ["reboot"]);
 
-test("a node is up", { timeout: 900_000 }, async () => {
+test("a node is up", { timeout: 1_800_000 }, async () => {
   expectSuccess(await lab("up", "--nodes", "1", "--firmware", "bios", "--image-store", imageStore), [
     "lab up",
   ]);

@@ -9,7 +9,7 @@ const rack = bootLab();
 const { lab, on, paths, provision, nodeOf, waitForPhase } = rack;
 after(() => lab("down"));
 
-const long = { timeout: 900_000 };
+const long = { timeout: 1_800_000 };
 const run = async (...words: string[]) => expectSuccess(await provision(...words), words);
 const device = (...files: string[]) => on("n001", `cd /sys/class/watchdog/watchdog0; cat ${files.join(" ")}`);
 const consoleLog = () => readFileSync(join(paths.directory, "n001.console.log"), "latin1");

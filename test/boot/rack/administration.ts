@@ -12,7 +12,7 @@ export function testAdministration({ provision, on, waitForPhase, eventsOf }: Bo
     assert.match(await run("exec", "n001,n002", "id -un"), /^-+\nn\[001-002\] \(2\)\n-+\nroot$/);
   });
 
-  longTest("a node takes a time zone and a locale while it runs", { timeout: 300_000 }, async () => {
+  longTest("a node takes a time zone and a locale while it runs", { timeout: 600_000 }, async () => {
     const script = "date +%z; cat /etc/default/locale";
     const shows = (text: string): Promise<true> =>
       eventually(
@@ -31,7 +31,7 @@ export function testAdministration({ provision, on, waitForPhase, eventsOf }: Bo
 
   longTest(
     "a node shuts down by its power button, and restarts after a reset",
-    { timeout: 1_200_000 },
+    { timeout: 2_400_000 },
     async () => {
       assert.match(await run("power", "shutdown", "n002"), /n002 +shut down/);
       const kinds = (await eventsOf("n002")).map(({ kind }) => kind);

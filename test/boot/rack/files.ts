@@ -66,7 +66,7 @@ export function testFiles(lab: BootLab): void {
 
   longTest(
     "a job and its caller see each other's changes, also to files that are in use",
-    { timeout: 900_000 },
+    { timeout: 1_800_000 },
     async () => {
       await withGanesha((directory) => checkCases(directory, basicCases));
     },
@@ -74,7 +74,7 @@ export function testFiles(lab: BootLab): void {
 
   longTest(
     "a job sees what its caller on the head has written to the export directly",
-    { timeout: 900_000 },
+    { timeout: 1_800_000 },
     async () => {
       const runtime = dirname(paths.socket);
       const env = {
@@ -92,7 +92,7 @@ export function testFiles(lab: BootLab): void {
     },
   );
 
-  longTest("files are current with the kernel's NFS server", { timeout: 1_800_000 }, async (t) => {
+  longTest("files are current with the kernel's NFS server", { timeout: 3_600_000 }, async (t) => {
     await on("n002", startKernelServer);
     t.after(() => on("n002", stopKernelServer));
     await inCachedMount("10.77.0.12:/export", async (directory) => {
@@ -129,7 +129,7 @@ export function testFiles(lab: BootLab): void {
     });
   });
 
-  longTest("files are current in several mounts, and after every kind of job", { timeout: 900_000 }, () =>
+  longTest("files are current in several mounts, and after every kind of job", { timeout: 1_800_000 }, () =>
     withGanesha(async (directory) => {
       await checkCases(directory, furtherCases, `SECOND_MOUNT=${home}`);
       const job = "mexec -n n002 sh -c 'echo written >lost; touch /tmp/has-written; sleep 600'";

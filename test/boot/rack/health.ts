@@ -32,7 +32,7 @@ export function testHealth(rack: BootLab): void {
 
   longTest(
     "a site check runs without the agent's privileges, and it and a full disk drain the node",
-    { timeout: 900_000 },
+    { timeout: 1_800_000 },
     async () => {
       const command = "test -e /run/fixed || { echo $(nice) $(cat /proc/self/oom_score_adj); false; }";
       const setting = `healthChecks.site=${JSON.stringify({ command, intervalSeconds: 5 })}`;

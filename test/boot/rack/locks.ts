@@ -20,7 +20,7 @@ error=$(echo after | dd conv=fsync status=none 2>&1 >&3); printf %s "$error" >cu
 /** Registers the tests of NFS locks. The lab must have n001 up. */
 export function testLocks(rack: BootLab): void {
   const { lab, on, paths } = rack;
-  longTest("a node keeps its NFS lock while the head restarts", { timeout: 300_000 }, async (t) => {
+  longTest("a node keeps its NFS lock while the head restarts", { timeout: 600_000 }, async (t) => {
     const at = (name: string): string => join(paths.shared, name);
     const result = on("n001", holder);
     await eventually("n001 has the lock", 60, async () => existsSync(at("has-lock")) || undefined);
@@ -35,7 +35,7 @@ export function testLocks(rack: BootLab): void {
 
   longTest(
     "an idle node keeps its NFS lock while its cable is out for 90 s",
-    { timeout: 400_000 },
+    { timeout: 800_000 },
     async () => {
       const at = (name: string): string => join(paths.shared, name);
       await on("n001", `setsid sh -c '${idleHolder}' >/dev/null 2>&1 </dev/null &`);

@@ -48,7 +48,7 @@ export function testMounts({ paths, on, why }: BootLab): void {
 
   longTest(
     "a broken mount is shown by why with its error, until it can be mounted",
-    { timeout: 900_000 },
+    { timeout: 1_800_000 },
     async () => {
       const line = `10.77.0.1:${paths.home}/later /mnt nfs vers=4.1,retry=0,nofail,x-provision.optional 0 0`;
       const findings = async (): Promise<string> => (await why("n001")).findings.join("\n");

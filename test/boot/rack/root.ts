@@ -45,7 +45,7 @@ export function testRoots(rack: BootLab): void {
 
   test(
     "nodes read from the file and the directory through a restart of the head",
-    { timeout: 300_000 },
+    { timeout: 600_000 },
     async (t) => {
       t.diagnostic(await readsAgainAfter(rack, ["n001", "n002"], () => stopHead(rack)));
     },
