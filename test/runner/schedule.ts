@@ -17,11 +17,17 @@ export type Scheduling = {
   untilIdle?: () => Promise<void>;
 };
 
-/**
- * Jobs that wait now may all be busy a moment later, and their time limits leave room for no more than this. On two cores, it
- * also keeps two racks from running together.
- */
-const overbooking = 1.75;
+/** Jobs that wait now may all be busy a moment later, and their time limits leave room for no more than this. */
+const overbooking = 1.5;
+
+const coresOf = (jobs: readonly Job[]): number => jobs.reduce((sum, { cores }) => sum + cores, 0);
+
+/** Boots get no more than the real cores, because a lab that is idle while it is set up keeps them busy for many minutes afterwards. */
+function fitsWhileIdle(job: Job, running: readonly Job[], cores: number): boolean {
+  const all = [...running, job];
+  const boots = all.filter(({ step }) => step === "boots");
+  return coresOf(all) <= cores * overbooking && (job.step !== "boots" || coresOf(boots) <= cores);
+}
 
 /**
  * Runs the jobs in order, as many at once as the cores allow. A job whose prerequisites are still running is passed
@@ -44,10 +50,10 @@ export async function runJobs(jobs: readonly Job[], scheduling: Scheduling): Pro
   for (;;) {
     for (const job of scheduling.signal.aborted ? [] : waiting) {
       if (!job.needs.every((name) => outcomes.has(name))) continue;
-      const busy = [...running.keys()].reduce((sum, { cores }) => sum + cores, 0);
+      const busy = coresOf([...running.keys()]);
       if (busy > 0 && busy + job.cores > scheduling.cores) {
         if (!isIdle) break;
-        if (busy + job.cores > scheduling.cores * overbooking) {
+        if (!fitsWhileIdle(job, [...running.keys()], scheduling.cores)) {
           // Smaller jobs may overtake only while one of this size runs. Otherwise they would keep it waiting until the end.
           if ([...running.keys()].some(({ cores }) => cores >= job.cores)) continue;
           break;

@@ -118,18 +118,12 @@ test("jobs share the cores, wait for what they need, and fail if that failed", a
   );
 });
 
-test("each time the processor is idle, one more job starts, up to 1.75 times the cores", async () => {
+/** Returns the jobs that have started at first, and after each of three idle periods, on two cores. */
+async function startsWhileIdle(jobs: Job[]): Promise<string[]> {
   const started: string[] = [];
+  const seen: string[] = [];
   const end = Promise.withResolvers<void>();
   let idle = Promise.withResolvers<void>();
-  const jobs = [
-    job("a", 2),
-    job("b", 1),
-    job("wide", 2),
-    job("c", 0.5),
-    job("d", 0.5),
-    job("alone", Infinity),
-  ];
   const run = runJobs(jobs, {
     cores: 2,
     signal,
@@ -141,13 +135,32 @@ test("each time the processor is idle, one more job starts, up to 1.75 times the
       return outcome(each, 0);
     },
   });
-  for (const expected of ["a", "a b", "a b c", "a b c"]) {
+  while (seen.length < 4) {
     await nextTurn();
-    assert.equal(started.join(" "), expected);
+    seen.push(started.join(" "));
     idle.resolve();
   }
   end.resolve();
   assert.equal((await run).length, jobs.length);
+  return seen;
+}
+
+test("each time the processor is idle, one more job starts, up to 1.5 times the cores", async () => {
+  const jobs = [
+    job("a", 2),
+    job("b", 0.5),
+    job("wide", 2),
+    job("c", 0.5),
+    job("d", 0.5),
+    job("all", Infinity),
+  ];
+  assert.deepEqual(await startsWhileIdle(jobs), ["a", "a b", "a b c", "a b c"]);
+});
+
+test("an idle processor starts no boot beyond the cores, but does start other jobs", async () => {
+  const boot = (name: string, cores: number): Job => ({ ...job(name, cores), step: "boots" });
+  const jobs = [boot("rack", 2), boot("node", 1), job("client", 0.5)];
+  assert.deepEqual(await startsWhileIdle(jobs), ["rack", "rack client", "rack client", "rack client"]);
 });
 
 test("small jobs do not keep a wide one waiting", async () => {
