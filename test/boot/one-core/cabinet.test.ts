@@ -157,7 +157,7 @@ async function reached(kind: string, seconds: number): Promise<readonly EventRes
 
 /** A boot with storage setup takes about eight minutes if the node has a third of a slow core. */
 const bootSeconds = 900;
-const withBoot = { timeout: (bootSeconds + 300) * 1000 };
+const withBoot = { timeout: (bootSeconds + 800) * 1000 };
 
 /** Up in the boot that was begun last, and what it says of its disks is of this boot. */
 async function upWithDisks(): Promise<NodeResponse> {
@@ -172,6 +172,9 @@ async function upWithDisks(): Promise<NodeResponse> {
     story,
   );
 }
+
+/** The storage setup that follows a change of disks takes up to three minutes on such a node, with the delay that `files` adds. */
+const setupSeconds = 400;
 
 const states = ({ storage }: NodeResponse): string[] =>
   (storage?.arrays ?? []).map(({ name: array, level, state }) => `${array} ${level} ${state}`);
@@ -526,12 +529,12 @@ longTest(
 
 longTest(
   "a disk is pulled: the head reports it, and the data is still there",
-  { timeout: 120_000 },
+  { timeout: 400_000 },
   async () => {
-    await stateReached("safe 5 clean", 60);
+    await stateReached("safe 5 clean", 120);
     expectSuccess(await lab("pull-disk", "n001", "disk2"), ["pull-disk"]);
     await on("n001", "echo more >/data/more; sync");
-    await stateReached("safe 5 degraded", 60);
+    await stateReached("safe 5 degraded", 120);
     assert.match((await provision("list-nodes")).stdout, /failed fast|degraded safe/);
     assert.equal(
       await on("n001", "echo 3 >/proc/sys/vm/drop_caches; sha256sum /data/file"),
@@ -543,10 +546,10 @@ longTest(
 longTest("a new disk in its place is rebuilt, with a power cut in the middle", withBoot, async () => {
   await on("n001", "echo 300 | tee /proc/sys/dev/raid/speed_limit_min /proc/sys/dev/raid/speed_limit_max");
   expectSuccess(await lab("insert-disk", "n001", "disk2", "--blank"), ["insert-disk"]);
-  await stateReached("safe 5 rebuilding", 60);
+  await stateReached("safe 5 rebuilding", setupSeconds);
   await restart("zn3");
   await upWithDisks();
-  await stateReached("safe 5 clean", 90);
+  await stateReached("safe 5 clean", 240);
   assert.equal(await on("n001", "sha256sum /data/file; cat /data/more"), `${sums.split("\n")[1]}\nmore`);
   const seen = await changes();
   assert.ok(
@@ -564,12 +567,12 @@ longTest(
   {},
   async () => {
     expectSuccess(await lab("pull-disk", "n001", "disk3"), ["pull-disk"]);
-    await stateReached("safe 5 degraded", 30);
+    await stateReached("safe 5 degraded", 120);
     const before = sha256(file(3));
     expectSuccess(await lab("insert-disk", "n001", "disk3"), ["insert-disk"]);
     await eventually(
       "the head says why it is left alone",
-      60,
+      setupSeconds,
       async () => /serial LAB001D03G01.*out of date/.test(JSON.stringify(await why("n001"))) || undefined,
       story,
     );
