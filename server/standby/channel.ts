@@ -10,6 +10,7 @@ import express, { type RequestHandler, type Router } from "express";
 import { problemHandler } from "../netboot/http/problem.ts";
 import { AppError, type ErrorCode, messageOf } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
+import { trackConnections } from "../base/net/open-connections.ts";
 import type { ProblemResponse } from "../state/model/responses/problems.ts";
 import { memberIdOf, type MemberTls } from "./certificates.ts";
 import { memberPorts, type Membership, type RosterMember } from "./membership.ts";
@@ -37,6 +38,7 @@ export class Channel {
   readonly #tls: MemberTls;
   readonly #membership: () => Membership;
   readonly #server: Server;
+  readonly #closeConnections: () => void;
   readonly #agents = new Map<string, Agent>();
 
   constructor(tls: MemberTls, membership: () => Membership, log: Log) {
@@ -64,6 +66,7 @@ export class Channel {
       app,
     );
     this.#server.maxConnections = maxConnections;
+    this.#closeConnections = trackConnections(this.#server);
   }
 
   async start(): Promise<void> {
@@ -79,7 +82,7 @@ export class Channel {
   async stop(): Promise<void> {
     for (const agent of this.#agents.values()) agent.destroy();
     this.#server.close();
-    this.#server.closeAllConnections();
+    this.#closeConnections();
   }
 
   /** Sends a request and returns the response, whatever its status. It has no time limit but `signal`. */

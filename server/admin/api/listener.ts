@@ -1,12 +1,13 @@
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import type { RequestListener, Server } from "node:http";
-import { type AddressInfo, isIPv6, type ListenOptions, type Socket } from "node:net";
+import { type AddressInfo, isIPv6, type ListenOptions } from "node:net";
 import type { ApiConfig } from "../../state/config/config.ts";
 import { createBoundedServer, defaultConnectionLimits } from "../../netboot/http/server.ts";
 import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
 import { limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
+import { trackConnections } from "../../base/net/open-connections.ts";
 import type { ListenerStatus } from "../../state/model/responses/head.ts";
 import { type KeyPair, readKeyPair } from "../../state/host/api-certificate.ts";
 
@@ -34,8 +35,8 @@ export function createApiListener(
   log: Log,
   { descriptor, mayFail = false }: { descriptor?: number | undefined; mayFail?: boolean } = {},
 ): ApiListener {
-  const sockets = new Set<Socket>();
   let server: Server | undefined;
+  let closeConnections: (() => void) | undefined;
   let status: ListenerStatus | undefined;
 
   async function open(): Promise<string> {
@@ -43,11 +44,7 @@ export function createApiListener(
     const created = createBoundedServer(app, defaultConnectionLimits, keyPair);
     created.maxConnections = limits.apiConnections;
     created.timeout = stalledMs;
-    // closeAllConnections() misses connections that have not finished their TLS handshake.
-    created.on("connection", (socket: Socket) => {
-      sockets.add(socket);
-      socket.once("close", () => sockets.delete(socket));
-    });
+    closeConnections = trackConnections(created);
     await (descriptor === undefined ? bind(created, config, log) : listen(created, { fd: descriptor }));
     server = created.on("error", (error) =>
       log.error({ error: messageOf(error) }, "cannot accept an API connection"),
@@ -70,7 +67,7 @@ export function createApiListener(
     },
     stop: async () => {
       const closed = server?.listening === true ? once(server.close(), "close") : undefined;
-      for (const socket of sockets) socket.destroy();
+      closeConnections?.();
       status = undefined;
       await closed;
     },
