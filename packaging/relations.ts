@@ -13,7 +13,7 @@ export function packagesOfKinds(family: "debian" | "el", ...kinds: readonly stri
 
 export function relationsFor(family: "debian" | "el"): Relations {
   const of = (...kinds: readonly string[]): string[] => packagesOfKinds(family, ...kinds);
-  // Debian's policy forbids dependencies on packages that every system has.
+  // Debian's policy forbids dependencies on essential packages.
   const always = family === "el" ? of("base", "head") : of("head");
   return {
     required: [

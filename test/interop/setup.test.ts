@@ -82,7 +82,10 @@ test("on Enterprise Linux, setup installs EL's packages with dnf, and names thos
   const { stdout, stderr, exitCode } = await setup(directory, prepare);
   assert.equal(exitCode, 0, stderr);
   const calls = readFileSync(join(directory, "calls"), "utf8");
-  assert.match(calls, /^install -y \S+ iproute libatomic .* nfs-utils .* veritysetup /);
+  assert.match(
+    calls,
+    /^install -y \S+ perl-interpreter hostname .* iproute libatomic .* nfs-utils .* veritysetup /,
+  );
   assert.doesNotMatch(calls, /ganesha|mmdebstrap|qemu/);
   assert.match(
     stdout,

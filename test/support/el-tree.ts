@@ -1,6 +1,7 @@
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { execa } from "execa";
+import { relationsFor } from "../../packaging/relations.ts";
 import { findProgram } from "../../server/base/os/processes.ts";
 import { writeFiles } from "./apt-repository.ts";
 import { type CondaPackage, unpackCondaPackage } from "./conda-forge.ts";
@@ -17,6 +18,12 @@ const bash: CondaPackage = {
   sha256: "6415903ad8774fc0f1bf5b156ae0b6f9988427a0f14bb35467c5938f05fe8707",
 };
 
+/** Perl links this library, and Debian's build of it needs a newer C library. */
+const libcrypt: CondaPackage = {
+  path: "linux-64/libxcrypt1-4.4.38-pl5321h8c9361a_0.conda",
+  sha256: "dec4f05d6c1bbefec1f88a4f39b93523395544c8154db3aa87c5fae97abcd5b1",
+};
+
 /** GCC 8.5 is the compiler of EL 8. */
 export const gccLibraries: readonly CondaPackage[] = [
   {
@@ -29,12 +36,29 @@ export const gccLibraries: readonly CondaPackage[] = [
   },
 ];
 
-/** The programs of the rpm's dependencies that the head and the tests use. Debian 12's builds run on glibc 2.34. */
-const programs = {
-  "usr/bin":
-    "cat chmod cp cut echo env find flock grep kill ln ls mkdir mount mv nice readlink rm sed setpriv sleep sync tar timeout umount",
-  "usr/sbin": "ganesha.nfsd groupadd groupdel ip losetup ss",
+/** The programs that the head and the tests use, by their package on EL. Debian 12's builds run on glibc 2.34. */
+const programsOf = {
+  coreutils: "cat chmod cp cut echo env ln ls mkdir mv nice readlink rm sleep sync timeout uname",
+  findutils: "find",
+  hostname: "hostname",
+  iproute: "ip ss",
+  "perl-interpreter": "perl",
+  sed: "sed",
+  "shadow-utils": "groupadd groupdel",
+  tar: "tar",
+  "util-linux": "flock kill losetup mount setpriv umount unshare",
 };
+
+/** The tree has no other packages than the rpm's dependencies, so that a missing dependency fails a test. */
+const elPackages = relationsFor("el").required.flat();
+
+/** Ganesha replaces the kernel's NFS server, and the tests use grep. */
+const programs = [
+  "ganesha.nfsd",
+  "grep",
+  ...elPackages.flatMap((name) => programsOf[name]?.split(" ") ?? []),
+];
+const inSbin = new Set("ganesha.nfsd groupadd groupdel ip losetup ss".split(" "));
 
 const debianLibraries = "/usr/lib/x86_64-linux-gnu";
 
@@ -44,7 +68,7 @@ const debianLibraries = "/usr/lib/x86_64-linux-gnu";
  */
 export async function createElTree(root: string): Promise<void> {
   const packages = `${root}.packages`;
-  for (const each of [el9Sysroot, bash, ...gccLibraries]) await unpackCondaPackage(each, packages);
+  for (const each of [el9Sysroot, bash, libcrypt, ...gccLibraries]) await unpackCondaPackage(each, packages);
   const sysroot = join(packages, "x86_64-conda-linux-gnu/sysroot");
   const directories =
     "usr/bin usr/sbin usr/lib usr/share/doc usr/share/man/man1 usr/share/man/man7 etc/sysctl.d etc/exports.d";
@@ -64,14 +88,14 @@ export async function createElTree(root: string): Promise<void> {
       if (!existsSync(target)) copyFileSync(source, target);
     }
   };
-  for (const name of ["libstdc++.so.6", "libgcc_s.so.1"])
+  for (const name of ["libstdc++.so.6", "libgcc_s.so.1", "libcrypt.so.1"])
     await install(join(packages, "lib", name), "usr/lib64");
   await install(join(debianLibraries, "libatomic.so.1"), "usr/lib64");
   for (const name of ["getent", "getconf"]) await install(join(sysroot, "usr/bin", name), "usr/bin");
   await install(join(packages, "bin/bash"), "usr/bin");
   symlinkSync("bash", join(root, "usr/bin/sh"));
-  for (const [directory, names] of Object.entries(programs))
-    for (const name of names.split(" ")) await install(findProgram(name, "/usr/bin") ?? name, directory);
+  for (const name of programs)
+    await install(findProgram(name, "/usr/bin") ?? name, inSbin.has(name) ? "usr/sbin" : "usr/bin");
   mkdirSync(join(root, "usr/lib64/ganesha"));
   await install(join(debianLibraries, "ganesha/libfsalvfs.so"), "usr/lib64/ganesha");
   // Debian's Ganesha and its ID mapper have their module directories compiled in.

@@ -7,10 +7,20 @@ import {
   parseArchitecture,
 } from "../model/image-architecture.ts";
 
-const kinds = ["head", "nfs", "nat", "images", "frontend", "lab", "compiler", ...imageArchitectures] as const;
+const kinds = [
+  "base",
+  "head",
+  "nfs",
+  "nat",
+  "images",
+  "frontend",
+  "lab",
+  "compiler",
+  ...imageArchitectures,
+] as const;
 
 /** Setup and doctor ignore packages of these kinds. */
-const otherKinds = new Set(["base", "optional", "advice"]);
+const otherKinds = new Set(["optional", "advice"]);
 
 /** A system package that setup installs. packaging/requirements.txt explains the kinds. */
 export type Requirement = {
@@ -27,7 +37,7 @@ export type Requirement = {
  */
 export function readRequirements(others: readonly ImageArchitecture[] = []): readonly Requirement[] {
   return packageTable()
-    .packages.filter(({ kind }) => !otherKinds.has(kind))
+    .packages.filter(({ kind, check }) => (kind === "base" ? check !== undefined : !otherKinds.has(kind)))
     .map(({ debianPackage, kind: kindName, check, use }): Requirement => {
       const kind = kinds.find((each) => each === kindName);
       if (kind === undefined) throw new Error(`${requirementsFile} has an invalid kind: ${kindName}`);

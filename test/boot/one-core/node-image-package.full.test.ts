@@ -72,8 +72,15 @@ test("five commands lead from the two package files to a job on a node", limit, 
   await bootNode(rack, head, directory);
   assert.equal(await head.waitFor(job("uname -n")), "n001");
   assert.equal(await head.run(absent), "");
+  const report = await head.run("provision doctor");
+  assert.match(report, /^ok +loader BIOS +\/var\/lib\/provision\/images\/debian-13\//m);
+  assert.match(report, /^ok +ntp .* from the image debian-13@/m);
+});
+
+test("without imageIpxe, the loaders are those of the package", limit, async () => {
   assert.match(
-    await head.run("provision doctor || true"),
+    await head.run(`sed '/^imageIpxe:/d' /etc/provision/provision.yaml >/tmp/provision.yaml
+      provision doctor --config /tmp/provision.yaml || true`),
     /^ok +loader BIOS +\/usr\/lib\/provision-node-image\//m,
   );
 });

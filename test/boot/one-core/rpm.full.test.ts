@@ -59,7 +59,7 @@ async function change(words: readonly string[], options = {}): Promise<string> {
 /** Records in rpm's database that the tree has EL's packages, with a version of the C library. */
 async function declareSystem(glibc: string): Promise<void> {
   const names =
-    "/bin/sh bash coreutils findutils sed tar util-linux shadow-utils iproute libatomic libgcc libstdc++ nfs-utils";
+    "/bin/sh bash coreutils findutils sed tar util-linux perl-interpreter hostname shadow-utils iproute libatomic libgcc libstdc++ nfs-utils";
   await change([
     "install",
     await buildRpm(directory, { name: "glibc", version: glibc, tags: [`Provides: ${names}`], files: {} }),
@@ -132,7 +132,8 @@ test("doctor finds no failure, and its advice is for EL", limit, async (t) => {
   const report = await head.run("provision doctor");
   t.diagnostic(report);
   assert.match(report, /^ok +nfs server +NFS-Ganesha$/m);
-  assert.match(report, /^ok +loader BIOS +\/usr\/lib\/provision-node-image\//m);
+  assert.match(report, /^ok +loader BIOS +\/var\/lib\/provision\/images\/debian-13\//m);
+  assert.match(report, /^ok +ntp .* from the image debian-13@/m);
   assert.match(report, /try: Enterprise Linux has no suitable package for umoci; /);
   assert.doesNotMatch(report + (await head.run("cat /run/head.log")), /\bapt\b/);
 });
