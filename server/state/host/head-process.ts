@@ -21,8 +21,8 @@ export type HeadPlace = {
   log: string;
 };
 
-/** A head takes some seconds on a slow machine; its NFS server a few more. */
-const startTimeoutMs = 60_000;
+/** The first start from a checkout compiles mexec, which takes more than a minute on a busy machine. */
+const startTimeoutMs = 180_000;
 
 /**
  * Starts `provision serve` as a detached process. With `apiOnHost`, its REST API and dashboard listen on a free port of this
@@ -63,18 +63,25 @@ export async function waitForHead(
 ): Promise<void> {
   const deadline = performance.now() + startTimeoutMs;
   let last: unknown;
+  let reason = "it does not answer";
   for (;;) {
     signal.throwIfAborted();
     if (!isRunning(head)) throw headFailure(place, `${place.name} exited during startup`);
     if (performance.now() > deadline) {
-      throw headFailure(place, `${place.name} is not ready after ${startTimeoutMs / 1000} s`, last);
+      throw headFailure(
+        place,
+        `${place.name} is not ready after ${startTimeoutMs / 1000} s: ${reason}`,
+        last,
+      );
     }
     try {
       const { parts } = await status();
       // A head can serve without Slurm's controller, and without an image that has chronyd.
       const isSettled = ({ name, state }: ComponentStatus): boolean =>
         state === "running" || name === "slurm" || (name === "ntp" && state === "failed");
-      if (parts.every(isSettled)) return;
+      const unsettled = parts.filter((part) => !isSettled(part));
+      if (unsettled.length === 0) return;
+      reason = `waiting for ${unsettled.map(({ name, state }) => `${name} (${state})`).join(", ")}`;
     } catch (error) {
       last = error; // it does not listen yet
     }
