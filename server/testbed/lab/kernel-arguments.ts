@@ -23,6 +23,8 @@ const emulated = [
   "init_on_alloc=0",
   "quiet",
   "systemd.show_status=0",
+  // On a slow host, udev needs more than the default of 90 s to announce the serial port, and the console then gets no shell.
+  "systemd.default_device_timeout_sec=300",
   "nowatchdog",
   "rcupdate.rcu_expedited=1",
   // Without `bpf` among the security modules systemd does not load its BPF program, which the verifier reads for 20 s.
