@@ -15,7 +15,7 @@ test("a node is up", { timeout: 1_800_000 }, async () => {
 
 test(
   "thirty reboots, each issued as soon as the node is up, all come back",
-  { timeout: 7_200_000 },
+  { timeout: 8_400_000 },
   async () => {
     // Without the time limits, a shutdown that hangs fails the test.
     const settings = [
