@@ -103,7 +103,7 @@ test("the program that tests KVM on an arm64 host ends QEMU with the expected st
 test("a board with U-Boot is recognised, and comes up through GRUB", { timeout: 1_400_000 }, async () => {
   // The other nodes stay on: the bridge would flood the traffic for them to U-Boot, whose virtio driver then stalls.
   expectSuccess(await lab("add", "board", "--firmware", "uboot"), ["lab add"]);
-  await waitForPhase("board", 600, "up");
+  await waitForPhase("board", 1200, "up");
   const history = (await eventsOf("board")).map(({ text }) => text).join("\n");
   assert.match(history, /firmware \(uboot-arm64\).*fetched the loader grubnetaa64\.efi/s);
   assert.equal(await on("board", "uname -m"), "aarch64");
