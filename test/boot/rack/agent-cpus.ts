@@ -22,11 +22,11 @@ export function testAgentCpus(rack: BootLab): void {
 
   longTest("agentCpus confines Provision's daemons, and jobs and checks keep all CPUs", {}, async (t) => {
     t.after(async () => {
-      await run("set-node", "n001", "--unset", "agentCpus", "--unset", "healthChecks.cpus");
+      await run("set-node", "n001", "--unset", "agentCpus", "--unset", "healthChecks.nproc");
       await bootWith("1");
       await run("health", "accept", "n001");
     });
-    const check = "healthChecks.cpus.command=nproc >/run/check-cpus";
+    const check = "healthChecks.nproc.command=nproc >/run/check-cpus";
     await run("set-node", "n001", "--setting", "agentCpus=1", "--setting", check);
     await bootWith("2");
 
