@@ -8,10 +8,10 @@ import { loadConfig, parseConfig } from "../../state/config/load.ts";
 import { errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { readOrEmpty } from "../../base/os/files.ts";
-import { ancestorsOf, collectHeadFiles } from "../../state/store/backups/collect.ts";
+import { ancestorsOf, collectHeadFiles, contains } from "../../state/store/backups/collect.ts";
 import type { Place } from "../../state/store/backups/contents.ts";
 import { createMissing, setAside } from "../../state/store/backups/restore-files.ts";
-import { siteFileNames, sitePlaces } from "../../state/store/head-files.ts";
+import { programsLink, siteFileNames, sitePlaces } from "../../state/store/head-files.ts";
 import { memberFiles } from "../membership.ts";
 import { DirectoryWatch } from "./directory-watch.ts";
 import type { Item } from "./shared-items.ts";
@@ -80,6 +80,7 @@ export class LocalFiles implements LocalItems {
 
   async isDeleted(name: string): Promise<boolean> {
     if (name === configuration) return false;
+    if (this.#isProgram(name)) return true;
     if (placeOf(name) === "tls") return this.#services() !== undefined;
     const path = this.#pathOf(name);
     return (
@@ -92,6 +93,7 @@ export class LocalFiles implements LocalItems {
   }
 
   async apply(name: string, item: Item | undefined, edited: Item | undefined): Promise<string | undefined> {
+    if (this.#isProgram(name)) return undefined;
     const [place, given] = [placeOf(name), this.#pathOf(name)];
     // Other programs may use a certificate that the head no longer needs.
     if (item === undefined && (given === undefined || place === "tls" || name === configuration))
@@ -125,6 +127,11 @@ export class LocalFiles implements LocalItems {
   isPinned = (): boolean => false;
 
   describe = (name: string): string => this.#pathOf(name) ?? name;
+
+  /** Returns true for the other head's programs, which earlier releases have published. Each head generates its own. */
+  #isProgram(name: string): boolean {
+    return placeOf(name) === "site" && contains(programsLink(this.config), this.describe(name));
+  }
 
   #pathOf(name: string): string | undefined {
     const { file, templates, stateDirectory } = this.config;

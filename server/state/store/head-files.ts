@@ -1,6 +1,6 @@
 // The table of the head's files. Backups, restores and `uninstall --purge` are derived from it, and
 // test/interop/move-head.test.ts fails if a running head creates a file that it does not list.
-import { dirname, join, relative } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { accountingDirectory, slurmSiteFiles } from "../model/slurm-files.ts";
 
 /**
@@ -95,6 +95,14 @@ export const stateFiles: readonly StateFile[] = [
 /** The files beside the API's socket. All are generated at each start. */
 export const runtimeFiles = { sockets: ["agent.sock"], links: ["native"], directories: ["slurm"] } as const;
 
+/**
+ * Returns the link through which the job commands find this head's programs. The socket can be beside the configuration file, but
+ * the link is never copied with that directory: a copy would keep the head's agent from starting.
+ */
+export function programsLink({ socket }: Pick<HeadPaths, "socket">): string {
+  return resolve(dirname(socket), runtimeFiles.links[0]);
+}
+
 /** The names beside the configuration file that the head reads. All are needed. */
 export const siteFileNames: readonly string[] = [
   "slurm.conf",
@@ -110,6 +118,7 @@ export const siteFileNames: readonly string[] = [
 export type HeadPaths = {
   file: string;
   stateDirectory: string;
+  socket: string;
   imageStore: string;
   sharedDirectory: string;
   loaderDirectory: string;

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import type { HeadLine } from "../../../agent/membership/head-role.ts";
 import { authoritiesVersion } from "../../../common/secrets.ts";
 import type { Config } from "../../state/config/config.ts";
+import { programsLink } from "../../state/store/head-files.ts";
 import type { LoadLink } from "../balancer/load-link.ts";
 import type { Clock } from "../../base/lib/clock.ts";
 import { orUndefined } from "../../base/lib/errors.ts";
@@ -96,7 +97,7 @@ async function prepare(deps: HeadAgentDeps): Promise<Launch> {
 
 /** Lets the job commands find the native programs when they know only the socket. */
 function linkBesideSocket(directory: string, { config, log }: HeadAgentDeps): void {
-  const link = join(dirname(config.socket), "native");
+  const link = programsLink(config);
   if (link !== directory) {
     mkdirSync(dirname(link), { recursive: true, mode: 0o755 });
     rmSync(link, { force: true });

@@ -12,6 +12,7 @@ import {
   isCopied,
   type Omission,
   pathsOf,
+  programsLink,
   siteFileNames,
   type SitePlaces,
   stateFiles,
@@ -48,7 +49,8 @@ async function collect(paths: HeadPaths, places: SitePlaces): Promise<HeadFiles>
   const bulk = bulkDirectories(paths);
   const deadline = AbortSignal.timeout(limits.backupSeconds * 1000);
   // A restore writes the marker of an initialized head itself.
-  const walk = new Walk([stateDirectory, ...bulk.map(({ path }) => path)], [`${file}.initialized`], deadline);
+  const ignored = [`${file}.initialized`, programsLink(paths)];
+  const walk = new Walk([stateDirectory, ...bulk.map(({ path }) => path)], ignored, deadline);
   walk.omitted.push(...bulk, ...systemFiles(paths));
 
   // The most important files come first, because a limit ends the walk.
@@ -128,14 +130,15 @@ class Walk {
   #realApart: string[] | undefined;
   readonly #deadline: AbortSignal;
   /** The paths that are stored or omitted. Trees can overlap. */
-  readonly #settled: Set<string>;
+  readonly #settled = new Set<string>();
+  readonly #ignored: readonly string[];
   readonly #visited = new Set<string>();
   #bytes = 0;
 
-  /** The walk does not enter the directories in `apart`, and it ignores the files in `ignored`. */
+  /** The walk does not enter the directories in `apart`, and it ignores the paths in `ignored`. */
   constructor(apart: readonly string[], ignored: readonly string[], deadline: AbortSignal) {
     this.#apart = apart;
-    this.#settled = new Set(ignored);
+    this.#ignored = ignored;
     this.#deadline = deadline;
   }
 
@@ -168,7 +171,7 @@ class Walk {
 
   /** `above` has the real paths of the directories that are being read. Returns false at the limit on files. */
   async #visit(tree: Tree, path: string, above: readonly string[]): Promise<boolean> {
-    if (this.#deadline.aborted) return true;
+    if (this.#deadline.aborted || this.#ignored.includes(path)) return true;
     this.current = path;
     if (this.#visited.add(path).size > limits.backupFiles) return false;
     try {
