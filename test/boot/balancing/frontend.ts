@@ -17,13 +17,6 @@ export function frontendTests({ on, lab, provision, paths, waitForPhase }: BootL
   const service = (): Promise<ServiceResponse> => readFromHead(paths.socket, "/api/v1/services/web");
   const states = async (): Promise<string> =>
     (await service()).backends.map(({ node, state }) => `${node}:${state}`).join(" ");
-  const waitForStates = (wanted: string): Promise<true> =>
-    eventually(
-      wanted,
-      180,
-      async () => (await states()) === wanted || undefined,
-      async () => JSON.stringify(await service()),
-    );
   const startServer = (node: string): Promise<string> =>
     on(node, `systemd-run --unit web /usr/local/bin/node /shared/web-server.mjs ${node}`);
 
@@ -33,14 +26,18 @@ export function frontendTests({ on, lab, provision, paths, waitForPhase }: BootL
     return [...new Set(stdout.split("\n"))].toSorted().join(" ");
   }
 
-  // The end of a boot keeps an emulated node busy, so the front end may exclude it again after it was first up.
-  const waitForEveryNode = (): Promise<true> =>
+  /**
+   * Waits until the states are shown, and a series of requests reaches exactly these nodes. One series is not enough, because the
+   * load of an emulated node is noisy: a state can change and change back while the requests run.
+   */
+  const waitForResponders = (wantedStates: string, nodes: string): Promise<true> =>
     eventually(
-      "every node responds",
+      `${wantedStates}, and only ${nodes} respond`,
       180,
-      async () => ((await states()) === allUp && (await responders()) === "n001 n002 n003") || undefined,
+      async () => ((await states()) === wantedStates && (await responders()) === nodes) || undefined,
       async () => JSON.stringify(await service()),
     );
+  const waitForEveryNode = (): Promise<true> => waitForResponders(allUp, "n001 n002 n003");
 
   test("curl reaches a web server on each node", async () => {
     const source = readFileSync(join(import.meta.dirname, "../../support/web-server-driver.ts"), "utf8");
@@ -53,10 +50,12 @@ export function frontendTests({ on, lab, provision, paths, waitForPhase }: BootL
 
   test("a node gets no requests while a batch job takes its CPU", async () => {
     await on("n002", "systemd-run --unit batch --slice user.slice sh -c 'while :; do :; done'");
-    await waitForStates("n001:up n002:busy n003:up");
-    assert.equal(await responders(), "n001 n003");
-    await on("n002", "systemctl stop batch");
-    await waitForStates(allUp);
+    try {
+      await waitForResponders("n001:up n002:busy n003:up", "n001 n003");
+    } finally {
+      await on("n002", "systemctl stop batch");
+    }
+    await waitForEveryNode();
   });
 
   test("when a node is powered off under load, only its requests in flight fail", async (t) => {
