@@ -100,7 +100,9 @@ export function testFiles(lab: BootLab): void {
       await checkCases(directory, [...basicCases, ...furtherCases]);
 
       await t.test("a write that the server refuses fails the job, or keeps it from starting", async () => {
-        await run(directory, "cat /dev/zero >full; true");
+        // The server fills its own disk. A client would send the accepted data again after each refusal, even after the unmount.
+        await on("n002", "cat /dev/zero >/srv/disk/filler; true");
+        await run(directory, "head -c 1M /dev/zero >full; true");
         assert.equal(await run(directory, "mexec -n n002 true; echo $?"), "0");
         assert.match(
           await run(directory, "mexec -n n002 sh -c 'echo text >refused'; echo $?"),
@@ -111,6 +113,7 @@ export function testFiles(lab: BootLab): void {
           await run(directory, `${write}; mexec -n n002 echo ran; echo $?; kill $holder; rm full`),
           /^mexec: a file that you have open is incomplete.*\n255$/,
         );
+        await on("n002", "rm /srv/disk/filler");
       });
 
       await t.test("jobs in other directories go on, with a warning, while the server is away", async () => {
@@ -127,6 +130,10 @@ export function testFiles(lab: BootLab): void {
         await waitForJobs(directory);
       });
     });
+    // Data that is still unsent when the server stops would keep the node from shutting down.
+    await eventually("the nodes have released the server", 120, async () =>
+      (await onBoth("cat /proc/fs/nfsfs/servers")).join().includes("10.77.0.12") ? undefined : true,
+    );
   });
 
   longTest("files are current in several mounts, and after every kind of job", { timeout: 1_800_000 }, () =>
