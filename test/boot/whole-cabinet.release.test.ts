@@ -40,6 +40,8 @@ test("all nodes are up at once, with their bonds and arrays", { timeout: 5_400_0
   await pLimit(2).map(names, async (node) => {
     await setRunning(paths, [node], true);
     await cluster.waitForPhase(node, 900, "up");
+    // After each pause, chronyd would step the clock, which takes most of the CPU time that a slowed node gets.
+    await on(node, "systemctl stop chrony");
     await setRunning(paths, [node], false);
   });
   // The agents now connect to each other, which takes 120 TLS handshakes.
