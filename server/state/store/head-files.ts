@@ -97,7 +97,7 @@ export const runtimeFiles = { sockets: ["agent.sock"], links: ["native"], direct
 
 /**
  * Returns the link through which the job commands find this head's programs. The socket can be beside the configuration file, but
- * the link is never copied with that directory: a copy would keep the head's agent from starting.
+ * the link is never copied with that directory, because each head generates its own programs.
  */
 export function programsLink({ socket }: Pick<HeadPaths, "socket">): string {
   return resolve(dirname(socket), runtimeFiles.links[0]);

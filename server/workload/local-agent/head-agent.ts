@@ -1,5 +1,5 @@
 import { createHash, generateKeyPairSync } from "node:crypto";
-import { mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
 import { dirname, join } from "node:path";
 import type { HeadLine } from "../../../agent/membership/head-role.ts";
@@ -37,6 +37,8 @@ type Identity = Extract<HeadLine, { identity: unknown }>["identity"];
 type KeyPair = { publicKey: string; privateKey: string };
 type Send = (line: HeadLine) => void;
 
+const agentBundle = "head.mjs";
+
 /** Interval at which the member list is checked for changes. */
 const membersCheckMs = 500;
 
@@ -61,7 +63,7 @@ async function prepare(deps: HeadAgentDeps): Promise<Launch> {
   const { config, programs, searchPath, loadLink, log } = deps;
   const { native, head, migration, fault } = await programs();
   if (native === undefined) throw new Error(fault ?? "the mexec binary is not available");
-  const program = join(dirname(native), "head.mjs");
+  const program = join(dirname(native), agentBundle);
   writeFileSync(program, head);
   writeFileSync(join(dirname(native), "migration.mjs"), migration);
   linkBesideSocket(dirname(native), deps);
@@ -100,7 +102,9 @@ function linkBesideSocket(directory: string, { config, log }: HeadAgentDeps): vo
   const link = programsLink(config);
   if (link !== directory) {
     mkdirSync(dirname(link), { recursive: true, mode: 0o755 });
-    rmSync(link, { force: true });
+    // Earlier releases followed the link in backups and for the standby, which left a copy of the programs in its place.
+    const isCopy = existsSync(join(link, agentBundle));
+    rmSync(link, { force: true, recursive: isCopy });
     symlinkSync(directory, link);
   }
   if ((statSync(config.stateDirectory).mode & 0o001) === 0)

@@ -2,8 +2,8 @@ import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync,
 import { dirname, join, relative, resolve } from "node:path";
 import { orUndefined } from "../../../base/lib/errors.ts";
 import { replaceFile } from "../../../base/os/files.ts";
-import { type HeadPaths, isCopied, programsLink, type SitePlaces, stateFileAt } from "../head-files.ts";
-import { ancestorsOf, contains } from "./collect.ts";
+import { type HeadPaths, isCopied, type SitePlaces, stateFileAt } from "../head-files.ts";
+import { ancestorsOf } from "./collect.ts";
 import type { StoredFile } from "./contents.ts";
 
 type Placed = StoredFile & { path: string };
@@ -47,10 +47,9 @@ export function planFiles(files: readonly StoredFile[], paths: HeadPaths, places
 
 function locate(
   { place, name, content }: StoredFile,
-  paths: HeadPaths,
+  { file, stateDirectory }: HeadPaths,
   { configDirectory, templates, tlsFiles }: SitePlaces,
 ): { base: string; path: string } | undefined {
-  const { file, stateDirectory } = paths;
   if (place === "configuration" || place === "tls") {
     const path = place === "tls" ? tlsFiles.find((each) => resolve(each) === name) : file;
     return path === undefined || content === undefined
@@ -66,8 +65,6 @@ function locate(
   if (base === undefined || !(isPlain || (name === "" && content === undefined))) return undefined;
   if (place === "template" && content !== undefined && !name.endsWith(".hbs")) return undefined;
   const path = resolve(base, name);
-  // The backups of earlier releases can contain the programs.
-  if (place === "site" && contains(programsLink(paths), path)) return undefined;
   const entry = stateFileAt(stateDirectory, path);
   const isAllowed = place === "state" ? entry !== undefined && isCopied(entry) : entry === undefined;
   return isAllowed ? { base: resolve(base), path } : undefined;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import pino from "pino";
@@ -42,4 +42,30 @@ test("without a C compiler, the agent's status and the log show what to do", asy
   assert.equal(existsSync(join(directory, "native")), false);
   await agent.stop();
   assert.equal(agent.status?.().state, "stopped");
+});
+
+test("a restored copy of the programs gives way to the link, and another directory of that name stays", async (t) => {
+  const directory = temporaryDirectory(t);
+  const [link, programs] = [join(directory, "native"), join(directory, "state/native")];
+  for (const each of [link, programs]) mkdirSync(each, { recursive: true });
+  const nothing = new Uint8Array();
+  const { command } = agentProgram({
+    config: { address: "10.0.1.254", socket: join(directory, "api.sock"), stateDirectory: directory },
+    exports: [],
+    registry: { certify: async () => ({}) },
+    name: "pc1",
+    programs: async () => ({ head: nothing, migration: nothing, native: join(programs, "mexec") }),
+    searchPath: "",
+    clock: { nowMs: () => 1 },
+    log: pino({ enabled: false }),
+  });
+  writeFileSync(join(link, "notes"), "");
+  await assert.rejects(async () => command(), /is a directory/);
+  assert.ok(existsSync(join(link, "notes")));
+
+  writeFileSync(join(link, "head.mjs"), "");
+  await command();
+  await command();
+  assert.equal(readlinkSync(link), programs);
+  assert.ok(existsSync(join(programs, "head.mjs")));
 });
