@@ -1,5 +1,5 @@
 import { createHash, generateKeyPairSync } from "node:crypto";
-import { existsSync, mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, realpathSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
 import { dirname, join } from "node:path";
 import type { HeadLine } from "../../../agent/membership/head-role.ts";
@@ -100,7 +100,7 @@ async function prepare(deps: HeadAgentDeps): Promise<Launch> {
 /** Lets the job commands find the native programs when they know only the socket. */
 function linkBesideSocket(directory: string, { config, log }: HeadAgentDeps): void {
   const link = programsLink(config);
-  if (link !== directory) {
+  if (orUndefined(() => realpathSync(link)) !== realpathSync(directory)) {
     mkdirSync(dirname(link), { recursive: true, mode: 0o755 });
     // Earlier releases followed the link in backups and for the standby, which left a copy of the programs in its place.
     const isCopy = existsSync(join(link, agentBundle));

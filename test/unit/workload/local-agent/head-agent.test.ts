@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import pino from "pino";
@@ -44,21 +44,34 @@ test("without a C compiler, the agent's status and the log show what to do", asy
   assert.equal(agent.status?.().state, "stopped");
 });
 
+function startCommand(socket, stateDirectory) {
+  const nothing = new Uint8Array();
+  const native = join(stateDirectory, "native/mexec");
+  return agentProgram({
+    config: { address: "10.0.1.254", socket, stateDirectory },
+    exports: [],
+    registry: { certify: async () => ({}) },
+    name: "pc1",
+    programs: async () => ({ head: nothing, migration: nothing, native }),
+    searchPath: "",
+    clock: { nowMs: () => 1 },
+    log: pino({ enabled: false }),
+  }).command;
+}
+
+test("the programs stay if the socket is in the state directory under another name", async (t) => {
+  const directory = temporaryDirectory(t);
+  mkdirSync(join(directory, "state/native"), { recursive: true });
+  symlinkSync("state", join(directory, "run"));
+  await startCommand(join(directory, "run/api.sock"), join(directory, "state"))();
+  assert.ok(existsSync(join(directory, "state/native/head.mjs")));
+});
+
 test("a restored copy of the programs gives way to the link, and another directory of that name stays", async (t) => {
   const directory = temporaryDirectory(t);
   const [link, programs] = [join(directory, "native"), join(directory, "state/native")];
   for (const each of [link, programs]) mkdirSync(each, { recursive: true });
-  const nothing = new Uint8Array();
-  const { command } = agentProgram({
-    config: { address: "10.0.1.254", socket: join(directory, "api.sock"), stateDirectory: directory },
-    exports: [],
-    registry: { certify: async () => ({}) },
-    name: "pc1",
-    programs: async () => ({ head: nothing, migration: nothing, native: join(programs, "mexec") }),
-    searchPath: "",
-    clock: { nowMs: () => 1 },
-    log: pino({ enabled: false }),
-  });
+  const command = startCommand(join(directory, "api.sock"), join(directory, "state"));
   writeFileSync(join(link, "notes"), "");
   await assert.rejects(async () => command(), /is a directory/);
   assert.ok(existsSync(join(link, "notes")));
