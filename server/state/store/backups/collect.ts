@@ -48,7 +48,7 @@ async function collect(paths: HeadPaths, places: SitePlaces): Promise<HeadFiles>
   const { configDirectory, templates, tlsFiles } = places;
   const bulk = bulkDirectories(paths);
   const deadline = AbortSignal.timeout(limits.backupSeconds * 1000);
-  // A restore writes the marker of an initialized head itself.
+  // A restore writes the marker of an initialized head itself, and the head creates the link at each start.
   const ignored = [`${file}.initialized`, programsLink(paths)];
   const walk = new Walk([stateDirectory, ...bulk.map(({ path }) => path)], ignored, deadline);
   walk.omitted.push(...bulk, ...systemFiles(paths));
