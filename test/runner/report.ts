@@ -31,11 +31,23 @@ export function outcomeText(outcome: Outcome, verbose: boolean): string {
   return failed || verbose ? `${line}\n${outcome.output.trimEnd().replaceAll(/^(?=.)/gm, "    ")}` : line;
 }
 
+const linesWithoutStack = (text: string): string[] =>
+  text.split("\n").filter((line) => !/^\s*(?:at |$)/.test(line));
+
+const cutNotice = ({ length }: readonly string[]): string[] =>
+  length > causeLines ? [`(${length - causeLines} more lines in the output above)`] : [];
+
 /** Returns the lines of a job's output that say why it failed. A long log is often read only from its end, so the summary repeats them. */
 function causeOf({ output }: Outcome): string[] {
   const [, failures] = output.split("✖ failing tests:");
-  const lines = (failures ?? output).split("\n").filter((line) => !/^\s*(?:at |$)/.test(line));
-  return failures === undefined ? lines.slice(-causeLines) : lines.slice(0, causeLines);
+  if (failures === undefined) {
+    const lines = linesWithoutStack(output);
+    return [...cutNotice(lines), ...lines.slice(-causeLines)];
+  }
+  return failures
+    .split(/^(?=test at )/m)
+    .map(linesWithoutStack)
+    .flatMap((lines) => lines.slice(0, causeLines).concat(cutNotice(lines)));
 }
 
 /** Returns the time of each step, the ten slowest jobs, the failed jobs and, as the last line, the counts. */

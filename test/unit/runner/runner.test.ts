@@ -218,6 +218,16 @@ test("the summary repeats why a file failed, without the stack", async (t) => {
   assert.doesNotMatch(text, /good|^\s+at /m);
 });
 
+test("a long failure hides no later one in the summary, which says that it is cut", async (t) => {
+  const file = join(temporaryDirectory(t), "sample.test.ts");
+  const long = 'test("long", () => { throw new Error("line\\n".repeat(40)); });';
+  const short = 'test("short", () => { throw new Error("the cause"); });';
+  writeFileSync(file, `import { test } from "node:test";\n${long}\n${short}`);
+  const text = summaryText([await execute(job(file), {}, signal)]);
+  assert.match(text, /✖ long[^]*\(27 more lines in the output above\)\n[^]*✖ short[^]*Error: the cause\n/);
+  assert.equal(text.match(/more lines/g).length, 1);
+});
+
 test("the total of a continued run leaves out the pause", () => {
   const during = (startMs: number, endMs: number) => ({ ...outcome(job("a"), 0), startMs, endMs });
   assert.match(
