@@ -40,6 +40,12 @@ function pass(connection: LocalConnection): void {
     if (type === frame.request) {
       const { kind } = JSON.parse(payload.toString());
       if (kind === "run") return;
+      // Only builds without MPMAKE_SLOTS ask for the load.
+      if (kind === "load") {
+        const members = [{ id: 2, name: "n002", state: "alive", cores: 1, freeSlots: 0 }];
+        connection.send(frame.text, `${JSON.stringify({ atMs: Date.now(), own: "n001", members })}\n`);
+        return;
+      }
       // Both machines are this one, so no path differs.
       if (kind === "shared") connection.send(frame.text, `+${work}\0`);
       connection.send(frame.done, Uint8Array.of(0));
@@ -388,6 +394,13 @@ describe("mpmake", { timeout: 300_000 }, () => {
     alone = false;
     assert.equal((await running).exitCode, 0);
     assert.equal(where("a"), "away");
+  });
+
+  it("asks for a node with --force-remote although the load report shows no free slot", async () => {
+    const command = ["env", "-u", "MPMAKE_SLOTS", mpmake];
+    const result = await make(`a:\n\t@${told}\n`, ["--force-remote", "--summary"], {}, command);
+    assert.equal(result.exitCode, 0, result.stderr);
+    assert.equal(where("a"), "away", result.stderr);
   });
 
   it("deletes unfinished targets on SIGTERM, as make does", async () => {

@@ -50,7 +50,7 @@ void view_read(struct driver *driver) {
   if (got <= 0) {
     close(driver->agent);
     driver->agent = -1;
-    driver->slots.away = 0;
+    driver->slots.away = driver->slots.away_most = 0;
     return;
   }
   view->length += (size_t)got;

@@ -50,11 +50,13 @@ enum slots_choice slots_choose(struct slots *slots, struct question *question, b
     strcpy(question->node, command->last_failure.node);
     strcpy(question->detail, command->last_failure.detail);
   }
-  if (question->stay == STAY_NONE && slots->force_remote && slots->away == 0) question->stay = STAY_NO_NODE;
-  const bool may_leave = question->stay == STAY_NONE && slots->away > 0;
+  /* A forced line asks even if the nodes seem full, because their report may still count the previous line. */
+  const unsigned away = slots->force_remote && slots->away == 0 && slots->away_most > 0 ? 1 : slots->away;
+  if (question->stay == STAY_NONE && slots->force_remote && away == 0) question->stay = STAY_NO_NODE;
+  const bool may_leave = question->stay == STAY_NONE && away > 0;
   if (busy[CHOICE_HERE] < slots->here && !(may_leave && slots->force_remote)) return CHOICE_HERE;
   if (!may_leave) return is_urgent ? CHOICE_HERE : CHOICE_WAIT;
-  return busy[CHOICE_AWAY] < slots->away ? CHOICE_AWAY : CHOICE_WAIT;
+  return busy[CHOICE_AWAY] < away ? CHOICE_AWAY : CHOICE_WAIT;
 }
 
 void slots_learn_time(struct slots *slots, const char *name, double seconds) {
