@@ -322,12 +322,7 @@ test("an idle node powers off, and srun brings it back", long, async () => {
 });
 
 test("disable restores the head, the nodes and the image", long, async () => {
-  // The last change of options has restarted the controller, and disable refuses until it can ask for the jobs.
-  const disabled = await eventually("the controller has started", 120, async () => {
-    const result = await provision("slurm", "disable", "--root", headRoot);
-    return result.stderr.includes("cannot check for Slurm jobs: starting") ? undefined : result;
-  });
-  expectSuccess(disabled, ["slurm disable"]);
+  await run("slurm", "disable", "--root", headRoot);
   assert.equal(currentImage(), plainImage);
   assert.deepEqual(
     readdirSync(headRoot).filter((name) => name === "usr"),

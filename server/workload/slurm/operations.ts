@@ -28,9 +28,10 @@ export const slurmOperations = {
   "POST /api/v1/slurm/disable": operation({
     summary: "Remove a range of nodes from Slurm, or remove Slurm",
     role: "admin",
+    slow: true,
     request: disableSlurmSchema,
     response: "slurmChange",
-    run: (request, { slurm }: Deps, { author }) => slurm.disable(request, author),
+    run: (request, { slurm }: Deps, { author, signal }) => slurm.disable(request, author, signal),
     history: ({ range = "all" }) => ({ attempt: `disable Slurm on ${range}` }),
   }),
   "POST /api/v1/slurm/upgrade": operation({

@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
 import pLimit from "p-limit";
 import { type Accounts, noAccounts } from "../../../common/accounts.ts";
+import { monotonicClock } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
@@ -11,7 +12,7 @@ import type { AccountingStatus } from "../../state/model/responses/slurm.ts";
 import type { SlurmSetup } from "../../state/model/slurm.ts";
 import { Supervisor } from "../../base/os/supervisor.ts";
 import { every, type Loop } from "../../base/os/every.ts";
-import { unlessAborted } from "../../base/os/timers.ts";
+import { pause, unlessAborted } from "../../base/os/timers.ts";
 import { Accounting } from "./accounting/accounting.ts";
 import { type RunSlurm, slurmRunner } from "./client.ts";
 import { ControllerConfigurations, type Wanted } from "./configurations.ts";
@@ -48,7 +49,13 @@ const tickMs = 1000;
 /** Minimum time before the controller gets another inventory. It collects the changes of many nodes that boot. */
 const restartIntervalMs = 10_000;
 
+/** A command waits this long for a controller that is starting. */
+export const startTimeoutMs = 120_000;
+
 const notStarted = "not started yet";
+const registering = "restarting to register in a new accounting database";
+const noNodes = "there are no Slurm nodes";
+const disabled = "Slurm is disabled";
 const notStartedWith =
   "the last good configuration is in use, because the controller did not start with the new one";
 
@@ -160,6 +167,44 @@ export class SlurmSupervisor {
     return { running: true, detail: this.#running.image.description };
   }
 
+  /**
+   * Runs a query as soon as the controller has started, and repeats it if a restart interrupts it. Returns the reason instead if the
+   * controller has failed, is stopped on purpose or starts too slowly, or if the request is cancelled.
+   */
+  async whenStarted<Result>(
+    query: (run: RunSlurm) => Promise<Result>,
+    cancel?: AbortSignal,
+  ): Promise<{ result: Result } | { reason: string }> {
+    const signal = AbortSignal.any([this.#stopping.signal, ...(cancel ? [cancel] : [])]);
+    const endMs = monotonicClock.nowMs() + startTimeoutMs;
+    while (!signal.aborted) {
+      const { running, detail } = this.status();
+      if (running) {
+        const queried = this.#running;
+        try {
+          const result = await query(this.run);
+          if (!signal.aborted) return { result };
+        } catch (error) {
+          if (this.#running === queried && !this.#isStarting()) throw error;
+        }
+      } else if (!this.#isStarting()) return { reason: detail };
+      if (monotonicClock.nowMs() >= endMs)
+        return { reason: `the controller is still starting after ${startTimeoutMs / 1000} s` };
+      await pause(250, signal);
+    }
+    return { reason: cancel?.aborted === true ? "the request was cancelled" : "the head has stopped" };
+  }
+
+  /** Returns true if the controller is starting or about to start, and no attempt has failed. */
+  #isStarting(): boolean {
+    if (this.#isExternal) return this.#external.isConnecting;
+    if (this.#roster.members().nodes.length === 0) return false;
+    // Slurm has nodes by now, so the next round ends each of these states.
+    if (this.#problem !== undefined)
+      return [notStarted, registering, noNodes, disabled].includes(this.#problem);
+    return !this.status().running && this.#controller.status().message === undefined;
+  }
+
   /** Returns true once the controller has stopped for a change of the MUNGE key. */
   get isPaused(): boolean {
     return this.#isPaused;
@@ -238,7 +283,7 @@ export class SlurmSupervisor {
     const { state, rejection } = this.#controller.status();
     if (!restarts && state === "running") {
       if (await this.#registration.isMissingInDatabase(this.#running, this.run))
-        return await this.#pauseController("restarting to register in a new accounting database");
+        return await this.#pauseController(registering);
       cluster.confError = this.#applied?.error ?? (rejection && `${notStartedWith}: ${rejection}`);
       await cluster.drains.apply(this.#roster.drainedNodes(), this.run, performance.now());
       if ((setup.powerOffIdleSeconds ?? 0) > 0) await this.powerSaving.apply(nodes, performance.now());
@@ -269,7 +314,7 @@ export class SlurmSupervisor {
     this.#lacksImage = missing === undefined;
     cluster.confError = hasNodes ? lack : undefined;
     cluster.drains.reset({ hasController: !this.#lacksImage });
-    await this.#stopController(hasNodes ? lack : "there are no Slurm nodes");
+    await this.#stopController(hasNodes ? lack : noNodes);
   }
 
   /** Returns the site's files once they were the same twice. A half-written file could lack a partition, whose jobs Slurm then ends. */
@@ -315,7 +360,7 @@ export class SlurmSupervisor {
   async #remove(): Promise<void> {
     if (!this.#hasFiles) return;
     const { layout } = this.#deps.cluster;
-    await this.#stopController("Slurm is disabled");
+    await this.#stopController(disabled);
     for (const directory of [layout.runtime, layout.state])
       rmSync(directory, { recursive: true, force: true });
     // The queue can be on a file server that does not respond.

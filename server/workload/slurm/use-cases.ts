@@ -120,6 +120,7 @@ export class SlurmUseCases {
   async disable(
     { range, force = false, dryRun = false }: DisableSlurmRequest,
     author: Author,
+    signal?: AbortSignal,
   ): Promise<SlurmChangeResponse> {
     const { directory, slurm } = this.#deps;
     const isComplete = range === undefined || range === "all";
@@ -129,6 +130,7 @@ export class SlurmUseCases {
         nodes.filter((node) => slurm.isMember(node)),
         // The queue of an existing controller stays.
         isComplete && slurm.setup?.controller === undefined,
+        signal,
       );
     const { controller } = slurm.setup ?? {};
     const response = {
@@ -294,19 +296,22 @@ export class SlurmUseCases {
   }
 
   /** @throws AppError("conflict") if jobs would be lost, or if that cannot be ruled out */
-  async #checkNoJobs(nodes: readonly ClusterNode[], includePending: boolean): Promise<void> {
+  async #checkNoJobs(
+    nodes: readonly ClusterNode[],
+    includePending: boolean,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
     const supervisor = this.#deps.running()?.slurm;
-    if (nodes.length === 0 || supervisor?.lacksImage === true) return;
-    const { running, detail } = supervisor?.status() ?? { running: false, detail: "no head is running" };
-    if (supervisor === undefined || !running) {
-      throw new AppError("conflict", `cannot check for Slurm jobs: ${detail}`, {
+    if (nodes.length === 0) return;
+    const queue = (await supervisor?.whenStarted(unfinishedJobs, signal)) ?? { reason: "no head is running" };
+    if ("reason" in queue) {
+      if (supervisor?.lacksImage === true && signal?.aborted !== true) return;
+      throw new AppError("conflict", `cannot check for Slurm jobs: ${queue.reason}`, {
         hint: "try again later, or force the change",
       });
     }
     const names = new Set(nodes.map(({ name }) => name));
-    const jobs = (await unfinishedJobs(supervisor.run)).filter(
-      (job) => includePending || job.nodes.some((name) => names.has(name)),
-    );
+    const jobs = queue.result.filter((job) => includePending || job.nodes.some((name) => names.has(name)));
     if (jobs.length === 0) return;
     throw new AppError("conflict", `${jobsOf(jobs.length)} in Slurm would be lost`, {
       hint: "wait for the jobs (provision drain), cancel them with scancel, or force the change",

@@ -69,6 +69,12 @@ test("the last good file survives a restart of the head, and the inventory still
   assert.equal(await slurm("sinfo", "-h", "-o", "%P %l %N"), "main* 2-00:00:00 n[1-3]");
 });
 
+test("disable waits for the controller of a head that has just started", async () => {
+  await head.stop();
+  await head.start();
+  await refuses(/1 job in Slurm would be lost/, "slurm", "disable", "--dry-run");
+});
+
 test("a change of the inventory that would stop the controller is refused", async () => {
   write("slurm.conf", `${batch}NodeSet=big Nodes=n3\nPartitionName=big \\\n  Nodes=big\n`);
   await runsWith();

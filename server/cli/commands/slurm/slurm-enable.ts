@@ -167,7 +167,7 @@ export function addSlurmDisable(slurm: Command, context: CliContext): void {
     const { dryRun = false, discardJobs: force = false, keepPackages = false } = run.options;
     requireLocalRoot(run);
     const answer = await run
-      .head((head) => head.call("POST /api/v1/slurm/disable", { range, force, dryRun }))
+      .head((head) => head.callSlow("POST /api/v1/slurm/disable", { range, force, dryRun }))
       .catch((error: unknown) => {
         if (!(error instanceof AppError) || error.hint === undefined) throw error;
         const hint = error.hint.replace("force the change", "add --discard-jobs");

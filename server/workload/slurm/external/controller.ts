@@ -62,6 +62,11 @@ export class ExternalController {
     return this.#status;
   }
 
+  /** Returns true until the first attempt to reach the controller has a result. */
+  get isConnecting(): boolean {
+    return this.#status.detail === notStarted;
+  }
+
   /** Gives the nodes the site's further files. They need neither the controller nor the head's connection to it for that. */
   publish(): void {
     const { cluster } = this.#deps;

@@ -6,7 +6,7 @@ import { backupDirectory } from "../../../state/store/state-files.ts";
 import { syntaxError } from "../client.ts";
 import { readLastGood } from "../last-good.ts";
 import { describeController } from "../pinned-images.ts";
-import type { SlurmSupervisor } from "../supervisor.ts";
+import { type SlurmSupervisor, startTimeoutMs } from "../supervisor.ts";
 import { copyState, stateDirectories } from "./copy-state.ts";
 import { type PlanDeps, planUpgrade, type UpgradePlan } from "./plan.ts";
 
@@ -19,8 +19,6 @@ type Deps = PlanDeps & {
   /** Writes a backup of the head, and returns its path. */
   backUp: () => Promise<string>;
 };
-
-const startTimeoutMs = 120_000;
 
 /** Accounting that reports an error gets this long to recover, once the controller runs. */
 const recoveryMs = 45_000;

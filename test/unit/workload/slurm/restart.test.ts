@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { chmodSync, existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { monotonicClock } from "../../../../server/base/lib/clock.ts";
+import { silentLog } from "../../../../server/base/lib/log.ts";
+import type { Child } from "../../../../server/base/os/child.ts";
+import { machine } from "../../../../server/base/os/supervisor.ts";
+import { architectureNames, hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
+import { slurmComponent } from "../../../../server/wiring/programs.ts";
+import { writeFiles } from "../../../support/apt-repository.ts";
+import { anna, serveSlurmHead } from "../../../support/slurm-head.ts";
+import { temporaryDirectory } from "../../../support/temporary.ts";
+import { until } from "../../../support/until.ts";
+
+/** Stands in for the loader that runs Slurm's commands. They fail until the controller listens, and `stall` lets a query outlast it. */
+const commands = (directory: string): string => `#!/bin/sh
+cd ${directory}
+fail() { echo "error: Unable to contact slurm controller (connect failure)" >&2; exit 1; }
+case "\${3##*/} $4" in
+  "scontrol ping" | sinfo*) [ -e listening ] || fail ;;
+  squeue*) if rm stall; then while [ -e listening ]; do sleep 0.1; done; fail; fi
+    [ -e listening ] || fail; cat jobs ;;
+esac
+`;
+
+/** Starts the real supervisor with a controller that does not listen yet. */
+async function startingController(t: TestContext) {
+  const { core } = await serveSlurmHead(t);
+  const directory = temporaryDirectory(t);
+  const root = core.catalog.find("work")?.root ?? "";
+  const loader = `usr/lib/${architectureNames[hostArchitecture].dynamicLoader}`;
+  writeFiles(root, { [loader]: commands(directory) });
+  chmodSync(join(root, loader), 0o755);
+  const launch = t.mock.method(machine, "startAttached", async (): Promise<Child> => {
+    const exit = Promise.withResolvers<Awaited<Child["exited"]>>();
+    const end = async (): Promise<void> => {
+      rmSync(join(directory, "listening"), { force: true });
+      exit.resolve({ status: "exit status 0", output: "" });
+    };
+    return { process: { pid: 0, startTicks: 0 }, exited: exit.promise, end };
+  });
+  await core.useCases.slurm.enable({}, anna);
+  const { supervisor } = slurmComponent(core, "/usr/sbin:/usr/bin:/sbin:/bin", silentLog);
+  const none = (): never[] => [];
+  const rest = { startedAtMs: 0, hasStarted: () => true, components: none, leases: none, faults: none };
+  core.setRunning({ ...rest, slurm: supervisor });
+  supervisor.start();
+  return {
+    core,
+    directory,
+    launch,
+    reaches: (detail: RegExp) => until(String(detail), () => detail.test(supervisor.status().detail)),
+    listen: (jobs = "") => writeFiles(directory, { jobs, listening: "" }),
+    disable: (signal?: AbortSignal) =>
+      core.useCases.actions.run("POST /api/v1/slurm/disable", {}, anna, signal),
+    [Symbol.asyncDispose]: () => supervisor.stop(),
+  };
+}
+
+test("disable waits for a controller that is starting, and status does not", async (t) => {
+  await using slurm = await startingController(t);
+  const disabled = slurm.disable();
+  await slurm.reaches(/^starting$/);
+  const { controller } = await slurm.core.useCases.slurm.status();
+  assert.deepEqual(controller, { running: false, detail: "starting" });
+  await sleep(300);
+  slurm.listen();
+  await disabled;
+  assert.equal(slurm.core.slurm.setup, undefined);
+});
+
+test("disable repeats a query that a restart has interrupted, and finds the jobs", async (t) => {
+  await using slurm = await startingController(t);
+  slurm.listen();
+  await slurm.reaches(/24\.11/);
+  writeFiles(slurm.directory, { stall: "" });
+  const refused = assert.rejects(slurm.disable(), /1 job in Slurm would be lost/);
+  await until("the query has begun", () => !existsSync(join(slurm.directory, "stall")));
+  writeFiles("/", { [slurm.core.slurm.layout.siteConf]: "MaxJobCount=500\n" });
+  await slurm.reaches(/^starting$/);
+  await sleep(500);
+  slurm.listen("7|n1\n");
+  await refused;
+});
+
+test("disable stops waiting when the controller fails", async (t) => {
+  await using slurm = await startingController(t);
+  slurm.launch.mock.mockImplementation(() => Promise.reject(new Error("cannot start the sandbox")));
+  t.mock.method(monotonicClock, "nowMs", () => 0);
+  await assert.rejects(slurm.disable(), /cannot check for Slurm jobs: cannot start the sandbox/);
+});
+
+test("disable changes nothing if it is cancelled, or if the start takes too long", async (t) => {
+  await using slurm = await startingController(t);
+  await slurm.reaches(/^starting$/);
+  await assert.rejects(slurm.disable(AbortSignal.timeout(50)), /cancelled/);
+  const late = slurm.disable();
+  t.mock.method(monotonicClock, "nowMs", () => Number.MAX_SAFE_INTEGER);
+  await assert.rejects(late, { code: "conflict", message: /still starting after 120 s/ });
+  assert.notEqual(slurm.core.slurm.setup, undefined);
+});
