@@ -34,6 +34,12 @@ export const lostAfterMs = 8500;
  */
 export type ReportedPhase = "starting" | "root" | "waiting" | "up" | "stopping" | "failed";
 
+/**
+ * With this message in its `up`, an agent asks the head to delay that phase until the first report. It is not a field of its own,
+ * because the head of an earlier release rejects unknown fields.
+ */
+export const reportFollows = "report follows";
+
 export type PhaseReport = {
   phase: ReportedPhase;
   /** Why, for `failed`; what the initrd is at, for `starting`, which may come again and again; the cause of the delay, for `waiting`. */

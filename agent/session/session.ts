@@ -3,6 +3,7 @@ import {
   bondCheckMs,
   type NodeReport,
   type PhaseReport,
+  reportFollows,
   reportIntervalMs,
 } from "../../common/contract.ts";
 import type { SecretsReport } from "../../common/secrets.ts";
@@ -154,7 +155,7 @@ export class Session {
   }
 
   #phaseUp(): PhaseReport {
-    return { phase: "up", uptimeSeconds: this.#deps.clock.uptimeSeconds() };
+    return { phase: "up", message: reportFollows, uptimeSeconds: this.#deps.clock.uptimeSeconds() };
   }
 
   /** Runs one report interval. Returns false if the head refuses the report. */

@@ -1,4 +1,9 @@
-import type { NodeReport, PhaseReport, RebootWhen } from "../../../common/contract.ts";
+import {
+  type NodeReport,
+  type PhaseReport,
+  type RebootWhen,
+  reportFollows,
+} from "../../../common/contract.ts";
 import type { Heartbeat, HeartbeatOutcome } from "../../../common/heartbeat.ts";
 import type { IncidentBatch } from "../../../common/incidents.ts";
 import type { KernelMessage } from "../../../common/kernel-messages.ts";
@@ -66,6 +71,8 @@ export class NodeReportUseCases {
       tracker.waiting(node, report.message ?? "an unknown cause");
       return jobRules.of(node.id).rebooting === undefined ? undefined : "now";
     }
+    const announcesReport = report.phase === "up" && report.message === reportFollows;
+    if (announcesReport && tracker.firstReports.expect(node, report.uptimeSeconds)) return undefined;
     if (report.phase === "starting") this.#deps.initrds.reachedHead(node);
     const subject = tracker.subjectOf(node);
     if (subject !== undefined) tracker.record(eventOf(report, subject, this.#clock.nowMs()));

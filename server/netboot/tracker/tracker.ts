@@ -10,6 +10,7 @@ import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
 import { Contacts } from "./contacts.ts";
+import { FirstReports } from "./first-reports.ts";
 import { Journal } from "./journal.ts";
 import type { NodeStatus } from "./node-status.ts";
 import type { UnknownMachineLimits } from "./unknown-machines.ts";
@@ -48,6 +49,7 @@ export type TrackerDeps = {
  */
 export class Tracker {
   readonly contacts: Contacts;
+  readonly firstReports: FirstReports;
   readonly #deps: TrackerDeps;
   readonly #journal: Journal;
   readonly #timeline: Timeline;
@@ -68,6 +70,7 @@ export class Tracker {
     const nodes = new NodeBoots({ directory, clock, journal, timeline });
     const record = (event: BootEvent): void => this.record(event);
     this.contacts = new Contacts(directory);
+    this.firstReports = new FirstReports({ directory, nodes, clock, record });
     this.#deps = deps;
     this.#journal = journal;
     this.#timeline = timeline;
@@ -94,6 +97,7 @@ export class Tracker {
 
   async stop(): Promise<void> {
     this.#silence.stop();
+    this.firstReports.stop();
     this.#nodes.saveHeartbeats();
     await this.#journal.stop();
   }

@@ -6,7 +6,7 @@ import { longTest } from "../../support/long-test.ts";
 
 /** Declares the test of the setting `agentCpus`. It boots n001 with two CPUs, and then with one again. */
 export function testAgentCpus(rack: BootLab): void {
-  const { lab, provision, on, why, waitForPhase } = rack;
+  const { lab, provision, on, waitForPhase } = rack;
   const jobs = labJobs(rack);
   const run = async (...words: string[]): Promise<string> =>
     expectSuccess(await provision(...words), words).stdout;
@@ -24,14 +24,6 @@ export function testAgentCpus(rack: BootLab): void {
     t.after(async () => {
       await run("set-node", "n001", "--unset", "agentCpus", "--unset", "healthChecks.nproc");
       await bootWith("1");
-      // A node can be up before it has reported its hardware, and until then there is no change to accept.
-      const findings = async (): Promise<string> => (await why("n001")).findings.join("\n");
-      await eventually(
-        "the head misses a CPU",
-        120,
-        async () => (await findings()).includes("hardware cpus: 1 instead of 2") || undefined,
-        findings,
-      );
       await run("health", "accept", "n001");
     });
     const check = "healthChecks.nproc.command=nproc >/run/check-cpus";

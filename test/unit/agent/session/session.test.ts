@@ -131,7 +131,7 @@ describe("session with the head", { timeout: 60_000 }, () => {
     const secret = up?.secret ?? "";
     assert.match(secret, /^[0-9a-f]{64}$/);
     assert.deepEqual(exchange?.body, { credentialDigest: createHash("sha256").update(secret).digest("hex") });
-    assert.deepEqual(up?.body, { phase: "up", uptimeSeconds: 60 });
+    assert.deepEqual(up?.body, { phase: "up", message: "report follows", uptimeSeconds: 60 });
     assert.deepEqual(first, { path: "POST /report", secret, body: { uptimeSeconds: 60, load, hardware } });
     assert.deepEqual(second, { path: "POST /report", secret, body: { uptimeSeconds: 62, load } });
     assert.equal(head.connections, 1);
