@@ -1,11 +1,35 @@
 /** Compares a result with a recording. Added fields are allowed; `<type>` in a recording matches any such value. */
 import { type Action, isObject, type Json, type RecordedStep } from "./fixtures.ts";
+import { root } from "./sandbox/layout.ts";
 
 /** These fields are sentences, although earlier recordings hold their text. */
 const wording = /\.errors\.(?:firmware|settings|log)$/;
 
 /** This list has an entry for each check that could not run, so a new check adds one. */
 const growingList = /\.unchecked$/;
+
+/** `provision install` creates these links into the checkout. A backup follows them, because here they are below the configuration's directory. */
+const launchers = new Set<Json>(
+  ["provision", "mon", "mexec", "mps", "mkill", "mpmake", "mpcc"].map(
+    (name) => `${root}/system/usr/local/bin/${name}`,
+  ),
+);
+
+/**
+ * Removes the launchers from the files that a restore reports as different, because their text is not an interface. A path that
+ * the recording lists stays, since the backup has a site's file there.
+ */
+function withoutLaunchers(expected: Json, actual: Json | undefined): Json | undefined {
+  if (!isObject(expected) || !isObject(actual) || !isObject(expected["json"]) || !isObject(actual["json"]))
+    return actual;
+  const [recorded, reported] = [expected["json"]["differingFiles"], actual["json"]["differingFiles"]];
+  if (!Array.isArray(recorded) || !Array.isArray(reported)) return actual;
+  const differingFiles = reported.filter((path) => recorded.includes(path) || !launchers.has(path));
+  const json: Record<string, Json> = { ...actual["json"], differingFiles };
+  // A restore makes copies only if a file differs.
+  if (reported.length > 0 && differingFiles.length === 0) delete json["copies"];
+  return { ...actual, json };
+}
 
 export function placeholderOf(value: Json): string {
   if (value === null) return "<null>";
@@ -39,7 +63,7 @@ export function differences(expected: Json, actual: Json | undefined, known = ne
       ...unexpected.map((key) => `${path}.${key}: expected no value, got ${JSON.stringify(got[key])}`),
     ];
   };
-  return compare(expected, actual, "");
+  return compare(expected, withoutLaunchers(expected, actual), "");
 }
 
 /** Returns a function that looks up the `known` fields for a step. */
