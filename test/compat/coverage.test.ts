@@ -5,7 +5,7 @@ import { parse } from "yaml";
 import { commandLineOf, isObject, type Json, readReleases, requestsRoute } from "./fixtures.ts";
 import { flagsByCommand, runsCommand } from "./select-steps.ts";
 
-/** What no step exercises, with the reason. replay.test.ts still checks that the commands and flags exist. */
+/** What no step exercises, with the reason. stored.test.ts still checks that the commands and flags exist. */
 const notExercised: [pattern: RegExp, reason: string][] = [
   [/^provision lab(?! status)/, "needs QEMU; the boot tests run it"],
   [/^provision lab status prints JSON$/, "without a lab, it prints only an error"],
@@ -108,7 +108,7 @@ for (const { name, interface: offered } of releases) {
       ...missingKeys(offered.configurationKeys, keysOfFiles(/^provision\.yaml$/)),
       ...missingKeys(
         offered.settings ?? [],
-        keysOfFiles(/^(?:cluster|features|rack)\.yaml$/),
+        keysOfFiles(/^(?:(?:site\/)?cluster|features|rack)\.yaml$/),
         ".+\\.settings\\.",
       ),
     ]);

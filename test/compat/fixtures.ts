@@ -26,8 +26,8 @@ export type JournalRequest = { from: string; id: number; token: string; boot: st
 export type Action =
   /** Runs server/cli/main.ts inside the driver, which avoids the cost of starting a process. */
   | { kind: "cli"; argv: string[]; env?: Record<string, string>; output?: "text" }
-  /** Runs a program of scripts/ as a process on the head. `until` stops it at its first line of output. */
-  | { kind: "exec"; argv: string[]; input?: string; output?: "text"; until?: "line" }
+  /** Runs a program of scripts/ as a process on the head. `until` stops it at its first line of output, and `untilFile` once that file exists. */
+  | { kind: "exec"; argv: string[]; input?: string; output?: "text"; until?: "line"; untilFile?: string }
   /** Sends a request to the admin socket, or with `token` to the TCP listener. */
   | { kind: "api"; method: string; path: string; body?: Json; token?: string }
   /** Logs in to the dashboard with a token and requests a page. */
@@ -38,6 +38,8 @@ export type Action =
   | { kind: "node"; from: string; method: string; path: string; bearer?: string; body?: Json; tls?: true }
   /** Fetches the iPXE script and its files. Saves `NAME.token`, `NAME.logToken` and `NAME.wipe` (the ID of a wipe order). */
   | { kind: "boot"; from: string; mac: string; name: string }
+  /** Fetches the iPXE script of a one-time boot, its files and its answer file. */
+  | { kind: "boot-once"; from: string; mac: string }
   | ({ kind: "dhcp" } & DhcpRequest)
   /** Downloads a live update, as an agent that has no files yet. */
   | ({ kind: "update" } & UpdateRequest)
@@ -111,6 +113,11 @@ export type Release = {
 
 /** The suite that starts without state. The recorder archives its result, and all other suites start from that. */
 export const setupSuite = "setup";
+
+/** Returns true for a suite that checks the archived state. Each release has its own recording of such a suite. */
+export function isStoredSuite(name: string): boolean {
+  return name.startsWith("stored-");
+}
 
 export const releasesDirectory = join(import.meta.dirname, "releases");
 

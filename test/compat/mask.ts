@@ -41,6 +41,8 @@ export function createMask(steps: readonly Step[], savedAtMs: number) {
     if (field.endsWith("Ms")) return !isStoredTime(value);
     // The boot number of a member is a timestamp in seconds.
     if (field === "boot" && typeof value === "number") return value * 1000 > savedAtMs;
+    // The parts that a bug report lacks depend on the machine's journal.
+    if (field === "omitted" && "report files" in owner) return true;
     // Text that was stored in the history, or that a step supplied, is data.
     if ("user" in owner && isStoredTime(owner["atMs"])) return false;
     if (field === "message" && inputs.includes(`"message":${JSON.stringify(value)}`)) return false;

@@ -4,6 +4,7 @@ import {
   commandLineOf,
   describeStep,
   type Interface,
+  isStoredSuite,
   type Release,
   requestsRoute,
   setupSuite,
@@ -60,7 +61,7 @@ export function selectSteps(
       ),
     );
     // Each release must write and read its own stored state.
-    if (holder === undefined || name === setupSuite || name.startsWith("stored-")) suites[name] = steps;
+    if (holder === undefined || name === setupSuite || isStoredSuite(name)) suites[name] = steps;
     else omitted.push(`the suite ${name}: ${holder.name} has the same steps`);
   }
   return { suites, omitted };

@@ -1,18 +1,25 @@
 /** Performs the action of a step and returns its raw result. */
 import { Resolver } from "node:dns/promises";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
-import { setTimeout as delay } from "node:timers/promises";
 import { parse } from "yaml";
 import type { Action, Json } from "../fixtures.ts";
 import { serveBmc } from "./bmc.ts";
 import { exchange } from "./dhcp.ts";
-import { boot, readResponse, requestPage, sendAsNode, sendToListener, sendToSocket } from "./http.ts";
+import {
+  boot,
+  bootOnce,
+  readResponse,
+  requestPage,
+  sendAsNode,
+  sendToListener,
+  sendToSocket,
+} from "./http.ts";
 import { headAddress } from "./layout.ts";
 import { downloadUpdate, sendJournal } from "./node-channels.ts";
 import { observeOutput } from "./observe.ts";
-import { runCli, runProgram, startHead, stopHead } from "./programs.ts";
+import { runCli, runProgram, startHead, stopHead, waitForFile } from "./programs.ts";
 
 /** The state that the steps of one suite share. */
 export type Session = {
@@ -74,6 +81,8 @@ export async function perform(action: Action, session: Session): Promise<Record<
       variables[`${action.name}.wipe`] = (read("storage.json") as { wipe?: { id: string } }).wipe?.id ?? "";
       return result;
     }
+    case "boot-once":
+      return bootOnce(action.from, action.mac);
     case "dhcp":
       return { reply: await exchange(action) };
     case "update":
@@ -106,8 +115,7 @@ export async function perform(action: Action, session: Session): Promise<Record<
         yaml: parse(readFileSync(action.file, "utf8")) as Json,
       };
     case "wait":
-      for (let attempt = 0; attempt < 600 && !existsSync(action.file); attempt += 1) await delay(100);
-      return { exists: existsSync(action.file) };
+      return { exists: await waitForFile(action.file) };
     case "start":
       await startHead(action.argv);
       return {};

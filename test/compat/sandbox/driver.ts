@@ -122,8 +122,8 @@ for (const [name, steps] of Object.entries(job.suites)) {
       "-czf",
       job.archive,
       "--numeric-owner",
-      "--exclude=./state/native",
-      "--exclude=./state/loaders",
+      "--exclude=state/native",
+      "--exclude=state/loaders",
       "--exclude=./run",
       ".",
     ]);

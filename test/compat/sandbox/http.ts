@@ -92,18 +92,38 @@ export async function readResponse(response: IncomingMessage): Promise<Record<st
 
 export type OverlayFile = { path: string; mode: string; text: string };
 
+async function download(from: string, path: string): Promise<Buffer> {
+  const response = await sendAsNode({ from, method: "GET", path });
+  if (response.statusCode !== 200) throw new Error(`GET ${path}: status ${response.statusCode}`);
+  return buffer(response);
+}
+
+async function bootScript(from: string, mac: string): Promise<string> {
+  return (await download(from, `/boot/${mac.replaceAll(":", "-")}/script.ipxe`)).toString();
+}
+
+/** Fetches the program and the initrds of a one-time boot, reports the start, and fetches the answer file as an installer does. */
+export async function bootOnce(from: string, mac: string): Promise<Record<string, Json>> {
+  const script = await bootScript(from, mac);
+  const fetchAll = async (name: string): Promise<string[]> => {
+    const urls = script.match(new RegExp(`http://\\S+/once/\\w+/${name}\\b`, "g"));
+    if (urls === null) throw new Error(`the boot script has no URL that ends with ${name}:\n${script}`);
+    return Array.fromAsync(new Set(urls), async (url) =>
+      (await download(from, new URL(url).pathname)).toString(),
+    );
+  };
+  const files = await fetchAll("\\d+");
+  await fetchAll("start");
+  return { files, answerFiles: await fetchAll("answer") };
+}
+
 /** Fetches what iPXE fetches: the script, then the kernel, the initrd and the overlay that it names. */
 export async function boot(from: string, mac: string) {
-  const get = async (path: string): Promise<Buffer> => {
-    const response = await sendAsNode({ from, method: "GET", path });
-    if (response.statusCode !== 200) throw new Error(`GET ${path}: status ${response.statusCode}`);
-    return buffer(response);
-  };
-  const script = (await get(`/boot/${mac.replaceAll(":", "-")}/script.ipxe`)).toString();
+  const script = await bootScript(from, mac);
   const file = (name: string): Promise<Buffer> => {
     const url = new RegExp(`--name ${name} (\\S+)`).exec(script)?.[1];
     if (url === undefined) throw new Error(`the boot script has no ${name}:\n${script}`);
-    return get(new URL(url).pathname);
+    return download(from, new URL(url).pathname);
   };
   const kernel = (await file("vmlinuz")).toString();
   const initrd = (await file("initrd.img")).toString();

@@ -42,6 +42,7 @@ const keyedLists: Record<string, string> = {
   files: "path",
   options: "name",
   "system changes": "name",
+  "report files": "name",
 };
 
 /** Indexes extensible lists, sorts errors, and parses cluster files and node files. */
@@ -62,6 +63,7 @@ export function normalize(value: Json, key = ""): Json {
   const entries = Object.entries(value).map(([name, item]): [string, Json] => {
     // An installation may gain files.
     if (name === "changes" && "root" in value) return ["system changes", normalize(item, "system changes")];
+    if (name === "files" && "omitted" in value) return ["report files", normalize(item, "report files")];
     if (typeof item !== "string") return [name, normalize(item, name)];
     if (name === "text" && "path" in value) return ["content", fileContent(value["path"] as string, item)];
     if (name === "text" && /^version: \d+$/m.test(item)) return ["text as YAML", parse(item) as Json];

@@ -1,5 +1,6 @@
 /** Runs the CLI, the other programs and the head of a checkout. */
 import { execa } from "execa";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
@@ -41,14 +42,22 @@ function onHead([program = "", ...argv]: readonly string[], wrapper: string[] = 
   return ["netns", "exec", "head", ...wrapper, join(checkout, "scripts", program), ...argv];
 }
 
+/** Returns false if the file does not appear within a minute. */
+export async function waitForFile(file: string): Promise<boolean> {
+  for (let attempt = 0; attempt < 600 && !existsSync(file); attempt += 1) await delay(100);
+  return existsSync(file);
+}
+
 export async function runProgram({
   argv,
   input = "",
   until,
+  untilFile,
 }: {
   argv: readonly string[];
   input?: string;
   until?: "line";
+  untilFile?: string;
 }): Promise<Output> {
   const child = execa("ip", onHead(argv), {
     input,
@@ -57,6 +66,7 @@ export async function runProgram({
     timeout: 60_000,
   });
   if (until === "line") child.stdout.once("data", () => child.kill("SIGINT"));
+  if (untilFile !== undefined && (await waitForFile(untilFile))) child.kill("SIGINT");
   const { exitCode, stdout, stderr } = await child;
   return { exit: exitCode ?? -1, stdout, stderr };
 }

@@ -58,6 +58,11 @@ const withoutHead: Step[] = [
   write({ "delivery.csv": "Serial Number\nAAA111\nBBB222\n" }),
   cli("import delivery.csv --names n[101-102] --json"),
   fails(cli("import delivery.csv --names n[101-103]")),
+  write({
+    "parts.csv":
+      "Serial Number,Description,BMC Address,BMC User,BMC Password\nAAA111,Server,10.78.0.11,admin,factory\nCCC333,Switch,,,\n",
+  }),
+  cli("import parts.csv --names n101 --where Description=serv* --group compute --secrets --json"),
   shapeOnly(cli("cache config 10.77.0.2:8080 --directory /srv/cache --max-size 1GB --json")),
 ];
 
@@ -103,6 +108,13 @@ const rackCheck: Step[] = [
   ...["/rack-check", "/rack-check.csv"].map((path): Step => ({ kind: "page", path, token: "{{viewer}}" })),
 ];
 
+const bugReport: Step[] = [
+  shapeOnly(apiAs("admin", "GET /api/v1/nodes/n009/bmc-recording")),
+  shapeOnly(cli("bugreport report.zip --nodes n009 --bmc n009 --json")),
+  fails(cli("bugreport report.zip")),
+  fails(cli("bugreport --switch missing --dry-run")),
+];
+
 /** These commands had other names in release 0.3.0. */
 const renamed: Step[] = [
   cli("health accept n006 --dry-run --json"),
@@ -123,5 +135,6 @@ export const rack: Step[] = [
   ...renamed,
   cli("exec --no-stdin --dry-run --json n009 uname -r"),
   apiAs("viewer", "GET /metrics"),
+  ...bugReport,
   ...discovery,
 ];

@@ -7,7 +7,7 @@ import { api, change, cli, node, overTls, polls, start, stop, write } from "./st
 /** No step downloads from these mirrors. The switch is the driver, which has no SNMP agent. */
 const rackKeys = `management: { interface: eth1, address: ${managementAddress}, subnet: 10.78.0.0/24, pool: 10.78.0.200-10.78.0.210, router: 10.78.0.254 }
 switches:
-  sw1: { address: 10.77.0.2, port: 1161, credentials: ${root}/snmp.yaml, maxMacs: 8, vlans: [10] }
+  sw1: { address: 10.77.0.2, port: 1161, credentials: ${root}/snmp.yaml, maxMacs: 8, vlans: [10], portNumbers: bridge }
 mirrors:
   debian: http://mirror.test/debian
   debianSecurity: http://mirror.test/debian-security

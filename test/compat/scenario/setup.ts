@@ -123,6 +123,14 @@ const derivedImage = {
   packages: Object.fromEntries(slurmPackages.map((name) => [name, "24.11.5-4"])),
 };
 
+/** Returns the files of a version of the image `work`, in which Slurm's programs are empty files. */
+export function slurmImageFiles(version: string): [string, string][] {
+  return [
+    ...imageFiles("work", version, 1, derivedImage),
+    ...slurmPrograms.map((path): [string, string] => [`images/work/${version}/rootfs/usr/${path}`, ""]),
+  ];
+}
+
 /** Has every setting that `featureClusterFile` lacks. */
 export const clusterFile = `version: 1
 groups:
@@ -318,8 +326,7 @@ export const setup: Step[] = [
     "shared/placeholder": "",
     "key.txt": "first secret\n",
     ...Object.fromEntries(versions.flatMap((version, index) => imageFiles("base", version, index))),
-    ...Object.fromEntries(imageFiles("work", versions[1], 1, derivedImage)),
-    ...Object.fromEntries(slurmPrograms.map((path) => [`images/work/${versions[1]}/rootfs/usr/${path}`, ""])),
+    ...Object.fromEntries(slurmImageFiles(versions[1])),
     ...Object.fromEntries(
       mixedVersions.flatMap(({ version, fields }) => imageFiles("mixed", version, 1, fields)),
     ),

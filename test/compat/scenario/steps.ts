@@ -10,7 +10,7 @@ export const cli = (line: string): Step => ({ kind: "cli", argv: words(line) });
 
 export const exec = (
   line: string,
-  options: { input?: string; output?: "text"; until?: "line" } = {},
+  options: { input?: string; output?: "text"; until?: "line"; untilFile?: string } = {},
 ): Step => ({
   kind: "exec",
   argv: words(line),

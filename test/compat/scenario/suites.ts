@@ -11,16 +11,18 @@ import { operations, storedOperations } from "./operations.ts";
 import { rack, storedRack } from "./rack.ts";
 import { setup } from "./setup.ts";
 import { setupRack } from "./setup-rack.ts";
+import { setupSite, storedSite } from "./site.ts";
 import { storedState } from "./stored-state.ts";
 
 export const suites: Record<string, Step[]> = {
-  [setupSuite]: [...setup, ...setupRack],
+  [setupSuite]: [...setup, ...setupRack, ...setupSite],
   "stored-state": storedState,
   "stored-features": storedFeatures,
   "stored-accounts": storedAccounts,
   "stored-backup": storedBackup,
   "stored-operations": storedOperations,
   "stored-rack": storedRack,
+  "stored-site": storedSite,
   "inventory-cli": inventoryByCli,
   "inventory-socket": inventoryBySocket,
   commands,

@@ -80,6 +80,27 @@ export const tools: Step[] = [
   write({ "project/Makefile": "all: a\n\t@echo done $(NAME)\na:\n\t@echo first\nbad:\n\t@exit 3\n" }),
   exec("mpmake -s -j2 -C project NAME=test", text),
   fails(exec("mpmake -s -C project bad")),
+  exec("mpmake --summary --force-remote --architecture any -s -C project", text),
+  exec("mpmake -j 2 --run sh -c 'run/native/bin/mpcc echo compiled'", text),
+  fails(exec("mpmake --run sh -c 'exit 7'")),
+  exec("mpcc echo outside a build", text),
+  exec("mpcc -h"),
+  exec("mpcc --help"),
+  fails(exec("mpcc")),
+  fails(exec("mpcc no-such-program")),
+
+  write({ "tasks.txt": "# A comment.\necho first\n\nexit 3\n" }),
+  fails(exec("mexec --list tasks.txt -n head -j 1 --json")),
+  exec("mexec --list tasks.txt --dry-run", text),
+  exec("mexec --list tasks.txt --fresh --dry-run", text),
+  exec("mexec --list - -n head --output results --json", { input: "true\n" }),
+  fails(exec("mexec --list -", { input: "cd /\n" })),
+
+  // No controller listens at this address.
+  { kind: "write", files: { "munge.key": "k".repeat(128) }, secret: true },
+  fails(
+    cli("slurm enable n006 --controller 10.77.0.2:6817 --munge-key munge.key --root system --dry-run --json"),
+  ),
 
   shapeOnly(exec("provision doctor --probe --json")),
   // The second head of `simulate` cannot start with an IPv6 address.
