@@ -4,28 +4,26 @@ import { after, before, describe, it } from "node:test";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { criuImage } from "../support/criu-image.ts";
 import { asUserIn, createPrivateDirectory, installSameFiles, tools } from "../support/same-files.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { frontendTests } from "./balancing/frontend.ts";
 import { migrationTests } from "./balancing/migration.ts";
 
 /** Three Debian nodes with CRIU, booted once. The tests run in order. */
 const lab = bootLab(`balancing-${process.pid}`);
 
-before(
-  async () => {
-    const image = ["--image", await criuImage(), "--image-store", imageStore];
-    expectSuccess(await lab.lab("up", "--nodes", "3", "--firmware", "bios", ...image), ["lab up"]);
-  },
-  { timeout: 2_400_000 },
-);
+before(async () => {
+  const image = ["--image", await criuImage(), "--image-store", imageStore];
+  expectSuccess(await lab.lab("up", "--nodes", "3", "--firmware", "bios", ...image), ["lab up"]);
+}, timeLimit(2400));
 
 after(async () => void (await lab.lab("down")));
 
-describe("the HTTP front end", { timeout: 2_400_000 }, () => frontendTests(lab));
-it("a job that has moved sees what it wrote before the move", { timeout: 1_800_000 }, async () => {
+describe("the HTTP front end", timeLimit(2400), () => frontendTests(lab));
+it("a job that has moved sees what it wrote before the move", timeLimit(1800), async () => {
   const run = (script: string): Promise<string> => lab.on("n001", asUserIn("/home/files", script));
   await installSameFiles(lab);
   createPrivateDirectory(join(lab.paths.home, "files"));
   await eventually("n002 runs a job", 120, () => run("mexec -n n002 true").catch(() => undefined));
   assert.equal(await run(`${tools}/cases.sh n002 moved`), "moved ok");
 });
-describe("migration", { timeout: 3_600_000 }, () => migrationTests(lab));
+describe("migration", timeLimit(3600), () => migrationTests(lab));

@@ -4,6 +4,7 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
 import { type PrivateStore, storeWithPackages } from "../support/private-store.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { takeCompilations, toolPackages, toolProjects, writeToolProject } from "../support/tool-projects.ts";
 import { testTaskLists } from "./build-tools/task-lists.ts";
 
@@ -12,15 +13,12 @@ const rack = bootLab(`build-tools-${process.pid}`);
 const { lab, on, paths } = rack;
 let images: PrivateStore | undefined;
 
-before(
-  async () => {
-    images = await storeWithPackages(toolPackages);
-    const options = ["--nodes", "2", "--memory", "1536", "--image-store", images.store];
-    expectSuccess(await lab("up", ...options), ["lab up"]);
-    expectSuccess(await lab("add-user", "ada"), ["lab add-user"]);
-  },
-  { timeout: 4_800_000 },
-);
+before(async () => {
+  images = await storeWithPackages(toolPackages);
+  const options = ["--nodes", "2", "--memory", "1536", "--image-store", images.store];
+  expectSuccess(await lab("up", ...options), ["lab up"]);
+  expectSuccess(await lab("add-user", "ada"), ["lab add-user"]);
+}, timeLimit(4800));
 
 after(async () => {
   await lab("down");
@@ -42,7 +40,7 @@ async function waitForFreeSlots(): Promise<void> {
 for (const name of ["cmake", "meson", "cargo"] as const) {
   test(
     `${name} compiles on both nodes, and rebuilds only what an edit affects`,
-    { timeout: 3_600_000 },
+    timeLimit(3600),
     async () => {
       const project = toolProjects[name];
       const directory = join(paths.home, "ada", name);

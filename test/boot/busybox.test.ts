@@ -13,6 +13,7 @@ import { installAsBuilder, labBuild, writeProgram } from "../support/lab-build.t
 import { labParts } from "../support/lab-part.ts";
 import { stopHead } from "../support/lab-root.ts";
 import { longTest } from "../support/long-test.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 import { testRootFile } from "./busybox/root-file.ts";
 
@@ -24,43 +25,40 @@ const part = labParts(cluster, ["n001", "n002"]);
 /** A backup that knows nothing of the boot of n002. */
 const earlyBackup = join(cluster.paths.directory, "early.db");
 
-before(
-  async () => {
-    expectSuccess(
-      await lab(
-        "up",
-        "--nodes",
-        "2",
-        "--firmware",
-        "bios",
-        "--image",
-        "busybox",
-        "--image-store",
-        imageStore,
-        "--no-wait",
-      ),
-      ["lab up"],
-    );
-    for (const node of ["n001", "n002"]) expectSuccess(await lab("power", node, "off"), ["power off"]);
-    await stopHead(cluster);
-    appendFileSync(cluster.paths.config, "nfs: { portableRoots: true }\n");
-    expectSuccess(await lab("head", "start"), ["head start"]);
-    expectSuccess(
-      await provision("set-node", "n002", "--setting", "root=ram", "--kernel-argument", 'note="two words"'),
-      ["set-node"],
-    );
-    expectSuccess(await provision("backup", earlyBackup), ["backup"]);
-    for (const node of ["n001", "n002"]) expectSuccess(await lab("power", node, "on"), ["power on"]);
-  },
-  { timeout: 120_000 },
-);
+before(async () => {
+  expectSuccess(
+    await lab(
+      "up",
+      "--nodes",
+      "2",
+      "--firmware",
+      "bios",
+      "--image",
+      "busybox",
+      "--image-store",
+      imageStore,
+      "--no-wait",
+    ),
+    ["lab up"],
+  );
+  for (const node of ["n001", "n002"]) expectSuccess(await lab("power", node, "off"), ["power off"]);
+  await stopHead(cluster);
+  appendFileSync(cluster.paths.config, "nfs: { portableRoots: true }\n");
+  expectSuccess(await lab("head", "start"), ["head start"]);
+  expectSuccess(
+    await provision("set-node", "n002", "--setting", "root=ram", "--kernel-argument", 'note="two words"'),
+    ["set-node"],
+  );
+  expectSuccess(await provision("backup", earlyBackup), ["backup"]);
+  for (const node of ["n001", "n002"]) expectSuccess(await lab("power", node, "on"), ["power on"]);
+}, timeLimit(120));
 
 after(async () => void (await lab("down")));
 
 part("first boot", () => {
   test(
     "nodes whose system is busybox come up, by NFS and in memory, with their own files, SSH and /shared",
-    { timeout: 600_000 },
+    timeLimit(600),
     async (t) => {
       assert.equal(await on("n001", "umask"), "0022");
       assert.match(await on("n002", "cat /proc/cmdline"), / note="two words" BOOTIF=/);
@@ -111,7 +109,7 @@ part(
   () => {
     test(
       "nodes report again without a reboot after the database is deleted and restored, also from a backup older than their boot",
-      { timeout: 600_000 },
+      timeLimit(600),
       async () => {
         const nodes = ["n001", "n002"];
         const bootIds = (): Promise<string[]> =>
@@ -158,7 +156,7 @@ part(
 part("build", () => {
   test(
     "mpmake spreads a build over both nodes and produces the same program as make",
-    { timeout: 600_000 },
+    timeLimit(600),
     async () => {
       const build = labBuild(cluster);
       writeProgram(build.tree, 8, 10);
@@ -181,7 +179,7 @@ part("build", () => {
 part("root file", testRootFile, { incidents: /root file: damaged/ });
 
 part("host key", () => {
-  test("Dropbear uses a new host key without a reboot", { timeout: 300_000 }, async () => {
+  test("Dropbear uses a new host key without a reboot", timeLimit(300), async () => {
     const old = (await nodeOf("n002")).sshHostKey;
     expectSuccess(await provision("rotate", "host-key", "n002"), ["rotate"]);
     assert.notEqual((await nodeOf("n002")).sshHostKey, old);
@@ -195,63 +193,56 @@ const bootId = "cat /proc/sys/kernel/random/boot_id";
 part(
   "impostor",
   () => {
-    test(
-      "another host cannot take over a running node, whose job continues",
-      { timeout: 300_000 },
-      async (t) => {
-        const { namespace, shared } = cluster.paths;
-        const host = `${namespace}-host`;
-        const inHost = async (line: string): Promise<string> =>
-          (await execa("ip", ["netns", "exec", host, ...line.split(" ")], { all: true, reject: false })).all;
-        await execa("ip", ["netns", "add", host]);
-        t.after(() => execa("ip", ["netns", "delete", host]));
-        await execa(
-          "ip",
-          `link add eth0 netns ${host} type veth peer name host netns ${namespace}`.split(" "),
-        );
-        await execa("ip", `-n ${namespace} link set host master br0 up`.split(" "));
-        await inHost("ip address add 10.77.0.99/24 dev eth0");
-        await inHost("ip link set eth0 up");
+    test("another host cannot take over a running node, whose job continues", timeLimit(300), async (t) => {
+      const { namespace, shared } = cluster.paths;
+      const host = `${namespace}-host`;
+      const inHost = async (line: string): Promise<string> =>
+        (await execa("ip", ["netns", "exec", host, ...line.split(" ")], { all: true, reject: false })).all;
+      await execa("ip", ["netns", "add", host]);
+      t.after(() => execa("ip", ["netns", "delete", host]));
+      await execa("ip", `link add eth0 netns ${host} type veth peer name host netns ${namespace}`.split(" "));
+      await execa("ip", `-n ${namespace} link set host master br0 up`.split(" "));
+      await inHost("ip address add 10.77.0.99/24 dev eth0");
+      await inHost("ip link set eth0 up");
 
-        installAsBuilder(shared);
-        const wait = "touch job-started; until [ -e /tmp/enough ]; do sleep 1; done; hostname";
-        const job = on("n002", `cd /shared && node as-builder.cjs 'mexec -n n001 sh -c "${wait}"'`);
-        await Promise.race([
-          job,
-          eventually("the job runs", 60, async () => existsSync(join(shared, "job-started")) || undefined),
-        ]);
-        const boot = (await cluster.eventsOf("n001")).at(-1)?.boot;
+      installAsBuilder(shared);
+      const wait = "touch job-started; until [ -e /tmp/enough ]; do sleep 1; done; hostname";
+      const job = on("n002", `cd /shared && node as-builder.cjs 'mexec -n n001 sh -c "${wait}"'`);
+      await Promise.race([
+        job,
+        eventually("the job runs", 60, async () => existsSync(join(shared, "job-started")) || undefined),
+      ]);
+      const boot = (await cluster.eventsOf("n001")).at(-1)?.boot;
 
-        const script = `http://10.77.0.1:8080/boot/${(await nodeOf("n001")).macs[0]}/script.ipxe`;
-        assert.match(await inHost(`curl -sS ${script}`), /10\.77\.0\.99 is not an address of this node/);
-        const fromHead = await execa("ip", ["netns", "exec", namespace, "curl", "-sS", script]);
-        assert.match(fromHead.stdout, /is an address of the head/);
-        assert.match(await on("n001", `wget -qO- ${script}`), /still sending reports/);
-        assert.match(await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`), /NFS4ERR/);
-        // The client list of the NFS server changes under the running nodes.
-        expectSuccess(await provision("add-node", "n099", "--ip", "10.77.0.99"), ["add-node"]);
-        await eventually(
-          "the added host can mount",
-          30,
-          async () =>
-            (await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`)).includes("job-started") || undefined,
-        );
+      const script = `http://10.77.0.1:8080/boot/${(await nodeOf("n001")).macs[0]}/script.ipxe`;
+      assert.match(await inHost(`curl -sS ${script}`), /10\.77\.0\.99 is not an address of this node/);
+      const fromHead = await execa("ip", ["netns", "exec", namespace, "curl", "-sS", script]);
+      assert.match(fromHead.stdout, /is an address of the head/);
+      assert.match(await on("n001", `wget -qO- ${script}`), /still sending reports/);
+      assert.match(await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`), /NFS4ERR/);
+      // The client list of the NFS server changes under the running nodes.
+      expectSuccess(await provision("add-node", "n099", "--ip", "10.77.0.99"), ["add-node"]);
+      await eventually(
+        "the added host can mount",
+        30,
+        async () =>
+          (await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`)).includes("job-started") || undefined,
+      );
 
-        await on("n001", "touch /tmp/enough; echo still mounted >/shared/note");
-        assert.equal(await job, "n001");
-        assert.equal((await cluster.eventsOf("n001")).at(-1)?.boot, boot);
-        const why = await cluster.why("n001");
-        assert.equal(why.phase, "up");
-        assert.match(why.findings.join("\n"), /10\.77\.0\.99 requested the boot script/);
-        expectSuccess(await provision("remove-node", "n099"), ["remove-node"]);
-      },
-    );
+      await on("n001", "touch /tmp/enough; echo still mounted >/shared/note");
+      assert.equal(await job, "n001");
+      assert.equal((await cluster.eventsOf("n001")).at(-1)?.boot, boot);
+      const why = await cluster.why("n001");
+      assert.equal(why.phase, "up");
+      assert.match(why.findings.join("\n"), /10\.77\.0\.99 requested the boot script/);
+      expectSuccess(await provision("remove-node", "n099"), ["remove-node"]);
+    });
   },
   { incidents: /requested the boot script/ },
 );
 
 // The remaining tests leave the nodes booting or switched off.
-longTest("a node that is reset boots again by itself", { timeout: 300_000 }, async (t) => {
+longTest("a node that is reset boots again by itself", timeLimit(300), async (t) => {
   const before = await on("n001", bootId);
   const resetAtMs = Date.now();
   expectSuccess(await lab("power", "n001", "reset"), ["power reset"]);
@@ -265,7 +256,7 @@ longTest("a node that is reset boots again by itself", { timeout: 300_000 }, asy
 
 test(
   "a killed agent restarts, and nodes report a shutdown and reboot on request",
-  { timeout: 300_000 },
+  timeLimit(300),
   async () => {
     // The agent comes back when it ends by itself, and is not taken for a machine that stops.
     const agent = await on("n001", "cat /run/provision/agent.pid");
@@ -287,7 +278,7 @@ test(
   },
 );
 
-test("a simulated IPMI BMC powers a machine and carries its console", { timeout: 300_000 }, async (t) => {
+test("a simulated IPMI BMC powers a machine and carries its console", timeLimit(300), async (t) => {
   const { namespace, name } = cluster.paths;
   const labPower = (state: string): string =>
     `setsid ${provisionCommand} lab power --name ${name} n002 ${state} >/dev/null 2>&1 &`;

@@ -8,13 +8,14 @@ import { documentedBlocks } from "../support/documented-commands.ts";
 import { labFileServer } from "../support/lab-file-server.ts";
 import { storeOnBase } from "../support/private-store.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /** Runs the commands of docs/example-site.md. Each test continues from the one before. */
 const { name, paths, lab, on, provision, waitForPhase } = bootLab();
 const store = await storeOnBase("example-site");
 const blocksOf = (heading: string, language: string): string[] =>
   documentedBlocks("example-site.md", heading, language);
-const limit = { timeout: 3_600_000 };
+const limit = timeLimit(3600);
 after(() => lab("down"));
 
 /** Runs a script of the page in this test's lab, and with its image store. */

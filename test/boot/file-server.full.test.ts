@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 // n002 is the file server, with the kernel's NFS server. n001 mounts from it. The Kerberos KDC runs beside the lab's head.
 
@@ -67,7 +68,7 @@ async function lockOnClient(): Promise<void> {
   await eventually("the server has the lock", 180, async () => (await isLockedOnServer()) || undefined);
 }
 
-test("a node boots with mounts from a file server", { timeout: 3_600_000 }, async () => {
+test("a node boots with mounts from a file server", timeLimit(3600), async () => {
   writeFileSync(configFile, kerberosConfig);
   await kerberos`kdb5_util create -s -P unused`;
   const mounts = {
@@ -95,7 +96,7 @@ test("a node boots with mounts from a file server", { timeout: 3_600_000 }, asyn
   await waitForPhase("n001", 600, "up");
 });
 
-test("it mounts with NFSv3, and the server sees its lock", { timeout: 600_000 }, async () => {
+test("it mounts with NFSv3, and the server sees its lock", timeLimit(600), async () => {
   assert.match(await on("n001", "grep ' /old ' /proc/mounts"), / nfs .*vers=3,.*local_lock=none/);
   assert.equal(await isLockedOnServer(), false);
   await lockOnClient();
@@ -107,7 +108,7 @@ test("it mounts with Kerberos", async () => {
 });
 
 // The second reset shows that each boot sends a new state number.
-test("after each crash, the server releases the node's locks", { timeout: 3_600_000 }, async () => {
+test("after each crash, the server releases the node's locks", timeLimit(3600), async () => {
   for (let crash = 1; crash <= 2; crash += 1) {
     assert.equal(await isLockedOnServer(), true);
     await resetClient();

@@ -6,13 +6,14 @@ import { createHeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";
 import { quotedArgumentFlags, receivedQuotedArgument } from "../support/quoted-argument.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 const mac = "52:54:00:77:00:42";
 const byHttp = "52:54:00:77:00:43";
 
 test(
   "UEFI takes GRUB from the network, which waits for a machine that nobody knows, and boots it once it is a node; by HTTP Boot all goes by HTTP",
-  { timeout: 900_000 },
+  timeLimit(900),
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });

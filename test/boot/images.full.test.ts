@@ -8,6 +8,7 @@ import type { ImageChangeResponse, ImagesResponse } from "../../server/state/mod
 import type { RenderResponse } from "../../server/state/model/responses/boots.ts";
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /**
  * Two versions of one image; n001 has its root in memory, and a bond; n002 by NFS, boots by UEFI from its second port, and is the canary. Booted once,
@@ -20,34 +21,31 @@ const canary = "20991231-0000000f";
 /** MAC of n002's. */
 let bootPort = "";
 
-before(
-  async () => {
-    removeOldStores();
-    images = await brokenImages();
-    const directory = join(images.store, "debian-13");
-    stable = await secondVersion(directory);
-    expectSuccess(await lab("up", "--nodes", "0", "--image-store", images.store), ["lab up"]);
-    expectSuccess(await provision("promote-image", `debian-13@${canary}`, "--tag", "canary"), ["promote"]);
-    expectSuccess(await provision("add-group", "few", "--image", "debian-13:canary"), ["add-group"]);
-    // Strangers wait in their loaders: neither boots before it is what it is to be.
-    const memory = ["--memory", "768", "--unknown"];
-    const first = await addMachine("n001", ...memory, "--onboard", "2xvirtio");
-    const uefi = ["--firmware", "uefi", "--onboard", "3xvirtio", "--boot-port", "onboard/2"];
-    const second = await addMachine("n002", ...memory, ...uefi);
-    [, bootPort = ""] = second;
-    const bond = ["bonds.bond0.ports=lan1,lan2", "bonds.bond0.addresses=dhcp", "root=ram"];
-    const ports = [1, 2].map((port) => `interfaces.lan${port}={"card":"onboard","port":${port}}`);
-    // The image starts the one, and masks the other.
-    const services = ["systemd-tmpfiles-clean.timer=off", "mdcheck_start.timer=on"].map(
-      (each) => `services.${each}`,
-    );
-    const file = ["content=hello", "owner=daemon:adm"].map((each) => `files./etc/greeting.${each}`);
-    const settings = [...ports, ...bond, ...services, ...file].flatMap((setting) => ["--setting", setting]);
-    await addNode("n001", first, "10.77.0.11", ...settings);
-    await addNode("n002", second, "10.77.0.12", "--group", "few");
-  },
-  { timeout: 120_000 },
-);
+before(async () => {
+  removeOldStores();
+  images = await brokenImages();
+  const directory = join(images.store, "debian-13");
+  stable = await secondVersion(directory);
+  expectSuccess(await lab("up", "--nodes", "0", "--image-store", images.store), ["lab up"]);
+  expectSuccess(await provision("promote-image", `debian-13@${canary}`, "--tag", "canary"), ["promote"]);
+  expectSuccess(await provision("add-group", "few", "--image", "debian-13:canary"), ["add-group"]);
+  // Strangers wait in their loaders: neither boots before it is what it is to be.
+  const memory = ["--memory", "768", "--unknown"];
+  const first = await addMachine("n001", ...memory, "--onboard", "2xvirtio");
+  const uefi = ["--firmware", "uefi", "--onboard", "3xvirtio", "--boot-port", "onboard/2"];
+  const second = await addMachine("n002", ...memory, ...uefi);
+  [, bootPort = ""] = second;
+  const bond = ["bonds.bond0.ports=lan1,lan2", "bonds.bond0.addresses=dhcp", "root=ram"];
+  const ports = [1, 2].map((port) => `interfaces.lan${port}={"card":"onboard","port":${port}}`);
+  // The image starts the one, and masks the other.
+  const services = ["systemd-tmpfiles-clean.timer=off", "mdcheck_start.timer=on"].map(
+    (each) => `services.${each}`,
+  );
+  const file = ["content=hello", "owner=daemon:adm"].map((each) => `files./etc/greeting.${each}`);
+  const settings = [...ports, ...bond, ...services, ...file].flatMap((setting) => ["--setting", setting]);
+  await addNode("n001", first, "10.77.0.11", ...settings);
+  await addNode("n002", second, "10.77.0.12", "--group", "few");
+}, timeLimit(120));
 
 after(async () => {
   await lab("down");
@@ -79,7 +77,7 @@ const bootsNext = async (node: string): Promise<string> => (await json<RenderRes
 
 test(
   "a root in memory and one by NFS come up side by side, each of its own version of one image",
-  { timeout: 800_000 },
+  timeLimit(800),
   async (t) => {
     await waitForPhase("n001", 330, "up");
     await waitForPhase("n002", 120, "up");
@@ -125,7 +123,7 @@ test(
 
 test(
   "a canary is promoted and rolled back: what each node boots next follows, what runs cannot be removed",
-  { timeout: 60_000 },
+  timeLimit(60),
   async () => {
     const now = async (): Promise<string[]> => [await bootsNext("n001"), await bootsNext("n002")];
     assert.deepEqual(await now(), [`debian-13@${stable}`, `debian-13@${canary}`]);

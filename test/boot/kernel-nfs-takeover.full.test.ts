@@ -16,13 +16,14 @@ import { run } from "../../server/base/os/processes.ts";
 import { inNamespace } from "../../server/state/host/namespace.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { bundleDriver, jsonAfter, runInGuest } from "../support/nfs-guest.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { startUncachedReads } from "../support/uncached-reads.ts";
 
 const address = "10.77.0.250" as Ipv4;
 
 test(
   "a node reads uncached files of its root through a takeover between two kernel servers",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async (t) => {
     const { lab, on, provision, paths, waitForPhase } = bootLab(`nfsd-${process.pid}`);
     const catalog = createImageCatalog(imageStore);

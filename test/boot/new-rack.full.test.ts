@@ -16,12 +16,13 @@ import {
   tracesOf,
 } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 const before = machineBefore();
 const { lab, on, paths, provision, nodeOf, waitForPhase } = bootLab();
 after(() => lab("down"));
 
-const long = { timeout: 1_600_000 };
+const long = timeLimit(1600);
 const names = ["n001", "n002", "n003", "n004"];
 const run = async (...words: string[]) => expectSuccess(await provision(...words), words).stdout;
 const inside = (namespace: string, command: string) =>

@@ -7,6 +7,7 @@ import { sourceOf } from "../bench/sources.ts";
 import { cacheDirectory } from "../bench/workplace.ts";
 import { bootLab, checkout, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { labBuild, writeProgram } from "../support/lab-build.ts";
+import { scaled } from "../support/time-limit.ts";
 
 /**
  * Diskless nodes with one processor each, booted once: four, and a program that is made up. By hand, `ONE_COMPUTER=6` has so many of them build
@@ -37,12 +38,12 @@ before(
       "--image-store",
       imageStore,
     ];
-    expectSuccess(await lab("up", ...rack, "--timeout", `${300 * patience}`), ["lab up"]);
+    expectSuccess(await lab("up", ...rack, "--timeout", `${scaled(300 * patience)}`), ["lab up"]);
     if (replayed === undefined) writeProgram(tree, 24, 40);
     else await layLua();
     await build.prepare();
   },
-  { timeout: 400_000 * patience },
+  { timeout: scaled(400_000) * patience },
 );
 
 after(async () => void (await lab("down")));
@@ -112,7 +113,7 @@ const knows = async (node: string): Promise<Seen> =>
 
 test(
   "a build that one node starts spreads evenly, and finishes although a node loses power",
-  { timeout: 600_000 * patience },
+  { timeout: scaled(600_000) * patience },
   async (t) => {
     const expected = await build.expectedDigest();
     for (const name of names) {

@@ -8,10 +8,11 @@ import { labKernelArguments } from "../../server/testbed/lab/kernel-arguments.ts
 import { imageStore } from "../support/boot-lab.ts";
 import { treeChanges } from "../support/file-tree.ts";
 import { headAddress, HeadVm, nodeAddress, nodeMac } from "../support/head-vm.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /** The life of the Debian package on a Debian 13 head with systemd as PID 1. Each test continues from the one before. */
 const directory = mkdtempSync(join(tmpdir(), "provision-package-"));
-const limit = { timeout: 2_400_000 };
+const limit = timeLimit(2400);
 let vm: HeadVm;
 let cleanSystem: Record<string, string>;
 

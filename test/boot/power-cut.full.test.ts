@@ -4,13 +4,14 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 const rack = bootLab();
 const { lab, provision, paths, eventsOf, waitForPhase } = rack;
 after(() => lab("down"));
 
 const nodes = ["n001", "n002", "n003", "n004", "n005"];
-const limit = { timeout: 7_200_000 };
+const limit = timeLimit(7200);
 
 const inLab = async (verb: string, ...words: string[]) =>
   expectSuccess(await lab(verb, ...words), [verb, ...words]);

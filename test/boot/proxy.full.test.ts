@@ -6,6 +6,7 @@ import type { EventsResponse } from "../../server/state/model/responses/events.t
 import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { foreignServer, startDnsmasq } from "../support/foreign-dhcp.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /**
  * Two machines, one with BIOS and one with UEFI, on a network where dnsmasq gives out the addresses and the lab's head
@@ -33,19 +34,16 @@ async function plugInRouter(): Promise<void> {
   );
 }
 
-before(
-  async () => {
-    expectSuccess(await lab("up", "--nodes", "0"), ["lab up"]);
-    await plugInRouter();
-    expectSuccess(await lab("head", "kill"), ["lab head kill"]);
-    const config = readFileSync(paths.config, "utf8");
-    assert.match(config, /^pool: /m);
-    writeFileSync(paths.config, `${config.replace(/^pool: .*$/m, "")}\ndhcp:\n  mode: proxy\n`);
-    expectSuccess(await lab("head", "start"), ["lab head start"]);
-    for (const { firmware } of nodes) expectSuccess(await lab("add", "--firmware", firmware), ["lab add"]);
-  },
-  { timeout: 120_000 },
-);
+before(async () => {
+  expectSuccess(await lab("up", "--nodes", "0"), ["lab up"]);
+  await plugInRouter();
+  expectSuccess(await lab("head", "kill"), ["lab head kill"]);
+  const config = readFileSync(paths.config, "utf8");
+  assert.match(config, /^pool: /m);
+  writeFileSync(paths.config, `${config.replace(/^pool: .*$/m, "")}\ndhcp:\n  mode: proxy\n`);
+  expectSuccess(await lab("head", "start"), ["lab head start"]);
+  for (const { firmware } of nodes) expectSuccess(await lab("add", "--firmware", firmware), ["lab add"]);
+}, timeLimit(120));
 
 after(async () => {
   await lab("down");

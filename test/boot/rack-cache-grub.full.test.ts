@@ -16,13 +16,14 @@ import {
   startCache,
 } from "../support/rack-cache.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 const print = (event: EventResponse): string =>
   "via" in event ? `${event.kind} ${event.cache ?? "head"}` : event.kind;
 
 test(
   "GRUB loads from the cache, and from the head if the cache does not answer it",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [{ name: "cache", address: `${cacheAddress}/24` }] });

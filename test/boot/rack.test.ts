@@ -5,6 +5,7 @@ import { bootLab, expectSuccess, machineBefore, namespaceInode, tracesOf } from 
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 import { labParts } from "../support/lab-part.ts";
 import { fullRun } from "../support/long-test.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { testAccounts } from "./rack/accounts.ts";
 import { testAdministration } from "./rack/administration.ts";
 import { testAgentCpus } from "./rack/agent-cpus.ts";
@@ -35,23 +36,20 @@ const machine = machineBefore();
 let images: BrokenImages | undefined;
 let inode: number | undefined;
 
-before(
-  async () => {
-    removeOldStores();
-    images = await brokenImages();
-    expectSuccess(
-      await lab("up", "--nodes", "2", "--firmware", "bios,uefi", "--image-store", images.store, "--no-wait"),
-      ["lab up"],
-    );
-    expectSuccess(await lab("power", "n002", "off"), ["power off"]);
-    expectSuccess(await provision("set-node", "n002", "--setting", "root=nfs-directory"), ["set-node"]);
-    await wire.begin();
-    expectSuccess(await lab("power", "n002", "on"), ["power on"]);
-    await Promise.all(nodes.map((name) => waitForPhase(name, 480, "up")));
-    inode = namespaceInode(paths);
-  },
-  { timeout: 540_000 },
-);
+before(async () => {
+  removeOldStores();
+  images = await brokenImages();
+  expectSuccess(
+    await lab("up", "--nodes", "2", "--firmware", "bios,uefi", "--image-store", images.store, "--no-wait"),
+    ["lab up"],
+  );
+  expectSuccess(await lab("power", "n002", "off"), ["power off"]);
+  expectSuccess(await provision("set-node", "n002", "--setting", "root=nfs-directory"), ["set-node"]);
+  await wire.begin();
+  expectSuccess(await lab("power", "n002", "on"), ["power on"]);
+  await Promise.all(nodes.map((name) => waitForPhase(name, 480, "up")));
+  inode = namespaceInode(paths);
+}, timeLimit(540));
 
 after(async () => {
   await lab("down");

@@ -7,6 +7,7 @@ import type { EventResponse } from "../../server/state/model/responses/events.ts
 import { eventsUntil, type FirmwareMachine, startFirmwareMachine } from "../support/firmware-machine.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack } from "../support/netns.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /**
  * Machines that reach the head only through a router with ISC's dhcrelay, which adds option 82 and brings back only replies
@@ -45,7 +46,7 @@ describe("behind a relay", { concurrency: true }, () => {
 
   it(
     "BIOS with a plain PXE ROM and UEFI PXE take their loaders by TFTP from beyond the router, and begin to boot",
-    { timeout: 1_800_000 },
+    timeLimit(1800),
     async () => {
       const machines = [
         { name: "n002", ip: "10.79.0.12", mac: "52:54:00:79:00:02", boots: "bios", firmware: "bios" },
@@ -71,7 +72,7 @@ describe("behind a relay", { concurrency: true }, () => {
 
   it(
     "UEFI HTTP Boot: a machine known by its relay port has its root from the head",
-    { timeout: 1_800_000 },
+    timeLimit(1800),
     async () => {
       await addNode("n001", "--ip", "10.78.0.11", "--relay-port", "10.78.0.1/far");
       await start({ mac: "52:54:00:78:00:43", boots: "http", bridge: "far" });

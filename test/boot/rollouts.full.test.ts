@@ -7,10 +7,11 @@ import type { RolloutResponse } from "../../server/state/model/responses/rollout
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { assertKexecBoot, currentBoot, waitUntilJoined } from "../support/kexec-boot.ts";
 import { type PrivateStore, privateStore } from "../support/private-store.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 const rack = bootLab();
 const { lab, on, json, provision, nodeOf } = rack;
-const long = { timeout: 1_800_000 };
+const long = timeLimit(1800);
 const [good, broken] = ["20990101-00000001", "20990101-00000002"];
 let images: PrivateStore;
 

@@ -7,10 +7,11 @@ import { inNamespace } from "../../server/state/host/namespace.ts";
 import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
 import { siteController } from "../support/site-controller.ts";
 import { slurmStore } from "../support/slurm-rack.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 test(
   "a lab node runs a job of a separate slurmctld, and a reboot waits for it",
-  { timeout: 3_600_000 },
+  timeLimit(3600),
   async (t) => {
     const { lab, on, provision, paths, waitForPhase } = bootLab(`slurm-site-${process.pid}`);
     const images = await slurmStore();

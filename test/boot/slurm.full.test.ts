@@ -21,6 +21,7 @@ import { storeWithPackages } from "../support/private-store.ts";
 import { ansibleCommand, writeInventoryScript } from "../support/ssh-packages.ts";
 import { testSupervision } from "../support/supervisor-contract.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 
 const { lab, on, json, provision, paths, waitForPhase } = bootLab(`slurm-${process.pid}`);
 const images = await storeWithPackages([...mpiPackages, "python3"]);
@@ -28,7 +29,7 @@ const currentImage = (): string => readlinkSync(join(images.store, "debian-13/cu
 const plainImage = currentImage();
 /** Stands for the head's root file system, so that nothing is installed on this machine. */
 const headRoot = images.files;
-const long = { timeout: 1_800_000 };
+const long = timeLimit(1800);
 
 const run = async (...words: string[]): Promise<string> =>
   expectSuccess(await provision(...words), words).stdout;
@@ -118,7 +119,7 @@ test("Debian's Ansible pings every node through the exported inventory", long, a
     "--private-key",
     paths.key,
     "--timeout",
-    "60",
+    `${scaled(60)}`,
     "--one-line",
     "-m",
     "ping",
@@ -210,7 +211,7 @@ test("drain and reboot wait for a Slurm job, and disable refuses to lose it", lo
   });
   assert.equal(await on("n002", "cat /proc/sys/kernel/random/boot_id"), bootId);
   await asUser("touch release");
-  await run("reboot", "n002", "--timeout", "500");
+  await run("reboot", "n002", "--timeout", `${scaled(500)}`);
   assert.equal(await asUser("cat result"), "finished");
   await statesAre(bothIdle);
 });
@@ -231,7 +232,7 @@ test("a restart of the agent and of slurmd harms no job and does not wait again"
 test("drain --now cancels the node's Slurm jobs", long, async () => {
   await onHead("sbatch", "-w", "n001", "--wrap", "sleep 9999");
   await statesAre({ n001: /^allocated$/, n002: /^idle$/ });
-  await run("drain", "n001", "--now", "--timeout", "180");
+  await run("drain", "n001", "--now", "--timeout", `${scaled(180)}`);
   assert.equal(await onHead("squeue", "-h"), "");
   await run("undrain", "n001");
 });

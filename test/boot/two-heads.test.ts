@@ -23,6 +23,7 @@ import { cachedCompilerEnv } from "../support/cached-compiler.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { withLabLogs } from "../support/lab-logs.ts";
 import { longTest } from "../support/long-test.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 import { setRunning } from "../support/time-slices.ts";
 import { startUncachedReads, type UncachedReads } from "../support/uncached-reads.ts";
 
@@ -34,7 +35,7 @@ type Head = "pc1" | "pc2";
 const cluster = bootLab(`heads-${process.pid}`);
 const { lab, on, provision, json, paths, waitForPhase } = cluster;
 const machine = machineBefore();
-const limit = { timeout: 500_000 };
+const limit = timeLimit(500);
 let reads: UncachedReads;
 let token: string;
 
@@ -169,7 +170,7 @@ test(
     const headers = { authorization: `Bearer ${token}` };
     assert.equal((await fetch(`${api.url}/api/v1/nodes`, { headers })).status, 200);
 
-    const options = { cwd: "/", stdin: "ignore", reject: false, all: true, timeout: 60_000 } as const;
+    const options = { cwd: "/", stdin: "ignore", reject: false, all: true, timeout: scaled(60_000) } as const;
     const env = { PROVISION_AGENT_SOCKET: join(dirname(socket), "agent.sock") };
     let output = "";
     const runsJob = async (): Promise<true | undefined> => {

@@ -15,13 +15,14 @@ import {
 import { treeChanges } from "../support/file-tree.ts";
 import { headAddress, HeadVm, siteAddress } from "../support/head-vm.ts";
 import { slurmStore } from "../support/slurm-rack.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /**
  * The walk-through of docs/tutorial.md on a Debian 13 head with systemd, and then every service of the head under its unit. The machine
  * has no Internet access, so the package and the image are built here. Each test continues from the one before.
  */
 const images = await slurmStore();
-const limit = { timeout: 4_800_000 };
+const limit = timeLimit(4800);
 const mac = "52:54:00:12:34:01";
 const serials = deliveryList
   .split("\n")

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, it } from "node:test";
 import { createHeadProcess } from "../support/head-process.ts";
 import { withRack } from "../support/netns.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /** A client of BOOTP that is neither DHCP's nor ours: `ipconfig` of klibc, as Debian's initramfs has it. Needs root, klibc-utils. */
 const place = mkdtempSync(join(tmpdir(), "bootp-"));
@@ -12,7 +13,7 @@ after(() => rmSync(place, { recursive: true, force: true }));
 
 it(
   "klibc's ipconfig by BOOTP: a node's address, its name, and the root that is set for it",
-  { timeout: 60_000 },
+  timeLimit(60),
   async () => {
     await withRack({ clients: ["one"] }, async (rack) => {
       const head = createHeadProcess(rack, mkdtempSync(join(place, "head-")));

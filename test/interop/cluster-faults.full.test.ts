@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /** Jobs whose agents are stopped for longer than the keep-alive limits. Needs root, cgroup v2 and a C compiler. */
@@ -20,7 +21,7 @@ after(async () => {
   await cluster.dispose();
 });
 
-describe("a job", { timeout: 180_000 }, () => {
+describe("a job", timeLimit(180), () => {
   it("goes on when an agent is stopped for longer than an unplugged node is waited for", async () => {
     const job = cluster.run(1, "mexec", [
       "-n",

@@ -7,6 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa, type Options } from "execa";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /** Three whole agents in network namespaces, and what goes wrong around their jobs. Needs root, cgroup v2 and a C compiler. */
@@ -47,7 +48,7 @@ function atTerminal(script: string) {
   return { job, seen: () => text };
 }
 
-describe("a job", { timeout: 180_000 }, () => {
+describe("a job", timeLimit(180), () => {
   it("whose mexecd is killed ends, is begun anew elsewhere where that is asked for, and the node takes jobs again", async () => {
     const { command, isGone } = endless();
     const script = `echo up; [ -e begun ] || { touch begun; ${command}; }`;
@@ -158,7 +159,7 @@ describe("a job", { timeout: 180_000 }, () => {
   });
 });
 
-describe("two users", { timeout: 120_000 }, () => {
+describe("two users", timeLimit(120), () => {
   const ada = { uid: 64_001, gid: 64_001 };
   const grace = { uid: 64_002, gid: 64_002 };
 

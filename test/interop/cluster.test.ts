@@ -10,6 +10,7 @@ import { makeAuthority } from "../../server/nodes/trust/authority.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { identity } from "../support/mesh-scene.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 
 /** Four whole agents, each in a network namespace of its own. Needs root, cgroup v2 and a C compiler. */
 let cluster: ClusterRack;
@@ -36,14 +37,14 @@ after(async () => {
 
 /** Until an agent has said such a line. */
 async function said(id: number, text: RegExp): Promise<void> {
-  const deadline = performance.now() + 60_000;
+  const deadline = performance.now() + scaled(60_000);
   while (!cluster.said(id).some((line) => text.test(line))) {
     if (performance.now() > deadline) throw new Error(`not said: ${text}\n${cluster.said(id).join("\n")}`);
     await sleep(100);
   }
 }
 
-describe("whole agents", { timeout: 160_000 }, () => {
+describe("whole agents", timeLimit(160), () => {
   it("run a command where it is told, and where it is best, and say why", async () => {
     assert.deepEqual([...places.values()], [1, 2, 3, 4]);
     const best = await cluster.run(2, "mexec", ["--why", "--best", ...whereAmI], user);
@@ -148,7 +149,7 @@ describe("whole agents", { timeout: 160_000 }, () => {
   });
 });
 
-describe("a stranger on the network", { timeout: 120_000 }, () => {
+describe("a stranger on the network", timeLimit(120), () => {
   const dial = async (words: readonly string[]): Promise<string> => {
     const client = cluster.rack.client("n004").namespace;
     const argv = ["--net", `/run/netns/${client}`].join("=");
@@ -164,7 +165,7 @@ describe("a stranger on the network", { timeout: 120_000 }, () => {
     const { stdout, stderr } = await execa("nsenter", [argv, ...connect], {
       reject: false,
       input: "",
-      timeout: 30_000,
+      timeout: scaled(30_000),
     });
     return `${stdout}\n${stderr}`;
   };

@@ -11,6 +11,7 @@ import { createRack } from "../support/netns.ts";
 import type { ReportingNode } from "../support/reporting-nodes-driver.ts";
 import { startReportingNodes } from "../support/reporting-nodes.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 const markup = '<img src=x onerror="document.title=1"><b id="injected">';
@@ -61,7 +62,7 @@ const nodes = Array.from({ length: 23 }, (_, index): ReportingNode => {
   };
 });
 
-test("an administrator runs a rack of simulated machines from Chromium", { timeout: 900_000 }, async (t) => {
+test("an administrator runs a rack of simulated machines from Chromium", timeLimit(900), async (t) => {
   const directory = temporaryDirectory(t);
   const rack = await createRack({ clients: [{ name: "nodes", address: "10.77.0.150/24" }, "new"] });
   const head = createHeadProcess(rack, directory);
@@ -116,7 +117,10 @@ test("an administrator runs a rack of simulated machines from Chromium", { timeo
 
   await t.test("a discovered machine appears, is adopted with one click, and boots", async () => {
     const words = ["simulate", "--interface", "eth0", "--patience", "600", unknownMac];
-    const machine = rack.exec(rack.client("new"), [command, ...words], { timeout: 600_000, reject: false });
+    const machine = rack.exec(rack.client("new"), [command, ...words], {
+      timeout: scaled(600_000),
+      reject: false,
+    });
     await page.getByText("Becomes n025 at 10.77.0.").waitFor();
     await inspect(page, "overview-light");
     await button(`Adopt ${unknownMac} as n025`).click();

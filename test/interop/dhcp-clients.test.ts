@@ -8,6 +8,7 @@ import { encode } from "../../server/netboot/dhcp/encode.ts";
 import { DhcpHead } from "../support/dhcp-head.ts";
 import { ask, goldenPacket, ip, ownNetwork } from "../support/dhcp-scene.ts";
 import { type Rack, type RackHost, createRack, withRack } from "../support/netns.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /**
  * Independent DHCP clients against our server, each in a namespace of its own: ISC dhclient, busybox udhcpc, dhcpcd,
@@ -164,12 +165,12 @@ describe("clients", { concurrency: true }, () => {
   for (const [index, name] of Object.keys(programs).entries()) {
     const program = programs[name];
     assert.ok(program);
-    it(`${name}: a node's reserved address, renewed and given back`, { timeout: 60_000 }, async () => {
+    it(`${name}: a node's reserved address, renewed and given back`, timeLimit(60), async () => {
       const life = await lifeOf(program, rack.client(knownName(name)));
       assert.deepEqual(life, { address: `10.77.0.1${index}`, hostname: `n00${index}` });
     });
 
-    it(`${name}: an address of the pool, renewed and given back`, { timeout: 60_000 }, async () => {
+    it(`${name}: an address of the pool, renewed and given back`, timeLimit(60), async () => {
       const life = await lifeOf(program, rack.client(newName(name)));
       assert.match(life.address, /^10\.77\.0\.2\d\d$/);
     });
@@ -204,7 +205,7 @@ async function npmLease(
   });
 }
 
-it("npm dhcp: a node's reserved address with its name", { timeout: 60_000 }, async () => {
+it("npm dhcp: a node's reserved address with its name", timeLimit(60), async () => {
   const lease = await npmLease("known");
   assert.equal(lease.address, "10.77.0.14");
   assert.equal(lease.options["hostname"], "n004");
@@ -212,13 +213,13 @@ it("npm dhcp: a node's reserved address with its name", { timeout: 60_000 }, asy
   assert.equal(lease.options["netmask"], "255.255.255.0");
 });
 
-it("npm dhcp: an address of the pool", { timeout: 60_000 }, async () => {
+it("npm dhcp: an address of the pool", timeLimit(60), async () => {
   assert.match((await npmLease("new")).address, /^10\.77\.0\.2\d\d$/);
 });
 
 it(
   "a head with three interfaces, told to serve one: not one packet of its DHCP leaves by the other two",
-  { timeout: 60_000 },
+  timeLimit(60),
   async () => {
     const networks = ["br0", "br1", "br2"].map((name, index) => ({
       name,

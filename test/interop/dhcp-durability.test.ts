@@ -10,12 +10,13 @@ import {
   way,
 } from "../support/lease-durability.ts";
 import { double, filter, lose, reorder } from "../support/packet-filters.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 test("killed 3 times under load, the head keeps every lease it acknowledged", (t) => killUnderLoad(t, 3));
 
 test(
   "where datagrams are lost, doubled and overtaken, every client comes to one address of its own",
-  { timeout: 120_000 },
+  timeLimit(120),
   async (t) => {
     const { rack, head } = await rackWithHead(t);
     await head.start();

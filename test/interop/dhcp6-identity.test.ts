@@ -9,6 +9,7 @@ import { type Uuid, uuidTheOtherWayRound } from "../../server/state/model/machin
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack, type RackHost } from "../support/netns.ts";
 import { readFromHead } from "../support/head-socket.ts";
+import { scaled } from "../support/time-limit.ts";
 
 /**
  * ISC dhclient by IPv6, alone and behind ISC's dhcrelay, and whose machine a real head takes it for. Needs root and
@@ -137,9 +138,9 @@ async function hasItsAddress(rack: Rack, host: RackHost): Promise<void> {
 }
 
 async function until<T>(what: string, ask: () => Promise<T | undefined>, seconds = 60): Promise<T> {
-  for (const end = Date.now() + seconds * 1000; Date.now() < end; await delay(250)) {
+  for (const end = Date.now() + scaled(seconds) * 1000; Date.now() < end; await delay(250)) {
     const answer = await ask();
     if (answer !== undefined) return answer;
   }
-  throw new Error(`not within ${seconds} s: ${what}`);
+  throw new Error(`not within ${scaled(seconds)} s: ${what}`);
 }

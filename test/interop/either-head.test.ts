@@ -16,6 +16,7 @@ import { writeImageVersions } from "../support/image-versions.ts";
 import { longTest } from "../support/long-test.ts";
 import { copyStoreToHeads } from "../support/pair-stores.ts";
 import { privateStore } from "../support/private-store.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 // The test injects no fault, so a busy machine must not cause a takeover.
@@ -41,7 +42,7 @@ function knowsActiveHead(head: PairMachine): Promise<void> {
   );
 }
 
-test("mexec, backup FILE and builds work on the standby", { timeout: 600_000 }, async (t) => {
+test("mexec, backup FILE and builds work on the standby", timeLimit(600), async (t) => {
   const { rack, heads, ready } = await createHeadPair(t, {
     nfsBackend: "none",
     headAgent: true,
@@ -116,7 +117,7 @@ test("mexec, backup FILE and builds work on the standby", { timeout: 600_000 }, 
           stdin: "ignore",
           reject: false,
           all: true,
-          timeout: 30_000,
+          timeout: scaled(30_000),
         } as const;
         const words = ["-n", "n1", "readlink", "/proc/self/ns/net"];
         let output = "";
@@ -134,7 +135,7 @@ test("mexec, backup FILE and builds work on the standby", { timeout: 600_000 }, 
   });
 });
 
-longTest("build-image works on the standby", { timeout: 1_200_000 }, async (t) => {
+longTest("build-image works on the standby", timeLimit(1200), async (t) => {
   const { heads, ready } = await createHeadPair(t, { nfsBackend: "none" });
   // The busybox image takes its kernel from the Debian image.
   const debian = await privateStore("debian-13");

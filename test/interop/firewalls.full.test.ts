@@ -8,6 +8,7 @@ import type { CheckJson } from "../../server/state/model/check.ts";
 import { createHeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /** scripts/setup --test unpacks firewalld and ufw there. They run only in the namespaces of these tests. */
@@ -38,7 +39,7 @@ async function startMachine(t: TestContext, firewall: string) {
   const run = async (command: string) =>
     (
       await execa("nsenter", [`--target=${machine.pid}`, "--mount", "--net", "sh", "-ec", command], {
-        timeout: 300_000,
+        timeout: scaled(300_000),
       })
     ).stdout;
   const isReachable = async () =>
@@ -73,7 +74,7 @@ const firewalls = {
 };
 
 for (const [name, { start, openSome, reset }] of Object.entries(firewalls)) {
-  test(`doctor reports what ${name} blocks, and its commands open it`, { timeout: 600_000 }, async (t) => {
+  test(`doctor reports what ${name} blocks, and its commands open it`, timeLimit(600), async (t) => {
     const { run, isReachable, doctor } = await startMachine(t, name);
     assert.deepEqual(await doctor(), []);
     await run(`${start}; ${openSome}`);

@@ -4,9 +4,10 @@ import { test } from "node:test";
 import { findHaproxy } from "../../server/workload/balancer/haproxy-process.ts";
 import { isRunning, waitForEnd } from "../../server/base/os/processes.ts";
 import { FrontendRack } from "../support/frontend-rack.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
-test("a new head replaces a hung HAProxy that the previous head left", { timeout: 400_000 }, async (t) => {
+test("a new head replaces a hung HAProxy that the previous head left", timeLimit(400), async (t) => {
   const rack = await FrontendRack.start(1);
   t.after(() => rack.dispose());
   await rack.run("add-service", "web", "--nodes", "@web", "--port", "8080", "--listen", ":80");

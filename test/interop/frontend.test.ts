@@ -11,6 +11,7 @@ import { writeCertificate } from "../support/certificates.ts";
 import { FrontendRack, headAddress } from "../support/frontend-rack.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { startLoad } from "../support/open-load.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 import { provisionOrThrow } from "../unit/cli/in-process.ts";
 
@@ -20,7 +21,7 @@ let state: string;
 const nodes = ["n1", "n2", "n3"];
 const url = `http://${headAddress}/`;
 const allUp = "n1:up n2:up n3:up";
-const options = { timeout: 300_000 };
+const options = timeLimit(300);
 
 before(async () => {
   rack = await FrontendRack.start(nodes.length);

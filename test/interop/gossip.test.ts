@@ -6,9 +6,10 @@ import { after, before, test } from "node:test";
 import { encodeMessage } from "../../agent/gossip/message.ts";
 import { GossipProcess, gossipClients, writeMembership } from "../support/gossip-rack.ts";
 import { createRack, type Rack } from "../support/netns.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /** Detects a hang. */
-const options = { timeout: 90_000 };
+const options = timeLimit(90);
 
 /** Five members, each in a network namespace, and a stranger on their network. */
 const ids = [1, 2, 3, 4, 5];

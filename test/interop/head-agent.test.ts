@@ -22,6 +22,7 @@ import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-ima
 import type { ClusterFile } from "../support/cluster-driver.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack } from "../support/netns.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 
 /** A real head with its agent, and a node whose agent is certified by it. Needs root, cgroup v2 and a C compiler. */
 let rack: Rack;
@@ -59,13 +60,13 @@ async function run(name: string, ...argv: string[]) {
     env,
     extendEnv: false,
     reject: false,
-    timeout: 60_000,
+    timeout: scaled(60_000),
   });
   return { stdout, stderr, exitCode };
 }
 
 async function until(what: string, done: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 40_000;
+  const deadline = performance.now() + scaled(40_000);
   while (!(await done())) {
     if (performance.now() > deadline) throw new Error(`${what} does not come about\n${head.said()}`);
     await sleep(100);
@@ -148,7 +149,7 @@ after(async () => {
   rmSync(place, { recursive: true });
 });
 
-describe("the head as a member of its cluster", { timeout: 120_000 }, () => {
+describe("the head as a member of its cluster", timeLimit(120), () => {
   it("hears of the node's load, runs commands there and at home, and lists the jobs", async () => {
     await until("n001 alive", () => knows("n001"));
     const there = await run("mexec", "-n", "n001", "readlink", "/proc/self/ns/net");
@@ -174,7 +175,7 @@ describe("the head as a member of its cluster", { timeout: 120_000 }, () => {
   });
 });
 
-describe("a stranger asks the head for a certificate or the members", { timeout: 120_000 }, () => {
+describe("a stranger asks the head for a certificate or the members", timeLimit(120), () => {
   const paths = ["/node/n001/certificate", "/node/n001/members"];
   const refusedBy = async (client: string, bearer: string | undefined, key = publicKey): Promise<void> => {
     for (const path of paths) {
@@ -223,7 +224,7 @@ describe("a stranger asks the head for a certificate or the members", { timeout:
   });
 });
 
-describe("at its end", { timeout: 120_000 }, () => {
+describe("at its end", timeLimit(120), () => {
   it("a head that stops leaves no process of its agent, nor does one that is killed", async () => {
     assert.ok(agentProcesses().length > 0);
     await head.stop();

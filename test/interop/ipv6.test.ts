@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { createHeadProcess } from "../support/head-process.ts";
 import { type Rack, type RackHost, withRack } from "../support/netns.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /**
@@ -42,7 +43,7 @@ async function replug(rack: Rack, host: RackHost): Promise<void> {
 }
 
 describe("a head with an IPv6 network", () => {
-  it("announces it, gives every port its address, and serves boots by it", { timeout: 90_000 }, async () => {
+  it("announces it, gives every port its address, and serves boots by it", timeLimit(90), async () => {
     await withRack({ clients: ["n001"] }, async (rack) => {
       await rack.exec(rack.head, ["ip", "address", "add", "fd77::1/64", "dev", rack.head.device, "nodad"]);
       const head = createHeadProcess(rack, mkdtempSync(join(place, "head-")), {
@@ -143,52 +144,48 @@ describe("a head with an IPv6 network", () => {
 });
 
 describe("a head without one", () => {
-  it(
-    "tells its nodes that there is no router, them alone, and nobody else",
-    { timeout: 60_000 },
-    async () => {
-      await withRack({ clients: ["n001", "stranger"] }, async (rack) => {
-        const head = createHeadProcess(rack, mkdtempSync(join(place, "head-")));
-        const [node, stranger] = [rack.client("n001"), rack.client("stranger")];
-        await head.provision("add-node", "n001", "--mac", node.mac, "--ip", "10.77.0.11");
-        await head.start();
-        try {
-          const filter = "icmp6 and (ip6[40] == 133 or ip6[40] == 134)";
-          const capture = rack.spawn(rack.head, [
-            "tcpdump",
-            "-l",
-            "-n",
-            "--immediate-mode",
-            "-i",
-            rack.head.device,
-            filter,
-          ]);
-          let seen = "";
-          capture.stdout?.on("data", (text: Buffer) => (seen += text.toString()));
-          capture.stderr?.on("data", (text: Buffer) => (seen += text.toString()));
-          await until("tcpdump is listening", () => seen.includes("listening on"));
-          await replug(rack, stranger);
-          const linkLocal = (host: RackHost): string => `fe80::5054:ff:fe77:${Number(host.mac.slice(-2))}`;
-          await until("the stranger has looked for a router", async () =>
-            seen.includes(`${linkLocal(stranger)} > ff02::2`),
-          );
-          await replug(rack, node);
-          await until("the node was answered", async () =>
-            seen.includes(`> ${linkLocal(node)}: ICMP6, router advertisement`),
-          );
-          capture.kill("SIGINT");
-          await capture;
-          const answers = seen.split("\n").filter((line) => line.includes("router advertisement"));
-          assert.ok(
-            answers.every((line) => line.includes(`> ${linkLocal(node)}:`)),
-            answers.join("\n"),
-          );
-          const { stdout } = await rack.exec(node, ["ip", "-6", "route", "show"]);
-          assert.doesNotMatch(stdout, /default|fd77/);
-        } finally {
-          await head.stop();
-        }
-      });
-    },
-  );
+  it("tells its nodes that there is no router, them alone, and nobody else", timeLimit(60), async () => {
+    await withRack({ clients: ["n001", "stranger"] }, async (rack) => {
+      const head = createHeadProcess(rack, mkdtempSync(join(place, "head-")));
+      const [node, stranger] = [rack.client("n001"), rack.client("stranger")];
+      await head.provision("add-node", "n001", "--mac", node.mac, "--ip", "10.77.0.11");
+      await head.start();
+      try {
+        const filter = "icmp6 and (ip6[40] == 133 or ip6[40] == 134)";
+        const capture = rack.spawn(rack.head, [
+          "tcpdump",
+          "-l",
+          "-n",
+          "--immediate-mode",
+          "-i",
+          rack.head.device,
+          filter,
+        ]);
+        let seen = "";
+        capture.stdout?.on("data", (text: Buffer) => (seen += text.toString()));
+        capture.stderr?.on("data", (text: Buffer) => (seen += text.toString()));
+        await until("tcpdump is listening", () => seen.includes("listening on"));
+        await replug(rack, stranger);
+        const linkLocal = (host: RackHost): string => `fe80::5054:ff:fe77:${Number(host.mac.slice(-2))}`;
+        await until("the stranger has looked for a router", async () =>
+          seen.includes(`${linkLocal(stranger)} > ff02::2`),
+        );
+        await replug(rack, node);
+        await until("the node was answered", async () =>
+          seen.includes(`> ${linkLocal(node)}: ICMP6, router advertisement`),
+        );
+        capture.kill("SIGINT");
+        await capture;
+        const answers = seen.split("\n").filter((line) => line.includes("router advertisement"));
+        assert.ok(
+          answers.every((line) => line.includes(`> ${linkLocal(node)}:`)),
+          answers.join("\n"),
+        );
+        const { stdout } = await rack.exec(node, ["ip", "-6", "route", "show"]);
+        assert.doesNotMatch(stdout, /default|fd77/);
+      } finally {
+        await head.stop();
+      }
+    });
+  });
 });

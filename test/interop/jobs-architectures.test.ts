@@ -5,6 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import { ownArchitecture } from "../../common/architecture.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /** Real agents in network namespaces. Member 1 is the head, and the member list gives 3 and 4 another architecture. */
 let cluster: ClusterRack;
@@ -67,7 +68,7 @@ async function build(argv: readonly string[], env: Record<string, string> = { MP
   return { stderr, exitCode, ran: membersIn(stdout) };
 }
 
-describe("a cluster of two architectures", { timeout: 160_000 }, () => {
+describe("a cluster of two architectures", timeLimit(160), () => {
   it("keeps a job on the architecture of its home node and reports the reason", async () => {
     const { ran, stderr } = await run(3, "--best", "--why");
     assert.match(ran.join(), /^[34]$/);

@@ -10,13 +10,14 @@ import { decodeExit, encodeSpawn, frame, muxHeader, MuxReader } from "../../agen
 import { temporaryDirectory } from "../support/temporary.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 import { cachedNativeProgram } from "../support/cached-compiler.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /** Number of other jobs. Each fills one pipe, which in total is more than mexecd buffers for a slow agent. */
 const others = 100;
 const bytes = 300_000;
 
-it("keeps a finished job's output while the agent is stalled", { timeout: 120_000 }, async (test) => {
+it("keeps a finished job's output while the agent is stalled", timeLimit(120), async (test) => {
   const place = temporaryDirectory(test);
   const program = await cachedNativeProgram(join(place, "native"));
   const mexecd = spawn(program, ["3"], { argv0: "mexecd", stdio: ["ignore", "inherit", "inherit", "pipe"] });

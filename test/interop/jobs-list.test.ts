@@ -7,6 +7,7 @@ import type { JobRecord } from "../../agent/jobs/job-record.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { longTest } from "../support/long-test.ts";
 import { ListDirectory } from "../support/task-list.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /** `mexec --list` on three whole agents with one core each. Needs root and a C compiler. */
@@ -43,7 +44,7 @@ const withoutAgent = (...lines: string[]): ListDirectory =>
 const waitFor = (file: string): string => `until [ -e ${file} ]; do sleep 0.3; done`;
 const sleepers = (): number => cluster.processes("sleep\u000061402").length;
 
-describe("the text of a list", { timeout: 170_000 }, () => {
+describe("the text of a list", timeLimit(170), () => {
   it("can have CRLF, a byte order mark, comments, blank lines and equal lines", async () => {
     const list = withoutAgent(
       "\uFEFFecho a >>ran\r",
@@ -120,7 +121,7 @@ describe("the text of a list", { timeout: 170_000 }, () => {
   });
 });
 
-describe("a further run", { timeout: 170_000 }, () => {
+describe("a further run", timeLimit(170), () => {
   it("recognizes tasks after an edit, and --dry-run changes nothing", async () => {
     const list = withoutAgent("echo a >>ran", "echo b >>ran");
     assert.equal((await list.run("--dry-run")).stdout, "echo a >>ran\necho b >>ran");
@@ -190,7 +191,7 @@ describe("a further run", { timeout: 170_000 }, () => {
   });
 });
 
-describe("a list", { timeout: 170_000 }, () => {
+describe("a list", timeLimit(170), () => {
   it("gives the same log at home and on a node, and ends the processes that a task leaves", async () => {
     const list = onCluster('echo "$A"; echo two >/dev/stderr; sleep 61402 & cat; exit 7');
     for (const node of ["n001", "n002"]) {
@@ -410,9 +411,9 @@ async function interruptAndLoseNode(count: number): Promise<void> {
 const scenario =
   "gets through an interrupt and a lost node, and a further run does only the five failed tasks";
 
-test(`a list of 60 tasks ${scenario}`, { timeout: 170_000 }, () => interruptAndLoseNode(60));
+test(`a list of 60 tasks ${scenario}`, timeLimit(170), () => interruptAndLoseNode(60));
 
-longTest(`a list of 2,000 tasks ${scenario}`, { timeout: 600_000 }, async () => {
+longTest(`a list of 2,000 tasks ${scenario}`, timeLimit(600), async () => {
   await cluster.end(3);
   await start(3);
   await interruptAndLoseNode(2000);

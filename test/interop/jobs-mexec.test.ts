@@ -8,6 +8,7 @@ import { execa } from "execa";
 import { frame, twoTexts } from "../../agent/local/frames.ts";
 import { pass, passingAgent } from "../support/passing-agent.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 
 /** Tests mexec, mps and mkill with unusual shell setups and agent behaviour. Needs root, cgroup v2 and a C compiler. */
 let answer = pass;
@@ -22,7 +23,7 @@ const bash = (script: string, env = {}) =>
     env: { ...environment, mexec, ...env },
     cwd: place,
     reject: false,
-    timeout: 60_000,
+    timeout: scaled(60_000),
   });
 
 it("mkill signals more jobs than its open file limit", async () => {
@@ -89,7 +90,7 @@ it("a retried command is notified that its output is already closed", async () =
 
 it(
   "mexec can be stopped and continued without spinning while it drains an exited command's output",
-  { timeout: 60_000 },
+  timeLimit(60),
   async ({ signal }) => {
     const ended = Promise.withResolvers<void>();
     answer = (connection, native) => {
@@ -140,7 +141,7 @@ it("mps prints everything to a non-blocking pipe that is temporarily full", asyn
 
 it(
   "an otherwise idle mexecd reports to the agent that a response was written",
-  { timeout: 60_000 },
+  timeLimit(60),
   async ({ signal }) => {
     answer = (connection) => {
       connection.onFrame = () => {
@@ -174,7 +175,7 @@ it("a very large response reaches a slow reader and does not block jobs", async 
 
 it(
   "mexec -t switches the terminal to raw mode when it moves to the foreground",
-  { timeout: 60_000 },
+  timeLimit(60),
   async ({ signal }) => {
     answer = pass;
     const script = `tty > tty; set -m; "$mexec" -t sh -c 'touch began; exec sleep 1000' & until [ -e began ]; do sleep 0.01; done; touch waits; fg`;

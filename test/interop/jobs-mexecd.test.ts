@@ -12,13 +12,14 @@ import { LocalServer } from "../../agent/local/server.ts";
 import { passingAgent } from "../support/passing-agent.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 import { root, startJob } from "../support/mexecd-job.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 /** Tests mexecd with invalid, excessive and badly timed requests. Needs root, cgroup v2 and a C compiler. */
 const nobody = 65_534;
 const { mexec, native, place, socket, stop } = await passingAgent();
 after(stop);
 
-it("a signal sent immediately after the spawn request kills the job", { timeout: 60_000 }, async () => {
+it("a signal sent immediately after the spawn request kills the job", timeLimit(60), async () => {
   for (let round = 0; round < 20; round += 1) {
     const { job, ended } = startJob(native, ["/bin/sleep", "1000"]);
     job.send(frame.signal, Uint8Array.of(15));
@@ -79,7 +80,7 @@ it("answers the request for a refresh with the status 0 and nothing else", async
   assert.deepEqual(Buffer.concat(await client.toArray()), Buffer.of(1, 0, 0, 0, frame.done, 0));
 });
 
-it("a job has its own session keyring and can read its user's keys", { timeout: 60_000 }, async (test) => {
+it("a job has its own session keyring and can read its user's keys", timeLimit(60), async (test) => {
   // Starts mexecd as systemd starts the agent: with a session keyring that child processes would inherit.
   const program = join(place, "with-keyring");
   symlinkSync(mexec, join(place, "mexecd"));
@@ -107,7 +108,7 @@ it("kills a job that is sent more input than was granted", async () => {
   assert.deepEqual((await ended).exit?.ended, { by: "signal", signal: 9 });
 });
 
-it("disconnects a client that grants more output than it has received", { timeout: 60_000 }, async () => {
+it("disconnects a client that grants more output than it has received", timeLimit(60), async () => {
   // Otherwise a job that writes forever would fill mexecd's memory with unread output.
   const client = connect(socket).resume();
   client.write(Uint8Array.of(5, 0, 0, 0, frame.grant, 1, 0, 0, 16, 0));
@@ -125,7 +126,7 @@ const connecting = `
   sysread $all[-1], my $answer, 1000;
   print scalar grep { !defined recv $_, my $byte, 1, MSG_PEEK | MSG_DONTWAIT } @all;`;
 
-it("limits each user to 4,096 connections", { timeout: 60_000 }, async () => {
+it("limits each user to 4,096 connections", timeLimit(60), async () => {
   const words = ["-c", 'ulimit -n 8192; exec perl -MSocket -e "$@"', "sh", connecting, socket, "4100"];
   const { stdout } = await execa("sh", words, { uid: nobody, gid: nobody });
   assert.equal(stdout, "4096");
@@ -143,7 +144,7 @@ const beginning = `
   }
   sysread $all[-1], my $answer, 1000;`;
 
-it("limits the memory that one user's incomplete frames can use", { timeout: 60_000 }, async () => {
+it("limits the memory that one user's incomplete frames can use", timeLimit(60), async () => {
   await execa("perl", ["-MSocket", "-e", beginning, socket], { uid: nobody, gid: nobody });
 });
 
@@ -157,7 +158,7 @@ it("accepts the largest process description together with the maximum number of 
 
 it(
   "rejects new connections when no descriptor is left, instead of leaving them pending",
-  { timeout: 60_000 },
+  timeLimit(60),
   async () => {
     const { stdout: mexecd } = await execa("pgrep", ["-P", String(process.pid), "-f", "^mexecd"]);
     const prlimit = async (...words: string[]) =>

@@ -12,6 +12,7 @@ import { createRack, type Rack } from "../support/netns.ts";
 import { testMember } from "../support/peer-pair.ts";
 import { seededBytes } from "../support/seed.ts";
 import { cachedNativeProgram } from "../support/cached-compiler.ts";
+import { scaled } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 import { fullRun } from "../support/long-test.ts";
 
@@ -117,7 +118,7 @@ function inTerminal(job: string, beside: string) {
     env: { PROVISION_AGENT_SOCKET: socketOf(1), PATH: process.env["PATH"] ?? "" },
     cwd: shared,
     reject: false,
-    timeout: 30_000,
+    timeout: scaled(30_000),
   });
 }
 

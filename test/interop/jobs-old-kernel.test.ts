@@ -7,6 +7,7 @@ import { encodeSpawn, frame } from "../../agent/local/frames.ts";
 import { Native } from "../../agent/local/native.ts";
 import { root, startJob } from "../support/mexecd-job.ts";
 import { passingAgent } from "../support/passing-agent.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 
@@ -38,20 +39,20 @@ const shell = async (native: Native, script: string): Promise<string> => {
   return error ?? output;
 };
 
-it("a job runs in its own control group, without mexecd's files", { timeout: 60_000 }, async (t) => {
+it("a job runs in its own control group, without mexecd's files", timeLimit(60), async (t) => {
   const native = await mexecdAfter(t, `exec 9</dev/null; exec ${oldKernel}`);
   assert.match(await shell(native, "cat /proc/self/cgroup"), /^0::.*\/mexec\.\d+\/1$/m);
   assert.equal(await shell(native, "ls /proc/$$/fd"), "0\n1\n2\n");
 });
 
-it("kills a job's leftover processes, even in another session", { timeout: 60_000 }, async (t) => {
+it("kills a job's leftover processes, even in another session", timeLimit(60), async (t) => {
   const native = await mexecdAfter(t, `exec ${oldKernel}`);
   const pid = await shell(native, "setsid sleep 100 >/dev/null 2>&1 & echo $!");
   assert.match(pid, /^\d+\n$/);
   await until("the process is gone", () => !existsSync(`/proc/${Number(pid)}`));
 });
 
-it("a migratable job starts in its own PID namespace", { timeout: 60_000 }, async (t) => {
+it("a migratable job starts in its own PID namespace", timeLimit(60), async (t) => {
   const native = await mexecdAfter(t, `exec ${oldKernel}`);
   const { promise, resolve } = Promise.withResolvers<string>();
   const spec = processBytes({ directory: "/", command: ["/bin/sh", "-c", "echo $$"] });
@@ -61,7 +62,7 @@ it("a migratable job starts in its own PID namespace", { timeout: 60_000 }, asyn
   assert.equal(await promise, "2\n");
 });
 
-it("jobs run on a machine that has mounted only cgroup v1", { timeout: 60_000 }, async (t) => {
+it("jobs run on a machine that has mounted only cgroup v1", timeLimit(60), async (t) => {
   const legacy = [
     "umount -a -t cgroup2",
     "mount -t tmpfs none /run",
@@ -75,7 +76,7 @@ it("jobs run on a machine that has mounted only cgroup v1", { timeout: 60_000 },
 
 it(
   "creates child cgroups in the agent's unit even if systemd has not marked it as delegated",
-  { timeout: 60_000 },
+  timeLimit(60),
   async (t) => {
     const slice = join(mounts.stdout[0] ?? "", basename(place));
     const unit = join(slice, "provision-agent.service");
@@ -89,7 +90,7 @@ it(
   },
 );
 
-it("mpmake runs no more local recipes at once than it has CPUs", { timeout: 60_000 }, async () => {
+it("mpmake runs no more local recipes at once than it has CPUs", timeLimit(60), async () => {
   writeFileSync(join(place, "Makefile"), "all: a b c\na b c:\n\t@./alone\n");
   writeFileSync(join(place, "alone"), "#!/bin/sh\nmkdir lock && sleep 0.2 && rmdir lock\n", { mode: 0o755 });
   const { stderr } = await execa(oldKernel, ["taskset", "-c", "0", join(place, "native/bin/mpmake")], {

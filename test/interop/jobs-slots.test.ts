@@ -5,6 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /** Two whole agents with one core each. n001 has 8 slots for its own jobs, and n002 takes one remote job. Needs root and a C compiler. */
@@ -74,7 +75,7 @@ async function held(script: string, check: () => Promise<unknown>, cwd?: string)
 const times = (count: number, command: string): string =>
   `for i in $(seq ${count}); do ${command} & done; wait 2>/dev/null`;
 
-describe("job slots", { timeout: 170_000 }, () => {
+describe("job slots", timeLimit(170), () => {
   it("make further jobs wait, which can be listed, stopped and passed with --now", async () => {
     const output = await held(times(20, `mexec -n all sh -c '${gate()}; echo ran'`), async () => {
       const [waiter] = await untilListed(slots, 20 - slots);
@@ -138,7 +139,7 @@ describe("job slots", { timeout: 170_000 }, () => {
   });
 });
 
-describe("a remote job's input from a pipe", { timeout: 100_000 }, () => {
+describe("a remote job's input from a pipe", timeLimit(100), () => {
   const remote = "mexec -n n002";
 
   it("stays there for the next command, unless the job reads it", async () => {
@@ -155,7 +156,7 @@ describe("a remote job's input from a pipe", { timeout: 100_000 }, () => {
   });
 });
 
-describe("jobs at home", { timeout: 100_000 }, () => {
+describe("jobs at home", timeLimit(100), () => {
   it("are listed and stopped with their children, detached or not", async () => {
     const { stdout: id } = await bash("mexec -n n001 --detach sh -c 'sleep 61401 & wait'");
     const foreground = bash("exec mexec sh -c 'sleep 61401 & wait'", "/");
@@ -186,7 +187,7 @@ describe("jobs at home", { timeout: 100_000 }, () => {
   });
 });
 
-it("mexec --all names the nodes that failed or were skipped", { timeout: 100_000 }, async () => {
+it("mexec --all names the nodes that failed or were skipped", timeLimit(100), async () => {
   const all = async (script: string): Promise<string> => {
     const { stderr, exitCode } = await bash(`mexec --all sh -c '${script}'`);
     return `${exitCode} ${stderr.split("\n").at(-1)}`;

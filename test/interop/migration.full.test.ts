@@ -11,6 +11,7 @@ import {
   type MigratableJob,
 } from "../support/migration-job.ts";
 import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /**
@@ -23,15 +24,12 @@ let criu: string;
 const size = ["16", "50"];
 const inShared = (name: string): string => join(rack.cluster.shared, name);
 
-before(
-  async () => {
-    criu = `exec ${await criuCommand()} "$@"`;
-    rack = await createMigrationRack({ uid: 0, gid: 0 });
-    rack.installCriu(criu);
-    program = await compileMigrationJob(rack.cluster.shared);
-  },
-  { timeout: 900_000 },
-);
+before(async () => {
+  criu = `exec ${await criuCommand()} "$@"`;
+  rack = await createMigrationRack({ uid: 0, gid: 0 });
+  rack.installCriu(criu);
+  program = await compileMigrationJob(rack.cluster.shared);
+}, timeLimit(900));
 
 afterEach(killMigratables);
 after(() => rack.cluster.dispose());
@@ -59,7 +57,7 @@ async function finishWorker(job: MigratableJob & { log: string }): Promise<void>
   await until("no copy is left", () => rack.cluster.processes(program).length === 0);
 }
 
-describe("a job that moves", { timeout: 300_000 }, () => {
+describe("a job that moves", timeLimit(300), () => {
   it("keeps its memory, files, output, signals and exit status, also to and from its home node", async () => {
     const job = await startWorker("n001");
     for (const node of ["n002", "n003", "n001", "n003"]) await move(job.id, node);
@@ -166,7 +164,7 @@ describe("a job that moves", { timeout: 300_000 }, () => {
   });
 });
 
-describe("a move that fails leaves the original running", { timeout: 600_000 }, () => {
+describe("a move that fails leaves the original running", timeLimit(600), () => {
   const setLink = (state: string) => {
     const host = rack.cluster.rack.client("n003");
     return rack.cluster.rack.exec(host, ["ip", "link", "set", host.device, state]);

@@ -7,6 +7,7 @@ import { command } from "../support/boot-lab.ts";
 import { jobUser, killMigratables } from "../support/migration-job.ts";
 import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
 import { serveHead } from "../support/served-head.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /** Migratable jobs on real agents whose CRIU is missing or fails. migration.full.test.ts has the moves. */
@@ -27,7 +28,7 @@ before(async () => {
 afterEach(killMigratables);
 after(() => rack.cluster.dispose());
 
-describe("a migratable job", { timeout: 180_000 }, () => {
+describe("a migratable job", timeLimit(180), () => {
   it("has the streams, user and exit status of any other job, on its home node and elsewhere", async () => {
     for (const node of ["n001", "n002"]) {
       const job = await rack.start("-n", node, "sh", "-c", "cat; id -u >&2; exit 130");

@@ -20,6 +20,7 @@ import type { HeadsResponse } from "../../server/state/model/responses/heads.ts"
 import { readOrEmpty } from "../../server/base/os/files.ts";
 import { createHeadPair, lastLogLines, type PairMachine } from "../support/head-pair.ts";
 import { writeImageVersions } from "../support/image-versions.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 const versions = ["20260101-00000001", "20260102-00000002", "20260103-00000003"] as const;
@@ -45,7 +46,7 @@ async function problemsOn(head: PairMachine): Promise<string> {
   return problems.map(({ message }) => message).join("\n");
 }
 
-test("files and images follow the active head", { timeout: 600_000 }, async (t) => {
+test("files and images follow the active head", timeLimit(600), async (t) => {
   const { heads, ready } = await createHeadPair(t);
   const [first, second] = heads;
   const wait = (what: string, holds: () => boolean | Promise<boolean>): Promise<void> =>

@@ -8,6 +8,7 @@ import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts"
 import { unpackCondaPackage } from "../support/conda-forge.ts";
 import { longTest } from "../support/long-test.ts";
 import { digestsBelow } from "../support/small-project.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import {
   takeCompilations,
   type ToolProject,
@@ -20,7 +21,7 @@ import {
  * the directory `local`. Needs root, cgroup v2, cmake, ninja, meson and cargo.
  */
 const user = { uid: 64_003, gid: 64_003 };
-const limit = { timeout: 600_000 };
+const limit = timeLimit(600);
 let nodes: ClusterRack;
 let work: string;
 let local: string;

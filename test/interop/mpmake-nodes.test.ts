@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { digestsBelow, writeSmallProject } from "../support/small-project.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 
 /** Builds a C project with mpmake on three full agents in network namespaces. Needs root, cgroup v2, make and a C compiler. */
 const parts = 24;
@@ -66,7 +67,7 @@ function build(file: string, argv: readonly string[] = [], more: Record<string, 
     extendEnv: false,
     reject: false,
     cwd: tree,
-    timeout: 60_000,
+    timeout: scaled(60_000),
   });
 }
 const mpmake = (argv: readonly string[] = [], more: Record<string, string> = {}) =>
@@ -93,7 +94,7 @@ async function trapped(running: ReturnType<typeof build>): Promise<void> {
   }
 }
 
-describe("mpmake on several nodes", { timeout: 180_000 }, () => {
+describe("mpmake on several nodes", timeLimit(180), () => {
   let expected: Map<string, string>;
 
   before(async () => {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { execa } from "execa";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 
 /**
  * Builds on n001 with recipes forced to n002. Both are full agents, and each has its own files in the directory `local`.
@@ -63,7 +64,7 @@ function bash(script: string) {
     reject: false,
     cwd: work,
     stdin: "ignore",
-    timeout: 120_000,
+    timeout: scaled(120_000),
   } as const;
   return execa("nsenter", [...login, "bash", "--norc", "-c", script], options);
 }
@@ -93,7 +94,7 @@ async function assertStays(recipe: string, reason: string, output: string, comma
 
 const read = (name: string): string => readFileSync(join(work, name), "utf8");
 
-describe("a recipe's result on a node", { timeout: 600_000 }, () => {
+describe("a recipe's result on a node", timeLimit(600), () => {
   it("counts if the programs and files are the same", async () => {
     await bash("printf '#include <stdio.h>\\n#include <equal.h>\\n' >a.c");
     await assertRemote("cc -I$(L)/only-node -I$(L)/include -MD -c a.c -o $@");
@@ -350,7 +351,7 @@ describe("a recipe's result on a node", { timeout: 600_000 }, () => {
   });
 });
 
-describe("the caller's settings", { timeout: 120_000 }, () => {
+describe("the caller's settings", timeLimit(120), () => {
   it("may ignore SIGCHLD", async () => {
     await assertRemote(
       "seq 2",
@@ -369,7 +370,7 @@ describe("the caller's settings", { timeout: 120_000 }, () => {
   });
 });
 
-describe("a build outside the shared directories", { timeout: 120_000 }, () => {
+describe("a build outside the shared directories", timeLimit(120), () => {
   it("runs one recipe for each local CPU, and counts none as remote", async () => {
     const alone = "mkdir lock && sleep 0.1 && rmdir lock";
     writeFileSync(join(work, "Makefile"), `all: a b c d\na b c d:\n\t@${alone}\n`);

@@ -17,6 +17,7 @@ import { execa } from "execa";
 import { frame, twoTexts } from "../../agent/local/frames.ts";
 import { type LocalConnection, Native, type NativeJob } from "../../agent/local/native.ts";
 import { cachedNativeProgram } from "../support/cached-compiler.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /**
@@ -117,7 +118,7 @@ function make(
     MPMAKE_NODE_SHELL: join(place, "native/mpmake/sh"),
     ...more,
   };
-  const options = { env, extendEnv: false, reject: false, cwd: work, timeout: 60_000 } as const;
+  const options = { env, extendEnv: false, reject: false, cwd: work, timeout: scaled(60_000) } as const;
   // bash reads .bashrc if its input is a socket.
   return execa("taskset", ["-c", "0", ...command, ...argv], { ...options, stdin: "ignore" });
 }
@@ -144,7 +145,7 @@ const likeMake = {
   "a makefile that is remade": "include made.mk\na:\n\t@echo $(MADE)\nmade.mk:\n\t@echo MADE=yes >$@\n",
 };
 
-describe("mpmake", { timeout: 300_000 }, () => {
+describe("mpmake", timeLimit(300), () => {
   it("runs the first line, or a single line, locally and the others remotely", async () => {
     const result = await make(`all: a b c d\na b c d:\n\t@${told}\n`);
     assert.equal(result.exitCode, 0, result.stderr);

@@ -18,10 +18,11 @@ import {
   until,
   url,
 } from "../support/ganesha-scene.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 const staleHandle = 70;
 
-describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
+describe("NFS-Ganesha under the supervisor", timeLimit(180), () => {
   let head: Head;
   let status: NfsStatus;
 

@@ -10,6 +10,7 @@ import { writeImageVersions } from "../support/image-versions.ts";
 import { createMachines, formPair, type Machine, nodeNames } from "../support/pair-machines.ts";
 import { checkOut } from "../support/release-checkout.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 const release = { commit: "ff603eab", version: "0.3.0" };
@@ -29,7 +30,7 @@ async function upgrade(machine: Machine): Promise<void> {
 
 test(
   "a pair of release 0.3.0 is upgraded one member at a time, and loses nothing",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async (t) => {
     const checkout = temporaryDirectory(t);
     await checkOut(release.commit, checkout);

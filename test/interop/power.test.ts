@@ -11,6 +11,7 @@ import { startIpmiSimulator } from "../support/ipmi-simulator.ts";
 import { createRack } from "../support/netns.ts";
 import { RedfishMock } from "../support/redfish-mock.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 test("DMTF's redfishtool can use the Redfish mock", async (t) => {
@@ -74,7 +75,7 @@ test("sushy reads the mock's firmware versions and BIOS settings, and redfishtoo
   assert.equal(JSON.parse(stdout).Members[0].Message, "Uncorrectable memory error in DIMM_A3");
 });
 
-test("a head controls machines by IPMI and Wake-on-LAN", { timeout: 300_000 }, async (t) => {
+test("a head controls machines by IPMI and Wake-on-LAN", timeLimit(300), async (t) => {
   const directory = temporaryDirectory(t);
   const rack = await createRack({ clients: [{ name: "sleeper", mac: "52:54:00:00:00:02" }] });
   t.after(rack.dispose);

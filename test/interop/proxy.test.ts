@@ -16,6 +16,7 @@ import { readFromHead } from "../support/head-socket.ts";
 import { createRack, type Rack } from "../support/netns.ts";
 import { type Datagram, readDatagrams } from "../support/pcap.ts";
 import type { PxeClientArguments, PxeClientResult } from "../support/pxe-client-driver.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 /**
@@ -56,41 +57,31 @@ describe("beside dnsmasq", () => {
   let provision: HeadProcess["provision"];
   let stop: HeadProcess["stop"];
 
-  before(
-    async () => {
-      const names = ["bios", "uefi", "http", "ipxe", "plain", "dhclient", "noise"];
-      const clients = [
-        { name: "router", address: `${foreign}/24` },
-        { name: "pi", mac: "dc:a6:32:00:00:01" },
-        ...names.map((name) => ({ name })),
-      ];
-      mkdirSync(join(piFiles, "9f7a3c1e"), { recursive: true });
-      writeFileSync(join(piFiles, "bootcode.bin"), "for every Pi");
-      writeFileSync(join(piFiles, "9f7a3c1e", "start4.elf"), "for one Pi");
-      rack = await createRack({ clients });
-      const process = createHeadProcess(rack, directory, {
-        dhcpMode: "proxy",
-        raspberryPiDirectory: piFiles,
-      });
-      ({ provision, stop } = process);
-      await Promise.all([
-        process.start(),
-        startDnsmasq((argv) => rack.spawn(rack.client("router"), argv), {
-          [rack.client("uefi").mac]: "10.77.0.111",
-        }),
-      ]);
-      const added = await provision(
-        "add-node",
-        "n001",
-        "--mac",
-        rack.client("uefi").mac,
-        "--ip",
-        "10.77.0.11",
-      );
-      assert.equal(added.exitCode, 0, added.stderr);
-    },
-    { timeout: 90_000 },
-  );
+  before(async () => {
+    const names = ["bios", "uefi", "http", "ipxe", "plain", "dhclient", "noise"];
+    const clients = [
+      { name: "router", address: `${foreign}/24` },
+      { name: "pi", mac: "dc:a6:32:00:00:01" },
+      ...names.map((name) => ({ name })),
+    ];
+    mkdirSync(join(piFiles, "9f7a3c1e"), { recursive: true });
+    writeFileSync(join(piFiles, "bootcode.bin"), "for every Pi");
+    writeFileSync(join(piFiles, "9f7a3c1e", "start4.elf"), "for one Pi");
+    rack = await createRack({ clients });
+    const process = createHeadProcess(rack, directory, {
+      dhcpMode: "proxy",
+      raspberryPiDirectory: piFiles,
+    });
+    ({ provision, stop } = process);
+    await Promise.all([
+      process.start(),
+      startDnsmasq((argv) => rack.spawn(rack.client("router"), argv), {
+        [rack.client("uefi").mac]: "10.77.0.111",
+      }),
+    ]);
+    const added = await provision("add-node", "n001", "--mac", rack.client("uefi").mac, "--ip", "10.77.0.11");
+    assert.equal(added.exitCode, 0, added.stderr);
+  }, timeLimit(90));
 
   after(async () => {
     await stop("SIGKILL");
@@ -270,36 +261,32 @@ describe("beside dnsmasq", () => {
   });
 });
 
-it(
-  "a head that gives out addresses is silent for machines of other networks",
-  { timeout: 60_000 },
-  async (t) => {
-    const directory = mkdtempSync(join(tmpdir(), "proxy-"));
-    const rack = await createRack({
-      clients: [{ name: "noise", address: "10.77.0.99/24" }, { name: "own" }],
-    });
-    const process_ = createHeadProcess(rack, directory);
-    t.after(async () => {
-      await process_.stop("SIGKILL");
-      await rack.dispose();
-      rmSync(directory, { recursive: true, force: true });
-    });
-    await process_.start();
-    const stopCapture = await captureReplies(rack);
-    const noise = [process.execPath, join(support, "dhcp-noise-driver.ts"), "50", "foreign"];
-    const { stdout } = await rack.exec(rack.client("noise"), noise);
-    // One of its own at last: whatever the head had to say to the others, it has said before this.
-    const own = ["udhcpc", "-i", "eth0", "-f", "-n", "-q", "-t", "1", "-T", "30", "-s", "/bin/true"];
-    await rack.exec(rack.client("own"), own);
-    const replies = await stopCapture(2);
-    assert.deepEqual(
-      replies.map(({ payload }) => read(decode(payload), option.messageType)),
-      ["OFFER", "ACK"],
-    );
-    assert.equal(Number(stdout), 400);
-    const status = JSON.parse((await process_.provision("status", "--json")).stdout) as StatusResponse;
-    const counters = status.parts.find(({ name }) => name === "dhcp")?.counters ?? {};
-    assert.equal(counters["dropped.foreign-relay"], 350);
-    assert.equal(counters["dropped.foreign-network"], 50);
-  },
-);
+it("a head that gives out addresses is silent for machines of other networks", timeLimit(60), async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "proxy-"));
+  const rack = await createRack({
+    clients: [{ name: "noise", address: "10.77.0.99/24" }, { name: "own" }],
+  });
+  const process_ = createHeadProcess(rack, directory);
+  t.after(async () => {
+    await process_.stop("SIGKILL");
+    await rack.dispose();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  await process_.start();
+  const stopCapture = await captureReplies(rack);
+  const noise = [process.execPath, join(support, "dhcp-noise-driver.ts"), "50", "foreign"];
+  const { stdout } = await rack.exec(rack.client("noise"), noise);
+  // One of its own at last: whatever the head had to say to the others, it has said before this.
+  const own = ["udhcpc", "-i", "eth0", "-f", "-n", "-q", "-t", "1", "-T", "30", "-s", "/bin/true"];
+  await rack.exec(rack.client("own"), own);
+  const replies = await stopCapture(2);
+  assert.deepEqual(
+    replies.map(({ payload }) => read(decode(payload), option.messageType)),
+    ["OFFER", "ACK"],
+  );
+  assert.equal(Number(stdout), 400);
+  const status = JSON.parse((await process_.provision("status", "--json")).stdout) as StatusResponse;
+  const counters = status.parts.find(({ name }) => name === "dhcp")?.counters ?? {};
+  assert.equal(counters["dropped.foreign-relay"], 350);
+  assert.equal(counters["dropped.foreign-network"], 50);
+});

@@ -19,6 +19,7 @@ import {
   startCache,
 } from "../support/rack-cache.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 const mebi = 2 ** 20;
@@ -52,8 +53,7 @@ async function openScene(t: TestContext) {
   await head.start();
   await cachesWhen(head, isVerified);
   const onNode = async (script: string): Promise<string> =>
-    (await rack.exec(rack.client("n1"), ["bash", "-o", "pipefail", "-c", script], { timeout: 900_000 }))
-      .stdout;
+    (await rack.exec(rack.client("n1"), ["bash", "-o", "pipefail", "-c", script], timeLimit(900))).stdout;
   const sentByHead = async (): Promise<number> => {
     const { stdout } = await execa("ip", [
       "-n",
@@ -69,7 +69,7 @@ async function openScene(t: TestContext) {
   return { rack, head, cache, onNode, sentByHead, rootFile: join(version, "rootfs.squashfs") };
 }
 
-test("nginx with the generated configuration is a rack cache", { timeout: 300_000 }, async (t) => {
+test("nginx with the generated configuration is a rack cache", timeLimit(300), async (t) => {
   const { rack, head, cache, onNode, sentByHead, rootFile } = await openScene(t);
   const root = randomBytes(50 * mebi);
   writeFileSync(rootFile, root);
@@ -149,7 +149,7 @@ test("nginx with the generated configuration is a rack cache", { timeout: 300_00
   });
 });
 
-longTest("two clients get an uncached root file of 9 GiB", { timeout: 900_000 }, async (t) => {
+longTest("two clients get an uncached root file of 9 GiB", timeLimit(900), async (t) => {
   const { cache, onNode, sentByHead, rootFile } = await openScene(t);
   // The file is sparse, with other bytes in each slice.
   const size = 9 * 1024 * mebi + 12_345;

@@ -10,13 +10,14 @@ import { readFromHead } from "../support/head-socket.ts";
 import { createRack } from "../support/netns.ts";
 import { startReportingNodes } from "../support/reporting-nodes.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 const macOf = (number: number): string => `52:54:00:00:01:${number.toString(16).padStart(2, "0")}`;
 
 test(
   "one node that falls silent alone gets a power cycle, and 200 that fall silent together get none",
-  { timeout: 600_000 },
+  timeLimit(600),
   async (t) => {
     const directory = temporaryDirectory(t);
     // Only n202 has a host that responds at its address.

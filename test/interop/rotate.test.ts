@@ -29,6 +29,7 @@ import { readFromHead } from "../support/head-socket.ts";
 import { identity } from "../support/mesh-scene.ts";
 import { createRack, type Rack } from "../support/netns.ts";
 import { imageFiles, layRoot, writeTree } from "../support/node-root.ts";
+import { scaled } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 import { readArchive } from "../unit/nodes/overlay/files/read-archive.ts";
 
@@ -107,7 +108,7 @@ function mexec(from: string, target: string, script: string) {
     reject: false,
     cwd: "/",
     stdin: "ignore",
-    timeout: 150_000,
+    timeout: scaled(150_000),
   } as const;
   return execa(at("bin/mexec"), ["-n", target, "sh", "-c", script], options);
 }

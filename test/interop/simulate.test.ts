@@ -14,6 +14,7 @@ import { temporaryDirectory } from "../support/temporary.ts";
 import { cachedCompilerEnv } from "../support/cached-compiler.ts";
 import { headWithNodes } from "../support/head-with-nodes.ts";
 import { fullRun } from "../support/long-test.ts";
+import { scaled } from "../support/time-limit.ts";
 
 const command = join(import.meta.dirname, "../../scripts/provision");
 
@@ -34,7 +35,7 @@ function isOthers(name: string, directory: string): boolean {
 test("a node is walked by each firmware against a twin, and its own head does not notice", async (t) => {
   const head = await headWithNodes(t);
   await head.start();
-  // The storm below has every firmware in the default run.
+  // The storm below has every firmware in CI.
   for (const firmware of fullRun ? ["bios", "uefi", "http"] : ["bios"]) {
     const { exitCode, stdout, stderr } = await head.provision(
       "simulate",
@@ -159,7 +160,7 @@ test("Ctrl-C in the middle of a storm leaves nothing behind", async (t) => {
     ["simulate", "--config", head.config, "--nodes", "100", "--firmware", "uefi"],
     {
       reject: false,
-      timeout: 120_000,
+      timeout: scaled(120_000),
       env: cachedCompilerEnv,
     },
   );

@@ -13,11 +13,12 @@ import { copyStoreToHeads } from "../support/pair-stores.ts";
 import { startReportingNodes } from "../support/reporting-nodes.ts";
 import { inTree, slurmStore, withoutCgroups } from "../support/slurm-rack.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
 test(
   "Slurm's jobs continue through a crash of the active head and a handover back",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async (t) => {
     const images = await slurmStore();
     const slurmDirectory = temporaryDirectory(t);

@@ -8,6 +8,7 @@ import { type Rack, createRack } from "../support/netns.ts";
 import { double, filter, loseButAck0, reorder } from "../support/packet-filters.ts";
 import { seededBytes } from "../support/seed.ts";
 import { fullRun } from "../support/long-test.ts";
+import { scaled } from "../support/time-limit.ts";
 
 /**
  * Files over networks that lose, double and reorder datagrams, made by packet filters in both namespaces. Needs root and
@@ -23,7 +24,7 @@ const content = seededBytes(1024 * 1024);
  * How long a machine waits for its loader. atftp, whose acknowledgement was lost twice, answers no repeat of what it has and waits
  * 5 s for a timer of its own: of a hundred flights some may end so.
  */
-const patienceMs = 180_000;
+const patienceMs = scaled(180_000);
 
 const fetched = join(place, "fetched");
 const from = ["-g", "-r", "loader", "-l", fetched, head];

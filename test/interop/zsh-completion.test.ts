@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { execa } from "execa";
 import { provisionCommand } from "../../server/paths.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { scaled } from "../support/time-limit.ts";
 
 /** Types each argument and Tab into an interactive zsh on a terminal, and prints the command line that results. */
 const typist = String.raw`
@@ -57,7 +58,7 @@ for (const [way, load] of [
     const { stdout } = await execa("zsh", ["-f", "-c", typist, "zsh", directory, ...Object.keys(cases)], {
       cwd: directory,
       env: { TERM: "vt100" },
-      timeout: 120_000,
+      timeout: scaled(120_000),
     });
     assert.deepEqual(stdout.split("\n"), Object.values(cases));
   });

@@ -11,6 +11,7 @@ import { cachedCompilerEnv } from "./cached-compiler.ts";
 import { readFromHead } from "./head-socket.ts";
 import { removeOnInterrupt } from "./lab-removal.ts";
 import { nodeShell } from "./node-shell.ts";
+import { scaled, timeFactor } from "./time-limit.ts";
 
 export const checkout = join(import.meta.dirname, "../..");
 export const command = join(checkout, "scripts/provision");
@@ -49,14 +50,18 @@ export function bootLab(name = `test-${process.pid}`, program = command): BootLa
     const { stdout, stderr, exitCode } = await execa(program, words, {
       reject: false,
       stdin: "ignore",
-      timeout: 600_000,
+      timeout: scaled(600_000),
       env: { ...cachedCompilerEnv, PROVISION_CONFIG: paths.config },
     });
     if (words.includes("power") || words.includes("reboot")) shell.reconnect();
     if (words.includes("host-key")) shell.forgetHostKeys();
     return { stdout, stderr, exitCode };
   };
-  const lab: BootLab["lab"] = (verb, ...words) => provision("lab", verb, "--name", name, ...words);
+  const lab: BootLab["lab"] = (verb, ...words) => {
+    // The default limit of `lab up` does not follow the factor. A later --timeout replaces this one.
+    const limit = verb === "up" && timeFactor() > 1 ? ["--timeout", `${scaled(600)}`] : [];
+    return provision("lab", verb, "--name", name, ...limit, ...words);
+  };
   const json = async <T>(...words: string[]): Promise<T> => {
     const { stdout } = expectSuccess(await provision(...words, "--json"), words);
     return JSON.parse(stdout) as T;
@@ -103,12 +108,12 @@ export async function eventually<T>(
   ask: () => Promise<T | undefined>,
   describe: () => Promise<string> = () => Promise.resolve(""),
 ): Promise<T> {
-  const deadline = performance.now() + seconds * 1000;
+  const deadline = performance.now() + scaled(seconds * 1000);
   for (;;) {
     const answer = await ask();
     if (answer !== undefined) return answer;
     if (performance.now() > deadline)
-      throw new Error(`not within ${seconds} s: ${what}\n${await describe()}`);
+      throw new Error(`not within ${scaled(seconds)} s: ${what}\n${await describe()}`);
     await delay(500);
   }
 }

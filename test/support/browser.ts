@@ -4,12 +4,13 @@ import { join } from "node:path";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { findProgram } from "../../server/base/os/processes.ts";
+import { scaled } from "./time-limit.ts";
 
 /** Where tests keep their screenshots. */
 export const screenshotDirectory: string = join(import.meta.dirname, "../../dist/screenshots");
 
 /** Long enough for a busy machine: the limit detects a hang, and asserts no speed. */
-const timeoutMs = 120_000;
+const timeoutMs = scaled(120_000);
 
 /** Starts Debian's Chromium. With `inside`, it runs in that network namespace; `directory` holds its start script. */
 export function launchBrowser(inside?: { namespace: string; directory: string }): Promise<Browser> {

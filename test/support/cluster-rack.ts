@@ -25,6 +25,7 @@ import { identity } from "./mesh-scene.ts";
 import { createRack, type ExecResult, type Rack } from "./netns.ts";
 import { testMember } from "./peer-pair.ts";
 import { cachedNativeProgram } from "./cached-compiler.ts";
+import { scaled } from "./time-limit.ts";
 
 const driver = join(import.meta.dirname, "cluster-driver.ts");
 
@@ -182,7 +183,7 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
     },
     said: (id) => agents.get(id)?.lines ?? [],
     knows: async (id, states) => {
-      const deadline = performance.now() + 60_000;
+      const deadline = performance.now() + scaled(60_000);
       for (;;) {
         const members = await view(id);
         const known = new Set(members.map((member) => `${member.id}:${member.state ?? "unheard"}`));

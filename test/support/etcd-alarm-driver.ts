@@ -7,12 +7,13 @@ import { etcdEndpoints } from "../../server/standby/membership.ts";
 import { requireMembership } from "../../server/standby/witness.ts";
 import { messageOf } from "../../server/base/lib/errors.ts";
 import { silentLog } from "../../server/base/lib/log.ts";
+import { scaled } from "./time-limit.ts";
 import { until } from "./until.ts";
 
 const [stateDirectory = ""] = process.argv.slice(2);
 const membership = requireMembership(stateDirectory);
 const tls = readMemberTls(stateDirectory);
-const etcd = new EtcdClient({ endpoints: () => etcdEndpoints(membership), tls, timeoutMs: 30_000 });
+const etcd = new EtcdClient({ endpoints: () => etcdEndpoints(membership), tls, timeoutMs: scaled(30_000) });
 const write = (): Promise<string | undefined> =>
   etcd
     .call("/v3/kv/put", { key: btoa("key"), value: randomBytes(256 * 1024).toString("base64") })

@@ -7,6 +7,7 @@ import type { EventResponse, EventsResponse } from "../../server/state/model/res
 import type { HeadProcess } from "./head-process.ts";
 import { readFromHead } from "./head-socket.ts";
 import type { Rack, RackHost } from "./netns.ts";
+import { scaled } from "./time-limit.ts";
 
 /** One QEMU machine, whose card is plugged into a bridge of a rack. */
 export type FirmwareMachine = {
@@ -117,7 +118,7 @@ function uefiWords(mac: string, boots: "pxe" | "pxe6" | "secure" | "http", direc
 }
 
 /** Long enough for a slow, busy host: the limit detects a hang, and asserts no speed. */
-const hangSeconds = 400;
+const hangSeconds = scaled(400);
 
 /** The machine's events (all machines' without a node) as `print` words them, once `wanted` is among them. @throws Error when it is not in time. */
 export async function eventsUntil(

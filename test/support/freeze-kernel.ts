@@ -3,6 +3,7 @@ import { connect } from "node:net";
 import { controlMachine } from "../../server/testbed/lab/control.ts";
 import { machinePaths } from "../../server/testbed/lab/paths.ts";
 import type { BootLab } from "./boot-lab.ts";
+import { scaled } from "./time-limit.ts";
 
 /** The x86 instructions `cli`, `hlt`, and a jump back to `hlt`. */
 const haltForever = "faf4ebfd";
@@ -32,7 +33,7 @@ export async function freezeKernel(
       received = "";
       socket.write(`$${packet}#${sum.toString(16).padStart(2, "0")}`);
       while (!/\$(?:OK|E\d+)#../.test(received))
-        await once(socket, "data", { signal: AbortSignal.timeout(30_000) });
+        await once(socket, "data", { signal: AbortSignal.timeout(scaled(30_000)) });
       if (!received.includes("$OK#")) throw new Error(`QEMU rejected ${packet}: ${received}`);
     }
   } finally {

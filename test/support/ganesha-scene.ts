@@ -15,6 +15,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import type { NfsStatus } from "../../server/netboot/nfs/server.ts";
+import { scaled, timeLimit } from "./time-limit.ts";
 
 /**
  * NFS-Ganesha under our supervisor, in a network namespace, asked by libnfs's programs (Debian's libnfs-utils), which
@@ -84,7 +85,7 @@ export function inNamespace(
 
 /** libnfs's programs end with 0 after some failures: what counts is what they print. */
 export async function client(program: string, ...args: readonly string[]): Promise<string> {
-  const result = await inNamespace(program, args, { timeout: 60_000 });
+  const result = await inNamespace(program, args, timeLimit(60));
   // libnfs never reclaims, so Ganesha's record of it would make every restart wait for the whole grace period.
   for (const record of globSync(path.join(directory, "state/nfs/recovery/v4recov/*")))
     rmSync(record, { recursive: true, force: true });
@@ -104,12 +105,12 @@ export async function until<T>(
   seconds: number,
   look: () => Promise<T | undefined> | T | undefined,
 ): Promise<T> {
-  for (let attempt = 0; attempt < seconds * 10; attempt += 1) {
+  for (let attempt = 0; attempt < scaled(seconds) * 10; attempt += 1) {
     const seen = await look();
     if (seen !== undefined) return seen;
     await sleep(100);
   }
-  throw new Error(`${what}: not within ${seconds} s`);
+  throw new Error(`${what}: not within ${scaled(seconds)} s`);
 }
 
 export async function ganeshas(): Promise<string> {

@@ -12,6 +12,7 @@ import { cachedCompilerEnv } from "./cached-compiler.ts";
 import { createMembers, type EtcdMember } from "./etcd-members.ts";
 import { createHeadProcess, type HeadProcess } from "./head-process.ts";
 import type { Rack } from "./netns.ts";
+import { scaled } from "./time-limit.ts";
 import { until } from "./until.ts";
 
 const command = join(import.meta.dirname, "../../scripts/provision");
@@ -110,7 +111,7 @@ export class PairMachine {
   }
 
   /** Calls the API on the head's local socket. Rejects unless the request succeeds. */
-  call<T>(method: string, path: string, body?: object, timeoutMs = 60_000): Promise<T> {
+  call<T>(method: string, path: string, body?: object, timeoutMs = scaled(60_000)): Promise<T> {
     const socketPath = join(this.member.directory, "api.sock");
     const options = { socketPath, method, path, agent: false, signal: AbortSignal.timeout(timeoutMs) };
     return new Promise((resolve, reject) => {

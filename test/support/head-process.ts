@@ -5,6 +5,7 @@ import { type ResultPromise, execa } from "execa";
 import { renderConfigFile, type ConfigValues } from "../../server/state/config/template.ts";
 import type { Rack } from "./netns.ts";
 import { cachedCompilerEnv } from "./cached-compiler.ts";
+import { scaled } from "./time-limit.ts";
 
 const command = join(import.meta.dirname, "../../scripts/provision");
 
@@ -59,7 +60,7 @@ export function createHeadProcess(
   const provision: HeadProcess["provision"] = async (...argv) => {
     const { stdout, stderr, exitCode } = await execa(command, ["--config", config, ...argv], {
       reject: false,
-      timeout: 120_000,
+      timeout: scaled(120_000),
       env: cachedCompilerEnv,
       stdin: "ignore",
     });
@@ -90,7 +91,7 @@ export function createHeadProcess(
       started.stderr?.on("data", (chunk: Buffer) => (said += chunk.toString()));
       let ended = false;
       void started.then(() => (ended = true));
-      const deadline = Date.now() + 120_000;
+      const deadline = Date.now() + scaled(120_000);
       while (!said.includes("the head serves")) {
         if (ended) throw new Error(said);
         if (Date.now() > deadline) throw new Error(`the head does not come up: ${said}`);

@@ -8,6 +8,7 @@ import { lastLines } from "../../server/base/os/processes.ts";
 import { buildDisk, diskCache, type DiskFile } from "../../server/testbed/vagrant/disk.ts";
 import { describeTree } from "./file-tree.ts";
 import { createRack, type Rack } from "./netns.ts";
+import { scaled } from "./time-limit.ts";
 
 export const headAddress = "10.77.0.1";
 /** Another machine on the network of the head's eth0. */
@@ -97,14 +98,14 @@ export class HeadVm {
   async run(address: string, script: string): Promise<string> {
     const { stdout } = await execa(...this.#ssh(address, [], `set -e\n${script}`), {
       stdin: "ignore",
-      timeout: 600_000,
+      timeout: scaled(600_000),
     });
     return stdout;
   }
 
   /** Repeats a script until it succeeds. The limit only detects a hang. */
   async waitFor(address: string, script: string): Promise<string> {
-    const deadline = performance.now() + 600_000;
+    const deadline = performance.now() + scaled(600_000);
     for (;;) {
       try {
         return await this.run(address, script);

@@ -24,6 +24,7 @@ import {
   lookUpStatus,
   mayRead,
 } from "./nfs-client.ts";
+import { scaled } from "./time-limit.ts";
 
 /**
  * Proves the kernel backend on a machine whose kernel has nfsd and an NFS client: a booted node of the Debian 13 image.
@@ -49,7 +50,11 @@ const root = path.join(images, "debian-13/20260101-00000000/rootfs");
 const mounts = { images: path.join(base, "mnt-images"), shared: path.join(base, "mnt-shared") };
 
 function run(file: string, ...args: readonly string[]): string {
-  return execFileSync(file, args, { encoding: "utf8", timeout: 60_000, stdio: ["ignore", "pipe", "pipe"] });
+  return execFileSync(file, args, {
+    encoding: "utf8",
+    timeout: scaled(60_000),
+    stdio: ["ignore", "pipe", "pipe"],
+  });
 }
 
 function expect(what: string, truth: boolean): void {
@@ -67,11 +72,11 @@ function failure(act: () => void): string | undefined {
 }
 
 async function until(what: string, seconds: number, look: () => boolean | Promise<boolean>): Promise<void> {
-  for (let attempt = 0; attempt < seconds * 5; attempt += 1) {
+  for (let attempt = 0; attempt < scaled(seconds) * 5; attempt += 1) {
     if (await look()) return;
     await sleep(200);
   }
-  throw new Error(`not within ${seconds} s: ${what}`);
+  throw new Error(`not within ${scaled(seconds)} s: ${what}`);
 }
 
 /** Zombies do not count, because this process collects its children only later. */

@@ -1,5 +1,6 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { type Options, type ResultPromise, execa, execaSync } from "execa";
+import { scaled } from "./time-limit.ts";
 
 /**
  * A rack made of network namespaces: a head with one bridge per network, and clients with one port each. Both ends of
@@ -104,7 +105,7 @@ async function wireUp(prefix: string, options: RackOptions): Promise<Rack> {
       return host;
     },
     exec: async (host, argv, execOptions = {}) => {
-      const result = await execa("ip", inside(host, argv), { timeout: 120_000, ...execOptions });
+      const result = await execa("ip", inside(host, argv), { timeout: scaled(120_000), ...execOptions });
       return {
         stdout: String(result.stdout ?? ""),
         stderr: String(result.stderr ?? ""),

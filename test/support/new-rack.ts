@@ -10,6 +10,7 @@ import { readFromHead } from "./head-socket.ts";
 import { createRack } from "./netns.ts";
 import { snmpSecrets, startSwitch } from "./snmp-switch.ts";
 import { temporaryDirectory } from "./temporary.ts";
+import { scaled } from "./time-limit.ts";
 import { until } from "./until.ts";
 
 // An administrator's steps from a list to running nodes, with simulated machines and a real head.
@@ -66,7 +67,7 @@ async function startHead(t: TestContext, configure: (directory: string) => objec
     const { stdout, stderr, exitCode } = await rack.exec(
       rack.client("machines"),
       [provisionCommand, "simulate", ...words],
-      { reject: false, timeout: 600_000 },
+      { reject: false, timeout: scaled(600_000) },
     );
     assert.equal(exitCode, 0, stdout + stderr);
   };

@@ -6,6 +6,7 @@ import { build } from "esbuild";
 import { execa } from "execa";
 import { createImageCatalog } from "../../server/nodes/image/versions.ts";
 import { inNamespace } from "../../server/state/host/namespace.ts";
+import { scaled, timeFactor } from "./time-limit.ts";
 
 /** What a guest does, in bash, before it powers off: its files lie in `/`. */
 const initOf = (script: string): string => `#!/bin/bash
@@ -78,13 +79,15 @@ export async function runInGuest(
     await lay(files);
     await execa("bash", ["-c", packing, "pack", image.root, files]);
     const words = ["-kernel", image.kernel, "-initrd", path.join(directory, "initrd")];
-    const kernel = ["-append", "rdinit=/init console=ttyS0 quiet mitigations=off clearcpuid=cx16"];
+    // The kernel passes this argument to init as an environment variable.
+    const factor = `PROVISION_TEST_TIME_FACTOR=${timeFactor()}`;
+    const kernel = ["-append", `rdinit=/init console=ttyS0 quiet mitigations=off clearcpuid=cx16 ${factor}`];
     const nic =
       network === undefined ? "none" : `tap,model=e1000,ifname=${network.tap},script=no,downscript=no`;
     const qemu = ["qemu-system-x86_64", ...guest.split(" "), "-nic", nic, ...words, ...kernel];
     const [file = "", ...args] = network === undefined ? qemu : inNamespace(network.namespace, qemu);
     const { stdout } = await execa(file, args, {
-      timeout: timeoutMs,
+      timeout: scaled(timeoutMs),
       stdin: "ignore",
     });
     return stdout;

@@ -4,6 +4,7 @@ import { execa } from "execa";
 import type { LabPaths } from "../../server/testbed/lab/paths.ts";
 import { knownHosts, sshArguments } from "../../server/testbed/lab/ssh.ts";
 import { inNamespace } from "../../server/state/host/namespace.ts";
+import { scaled } from "./time-limit.ts";
 
 type Host = Parameters<typeof knownHosts>[0][number];
 
@@ -38,7 +39,7 @@ export function nodeShell(paths: LabPaths, lookUp: (node: string) => Promise<Hos
       const { stdout, stderr, exitCode } = await execa(program, args, {
         reject: false,
         stdin: "ignore",
-        timeout: 600_000,
+        timeout: scaled(600_000),
       });
       return { stdout, stderr, exitCode };
     },

@@ -7,6 +7,7 @@ import { after, it } from "node:test";
 import { frame } from "../../agent/local/frames.ts";
 import { root, startJob } from "./mexecd-job.ts";
 import { passingAgent } from "./passing-agent.ts";
+import { timeLimit } from "./time-limit.ts";
 import { until } from "./until.ts";
 
 /** Tests that choose the next PID. test/interop/jobs-pid-reuse.test.ts runs them in a PID namespace of their own. */
@@ -37,40 +38,32 @@ async function unread(tty: boolean): Promise<{ pid: number; waiting: ReturnType<
   return { pid, waiting };
 }
 
-it(
-  "a job whose process has the number of one that has ended is another job",
-  { timeout: 60_000 },
-  async () => {
-    const { pid, waiting } = await unread(false);
-    const { exit } = await startAs(
-      pid,
-      async () => await startJob(native, ["/bin/sh", "-c", "echo $$; exit 7"]).ended,
-      ({ output }) => Number(output),
-    );
-    assert.deepEqual(exit?.ended, { by: "status", status: 7 });
-    waiting.job.send(frame.grant, Uint8Array.of(1, 0, 0, 16, 0));
-    const { output, exit: first } = await waiting.ended;
-    assert.deepEqual([output.length, first?.ended], [(1 << 20) + 2000, { by: "status", status: 0 }]);
-  },
-);
+it("a job whose process has the number of one that has ended is another job", timeLimit(60), async () => {
+  const { pid, waiting } = await unread(false);
+  const { exit } = await startAs(
+    pid,
+    async () => await startJob(native, ["/bin/sh", "-c", "echo $$; exit 7"]).ended,
+    ({ output }) => Number(output),
+  );
+  assert.deepEqual(exit?.ended, { by: "status", status: 7 });
+  waiting.job.send(frame.grant, Uint8Array.of(1, 0, 0, 16, 0));
+  const { output, exit: first } = await waiting.ended;
+  assert.deepEqual([output.length, first?.ended], [(1 << 20) + 2000, { by: "status", status: 0 }]);
+});
 
-it(
-  "a terminal that closes hangs up on nobody who has its job's number now",
-  { timeout: 60_000 },
-  async () => {
-    const { pid, waiting } = await unread(true);
-    const stranger = await startAs(
-      pid,
-      async () => {
-        const child = spawn("/bin/sleep", ["1000"], { detached: true });
-        if (child.pid !== pid) child.kill();
-        return child;
-      },
-      (child) => child.pid ?? 0,
-    );
-    waiting.job.send(frame.closed, Uint8Array.of(1));
-    await waiting.ended;
-    stranger.kill("SIGTERM");
-    assert.deepEqual(await once(stranger, "exit"), [null, "SIGTERM"]);
-  },
-);
+it("a terminal that closes hangs up on nobody who has its job's number now", timeLimit(60), async () => {
+  const { pid, waiting } = await unread(true);
+  const stranger = await startAs(
+    pid,
+    async () => {
+      const child = spawn("/bin/sleep", ["1000"], { detached: true });
+      if (child.pid !== pid) child.kill();
+      return child;
+    },
+    (child) => child.pid ?? 0,
+  );
+  waiting.job.send(frame.closed, Uint8Array.of(1));
+  await waiting.ended;
+  stranger.kill("SIGTERM");
+  assert.deepEqual(await once(stranger, "exit"), [null, "SIGTERM"]);
+});

@@ -8,6 +8,7 @@ import { type DhcpPacket, noAddress } from "../../server/netboot/dhcp/packet.ts"
 import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
 import { deviceUdpSocket } from "../../server/base/net/device-socket.ts";
 import { type Ask, ask, read } from "./dhcp-scene.ts";
+import { scaled } from "./time-limit.ts";
 
 /**
  * A PXE client in a network namespace, as much of one as EDK2's and iPXE's DHCP is: `node pxe-client-driver.ts '{…}'`. It
@@ -91,7 +92,7 @@ async function takeAddress(offer: DhcpPacket): Promise<void> {
   ];
   replies.length = 0;
   broadcast(ask("REQUEST", { ...identity, options }));
-  for (let waited = 0; waited < 600; waited += 1) {
+  for (let waited = 0; waited < scaled(600); waited += 1) {
     if (replies.some((reply) => read(reply, option.messageType) === "ACK" && isAddress(reply))) break;
     await delay(50);
   }
@@ -102,7 +103,7 @@ async function takeAddress(offer: DhcpPacket): Promise<void> {
 async function askBootServer(offer: DhcpPacket, address: Ipv4): Promise<DhcpPacket> {
   const own = await deviceUdpSocket({ device: "eth0", address, port: 4011 });
   own.send(encode(ask("REQUEST", { ...identity, flags: 0, ciaddr: address })).bytes, 4011, offer.siaddr);
-  const [bytes] = (await once(own, "message", { signal: AbortSignal.timeout(30_000) })) as [Buffer];
+  const [bytes] = (await once(own, "message", { signal: AbortSignal.timeout(scaled(30_000)) })) as [Buffer];
   own.close();
   return decode(bytes);
 }

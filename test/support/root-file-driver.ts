@@ -7,6 +7,7 @@ import { rootFileMount } from "../../server/netboot/nfs/exports.ts";
 import { PortableRoots } from "../../server/netboot/nfs/portable-roots.ts";
 import { mountedRoots, type RootFile } from "../../server/netboot/nfs/root-mounts.ts";
 import { kernelNfsServer } from "./kernel-nfs-server.ts";
+import { timeLimit } from "./time-limit.ts";
 
 // Runs in a guest (nfs-guest.ts). The initrd's own script opens /rootfs.squashfs from the kernel's NFS server, and the server is then
 // restarted and replaced. The last line of output is `root-file` and the observations as JSON.
@@ -16,7 +17,7 @@ const scripts = "/usr/lib/dracut/modules.d/96provision";
 
 /** This process supervises the server, so it must not block on a read. */
 async function shell(script: string): Promise<string> {
-  return (await promisify(execFile)("bash", ["-c", script], { timeout: 90_000 })).stdout.trim();
+  return (await promisify(execFile)("bash", ["-c", script], timeLimit(90))).stdout.trim();
 }
 
 /** Creates a head with its own file system and its own copy of the root file. */

@@ -23,6 +23,11 @@ export function seededRandom(seed = testSeed): Random {
 
 let streams = 0;
 
+/** Gives the next test file in this process the bytes that it gets when it runs alone. */
+export function restartSeededBytes(): void {
+  streams = 0;
+}
+
 /** Returns pseudo-random bytes that differ from call to call and are the same in every run. */
 export function seededBytes(length: number): Buffer {
   streams += 1;

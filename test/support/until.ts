@@ -1,10 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { scaled } from "./time-limit.ts";
 
-/** Long enough for a busy machine: the limit detects a hang, and asserts no speed. */
-const limitMs = 60_000;
-
-/** Polls until `holds` returns true. Throws after a minute. */
+/** Polls until `holds` returns true. Throws after a minute: the limit detects a hang, and asserts no speed. */
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+  const limitMs = scaled(60_000);
   const deadline = performance.now() + limitMs;
   for (let pauseMs = 5; !(await holds()); pauseMs = Math.min(pauseMs * 2, 100)) {
     if (performance.now() > deadline)

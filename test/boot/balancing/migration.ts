@@ -10,6 +10,7 @@ import {
   killMigratables,
   type MigratableJob,
 } from "../../support/migration-job.ts";
+import { scaled } from "../../support/time-limit.ts";
 
 const nodes = ["n001", "n002", "n003"];
 
@@ -73,7 +74,7 @@ export function migrationTests(cluster: BootLab): void {
     assert.match(own.stdout, /^moved \S+ from n001 to n002/, own.stderr);
     t.diagnostic(own.stdout);
     t.diagnostic(expectSuccess(await provision("migrate", job.id, "n003"), ["migrate"]).stdout);
-    expectSuccess(await provision("drain", "n003", "--timeout", "300"), ["drain"]);
+    expectSuccess(await provision("drain", "n003", "--timeout", `${scaled(300)}`), ["drain"]);
     expectSuccess(await provision("undrain", "n003"), ["undrain"]);
     const { node, moves } = (await jobs.record(job.id)) ?? {};
     assert.equal(moves, 3);

@@ -5,8 +5,9 @@ import { execa } from "execa";
 import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import { longTest } from "../../support/long-test.ts";
 import type { ListReport } from "../../support/task-list.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
-const limit = { timeout: 1_800_000 };
+const limit = timeLimit(1800);
 
 /** Registers the tests of `mexec --list` over NFS. The lab must have n001, n002 and the user ada. */
 export function testTaskLists({ lab, paths }: BootLab, waitForFreeSlots: () => Promise<void>): void {

@@ -15,6 +15,7 @@ import { type BootLab, eventually, expectSuccess, imageStore } from "../../suppo
 import { readsAgainAfter, stopHead } from "../../support/lab-root.ts";
 import { longTest } from "../../support/long-test.ts";
 import { flipByte } from "../../support/root-file.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 /** Registers the tests of the root file. The head must have `nfs.portableRoots`, n001 must be up from NFS, and n002 from RAM. */
 export function testRootFile(rack: BootLab): void {
@@ -62,7 +63,7 @@ export function testRootFile(rack: BootLab): void {
 
   test(
     "nodes keep reading their root when a head with another copy of the image takes over",
-    { timeout: 300_000 },
+    timeLimit(300),
     async (t) => {
       t.diagnostic(await readsAgainAfter(rack, ["n001", "n002"], replaceHead));
     },
@@ -70,7 +71,7 @@ export function testRootFile(rack: BootLab): void {
 
   longTest(
     "a running node does not read a changed byte, and why names the block",
-    { timeout: 600_000 },
+    timeLimit(600),
     async () => {
       // No node loads this module. It is compressed already, so the root file has its bytes unchanged.
       const [module = ""] = globSync(join(imageStore, "busybox/current/rootfs/usr/lib/modules/**/btrfs.ko*"));
@@ -95,24 +96,20 @@ export function testRootFile(rack: BootLab): void {
     },
   );
 
-  longTest(
-    "no node boots from a damaged root file, and why names the block",
-    { timeout: 900_000 },
-    async () => {
-      const nodes = ["n001", "n002"];
-      await changeByte(100);
-      expectSuccess(await provision("reboot", "n[001-002]", "--no-wait"), ["reboot"]);
-      const explanations = nodes.map(async (node) => {
-        await waitForPhase(node, 400, "failed");
-        const { summary, findings } = await why(node);
-        assert.match(summary, /rootfs\.squashfs is damaged on the head: block 0 /);
-        assert.match(findings.join("\n"), /the node reported: the root file is damaged: data block 0 /);
-        expectSuccess(await lab("power", node, "off"), ["power off"]);
-      });
-      await Promise.all(explanations);
-      await changeByte(100);
-      for (const node of nodes) expectSuccess(await lab("power", node, "on"), ["power on"]);
-      for (const node of nodes) await waitForPhase(node, 300, "up");
-    },
-  );
+  longTest("no node boots from a damaged root file, and why names the block", timeLimit(900), async () => {
+    const nodes = ["n001", "n002"];
+    await changeByte(100);
+    expectSuccess(await provision("reboot", "n[001-002]", "--no-wait"), ["reboot"]);
+    const explanations = nodes.map(async (node) => {
+      await waitForPhase(node, 400, "failed");
+      const { summary, findings } = await why(node);
+      assert.match(summary, /rootfs\.squashfs is damaged on the head: block 0 /);
+      assert.match(findings.join("\n"), /the node reported: the root file is damaged: data block 0 /);
+      expectSuccess(await lab("power", node, "off"), ["power off"]);
+    });
+    await Promise.all(explanations);
+    await changeByte(100);
+    for (const node of nodes) expectSuccess(await lab("power", node, "on"), ["power on"]);
+    for (const node of nodes) await waitForPhase(node, 300, "up");
+  });
 }

@@ -12,6 +12,7 @@ import { silentLog } from "../../../server/base/lib/log.ts";
 import { hostArchitecture } from "../../../server/state/model/image-architecture.ts";
 import { buildPackage, type TestPackage, writeFiles } from "../../support/apt-repository.ts";
 import { privateStore } from "../../support/private-store.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const images = await privateStore("debian-13");
 after(() => images.remove());
@@ -35,7 +36,7 @@ const metapackage = (version: string, kernelVersion: string): TestPackage => ({
 
 test(
   "a new Ubuntu kernel gets the extra modules of the old one, and no third kernel",
-  { timeout: 600_000 },
+  timeLimit(600),
   async () => {
     const [workspace, definition] = [join(images.files, "workspace"), join(images.files, "site")];
     const tree = new Tree(join(workspace, "rootfs"));

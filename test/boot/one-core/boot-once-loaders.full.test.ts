@@ -9,8 +9,9 @@ import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
 import { debianInstaller, memtest } from "../../support/one-time-programs.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
-const long = { timeout: 3_600_000 };
+const long = timeLimit(3600);
 
 /** Starts a head without images. */
 async function startHead(t: TestContext) {

@@ -4,10 +4,11 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 import { memtest } from "../../support/one-time-programs.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const rack = bootLab();
 const machine = ["--nodes", "1", "--firmware", "bios", "--memory", "768", "--image", "busybox"];
-const long = { timeout: 1_800_000 };
+const long = timeLimit(1800);
 before(
   async () => expectSuccess(await rack.lab("up", ...machine, "--image-store", imageStore), ["lab up"]),
   long,

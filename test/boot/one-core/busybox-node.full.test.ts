@@ -1,5 +1,6 @@
 import { after, before } from "node:test";
 import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
+import { scaled } from "../../support/time-limit.ts";
 import { testLostMemory } from "./busybox-node/health.ts";
 import { testTpm } from "./busybox-node/tpm.ts";
 
@@ -7,7 +8,7 @@ import { testTpm } from "./busybox-node/tpm.ts";
 const rack = bootLab();
 const machine = ["--nodes", "1", "--firmware", "bios", "--memory", "768", "--tpm", "--image", "busybox"];
 before(async () => expectSuccess(await rack.lab("up", ...machine, "--image-store", imageStore), ["lab up"]), {
-  timeout: 1_800_000,
+  timeout: scaled(1_800_000),
 });
 after(() => rack.lab("down"));
 

@@ -30,10 +30,11 @@ import {
   tracesOf,
 } from "../../support/boot-lab.ts";
 import { fullRun, longTest } from "../../support/long-test.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 /**
  * n001 of the original cabinet, from its cluster file, with small disks and a fourth disk that holds a foreign file system.
- * Each test continues from the state that the previous one left. The default run boots it once; `--full` boots it from each
+ * Each test continues from the state that the previous one left. CI boots it once; `--full` boots it from each
  * of its NICs in turn, and adds n009, which has no disks.
  */
 const { name, lab, on, json, provision, status, paths, nodeOf, eventsOf, why } = bootLab();
@@ -80,19 +81,16 @@ const sha256 = (path: string): string => createHash("sha256").update(readFileSyn
 const description = `/run/${paths.namespace}.yaml`;
 let foreign = "";
 
-before(
-  async () => {
-    writeFileSync(description, smallCabinet());
-    const words = ["--nodes", fullRun ? "n001,n009" : "n001", "--image-store", imageStore, "--no-wait"];
-    expectSuccess(await lab("up", description, ...words), ["lab up"]);
-    inode = namespaceInode(paths);
-    expectSuccess(await lab("power", "n001", "off"), ["power off"]);
-    await execa("mkfs.ext4", ["-q", "-F", "-L", "precious", file(4)]);
-    foreign = sha256(file(4));
-    await restart(fullRun ? "zn2" : "zn1");
-  },
-  { timeout: 120_000 },
-);
+before(async () => {
+  writeFileSync(description, smallCabinet());
+  const words = ["--nodes", fullRun ? "n001,n009" : "n001", "--image-store", imageStore, "--no-wait"];
+  expectSuccess(await lab("up", description, ...words), ["lab up"]);
+  inode = namespaceInode(paths);
+  expectSuccess(await lab("power", "n001", "off"), ["power off"]);
+  await execa("mkfs.ext4", ["-q", "-F", "-L", "precious", file(4)]);
+  foreign = sha256(file(4));
+  await restart(fullRun ? "zn2" : "zn1");
+}, timeLimit(120));
 
 after(async () => {
   await lab("down");
@@ -157,7 +155,7 @@ async function reached(kind: string, seconds: number): Promise<readonly EventRes
 
 /** A boot with storage setup takes about eight minutes if the node has a third of a slow core. */
 const bootSeconds = 900;
-const withBoot = { timeout: (bootSeconds + 800) * 1000 };
+const withBoot = timeLimit(bootSeconds + 800);
 
 /** Up in the boot that was begun last, and what it says of its disks is of this boot. */
 async function upWithDisks(): Promise<NodeResponse> {
@@ -205,7 +203,7 @@ function sectorText(disk: number, offset: number): string {
   }
 }
 
-test("while storage setup delays the boot, why says so", { timeout: 720_000 }, async () => {
+test("while storage setup delays the boot, why says so", timeLimit(720), async () => {
   const answer = await eventually(
     "why names storage setup",
     700,
@@ -218,7 +216,7 @@ test("while storage setup delays the boot, why says so", { timeout: 720_000 }, a
   assert.equal(answer.phase, "root");
 });
 
-longTest("power goes while the arrays are being made", { timeout: 300_000 }, async () => {
+longTest("power goes while the arrays are being made", timeLimit(300), async () => {
   await eventually(
     "a disk is claimed",
     250,
@@ -452,7 +450,7 @@ async function bondAsNodeHasIt(): Promise<string> {
   }
 }
 
-test("a copy goes on while the active link is cut, and then the next", { timeout: 300_000 }, async (t) => {
+test("a copy goes on while the active link is cut, and then the next", timeLimit(300), async (t) => {
   await on(
     "n001",
     `cat >/run/copy.mjs <<'END'\n${copyScript}\nEND\nsystemd-run --unit copy node /run/copy.mjs`,
@@ -527,21 +525,17 @@ longTest(
   },
 );
 
-longTest(
-  "a disk is pulled: the head reports it, and the data is still there",
-  { timeout: 400_000 },
-  async () => {
-    await stateReached("safe 5 clean", 120);
-    expectSuccess(await lab("pull-disk", "n001", "disk2"), ["pull-disk"]);
-    await on("n001", "echo more >/data/more; sync");
-    await stateReached("safe 5 degraded", 120);
-    assert.match((await provision("list-nodes")).stdout, /failed fast|degraded safe/);
-    assert.equal(
-      await on("n001", "echo 3 >/proc/sys/vm/drop_caches; sha256sum /data/file"),
-      sums.split("\n")[1],
-    );
-  },
-);
+longTest("a disk is pulled: the head reports it, and the data is still there", timeLimit(400), async () => {
+  await stateReached("safe 5 clean", 120);
+  expectSuccess(await lab("pull-disk", "n001", "disk2"), ["pull-disk"]);
+  await on("n001", "echo more >/data/more; sync");
+  await stateReached("safe 5 degraded", 120);
+  assert.match((await provision("list-nodes")).stdout, /failed fast|degraded safe/);
+  assert.equal(
+    await on("n001", "echo 3 >/proc/sys/vm/drop_caches; sha256sum /data/file"),
+    sums.split("\n")[1],
+  );
+});
 
 longTest("a new disk in its place is rebuilt, with a power cut in the middle", withBoot, async () => {
   await on("n001", "echo 300 | tee /proc/sys/dev/raid/speed_limit_min /proc/sys/dev/raid/speed_limit_max");
@@ -580,14 +574,14 @@ longTest(
   },
 );
 
-longTest("it begins to boot by the first port of its card", { timeout: 120_000 }, async () => {
+longTest("it begins to boot by the first port of its card", timeLimit(120), async () => {
   await restart("zn0");
   await reached("overlay", 90);
 });
 
 longTest(
   "a description that leads nowhere does not keep the node down: it comes up by the port that booted",
-  { timeout: 400_000 },
+  timeLimit(400),
   async (t) => {
     await lab("power", "n001", "off");
     const argument = ["--kernel-argument", "provision.network_timeout=5"];

@@ -11,6 +11,7 @@ import { manifestOf } from "../../../server/nodes/image/versions.ts";
 import { writeFiles } from "../../support/apt-repository.ts";
 import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
 import { privateStore } from "../../support/private-store.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const taggedDigest = (directory: string, name: string): string =>
   selectImage({ format: "oci", directory }, { origin: directory, name }).id;
@@ -21,7 +22,7 @@ const { lab, on, waitForPhase } = bootLab(`container-${process.pid}`);
 const images = await privateStore("debian-13");
 const layout = join(images.files, "layout");
 const definition = join(images.files, "site");
-const slow = { timeout: 2_400_000 };
+const slow = timeLimit(2400);
 let requests = 0;
 
 /** Serves the layout with the pull endpoints of the OCI distribution specification. */

@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 import { inspect, launchBrowser, openPage, screenshot } from "../../support/browser.ts";
+import { scaled, timeLimit } from "../../support/time-limit.ts";
 
 test(
   "in Chromium: log in, adopt a lab machine, watch it boot, read why it broke, and power-cycle it",
-  { timeout: 2_400_000 },
+  timeLimit(2400),
   async (t) => {
     const lab = bootLab(`dash-${process.pid}`);
     t.after(() => lab.lab("down"));
@@ -29,7 +30,7 @@ test(
     const browser = await launchBrowser();
     t.after(() => browser.close());
     const { page, errors } = await openPage(browser);
-    page.setDefaultTimeout(400_000);
+    page.setDefaultTimeout(scaled(400_000));
     const why = (text: RegExp): Promise<void> => page.locator("#why").getByText(text).waitFor();
     await page.goto(link, { waitUntil: "commit" });
     await page.getByText("No nodes yet").waitFor();

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 import { testFastReboots } from "./debian-node/fast-reboots.ts";
 import { testShutdowns } from "./debian-node/shutdowns.ts";
 
@@ -11,7 +12,7 @@ const rack = bootLab();
 const { lab } = rack;
 after(() => lab("down"));
 
-test("a node with systemd is up, with its root on a bond", { timeout: 1_800_000 }, async (t) => {
+test("a node with systemd is up, with its root on a bond", timeLimit(1800), async (t) => {
   const settings = {
     interfaces: { lan0: { card: "onboard", port: 1 }, lan1: { card: "onboard", port: 2 } },
     bonds: { bond0: { ports: ["lan0", "lan1"], mode: "active-backup" } },

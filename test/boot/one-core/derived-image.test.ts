@@ -13,6 +13,7 @@ import { after, test } from "node:test";
 import { writeFiles } from "../../support/apt-repository.ts";
 import { expectSuccess } from "../../support/boot-lab.ts";
 import { privateStore } from "../../support/private-store.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const images = await privateStore("busybox");
 after(() => images.remove());
@@ -20,7 +21,7 @@ after(() => images.remove());
 const definition = join(images.files, "it's mine");
 const build = ["build-image", "mine", "--definition", definition];
 
-test("a definition adds files, a script and kernel arguments to its base", { timeout: 600_000 }, async () => {
+test("a definition adds files, a script and kernel arguments to its base", timeLimit(600), async () => {
   writeFiles(definition, {
     "image.yaml": "from: busybox\nkernelArguments: [quiet]\n",
     "rootfs/etc/site/a file": "text\n",
@@ -56,7 +57,7 @@ test("a definition adds files, a script and kernel arguments to its base", { tim
   assert.equal((await images.create(build)).cached, true);
 });
 
-test("a failing script is reported with its output, and changes nothing", { timeout: 600_000 }, async () => {
+test("a failing script is reported with its output, and changes nothing", timeLimit(600), async () => {
   const before = readdirSync(join(images.store, "mine"));
   writeFiles(definition, { "customize.sh": "#!/bin/sh\necho no licence server\nexit 7\n" });
   const { exitCode, stderr } = await images.run(build);
@@ -80,7 +81,7 @@ test("packages are refused for a base without apt-get", async () => {
   assert.ok(!existsSync(join(images.store, "other")));
 });
 
-test("a shell in the BusyBox image keeps its changes, except for keys", { timeout: 600_000 }, async () => {
+test("a shell in the BusyBox image keeps its changes, except for keys", timeLimit(600), async () => {
   const script = "echo '# mine' >>/etc/inittab; mkdir /etc/munge; echo secret >/etc/munge/munge.key\n";
   const { stderr } = expectSuccess(await images.run(["shell-image", "busybox", "--yes"], script), ["shell"]);
   const root = join(images.store, "busybox/current/rootfs");

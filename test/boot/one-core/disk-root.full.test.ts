@@ -9,6 +9,7 @@ import type { NodeResponse } from "../../../server/state/model/responses/nodes.t
 import { bootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import { readFromHead } from "../../support/head-socket.ts";
 import { type PrivateStore, privateStore } from "../../support/private-store.ts";
+import { scaled } from "../../support/time-limit.ts";
 
 const { lab, on, paths, provision, waitForPhase, why } = bootLab();
 const timeout = 1_800_000;
@@ -113,7 +114,7 @@ test("the next boot uses the disk, and the node runs on without the head", { tim
   // This boot also adds a partition to the disk that it runs from, which the next test checks.
   const cache = 'filesystems./cache={"on":{"disk":"one"},"type":"ext4","size":"rest"}';
   await succeed("set-node", "n001", "--setting", cache, "--setting", "rootDisk=/scratch");
-  await succeed("reboot", "n001", "--timeout", "600");
+  await succeed("reboot", "n001", "--timeout", `${scaled(600)}`);
   assert.deepEqual((await stored(second, ({ source }) => source === "disk")).notes, []);
   assert.match(await backingFile(), /\/\.provision-root\/[0-9a-f]{64}\.root$/);
   assert.equal(await on("n001", "findmnt -no FSTYPE /scratch; systemctl --failed --no-legend"), "ext4");

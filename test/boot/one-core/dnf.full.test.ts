@@ -19,6 +19,7 @@ import { writeFiles } from "../../support/apt-repository.ts";
 import { dkmsModule } from "../../support/dkms-module.ts";
 import { privateStore } from "../../support/private-store.ts";
 import { buildRpm, createRpmSigner, rpmRepository, type TestRpm } from "../../support/rpm-repository.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 // The base image `el` stands in for Enterprise Linux. It is debian-13 with Debian's dnf and rpm and the os-release of an EL 9.
 
@@ -30,7 +31,7 @@ const vendor = await createRpmSigner();
 const server = express().use(express.static(served)).listen(0, "127.0.0.1");
 await once(server, "listening");
 const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-const slow = { timeout: 900_000 };
+const slow = timeLimit(900);
 let base: ImageVersion;
 
 const tool = (name: string, ...tags: string[]): TestRpm => ({

@@ -20,6 +20,7 @@ import { type CondaPackage, unpackCondaPackage } from "../../support/conda-forge
 import { el9Sysroot, gccLibraries } from "../../support/el-tree.ts";
 import { createHeadProcess, type HeadProcess } from "../../support/head-process.ts";
 import { createRack, type Rack } from "../../support/netns.ts";
+import { scaled } from "../../support/time-limit.ts";
 import { until } from "../../support/until.ts";
 
 /**
@@ -168,7 +169,7 @@ function run(name: string, ...argv: string[]) {
       env: { PATH: "/usr/bin", MPMAKE_SUMMARY: "1" },
       extendEnv: false,
       stdin: "ignore",
-      timeout: 60_000,
+      timeout: scaled(60_000),
     },
   );
 }

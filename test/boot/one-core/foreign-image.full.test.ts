@@ -11,6 +11,7 @@ import {
 } from "../../support/foreign-node.ts";
 import { foreignTree } from "../../support/foreign-trees.ts";
 import { privateStore } from "../../support/private-store.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 // A Debian 12 tree with NetworkManager stands in for Enterprise Linux 9. Each test continues from the state of the previous one.
 
@@ -24,7 +25,7 @@ after(async () => {
 
 test(
   "a tree without dracut, networkd and libatomic is imported with one command",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async () => {
     const tree = await foreignTree("networkmanager");
     for (const file of ["bin/dracut", "lib/systemd/systemd-networkd", "lib/x86_64-linux-gnu/libatomic.so.1"])
@@ -43,7 +44,7 @@ test(
   },
 );
 
-test("it boots its own kernel to up, with no failed unit", { timeout: 1_800_000 }, async () => {
+test("it boots its own kernel to up, with no failed unit", timeLimit(1800), async () => {
   const words = ["--nodes", "1", "--firmware", "bios", "--image", "site", "--image-store", images.store];
   expectSuccess(await lab("up", ...words), ["lab up"]);
   await assertNoFailedUnit(rack, "n001");

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 import { stopHead } from "../../support/lab-root.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const rack = bootLab();
 const { lab, on, paths, waitForPhase } = rack;
@@ -16,7 +17,7 @@ const services =
 const identity = `cat /proc/sys/kernel/random/boot_id; systemctl show -P MainPID ${services}`;
 const checksum = "cat usr/lib/modules/*/kernel/fs/xfs/* | md5sum";
 
-test("a node is up, with its watchdog armed", { timeout: 1_800_000 }, async () => {
+test("a node is up, with its watchdog armed", timeLimit(1800), async () => {
   const options = ["--nodes", "1", "--firmware", "bios", "--root-jobs", "--image-store", imageStore];
   expectSuccess(await lab("up", ...options), ["lab up"]);
   assert.equal(await on("n001", "cd /sys/class/watchdog/watchdog0; cat state timeout"), "active\n60");
@@ -24,7 +25,7 @@ test("a node is up, with its watchdog armed", { timeout: 1_800_000 }, async () =
 
 test(
   "ten minutes without the head restart nothing, and a job reads on afterwards",
-  { timeout: 3_000_000 },
+  timeLimit(3000),
   async () => {
     const before = await on("n001", identity);
     // Once the head is gone, the job evicts all cached files, including the code of running programs. These then block at their next step.

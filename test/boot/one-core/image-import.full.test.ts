@@ -8,6 +8,7 @@ import { command, expectSuccess, imageStore, type CommandResult } from "../../su
 import { removeOldStores } from "../../support/broken-images.ts";
 import { foreignTree } from "../../support/foreign-trees.ts";
 import { splitInitrd } from "../../support/initrd.ts";
+import { scaled, timeLimit } from "../../support/time-limit.ts";
 
 /** The image that was built here, as somebody else's: by way of an OCI layout that umoci has made. */
 const place = join(dirname(imageStore), `images-of-test-${process.pid}`);
@@ -24,7 +25,7 @@ after(() => rmSync(place, { recursive: true, force: true }));
 async function provision(words: readonly string[], input?: string): Promise<CommandResult> {
   const { stdout, stderr, exitCode } = await execa(command, [...words, "--image-store", store], {
     reject: false,
-    timeout: 600_000,
+    timeout: scaled(600_000),
     ...(input === undefined ? { stdin: "ignore" } : { input }),
   });
   return { stdout, stderr, exitCode };
@@ -44,7 +45,7 @@ const inStore = (): string[] => readdirSync(store, { recursive: false }).map(Str
 
 test(
   "an OCI image of a node's root becomes the image that it was made of, with all NIC drivers in its initrd",
-  { timeout: 600_000 },
+  timeLimit(600),
   async () => {
     const machineFiles = ["/etc/hostid", "/etc/krb5.keytab", "/etc/systemd/network/10-eth0.network"];
     const content = join(place, "content");
@@ -85,7 +86,7 @@ test(
 
 test(
   "a shell in an image sees nothing of the head, and becomes a version only when it ends well",
-  { timeout: 600_000 },
+  timeLimit(600),
   async () => {
     const secret = join(place, "secret");
     writeFileSync(secret, "of the head");
@@ -127,7 +128,7 @@ test("a tree that is no node's is refused with all that it lacks, and leaves not
 
 test(
   "an archive of docker save is imported into an empty store, which first gets debian-13",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async () => {
     const [empty, archive, source] = [join(place, "empty"), join(place, "saved.tar"), join(place, "source")];
     await execa("umoci", ["init", "--layout", source]);

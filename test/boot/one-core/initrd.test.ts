@@ -17,6 +17,7 @@ import { eventually, imageStore } from "../../support/boot-lab.ts";
 import { debianImage, imageProgram } from "../../support/image-programs.ts";
 import { splitInitrd } from "../../support/initrd.ts";
 import { longTest } from "../../support/long-test.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const { early, drivers } = splitInitrd(debianImage);
 const directory = mkdtempSync(join(tmpdir(), "provision-initrd-"));
@@ -95,7 +96,7 @@ test("a listed driver without firmware fails a build, and only causes a warning 
   assert.match(lenient.warnings.join("\n"), /^the image lacks firmware.*: bnx2$/);
 });
 
-longTest("the initrd finds a USB keyboard", { timeout: 400_000 }, async () => {
+longTest("the initrd finds a USB keyboard", timeLimit(400), async () => {
   const machine = "-m 512 -nic none -nographic -no-reboot -device qemu-xhci -device usb-kbd".split(" ");
   const files = ["-kernel", join(debianImage, "vmlinuz"), "-initrd", join(debianImage, "initrd.img")];
   const args = [...machine, ...files, "-append", "console=ttyS0 root=/dev/none"];

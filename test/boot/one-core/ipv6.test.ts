@@ -6,12 +6,13 @@ import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machin
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const mac = "52:54:00:77:00:45";
 
 test(
   "UEFI PXE over IPv6 takes its loader by TFTP from the head's IPv6 address, which goes on to its script, kernel and initrd",
-  { timeout: 900_000 },
+  timeLimit(900),
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });

@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { bundleDriver, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 test(
   "an idle client keeps its lock through a cut of 90 s and through restarts",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async (t) => {
     const mishaps = ["cut", "restart:0", "restart:50"];
     const output = await runInGuest(

@@ -4,6 +4,7 @@ import path from "node:path";
 import { before, describe, it } from "node:test";
 import { bundleDriver, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
 import { smallRootFile } from "../../support/root-file.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 /**
  * The kernel's NFS server, with a real kernel: the node image as a guest without network, which serves, mounts and asks
@@ -12,19 +13,16 @@ import { smallRootFile } from "../../support/root-file.ts";
 describe("the kernel's NFS server", () => {
   let console = "";
 
-  before(
-    async () => {
-      const lay = async (directory: string): Promise<void> => {
-        await bundleDriver("kernel-nfs-driver.ts", path.join(directory, "driver.mjs"));
-        await bundleDriver("root-file-driver.ts", path.join(directory, "root-file.mjs"));
-        const verity = await smallRootFile(path.join(directory, "rootfs.squashfs"));
-        writeFileSync(path.join(directory, "verity.json"), JSON.stringify(verity));
-      };
-      const script = "exec </dev/null; node /driver.mjs; node /root-file.mjs";
-      console = await runInGuest(lay, script, 460_000);
-    },
-    { timeout: 960_000 },
-  );
+  before(async () => {
+    const lay = async (directory: string): Promise<void> => {
+      await bundleDriver("kernel-nfs-driver.ts", path.join(directory, "driver.mjs"));
+      await bundleDriver("root-file-driver.ts", path.join(directory, "root-file.mjs"));
+      const verity = await smallRootFile(path.join(directory, "rootfs.squashfs"));
+      writeFileSync(path.join(directory, "verity.json"), JSON.stringify(verity));
+    };
+    const script = "exec </dev/null; node /driver.mjs; node /root-file.mjs";
+    console = await runInGuest(lay, script, 460_000);
+  }, timeLimit(960));
 
   it("serves, refuses, squashes, recovers and ends in a guest", () => {
     const verdict = jsonAfter(console, "") as { passed: boolean };

@@ -7,6 +7,7 @@ import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machin
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const mac = "52:54:00:77:00:51";
 
@@ -31,7 +32,7 @@ for (const [firmware, boots] of [
 ] as const)
   test(
     `a ${firmware} node whose link is away for two minutes from the start of iPXE comes up`,
-    { timeout: 2_400_000 },
+    timeLimit(2400),
     async (t) => {
       const directory = temporaryDirectory(t);
       const rack = await createRack({ clients: [] });

@@ -1,9 +1,10 @@
 import { test } from "node:test";
 import { bootsFromLocalDisk } from "../../support/local-disk.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 test(
   "boot=local: GRUB starts the system on the disk, and iPXE the next UEFI boot entry",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async (t) => {
     await bootsFromLocalDisk(t, [
       // iPXE returns to the firmware, which must try its next boot entry. OVMF puts all entries of a NIC before the disk.

@@ -11,13 +11,14 @@ import type { ImageVersion } from "../../../server/state/model/image.ts";
 import { bootLab, command, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 import { copyDebianArchives } from "../../support/debian-mirror.ts";
 import { assertRunsJob } from "../../support/foreign-node.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 // Two heads without a network, each with its own image store. Each test continues from the one before.
 const place = join(dirname(imageStore), "test-images/local-mirror");
 const [archives, first, second] = [join(place, "usb-disk"), join(place, "first"), join(place, "second")];
 const mirror = ["--mirror", join(archives, "debian")];
 const definition = readDefinition(join(imageDefinitions, "debian-13"));
-const limit = { timeout: 1_680_000 };
+const limit = timeLimit(1680);
 
 /** Runs a command in a namespace that has no network interface. */
 function offline(store: string, words: readonly string[], input = "") {

@@ -4,11 +4,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { movingHead } from "../../support/moving-head.ts";
 import { privateStore } from "../../support/private-store.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 import { until } from "../../support/until.ts";
 
 test(
   "a head with Slurm moves to an empty machine with only its backup and its images",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async (t) => {
     const images = await privateStore("debian-13");
     mkdirSync(images.files);

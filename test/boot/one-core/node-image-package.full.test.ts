@@ -8,6 +8,7 @@ import { writeNodeImageTree } from "../../../packaging/node-image-tree.ts";
 import { imageStore } from "../../support/boot-lab.ts";
 import { buildPackages, publicDirectory } from "../../support/installed.ts";
 import { createRack, type Rack } from "../../support/netns.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 import { bootNode, nodeIsUp, startTree, type TreeMachine } from "../../support/tree-machine.ts";
 
 /** The life of provision-node-image on a minimal Debian 13 without a network or systemd. Each test continues from the one before. */
@@ -16,7 +17,7 @@ const root = join(directory, "debian");
 const packages = join(directory, "packages");
 const packaged = realpathSync(join(imageStore, "debian-13/current"));
 const version = basename(packaged);
-const limit = { timeout: 1_680_000 };
+const limit = timeLimit(1680);
 let rack: Rack;
 let head: TreeMachine;
 

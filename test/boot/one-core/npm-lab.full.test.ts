@@ -3,9 +3,10 @@ import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { imageStore } from "../../support/boot-lab.ts";
 import { installWithNpm, publicDirectory, runInstalled } from "../../support/installed.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 for (const source of ["tarball", "git"] as const) {
-  test(`installed by npm from a ${source} source, lab up boots a node`, { timeout: 1_200_000 }, async (t) => {
+  test(`installed by npm from a ${source} source, lab up boots a node`, timeLimit(1200), async (t) => {
     const directory = publicDirectory();
     const installed = await installWithNpm(source, directory);
     const lab = (verb: string, ...words: string[]) =>

@@ -7,11 +7,12 @@ import { imageStore } from "../../support/boot-lab.ts";
 import { nodeAddress } from "../../support/head-vm.ts";
 import { buildPackages, publicDirectory } from "../../support/installed.ts";
 import { createRack, type Rack } from "../../support/netns.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 import { bootNode, nodeIsUp, startTree, type TreeMachine } from "../../support/tree-machine.ts";
 
 /** The head's OCI image, unpacked by umoci and started as a container engine would. Each test continues from the one before. */
 const directory = publicDirectory();
-const limit = { timeout: 1_800_000 };
+const limit = timeLimit(1800);
 const key = join(directory, "key");
 let archive: string;
 let image: { Entrypoint: string[]; Env: string[]; Volumes: Record<string, unknown> };
@@ -46,7 +47,7 @@ async function onNode(script: string): Promise<string> {
     (each) => ["-o", each],
   );
   const ssh = ["ssh", "-F", "/dev/null", "-i", key, ...options, `root@${nodeAddress}`, `set -e; ${script}`];
-  return (await rack.exec(rack.head, ssh, { timeout: 600_000 })).stdout;
+  return (await rack.exec(rack.head, ssh, timeLimit(600))).stdout;
 }
 
 before(async () => {

@@ -1,6 +1,7 @@
 import { after, test } from "node:test";
 import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
 import { type PrivateStore, storeWithPackages } from "../../support/private-store.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 import { packages, testOrdinaryLinux } from "./debian-node/ordinary-linux.ts";
 
 const rack = bootLab();
@@ -10,7 +11,7 @@ after(async () => {
   images?.remove();
 });
 
-test("a lab has an image with Podman and man", { timeout: 3_600_000 }, async () => {
+test("a lab has an image with Podman and man", timeLimit(3600), async () => {
   images = await storeWithPackages(packages);
   expectSuccess(
     await rack.lab("up", "--nodes", "1", "--memory", "1024", "--image-store", images.store, "--no-wait"),

@@ -5,12 +5,13 @@ import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machin
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const mac = "52:54:00:77:00:41";
 
 test(
   "BIOS with a plain PXE ROM is given undionly.kpxe by TFTP, which asks again and is given a script",
-  { timeout: 900_000 },
+  timeLimit(900),
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });

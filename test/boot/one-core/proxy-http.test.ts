@@ -6,12 +6,13 @@ import { foreignServer, startDnsmasq } from "../../support/foreign-dhcp.ts";
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const mac = "52:54:00:77:00:42";
 
 test(
   "UEFI HTTP Boot beside dnsmasq: EDK2 takes the address of one and the URL of the other, up to the boot script",
-  { timeout: 900_000 },
+  timeLimit(900),
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [{ name: "router", address: `${foreignServer}/24` }] });

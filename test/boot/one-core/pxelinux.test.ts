@@ -7,12 +7,13 @@ import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
 import { quotedArgumentFlags, receivedQuotedArgument } from "../../support/quoted-argument.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const mac = "52:54:00:77:00:44";
 
 test(
   "BIOS with a plain PXE ROM takes PXELINUX, which waits for a machine that nobody knows, comes back from a kernel that is not there, and boots",
-  { timeout: 900_000 },
+  timeLimit(900),
   async (t) => {
     const directory = temporaryDirectory(t);
     removeOldStores();

@@ -8,6 +8,7 @@ import { bootLab, command, expectSuccess, imageStore } from "../../support/boot-
 import { assertGetsLiveUpdate, assertNoFailedUnit, assertRunsJob } from "../../support/foreign-node.ts";
 import { keptStore, privateStore } from "../../support/private-store.ts";
 import { checkOut } from "../../support/release-checkout.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const release = "6fbfaa9";
 const place = join(dirname(imageStore), `images-of-test-${process.pid}`);
@@ -21,7 +22,7 @@ after(async () => {
 
 test(
   `an image that ${release} has built boots, runs a job and gets a live update`,
-  { timeout: 2_400_000 },
+  timeLimit(2400),
   async () => {
     await checkOut(release, join(place, "release"));
     const build = '"$2" build-image debian-13 --image-store "$1"';
@@ -36,19 +37,15 @@ test(
   },
 );
 
-test(
-  "an image that is derived from it rebuilds the old initrd, and boots",
-  { timeout: 2_400_000 },
-  async () => {
-    writeFiles(join(place, "derived"), {
-      "image.yaml": "from: debian-13\ndracut: { drivers: [dummy] }\nkernelArguments: [rd.driver.pre=dummy]\n",
-    });
-    await execa(command, ["build-image", "derived", "--definition", join(place, "derived"), ...store]);
-    expectSuccess(await provision("set-node", "n001", "--image", "derived"), ["set-node"]);
-    expectSuccess(await provision("reboot", "n001"), ["reboot"]);
-    assert.equal(
-      await on("n001", "ls /boot | xargs; ls -d /sys/module/dummy"),
-      "initrd.img vmlinuz\n/sys/module/dummy",
-    );
-  },
-);
+test("an image that is derived from it rebuilds the old initrd, and boots", timeLimit(2400), async () => {
+  writeFiles(join(place, "derived"), {
+    "image.yaml": "from: debian-13\ndracut: { drivers: [dummy] }\nkernelArguments: [rd.driver.pre=dummy]\n",
+  });
+  await execa(command, ["build-image", "derived", "--definition", join(place, "derived"), ...store]);
+  expectSuccess(await provision("set-node", "n001", "--image", "derived"), ["set-node"]);
+  expectSuccess(await provision("reboot", "n001"), ["reboot"]);
+  assert.equal(
+    await on("n001", "ls /boot | xargs; ls -d /sys/module/dummy"),
+    "initrd.img vmlinuz\n/sys/module/dummy",
+  );
+});

@@ -10,12 +10,13 @@ import { describeTree, treeChanges } from "../../support/file-tree.ts";
 import { buildPackages, publicDirectory } from "../../support/installed.ts";
 import { createRack, type Rack } from "../../support/netns.ts";
 import { buildRpm } from "../../support/rpm-repository.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 import { bootNode, kernelMounts, nodeIsUp, startTree, type TreeMachine } from "../../support/tree-machine.ts";
 
 /** The life of the rpm in a stand-in for Enterprise Linux 9, which has no systemd. Each test continues from the one before. */
 const directory = publicDirectory();
 const root = join(directory, "el9");
-const limit = { timeout: 1_800_000 };
+const limit = timeLimit(1800);
 const env = ["PATH=/usr/sbin:/usr/bin"];
 let rpms: { nodeImage: string; old: string; new: string };
 let rack: Rack;

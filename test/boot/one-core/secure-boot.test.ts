@@ -8,12 +8,13 @@ import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machin
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { scaled, timeLimit } from "../../support/time-limit.ts";
 
 const mac = "52:54:00:77:00:42";
 
 test(
   "Secure Boot: a node whose group has shim starts it, the signed GRUB and the signed kernel, which says so",
-  { timeout: 900_000 },
+  timeLimit(900),
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });
@@ -44,7 +45,7 @@ test(
       ["loader shimx64.efi tftp", "loader grubx64.efi tftp", "script", "kernel", "initrd"],
     );
     const console = join(directory, mac, "console.log");
-    const deadline = Date.now() + 60_000;
+    const deadline = Date.now() + scaled(60_000);
     while (!/secureboot: Secure boot enabled/.test(readFileSync(console, "utf8"))) {
       assert.ok(Date.now() < deadline, readFileSync(console, "utf8").slice(-2000));
       await delay(500);

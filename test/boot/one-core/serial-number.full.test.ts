@@ -6,6 +6,7 @@ import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machin
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 /** BIOS gets iPXE, and UEFI gets GRUB by TFTP or by HTTP. */
 const machines = [
@@ -16,7 +17,7 @@ const machines = [
 
 test(
   "iPXE and GRUB report serial numbers with spaces and slashes, and then load their nodes' kernels",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });

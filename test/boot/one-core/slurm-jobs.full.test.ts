@@ -5,6 +5,7 @@ import { readIfExists } from "../../../server/base/os/files.ts";
 import { documentedCommands, mpiWalkThrough } from "../../support/documented-commands.ts";
 import { mpiProgram, twoRanks } from "../../support/mpi-program.ts";
 import { startSlurmRack, withoutCgroups } from "../../support/slurm-rack.ts";
+import { scaled } from "../../support/time-limit.ts";
 import { until } from "../../support/until.ts";
 
 // The real slurmctld and two real slurmd run in network namespaces. n1 has efficiency cores.
@@ -91,7 +92,7 @@ test("drain --now cancels only the elements of an array that run on the node", a
   const id = await submit("--array=0-1", "--exclusive");
   await jobsAre(/^RUNNING\nRUNNING$/, "%T");
   const last = await slurm("squeue", "-h", "-j", `${id}_1`, "-o", "%N");
-  await provision("drain", last, "--now", "--timeout", "60");
+  await provision("drain", last, "--now", "--timeout", `${scaled(60)}`);
   await jobsAre(new RegExp(`^${id}_0 RUNNING n\\d$`));
   await provision("undrain", last);
   await cancelAll();
@@ -102,7 +103,7 @@ test("drain --now cancels only the component of a heterogeneous job that runs on
   await shows(/^idle\nidle$/, "sinfo", "-hN", "-o", "%T");
   const id = await slurm("sbatch", "--parsable", "--output=/dev/null", "het.sh");
   await jobsAre(/^RUNNING\nRUNNING$/, "%T");
-  await provision("drain", "n2", "--now", "--timeout", "60");
+  await provision("drain", "n2", "--now", "--timeout", `${scaled(60)}`);
   await jobsAre(new RegExp(`^${id}\\+0 RUNNING n1$`));
   await provision("undrain", "n2");
   await cancelAll();
@@ -130,7 +131,7 @@ test("a drain that Slurm sets right after undrain stays", async () => {
 });
 
 test("a drain is released after the node was down and the head has restarted", async () => {
-  await provision("drain", "n2", "--timeout", "60");
+  await provision("drain", "n2", "--timeout", `${scaled(60)}`);
   await rack.stopSlurmd("n2");
   await nodeIs("n2", /provision drain or reboot : Not responding/);
   await rack.head.stop();
@@ -142,7 +143,7 @@ test("a drain is released after the node was down and the head has restarted", a
 
 test("a drain is released once the node's line matches its hardware again", async () => {
   const smaller = { fast: 1, efficient: 0 };
-  await provision("drain", "n2", "--timeout", "60");
+  await provision("drain", "n2", "--timeout", `${scaled(60)}`);
   await rack.startSlurmd("n2", smaller);
   await nodeIs("n2", /^inval Low /);
   await provision("undrain", "n2");

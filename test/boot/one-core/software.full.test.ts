@@ -10,6 +10,7 @@ import { buildPackage, signedRepository, writeFiles } from "../../support/apt-re
 import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
 import { dkmsModule } from "../../support/dkms-module.ts";
 import { privateStore } from "../../support/private-store.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const { lab, on, waitForPhase } = bootLab(`software-${process.pid}`);
 const images = await privateStore("debian-13");
@@ -62,7 +63,7 @@ dracut: { drivers: [greeter] }
 
 const has = ({ root }: ImageVersion, file: string): boolean => existsSync(join(root, file));
 
-test("a repository that is signed by another key is refused", { timeout: 600_000 }, async () => {
+test("a repository that is signed by another key is refused", timeLimit(600), async () => {
   const { exitCode, stderr } = await images.run(define("local.gpg"));
   assert.equal(exitCode, 1, stderr);
   assert.match(stderr, /check the repository's key/);
@@ -73,7 +74,7 @@ for (const [when, headers] of [
   ["the build installs the headers", ""],
   ["a package's own script runs DKMS", "linux-headers-generic"],
 ]) {
-  test(`a DKMS module that does not compile is named if ${when}`, { timeout: 1_800_000 }, async () => {
+  test(`a DKMS module that does not compile is named if ${when}`, timeLimit(1800), async () => {
     const broken = join(images.files, "broken");
     await buildPackage(broken, driver("broken", "no_such_symbol"));
     writeFiles(broken, { "image.yaml": `from: debian-13\npackages: [./broken-dkms.deb, ${headers}]\n` });
@@ -86,7 +87,7 @@ for (const [when, headers] of [
   });
 }
 
-test("a node loads a DKMS module from a signed repository", { timeout: 2_400_000 }, async () => {
+test("a node loads a DKMS module from a signed repository", timeLimit(2400), async () => {
   const { version } = await images.create(define("vendor.asc"));
   for (const file of ["var/lib/dkms/mok.key", "var/lib/apt/lists"]) assert.ok(!has(version, file), file);
   assert.deepEqual(readdirSync(join(version.root, "etc/apt/sources.list.d")), [
@@ -113,7 +114,7 @@ test("a node loads a DKMS module from a signed repository", { timeout: 2_400_000
 
 test(
   "--package extends the base without a new initrd, and shell-image installs packages",
-  { timeout: 1_800_000 },
+  timeLimit(1800),
   async () => {
     const { version } = await images.create(["build-image", "small", "--package", "hello"]);
     assert.ok(has(version, "usr/bin/hello"));

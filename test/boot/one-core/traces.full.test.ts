@@ -13,6 +13,7 @@ import {
   namespaceInode,
   tracesOf,
 } from "../../support/boot-lab.ts";
+import { scaled } from "../../support/time-limit.ts";
 
 const { lab, name, paths } = bootLab();
 const machine = machineBefore();
@@ -35,7 +36,7 @@ async function upUntil({ stage, reached }: (typeof stages)[number]) {
   const child = execa(command, [...upWords, "--keep"], { reject: false, detached: true, stdin: "ignore" });
   let said = "";
   child.stderr?.on("data", (chunk: Buffer) => (said += chunk.toString()));
-  const deadline = performance.now() + 60_000;
+  const deadline = performance.now() + scaled(60_000);
   while (!reached(said)) {
     if (performance.now() > deadline) throw new Error(`not reached: ${stage}\n${said}`);
     await delay(5);

@@ -4,12 +4,13 @@ import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
 import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 import { freezeKernel } from "../../support/freeze-kernel.ts";
+import { scaled, timeLimit } from "../../support/time-limit.ts";
 
 const rack = bootLab();
 const { lab, on, paths, provision, nodeOf, waitForPhase } = rack;
 after(() => lab("down"));
 
-const long = { timeout: 1_800_000 };
+const long = timeLimit(1800);
 const run = async (...words: string[]) => expectSuccess(await provision(...words), words);
 const device = (...files: string[]) => on("n001", `cd /sys/class/watchdog/watchdog0; cat ${files.join(" ")}`);
 const consoleLog = () => readFileSync(join(paths.directory, "n001.console.log"), "latin1");
@@ -57,7 +58,7 @@ for (const image of ["debian-13", "busybox"]) {
     async () => {
       await run("set-node", "n001", "--image", image);
       const { length } = consoleLog();
-      await run("reboot", "n001", "--fast", "--timeout", "800");
+      await run("reboot", "n001", "--fast", "--timeout", `${scaled(800)}`);
       // A shutdown leaves softdog running as watchdog1, in case it hangs. That one ends with the kernel.
       assert.doesNotMatch(consoleLog().slice(length), /SeaBIOS|watchdog0: watchdog did not stop/);
       assert.match(await on("n001", "dmesg"), /provision-watchdog: armed \/dev\/watchdog0/);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import { longTest } from "../../support/long-test.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 /** Declares the tests of everyday administration. The lab must have n001 and n002 up, and they are up again afterwards. */
 export function testAdministration({ provision, on, waitForPhase, eventsOf }: BootLab): void {
@@ -12,7 +13,7 @@ export function testAdministration({ provision, on, waitForPhase, eventsOf }: Bo
     assert.match(await run("exec", "n001,n002", "id -un"), /^-+\nn\[001-002\] \(2\)\n-+\nroot$/);
   });
 
-  longTest("a node takes a time zone and a locale while it runs", { timeout: 600_000 }, async () => {
+  longTest("a node takes a time zone and a locale while it runs", timeLimit(600), async () => {
     const script = "date +%z; cat /etc/default/locale";
     const shows = (text: string): Promise<true> =>
       eventually(
@@ -29,18 +30,14 @@ export function testAdministration({ provision, on, waitForPhase, eventsOf }: Bo
     await run("set-node", "n001", "--unset", "locale");
   });
 
-  longTest(
-    "a node shuts down by its power button, and restarts after a reset",
-    { timeout: 2_400_000 },
-    async () => {
-      assert.match(await run("power", "shutdown", "n002"), /n002 +shut down/);
-      const kinds = (await eventsOf("n002")).map(({ kind }) => kind);
-      assert.ok(kinds.lastIndexOf("stopping") > kinds.lastIndexOf("up"), kinds.join());
-      await run("power", "on", "n002");
-      await waitForPhase("n002", 300, "starting", "root");
-      assert.match(await run("power", "reset", "n002"), /n002 +reset/);
-      await waitForPhase("n002", 120, "offered", "loader", "script", "kernel", "initrd", "overlay");
-      await waitForPhase("n002", 480, "up");
-    },
-  );
+  longTest("a node shuts down by its power button, and restarts after a reset", timeLimit(2400), async () => {
+    assert.match(await run("power", "shutdown", "n002"), /n002 +shut down/);
+    const kinds = (await eventsOf("n002")).map(({ kind }) => kind);
+    assert.ok(kinds.lastIndexOf("stopping") > kinds.lastIndexOf("up"), kinds.join());
+    await run("power", "on", "n002");
+    await waitForPhase("n002", 300, "starting", "root");
+    assert.match(await run("power", "reset", "n002"), /n002 +reset/);
+    await waitForPhase("n002", 120, "offered", "loader", "script", "kernel", "initrd", "overlay");
+    await waitForPhase("n002", 480, "up");
+  });
 }

@@ -5,6 +5,7 @@ import { execa } from "execa";
 import { type BootLab, eventually } from "../../support/boot-lab.ts";
 import { longTest } from "../../support/long-test.ts";
 import { asUserIn, createPrivateDirectory, installSameFiles, tools, uid } from "../../support/same-files.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const home = "/home/files";
 const rightRounds = "0 files missing, 0 old sizes, 0 stale builds";
@@ -66,7 +67,7 @@ export function testFiles(lab: BootLab): void {
 
   longTest(
     "a job and its caller see each other's changes, also to files that are in use",
-    { timeout: 1_800_000 },
+    timeLimit(1800),
     async () => {
       await withGanesha((directory) => checkCases(directory, basicCases));
     },
@@ -74,7 +75,7 @@ export function testFiles(lab: BootLab): void {
 
   longTest(
     "a job sees what its caller on the head has written to the export directly",
-    { timeout: 1_800_000 },
+    timeLimit(1800),
     async () => {
       const runtime = dirname(paths.socket);
       const env = {
@@ -92,7 +93,7 @@ export function testFiles(lab: BootLab): void {
     },
   );
 
-  longTest("files are current with the kernel's NFS server", { timeout: 3_600_000 }, async (t) => {
+  longTest("files are current with the kernel's NFS server", timeLimit(3600), async (t) => {
     await on("n002", startKernelServer);
     t.after(() => on("n002", stopKernelServer));
     await inCachedMount("10.77.0.12:/export", async (directory) => {
@@ -136,7 +137,7 @@ export function testFiles(lab: BootLab): void {
     );
   });
 
-  longTest("files are current in several mounts, and after every kind of job", { timeout: 1_800_000 }, () =>
+  longTest("files are current in several mounts, and after every kind of job", timeLimit(1800), () =>
     withGanesha(async (directory) => {
       await checkCases(directory, furtherCases, `SECOND_MOUNT=${home}`);
       const job = "mexec -n n002 sh -c 'echo written >lost; touch /tmp/has-written; sleep 600'";

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import { labJobs } from "../../support/lab-jobs.ts";
 import { longTest } from "../../support/long-test.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 /** Declares the tests of GPUs and health checks. The lab must have n001 and n002 up, and they are in service again afterwards. */
 export function testHealth(rack: BootLab): void {
@@ -32,7 +33,7 @@ export function testHealth(rack: BootLab): void {
 
   longTest(
     "a site check runs without the agent's privileges, and it and a full disk drain the node",
-    { timeout: 1_800_000 },
+    timeLimit(1800),
     async () => {
       const command = "test -e /run/fixed || { echo $(nice) $(cat /proc/self/oom_score_adj); false; }";
       const setting = `healthChecks.site=${JSON.stringify({ command, intervalSeconds: 5 })}`;

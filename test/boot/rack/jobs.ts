@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { JobRecord } from "../../../agent/jobs/job-record.ts";
 import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import { longTest } from "../../support/long-test.ts";
+import { scaled } from "../../support/time-limit.ts";
 import { asUserInShared, waitForState } from "./members.ts";
 
 const names = ["n001", "n002"];
@@ -79,7 +80,7 @@ export function testJobs(rack: BootLab): void {
       const early = await provision("reboot", "n001", "--timeout", "12");
       assert.match(early.stderr, /^reboot not finished: n001 \(1 job left\)$/m);
       await assert.rejects(asUser("n002", "mexec -n n001 true"), /drain/);
-      const rebooted = provision("reboot", "n001", "--timeout", "300");
+      const rebooted = provision("reboot", "n001", "--timeout", `${scaled(300)}`);
       await on("n001", "touch /tmp/enough");
       assert.equal(await job, "done");
       t.diagnostic(expectSuccess(await rebooted, ["reboot"]).stderr);

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { execa } from "execa";
 import { type BootLab, checkout, eventually } from "../../support/boot-lab.ts";
 import { longTest } from "../../support/long-test.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 const uid = 2001;
 
@@ -48,7 +49,7 @@ export function testMounts({ paths, on, why }: BootLab): void {
 
   longTest(
     "a broken mount is shown by why with its error, until it can be mounted",
-    { timeout: 1_800_000 },
+    timeLimit(1800),
     async () => {
       const line = `10.77.0.1:${paths.home}/later /mnt nfs vers=4.1,retry=0,nofail,x-provision.optional 0 0`;
       const findings = async (): Promise<string> => (await why("n001")).findings.join("\n");

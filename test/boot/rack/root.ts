@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BootLab } from "../../support/boot-lab.ts";
 import { readsAgainAfter, stopHead } from "../../support/lab-root.ts";
+import { timeLimit } from "../../support/time-limit.ts";
 
 /** Registers the tests of the root file system. n001 must be up from the root file, and n002 from the directory. */
 export function testRoots(rack: BootLab): void {
@@ -45,7 +46,7 @@ export function testRoots(rack: BootLab): void {
 
   test(
     "nodes read from the file and the directory through a restart of the head",
-    { timeout: 600_000 },
+    timeLimit(600),
     async (t) => {
       t.diagnostic(await readsAgainAfter(rack, ["n001", "n002"], () => stopHead(rack)));
     },

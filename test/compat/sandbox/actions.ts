@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { parse } from "yaml";
 import type { Action, Json } from "../fixtures.ts";
+import { scaled } from "../../support/time-limit.ts";
 import { serveBmc } from "./bmc.ts";
 import { exchange } from "./dhcp.ts";
 import {
@@ -90,7 +91,7 @@ export async function perform(action: Action, session: Session): Promise<Record<
     case "journal":
       return { reply: await sendJournal(action) };
     case "dns": {
-      const resolver = new Resolver({ timeout: 10_000, tries: 1 });
+      const resolver = new Resolver({ timeout: scaled(10_000), tries: 1 });
       resolver.setServers([headAddress]);
       return { reply: await resolver.resolve4(action.name).catch(({ code }: { code: string }) => code) };
     }

@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import type { DhcpRequest, Json } from "../fixtures.ts";
+import { scaled } from "../../support/time-limit.ts";
 import { headAddress, relayAddress } from "./layout.ts";
 
 const [discover, request] = [1, 3];
@@ -47,7 +48,7 @@ function encode(client: DhcpRequest, id: Buffer, type: number, options: Record<n
 }
 
 async function send(socket: Socket, client: DhcpRequest, packet: Buffer): Promise<Buffer> {
-  const reply = once(socket, "message", { signal: AbortSignal.timeout(10_000) });
+  const reply = once(socket, "message", { signal: AbortSignal.timeout(scaled(10_000)) });
   socket.send(packet, 67, client.relay || client.renew ? headAddress : "255.255.255.255");
   return ((await reply) as [Buffer])[0];
 }

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { isObject, type Json, setupSuite, type Step } from "../fixtures.ts";
+import { scaled } from "../../support/time-limit.ts";
 import { mountAccounts, resetAccounts } from "./accounts.ts";
 import { perform, type Session } from "./actions.ts";
 import { stopBmc } from "./bmc.ts";
@@ -72,7 +73,7 @@ async function runStep(template: Step, session: Session): Promise<Json> {
   try {
     const before = step.effects ? await readInventory() : undefined;
     let result = await perform(step, session);
-    for (let attempt = 0; step.polls && result["status"] !== 200 && attempt < 600; attempt += 1) {
+    for (let attempt = 0; step.polls && result["status"] !== 200 && attempt < scaled(600); attempt += 1) {
       await delay(100);
       result = await perform(step, session);
     }

@@ -7,6 +7,7 @@ import { buffer } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { gunzipSync } from "node:zlib";
 import type { Json } from "../fixtures.ts";
+import { scaled } from "../../support/time-limit.ts";
 import { apiPort, headAddress, httpPort, socket } from "./layout.ts";
 import { parseMetrics } from "./metrics.ts";
 
@@ -17,7 +18,7 @@ async function send(options: RequestOptions, headers: Record<string, string>, bo
     body === undefined
       ? {}
       : { "content-type": "application/json", "content-length": Buffer.byteLength(text) };
-  const signal = AbortSignal.timeout(60_000);
+  const signal = AbortSignal.timeout(scaled(60_000));
   const open = options.protocol === "https:" ? secureRequest : request;
   const outgoing = open({ agent: false, ...options, signal, headers: { ...content, ...headers } });
   outgoing.end(text);

@@ -7,6 +7,7 @@ import { connect, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import type { JournalRequest, Json, UpdateRequest } from "../fixtures.ts";
+import { scaled } from "../../support/time-limit.ts";
 import { readResponse, sendAsNode } from "./http.ts";
 import { headAddress, httpPort, logPort } from "./layout.ts";
 
@@ -29,7 +30,7 @@ export async function downloadUpdate({
   );
   const { certificate, authority } = json as { certificate: string; authority: string };
 
-  const signal = AbortSignal.timeout(60_000);
+  const signal = AbortSignal.timeout(scaled(60_000));
   const headers = { authorization: `Bearer ${bearer}`, connection: "Upgrade", upgrade: "provision-updates" };
   const path = `/node/${id}/updates`;
   const outgoing = request({
@@ -72,7 +73,7 @@ export async function downloadUpdate({
 
 /** Returns the head's first line, once the head has stored the entries and closed the connection. */
 export async function sendJournal({ from, id, token, boot, entries }: JournalRequest): Promise<string> {
-  const signal = AbortSignal.timeout(60_000);
+  const signal = AbortSignal.timeout(scaled(60_000));
   const socket = connect({
     host: headAddress,
     port: logPort,

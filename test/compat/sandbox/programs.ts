@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
+import { scaled } from "../../support/time-limit.ts";
 import { readResponse, sendToSocket } from "./http.ts";
 import { backendPort, checkout } from "./layout.ts";
 
@@ -44,7 +45,7 @@ function onHead([program = "", ...argv]: readonly string[], wrapper: string[] = 
 
 /** Returns false if the file does not appear within a minute. */
 export async function waitForFile(file: string): Promise<boolean> {
-  for (let attempt = 0; attempt < 600 && !existsSync(file); attempt += 1) await delay(100);
+  for (let attempt = 0; attempt < scaled(600) && !existsSync(file); attempt += 1) await delay(100);
   return existsSync(file);
 }
 
@@ -63,7 +64,7 @@ export async function runProgram({
     input,
     reject: false,
     stripFinalNewline: false,
-    timeout: 60_000,
+    timeout: scaled(60_000),
   });
   if (until === "line") child.stdout.once("data", () => child.kill("SIGINT"));
   if (untilFile !== undefined && (await waitForFile(untilFile))) child.kill("SIGINT");
@@ -90,7 +91,7 @@ export async function startHead(argv: readonly string[]): Promise<void> {
   head = child;
   let log: string | undefined;
   void child.then(({ all }) => (log = all));
-  for (let attempt = 0; attempt < 1200; attempt += 1) {
+  for (let attempt = 0; attempt < scaled(1200); attempt += 1) {
     if (log !== undefined) throw new Error(`the head exited: ${log}`);
     if (await isReady()) return;
     await delay(100);

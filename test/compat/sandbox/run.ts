@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import type { Json, SavedState, Step } from "../fixtures.ts";
+import { scaled } from "../../support/time-limit.ts";
 
 export type Job = {
   checkout: string;
@@ -48,13 +49,14 @@ export async function runInSandbox(job: Job): Promise<Outcome> {
     const enterCgroup = ["-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', cgroup];
     await execa("sh", [...enterCgroup, "unshare", ...namespaces, ...init, ...driver], {
       stdin: "ignore",
-      timeout: 1_500_000,
+      timeout: scaled(1_500_000),
       killSignal: "SIGKILL",
       extendEnv: false,
       env: {
         PATH: `${process.env["PATH"]}:/usr/sbin:/sbin`,
         NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
         NODE_OPTIONS: "--disable-warning=ExperimentalWarning",
+        PROVISION_TEST_TIME_FACTOR: process.env["PROVISION_TEST_TIME_FACTOR"],
       },
     });
     return JSON.parse(await readFile(outcomeFile, "utf8")) as Outcome;

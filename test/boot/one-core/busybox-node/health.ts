@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type BootLab, eventually, expectSuccess } from "../../../support/boot-lab.ts";
 import { labJobs } from "../../../support/lab-jobs.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 
 /** Registers the test of a change of hardware. n001 must be up with more than 512 MB. */
 export function testLostMemory(rack: BootLab): void {
   const { lab, provision, nodeOf, waitForPhase } = rack;
   test(
     "a node that reboots with less memory takes no jobs until the change is accepted",
-    { timeout: 900_000 },
+    timeLimit(900),
     async () => {
       const jobs = labJobs(rack);
       const story = async (): Promise<string> => (await provision("why", "n001")).stdout;

@@ -8,12 +8,13 @@ import { decodeEvidence } from "../../../../server/nodes/tpm/evidence.ts";
 import { makeCredential } from "../../../../server/nodes/tpm/make-credential.ts";
 import { type BootLab, eventually, expectSuccess, imageStore } from "../../../support/boot-lab.ts";
 import { assertKexecBoot, waitUntilJoined } from "../../../support/kexec-boot.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 import { recordedEvidence } from "../../../support/tpm-evidence.ts";
 
 /** Registers the tests of TPM identity. n001 must be up for the first time, with busybox and a TPM. */
 export function testTpm(rack: BootLab): void {
   const { lab, on, provision, nodeOf, why } = rack;
-  const long = { timeout: 900_000 };
+  const long = timeLimit(900);
 
   /** The busybox image has no tpm2-tools, so root on the node uses a copy of the initrd. */
   async function asRoot(script: string): Promise<string> {

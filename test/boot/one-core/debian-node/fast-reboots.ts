@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type BootLab, expectSuccess } from "../../../support/boot-lab.ts";
 import { assertKexecBoot, currentBoot, waitUntilJoined } from "../../../support/kexec-boot.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 
 /** Registers the tests of kexec. n001 must be up with systemd, and have its root on a bond. */
 export function testFastReboots(rack: BootLab): void {
   const { on, provision } = rack;
-  const long = { timeout: 900_000 };
+  const long = timeLimit(900);
 
   async function fastReboot(): Promise<string> {
     await waitUntilJoined(rack, "n001");

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { execa } from "execa";
 import { type BootLab, checkout, eventually, expectSuccess } from "../../../support/boot-lab.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 
 /** The image must have these packages. */
 export const packages = ["podman", "uidmap", "passt", "man-db"];
@@ -25,7 +26,7 @@ export function testOrdinaryLinux({ lab, provision, on, paths, nodeOf, waitForPh
       async () => (await on("n001", `${script} && echo yes || true`)).endsWith("yes") || undefined,
     );
 
-  test("a node boots with a site's files", { timeout: 900_000 }, async (t) => {
+  test("a node boots with a site's files", timeLimit(900), async (t) => {
     const directory = temporaryDirectory(t);
     await execa("ssh-keygen", ["-q", "-t", "ecdsa", "-N", "", "-f", join(directory, "key")]);
     copyFileSync(join(directory, "key.pub"), join(paths.shared, "old-key.pub"));
@@ -90,7 +91,7 @@ export function testOrdinaryLinux({ lab, provision, on, paths, nodeOf, waitForPh
     assert.deepEqual((await nodeOf("n001")).updates?.rebootFor, []);
   });
 
-  test("rootless Podman runs a container as a subordinate user", { timeout: 600_000 }, async () => {
+  test("rootless Podman runs a container as a subordinate user", timeLimit(600), async () => {
     const files = "/usr/bin/id $(ldd /usr/bin/id | grep -o '/[^ ]*')";
     const script = `tar -ch ${files} 2>/dev/null | podman import -q - small >/dev/null && podman run --rm --user 1234 small /usr/bin/id -u`;
     assert.equal(await asAda(script), "1234");

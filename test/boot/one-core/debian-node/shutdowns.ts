@@ -3,11 +3,13 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { type BootLab, expectSuccess } from "../../../support/boot-lab.ts";
+import { scaled, timeLimit } from "../../../support/time-limit.ts";
 
 /** Registers the tests of shutdowns that hang. n001 must be up with systemd. */
 export function testShutdowns(rack: BootLab): void {
   const { on, paths, provision } = rack;
-  const reboot = async () => expectSuccess(await provision("reboot", "n001", "--timeout", "500"), ["reboot"]);
+  const reboot = async () =>
+    expectSuccess(await provision("reboot", "n001", "--timeout", `${scaled(500)}`), ["reboot"]);
 
   const resets = () =>
     readFileSync(join(dirname(paths.config), "n001.console.log"), "latin1").split("softdog: Initiating")
@@ -27,7 +29,7 @@ export function testShutdowns(rack: BootLab): void {
       "systemctl daemon-reload; systemd-run -r -p TimeoutStopSec=infinity -p 'ExecStop=/bin/sleep infinity' true",
     );
 
-  test("a service that never stops does not prevent a reboot", { timeout: 700_000 }, async () => {
+  test("a service that never stops does not prevent a reboot", timeLimit(700), async () => {
     assert.equal(await on("n001", "systemctl show -P JobTimeoutUSec reboot.target"), "4min");
     await override("reboot.target", "[Unit]\\nJobTimeoutSec=20");
     await override("provision-reboot-watchdog.service", "[Service]\\nEnvironment=RESET_SECONDS=3600");
@@ -36,7 +38,7 @@ export function testShutdowns(rack: BootLab): void {
     assert.equal(resets(), 0);
   });
 
-  test("the kernel resets a node whose systemd does not end the shutdown", { timeout: 700_000 }, async () => {
+  test("the kernel resets a node whose systemd does not end the shutdown", timeLimit(700), async () => {
     await override("reboot.target", "[Unit]\\nJobTimeoutSec=infinity");
     await override("provision-reboot-watchdog.service", "[Service]\\nEnvironment=RESET_SECONDS=30");
     await blockShutdown();

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { bootClockMs } from "../../../../agent/gossip/clock.ts";
 import { messageLimitBytes } from "../../../../agent/gossip/message.ts";
 import { GossipSocket } from "../../../../agent/gossip/socket.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 
 /** Opens a GossipSocket on 127.0.0.2 and a node:dgram socket with the same port on 127.0.0.3. */
 async function pair(t: TestContext) {
@@ -45,7 +46,7 @@ test("datagrams are sent and received, including empty ones, and an oversized on
   assert.equal(String((await once(other, "message"))[0]), "answer");
 });
 
-test("a datagram's timestamp is its arrival time, not its read time", { timeout: 60_000 }, async (t) => {
+test("a datagram's timestamp is its arrival time, not its read time", timeLimit(60), async (t) => {
   const { send, next } = await pair(t);
   // The kernel enables timestamps with a short delay, so retry until they work.
   for (let waitedMs = 0; waitedMs < 50;) {

@@ -5,6 +5,7 @@ import { JobHost } from "../../../../agent/jobs/host.ts";
 import { frame } from "../../../../agent/local/frames.ts";
 import type { Native } from "../../../../agent/local/native.ts";
 import { peerPair, testMember } from "../../../support/peer-pair.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 import { processBytes } from "./process-bytes.ts";
 
 /** A node whose processes do nothing but be killed, and a member that sends it jobs. */
@@ -72,7 +73,7 @@ test("a job that has ended is not ended again; a detached one is, when its chann
   await over.closed;
 });
 
-test("a job ends whose member sends more at once than mexecd takes", { timeout: 60_000 }, async () => {
+test("a job ends whose member sends more at once than mexecd takes", timeLimit(60), async () => {
   const { killed, given, send } = scene();
   const { channel, closed } = await send(false);
   channel.send(frame.stdin, Buffer.alloc(1 << 20));

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, describe, it } from "node:test";
 import { AgentSource, type Fresh, Recording } from "../../../../agent/mon/source.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 import { membersOf, sampleAtMs } from "./scene.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "mon-"));
@@ -40,7 +41,7 @@ async function listen(answer: Answer): Promise<Server> {
 
 const view = (count: number): string => JSON.stringify({ atMs: sampleAtMs, members: membersOf(count) });
 
-describe("the agent source", { timeout: 60_000 }, () => {
+describe("the agent source", timeLimit(60), () => {
   const open: { close: () => unknown }[] = [];
   afterEach(() => {
     for (const each of open.splice(0)) each.close();

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { timeLimit } from "../../../support/time-limit.ts";
 import { mon, PseudoTerminal } from "./pseudo-terminal.ts";
 import { membersOf, sampleAtMs } from "./scene.ts";
 
@@ -14,7 +15,7 @@ const recording = join(scratch, "load.jsonl");
 const state = `stty -a | tr ' ;' '\\n\\n' | grep -xE -- '-?(icanon|echo)' | tr '\\n' ' '`;
 const after_ = `echo "status $?"; echo "state $(${state})"`;
 
-describe("mon in a terminal", { timeout: 120_000 }, () => {
+describe("mon in a terminal", timeLimit(120), () => {
   const terminals: PseudoTerminal[] = [];
   const open = (script: string, env: Readonly<Record<string, string>> = {}): PseudoTerminal => {
     const terminal = new PseudoTerminal(script, env);

@@ -10,6 +10,7 @@ import { connectHead } from "../../../../agent/session/head-client.ts";
 import { connectHeartbeats } from "../../../../agent/session/heartbeat-client.ts";
 import { Session } from "../../../../agent/session/session.ts";
 import { FakeHead, type Received } from "../fake-head.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "session-"));
 after(() => rmSync(scratch, { recursive: true }));
@@ -91,7 +92,7 @@ class TestAgent {
   }
 }
 
-describe("session with the head", { timeout: 60_000 }, () => {
+describe("session with the head", timeLimit(60), () => {
   let head: FakeHead;
   let file: string;
   let agents: TestAgent[];
@@ -428,7 +429,7 @@ describe("session with the head", { timeout: 60_000 }, () => {
   });
 });
 
-describe("head client", { timeout: 60_000 }, () => {
+describe("head client", timeLimit(60), () => {
   it("gives up on a head that says nothing", async () => {
     const head = new FakeHead();
     await head.start();

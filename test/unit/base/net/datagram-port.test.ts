@@ -11,6 +11,7 @@ import {
   openDatagramPort,
 } from "../../../../server/base/net/datagram-port.ts";
 import { pinnedBytes } from "../../../../server/base/net/libc.ts";
+import { scaled } from "../../../support/time-limit.ts";
 
 const localhost = "127.0.0.1" as Ipv4;
 const localhostNumber = ipv4ToNumber(localhost);
@@ -45,7 +46,8 @@ async function openClient(t: TestContext) {
     port: socket.address().port,
     /** Resolves once so many have come. */
     count: async (count: number): Promise<void> => {
-      while (received.length < count) await once(socket, "message", { signal: AbortSignal.timeout(5000) });
+      while (received.length < count)
+        await once(socket, "message", { signal: AbortSignal.timeout(scaled(30_000)) });
     },
   };
 }

@@ -1,3 +1,4 @@
+// This file needs its own process, because its large buffers cause many garbage collections, which are slow in a full heap.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -9,6 +10,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { kernelBytes, openBootRack } from "../../../support/boot-rack.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 import { seededBytes } from "../../../support/seed.ts";
+import { scaled } from "../../../support/time-limit.ts";
 
 type Options = NonNullable<Parameters<typeof openBootRack>[2]>;
 
@@ -369,7 +371,7 @@ test("a thousand connections at once, each answered whole", async (t) => {
 });
 
 async function until(holds: () => boolean): Promise<void> {
-  const deadline = performance.now() + 20_000;
+  const deadline = performance.now() + scaled(20_000);
   while (!holds()) {
     assert.ok(performance.now() < deadline, "it does not come to that");
     await delay(5);

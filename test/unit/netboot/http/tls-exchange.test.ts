@@ -15,6 +15,7 @@ import { serveTunnels } from "../../../../server/admin/node-api/tls-tunnel.ts";
 import { changedRules } from "../../../../server/state/model/job-rules.ts";
 import { openBootRack } from "../../../support/boot-rack.ts";
 import { settableClock } from "../../../support/settable-clock.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 
 const report = {
   uptimeSeconds: 5,
@@ -132,7 +133,7 @@ test("the head is no proxy, and sends no boot files over TLS", async (t) => {
   assert.equal((await client.get("/kernel", "none")).status, 404);
 });
 
-test("a client that never finishes the TLS handshake is disconnected", { timeout: 30_000 }, async (t) => {
+test("a client that never finishes the TLS handshake is disconnected", timeLimit(30), async (t) => {
   const rack = await openBootRack(t, undefined, { connections: { headersMs: 200, lookMs: 50 } });
   t.after(rack.close);
   const socket = connect(Number(new URL(rack.base).port), "127.0.0.1");

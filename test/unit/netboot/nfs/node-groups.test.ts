@@ -4,6 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { templateDirectory } from "../../../../server/paths.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
+import { scaled } from "../../../support/time-limit.ts";
 
 test("a directory server that hangs blocks only a few of Ganesha's workers, and none for a system account", (t) => {
   const directory = temporaryDirectory(t);
@@ -13,7 +14,7 @@ test("a directory server that hangs blocks only a few of Ganesha's workers, and 
   execFileSync("cc", ["-DDIRECTORY", "-shared", "-fPIC", "-o", client, source]);
   execFileSync("cc", ["-std=c11", "-pthread", "-rdynamic", "-o", program, source, preloaded, client, "-ldl"]);
   const lookUp = (uid: number, hanging: string): unknown =>
-    JSON.parse(execFileSync(program, [String(uid), hanging], { encoding: "utf8", timeout: 30_000 }));
+    JSON.parse(execFileSync(program, [String(uid), hanging], { encoding: "utf8", timeout: scaled(30_000) }));
 
   assert.deepEqual(lookUp(2000, "none"), { blocked: 0, fromHead: 64, fromRequest: 0 });
   for (const hanging of ["getpwuid_r", "getgrouplist"])

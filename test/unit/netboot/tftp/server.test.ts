@@ -17,6 +17,7 @@ import {
   createTftpServer,
 } from "../../../../server/netboot/tftp/server.ts";
 import type { Fetch } from "../../../../server/netboot/tftp/transfers.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 import { goldenPacket } from "./golden-packets.ts";
 import { RawClient } from "./raw-client.ts";
 
@@ -322,7 +323,7 @@ function watched(bytes: Uint8Array): { file: ServedFile; closed: () => number } 
   return { file: { ...fileInMemory(bytes), close }, closed: () => closed };
 }
 
-test("a retransmitted request does not start a second transfer", { timeout: 60_000 }, async (t) => {
+test("a retransmitted request does not start a second transfer", timeLimit(60), async (t) => {
   const { server, client } = await scene(t);
   client.request("exact", { tsize: "0" });
   client.request("exact", { tsize: "0" });
@@ -431,26 +432,22 @@ test("a disk error ends the transfer with an error packet to the client", async 
   assert.equal((await fetched()).outcome, "failed");
 });
 
-test(
-  "stopping the server ends all transfers, even if an open() call hangs",
-  { timeout: 60_000 },
-  async (t) => {
-    const { file, closed } = watched(loader);
-    const never = new Promise<ServedFile>(() => undefined);
-    const open = (path: string) => (path === "hangs" ? never : Promise.resolve(file));
-    const { server, client, fetched } = await scene(t, { open });
-    const hanging = await anotherClient(t, server);
-    hanging.request("hangs");
-    client.request("loader");
-    await client.next();
-    await server.stop();
-    const packet = await client.next();
-    assert.ok(packet.kind === "error" && packet.code === 0);
-    assert.equal((await fetched()).outcome, "failed");
-    assert.equal(closed(), 1);
-    await server.stop();
-  },
-);
+test("stopping the server ends all transfers, even if an open() call hangs", timeLimit(60), async (t) => {
+  const { file, closed } = watched(loader);
+  const never = new Promise<ServedFile>(() => undefined);
+  const open = (path: string) => (path === "hangs" ? never : Promise.resolve(file));
+  const { server, client, fetched } = await scene(t, { open });
+  const hanging = await anotherClient(t, server);
+  hanging.request("hangs");
+  client.request("loader");
+  await client.next();
+  await server.stop();
+  const packet = await client.next();
+  assert.ok(packet.kind === "error" && packet.code === 0);
+  assert.equal((await fetched()).outcome, "failed");
+  assert.equal(closed(), 1);
+  await server.stop();
+});
 
 test("start() fails with a clear error if the UDP port is in use or the device does not exist", async (t) => {
   const { server } = await scene(t);

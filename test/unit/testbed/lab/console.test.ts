@@ -7,10 +7,11 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { joinSocket } from "../../../../server/testbed/lab/console.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 
 test(
   "Ctrl-] leaves a console that does not answer, after what was typed before",
-  { timeout: 60_000 },
+  timeLimit(60),
   async (t) => {
     const path = join(temporaryDirectory(t), "tty");
     const server = createServer({ allowHalfOpen: true }).listen(path);

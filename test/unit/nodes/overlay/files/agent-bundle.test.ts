@@ -7,12 +7,13 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { bundlePrograms } from "../../../../../server/nodes/overlay/files/agent-bundle.ts";
 import { FakeHead } from "../../../agent/fake-head.ts";
+import { timeLimit } from "../../../../support/time-limit.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "bundle-"));
 const agentFile = join(scratch, "agent.mjs");
 const config = join(scratch, "agent.json");
 
-describe("agent bundle", { timeout: 60_000 }, () => {
+describe("agent bundle", timeLimit(60), () => {
   let text: string;
   const head = new FakeHead();
   const children: ChildProcess[] = [];
