@@ -2,7 +2,7 @@ import { test } from "node:test";
 import { faults } from "../support/pair-faults.ts";
 import { checkFaults } from "../support/pair-history.ts";
 
-// The default run has the two faults after which the deposed head still runs. The lab's test crashes a head.
+// CI has the two faults after which the deposed head still runs. The lab's test crashes a head.
 const chosen = faults.filter(({ name }) => ["freeze provision serve", "partition"].includes(name));
 
 test("a frozen and a partitioned head lose no acknowledged change or lease, and give up the address in time", (t) =>

@@ -32,11 +32,14 @@ test("a test file gets the large packages that it or its modules use, and no oth
   };
   const packagesOf = (name: string): Promise<string[]> =>
     listed(...packageSelection([{ name: `test/${name}.test.ts`, step: "", cores: 1, needs: [] }], checkout));
-  const base = await packagesOf("interop/dhcp-clients");
+  const base = await packagesOf("interop/bootp");
   const beyondBase = (packages: string[]): string[] => packages.filter((name) => !base.includes(name));
   assert.ok(base.includes("udhcpc") && base.includes("iproute2"));
   assert.ok(!(await packagesOf("unit/architecture")).includes("udhcpc"));
   assert.deepEqual(beyondBase(await packagesOf("interop/head")), []);
+  const inDefaultRun = await packagesOf("boot/one-core/one-node");
+  assert.deepEqual(beyondBase(inDefaultRun), []);
+  assert.ok(inDefaultRun.includes("ovmf") && !inDefaultRun.includes("etcd-server"));
   // Only a support module of that file names the browser's program.
   assert.ok(beyondBase(await packagesOf("interop/dashboard")).includes("fonts-dejavu-core"));
   assert.ok(!base.includes("vagrant-libvirt") && (await listed("--all")).includes("vagrant-libvirt"));

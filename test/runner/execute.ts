@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scaled } from "../support/time-limit.ts";
 import { isolation } from "./machine.ts";
 import { type Job, needsRoot } from "./plan.ts";
 import { type Counts, nowMs, type Outcome } from "./schedule.ts";
@@ -11,6 +12,7 @@ import { type Counts, nowMs, type Outcome } from "./schedule.ts";
 const defaultTimeoutMinutes = 45;
 
 const countingReporter = join(import.meta.dirname, "counting-reporter.ts");
+const sharedProcess = join(import.meta.dirname, "shared-process.ts");
 
 /** Runs one job in a process of its own and collects its output. Never rejects. */
 export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<Outcome> {
@@ -25,7 +27,7 @@ export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSig
     "--test-reporter-destination=stdout",
     `--test-reporter=${countingReporter}`,
     `--test-reporter-destination=${countsFile}`,
-    job.name,
+    ...(job.files === undefined ? [job.name] : [sharedProcess, ...job.files]),
   ];
   const startMs = nowMs();
   // A file, not a pipe: a process that a test leaves behind would keep a pipe open.
@@ -33,7 +35,7 @@ export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSig
   const child = spawn(program, args, {
     env,
     stdio: ["ignore", descriptor, descriptor],
-    timeout: (job.timeoutMinutes ?? defaultTimeoutMinutes) * 60_000,
+    timeout: scaled((job.timeoutMinutes ?? defaultTimeoutMinutes) * 60_000),
   });
   const stop = (): void => void child.kill();
   signal.addEventListener("abort", stop);

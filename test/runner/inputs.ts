@@ -72,7 +72,8 @@ export function inputDigest(
   checkout: string,
   env: NodeJS.ProcessEnv,
 ): string {
-  const settings = Object.entries(env).filter(([name]) => name.startsWith("PROVISION_"));
+  // A run that has timed out can continue with longer limits.
+  const settings = Object.entries(env).filter(([name]) => /^PROVISION_(?!TEST_TIME_FACTOR$)/.test(name));
   if (!sources.has(jobName) || jobName.startsWith("test/unit/")) return digestOf([...sources, ...settings]);
   const named = new Set(modulesOf([jobName], sources, checkout));
   const isInput = (file: string): boolean =>

@@ -1,12 +1,14 @@
 import { spawnSync } from "node:child_process";
 import { globSync } from "node:fs";
 import { modulesOf } from "./inputs.ts";
+import { defaultFiles } from "./levels.ts";
 import { type Job, needsRoot } from "./plan.ts";
 
 /** Returns the arguments of `scripts/test-packages` that select the packages for these jobs. */
 export function packageSelection(jobs: readonly Job[], checkout = "."): string[] {
   const asRoot = jobs.filter((job) => needsRoot(job)).map(({ name }) => name);
   if (asRoot.length === 0) return ["--unit"];
+  if (asRoot.every((name) => defaultFiles.includes(name))) return ["--default"];
   // Without the product's files, an import of one of them would stand for every test module of the same name.
   const files = globSync("{agent,common,docs,packaging,server,test}/**/*.ts", { cwd: checkout });
   const sources = new Map(files.map((file) => [file, ""]));

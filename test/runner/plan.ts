@@ -1,4 +1,5 @@
 import { matchesGlob } from "node:path";
+import { levelOf, runsLong, select, type Selection } from "./levels.ts";
 
 /** One command of a test run: a static check, an image build or a test file. */
 export type Job = {
@@ -7,25 +8,22 @@ export type Job = {
   step: string;
   /** Absent for a test file, whose name is its path. */
   command?: readonly string[];
+  /** The test files that share its process, if there are several. */
+  files?: readonly string[];
+  /** Set if the file also runs its long scenarios. */
+  long?: boolean;
   /** Processor cores that it keeps busy. */
   cores: number;
   /** Names of the jobs that must pass first. */
   needs: readonly string[];
-  /** Set for a job that may take longer than those of the default run. */
+  /** Set for a job that may take longer than those of CI. */
   timeoutMinutes?: number;
 };
 
-/** Each level includes the ones before it. A file's name gives its level: `*.full.test.ts`, `*.release.test.ts`. */
-const levels = ["default", "full", "release"] as const;
-
-export type Selection = {
-  patterns: readonly string[];
-  level: (typeof levels)[number];
-  /** Limits the run, and what the patterns can match, to the static checks and the unit tests. Those need no root. */
-  quick?: boolean;
-};
-
 export type Plan = { jobs: readonly Job[]; unmatched: readonly string[] };
+
+/** The longest scenario boots sixteen emulated machines, which takes more than an hour on two slow cores. */
+const longTimeoutMinutes = 150;
 
 const check = (name: string, ...command: string[]): Job => ({
   name: `static/${name}`,
@@ -35,9 +33,10 @@ const check = (name: string, ...command: string[]): Job => ({
   needs: [],
 });
 
+/** Each further thread of the type checker and the linter resolves the same types again, which nearly doubles their CPU time. */
 const staticChecks = [
-  check("types", "node_modules/.bin/tsc"),
-  check("lint", "node_modules/.bin/oxlint", "--type-aware", "--deny-warnings"),
+  check("types", "node_modules/.bin/tsc", "--checkers", "1"),
+  check("lint", "env", "GOMAXPROCS=1", "node_modules/.bin/oxlint", "--type-aware", "--deny-warnings"),
   check("shell", process.execPath, "test/static/main.ts", "shell"),
   check("c", process.execPath, "test/static/main.ts", "c"),
   check("format", "node_modules/.bin/oxfmt", "--check"),
@@ -66,7 +65,7 @@ const imageNames = images.map(({ name }) => name);
  * test's time limit. The build runs alone, because other tests build images in the same store.
  */
 const arm64: { test: string; jobs: readonly Job[] } = {
-  test: "test/boot/arm64.release.test.ts",
+  test: "test/boot/arm64.full.test.ts",
   jobs: [
     {
       name: "image/arm64-lab-packages",
@@ -79,6 +78,7 @@ const arm64: { test: string; jobs: readonly Job[] } = {
       name: "image/debian-13-arm64",
       step: "images",
       command: ["scripts/provision", "build-image", "debian-13", "--architecture", "arm64"],
+      timeoutMinutes: longTimeoutMinutes,
       cores: Infinity,
       needs: [],
     },
@@ -90,8 +90,8 @@ const arm64: { test: string; jobs: readonly Job[] } = {
  * keeps a core busy; the other tests spend part of their time waiting, so more of them run at once than there are cores.
  */
 const suites = [
+  { files: "test/compat/**", step: "compatibility", cores: 1, needs: [] },
   { files: "test/interop/**", step: "real clients", cores: 0.5, needs: [] },
-  { files: "test/compat/**", step: "compatibility", cores: 0.5, needs: [] },
   { files: "test/fuzz/**", step: "fuzz", cores: 1, needs: [] },
   { files: "test/unit/**", step: "unit tests", cores: 0.5, needs: [] },
   { files: "test/boot/*", step: "boots", cores: 2, needs: imageNames },
@@ -113,61 +113,42 @@ const slurmInNamespaces = "test/boot/one-core/slurm-";
 /** The long scenarios of these files use the images, although their folder does not. */
 const pairsWithImages = /^test\/interop\/(?:either-head|slurm-takeover)\./;
 
-/** The longest scenario boots sixteen emulated machines, which takes more than an hour on two slow cores. */
-const longTimeoutMinutes = 150;
-
-const rankOf = ({ name }: Job): number =>
-  Math.max(
-    0,
-    levels.findIndex((level) => name.endsWith(`.${level}.test.ts`)),
-  );
-
-function matches({ name }: Job, pattern: string): boolean {
-  const relative = pattern.replace(/^\.\//, "");
-  return name.includes(relative) || matchesGlob(name, relative) || matchesGlob(name, `**/${relative}`);
+/** Returns the job of a test file, with its exceptions from the suite. */
+function testJob(name: string, suite: Omit<Job, "name">, long: boolean): Job {
+  const job: Job = { name, ...suite, ...(long ? { long, timeoutMinutes: longTimeoutMinutes } : {}) };
+  if (name === arm64.test) job.needs = [...job.needs, ...arm64.jobs.map((each) => each.name)];
+  if (name.startsWith(pairFaults)) job.cores = 1;
+  if (name.startsWith(slurmInNamespaces)) job.cores = 0.5;
+  if (long && pairsWithImages.test(name)) job.needs = imageNames;
+  if (job.step === "boots" && levelOf(name) === "default") job.needs = ["image/debian-13"];
+  return name === storm ? { ...job, step: "boot storm", cores: Infinity } : job;
 }
+
+/** Boots take longest. If they start first, short files keep all cores busy until the end. */
+const startOrder = ({ name, step }: Job): number => (name === storm ? 2 : step === "boots" ? 0 : 1);
 
 /**
  * Returns the selected jobs and the jobs they need, in starting order. `files` keep their order within a suite.
- * A pattern that matches only files above the level selects the lowest of them.
  * @throws Error if a file belongs to no suite, as it would never run
  */
-export function planRun(files: readonly string[], { patterns, level, quick = false }: Selection): Plan {
+export function planRun(files: readonly string[], selection: Selection): Plan {
   const stray = files.filter((file) => !suites.some((suite) => matchesGlob(file, suite.files)));
   if (stray.length > 0) throw new Error(`no suite in test/runner/plan.ts includes ${stray.join(", ")}`);
   const tests = suites.flatMap(({ files: glob, ...suite }) =>
-    files.filter((file) => matchesGlob(file, glob)).map((name): Job => Object.assign({ name }, suite)),
+    files
+      .filter((file) => matchesGlob(file, glob))
+      .map((name) => testJob(name, suite, runsLong(name, selection))),
   );
-  for (const job of tests.filter(({ name }) => name === arm64.test))
-    job.needs = [...job.needs, ...arm64.jobs.map(({ name }) => name)];
-  for (const job of tests.filter(({ name }) => name.startsWith(pairFaults))) job.cores = 1;
-  for (const job of tests.filter(({ name }) => name.startsWith(slurmInNamespaces))) job.cores = 0.5;
-  for (const job of tests.filter(({ name }) => pairsWithImages.test(name)))
-    if (level !== "default" || rankOf(job) > 0) job.needs = imageNames;
-  // Boots take longest. If they start first, short files keep all cores busy until the end.
-  const turnOf = ({ step }: Job): number => (step === "boots" ? 0 : 1);
   const all = [
     ...images,
     ...staticChecks,
-    ...tests.filter(({ name }) => name !== storm).toSorted((left, right) => turnOf(left) - turnOf(right)),
-    ...tests
-      .filter(({ name }) => name === storm)
-      .map((job) => Object.assign(job, { step: "boot storm", cores: Infinity })),
-  ].filter((job) => !quick || staticChecks.includes(job) || job.name.startsWith("test/unit/"));
-  const wanted = (jobs: readonly Job[]): readonly Job[] => {
-    const highest = Math.max(levels.indexOf(level), Math.min(...jobs.map(rankOf)));
-    return jobs.filter((job) => rankOf(job) <= highest);
-  };
-  const matching = (pattern: string): readonly Job[] => wanted(all.filter((job) => matches(job, pattern)));
-  const selected = patterns.length === 0 ? wanted(all) : patterns.flatMap(matching);
-  // From the level `full` on, the files of the default run also contain long scenarios.
-  const withTimeout = (job: Job): Job =>
-    level !== "default" || rankOf(job) > 0 || arm64.jobs.includes(job)
-      ? { ...job, timeoutMinutes: longTimeoutMinutes }
-      : job;
-  const names = new Set(selected.flatMap(({ name, needs }) => [name, ...needs]));
-  return {
-    jobs: [...arm64.jobs, ...all].filter(({ name }) => names.has(name)).map(withTimeout),
-    unmatched: patterns.filter((pattern) => matching(pattern).length === 0),
-  };
+    ...tests.toSorted((left, right) => startOrder(left) - startOrder(right)),
+  ];
+  const { selected, unmatched } = select(
+    all.map(({ name }) => name),
+    selection,
+  );
+  const needed = all.flatMap(({ name, needs }) => (selected.includes(name) ? needs : []));
+  const names = new Set([...selected, ...needed]);
+  return { jobs: [...arm64.jobs, ...all].filter(({ name }) => names.has(name)), unmatched };
 }

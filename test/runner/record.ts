@@ -12,6 +12,9 @@ export type PassRecord = {
 
 type Entry = Omit<Outcome, "job" | "output"> & { name: string; inputs: string };
 
+/** Batches of the same name can have different files, if a pattern has selected them. */
+const keyOf = ({ name, files }: Job): string => files?.join(" ") ?? name;
+
 /** Opens the record in `file`. With `restart`, it begins empty. */
 export function openRecord(file: string, restart: boolean): PassRecord {
   if (restart) rmSync(file, { force: true });
@@ -19,12 +22,12 @@ export function openRecord(file: string, restart: boolean): PassRecord {
   const latest = new Map(entries.map((entry) => [`${entry.name} ${entry.inputs}`, entry]));
   return {
     outcomeOf: (job, inputs) => {
-      const entry = latest.get(`${job.name} ${inputs}`);
+      const entry = latest.get(`${keyOf(job)} ${inputs}`);
       // An image may have been removed since, and the command that builds it returns at once if it has not.
       return entry?.failed === 0 && job.step !== "images" ? { ...entry, job, output: "" } : undefined;
     },
     add: ({ job, passed, failed, skipped, startMs, endMs }, inputs) => {
-      const entry: Entry = { name: job.name, inputs, passed, failed, skipped, startMs, endMs };
+      const entry: Entry = { name: keyOf(job), inputs, passed, failed, skipped, startMs, endMs };
       mkdirSync(dirname(file), { recursive: true });
       // The line starts with a newline, because a power cut may have left the previous one incomplete.
       appendFileSync(file, `\n${JSON.stringify(entry)}`);

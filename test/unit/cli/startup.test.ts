@@ -1,3 +1,4 @@
+// This file needs its own process, because it observes which modules are loaded.
 import assert from "node:assert/strict";
 import { registerHooks } from "node:module";
 import { test } from "node:test";

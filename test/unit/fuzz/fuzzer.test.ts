@@ -1,3 +1,4 @@
+// This file needs its own process, because the fuzzer gets no coverage of code from the compile cache.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";

@@ -3,6 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileS
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
+import { ownProcessMarker } from "../../runner/batches.ts";
 import { inputDigest, readSources } from "../../runner/inputs.ts";
 import { openRecord } from "../../runner/record.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -32,7 +33,7 @@ async function repository(directory: string): Promise<void> {
   for (const [name, body] of Object.entries(bodies))
     writeFileSync(
       join(directory, `test/unit/${name}.test.ts`),
-      `import fs from "node:fs"; import { test } from "node:test";
+      `${ownProcessMarker} the test follows each file.\nimport fs from "node:fs"; import { test } from "node:test";
       test("it", async () => { fs.appendFileSync("dist/ran", "${name} "); ${body} });`,
     );
   const commit = "git init; git add .; git -c user.name=t -c user.email=t@example.org commit -m first";
@@ -75,6 +76,27 @@ test("an interrupted --full continues with the files that have not passed, and c
   assert.doesNotMatch((await run("--list")).stdout, /test\/unit/);
 });
 
+test("--ci continues from the default run and counts both, but the default run repeats everything", async (t) => {
+  const cwd = temporaryDirectory(t);
+  await repository(cwd);
+  mkdirSync(join(cwd, "test/fuzz"));
+  writeFileSync(
+    join(cwd, "test/fuzz/later.test.ts"),
+    'import { test } from "node:test"; test("it", () => {});',
+  );
+  const main = join(import.meta.dirname, "../../runner/main.ts");
+  const run = async (...words: string[]) =>
+    (await execa(process.execPath, [main, ...words], { cwd, env: { NODE_TEST_CONTEXT: undefined } })).stdout;
+  assert.match(await run(), /\n9 passed, 0 failed, 0 skipped$/);
+  rmSync(join(cwd, "dist/ran"));
+  assert.match(await run("--ci"), /later\.test[^]*\n12 passed, 0 failed, 0 skipped$/);
+  assert.ok(!existsSync(join(cwd, "dist/ran")));
+  assert.match(await run("--list"), /passes\.test/);
+  assert.doesNotMatch(await run("--ci", "--list"), /later\.test/);
+  // A pass without the long scenarios does not count for a run with them.
+  assert.match(await run("--full", "--list"), /later\.test/);
+});
+
 test("an edit, a new or removed file of the product and another seed each change the inputs, and staging does not", async (t) => {
   const cwd = temporaryDirectory(t);
   assert.equal(readSources(cwd), undefined);
@@ -90,6 +112,7 @@ test("an edit, a new or removed file of the product and another seed each change
   const files = ["new", "new", "scripts/provision", "dist/ignored", "test/unit/passes.test.ts", "README.md"];
   assert.deepEqual(files.map(changes), [true, true, true, false, false, false]);
   assert.notEqual(digest({ PROVISION_TEST_SEED: "2" }), digest());
+  assert.equal(digest({ PROVISION_TEST_TIME_FACTOR: "2" }), digest());
   const uncommitted = digest();
   await execa("git", ["add", "."], { cwd });
   assert.equal(digest(), uncommitted);

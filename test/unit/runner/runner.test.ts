@@ -18,7 +18,7 @@ const files = [
   "test/boot/one-core/proxy-http.test.ts",
 ];
 const planned = (patterns: string[], full = false) =>
-  planRun(files, { patterns, level: full ? "full" : "default" }).jobs.map(({ name }) => name);
+  planRun(files, { patterns, level: full ? "full" : "ci" }).jobs.map(({ name }) => name);
 const images = ["image/debian-13", "image/busybox"];
 const { signal } = new AbortController();
 const job = (name: string, cores = 1, needs: string[] = []): Job => ({ name, step: "step", cores, needs });
@@ -26,7 +26,7 @@ const outcome = (of: Job, failed = 0, endMs = 0): Outcome => {
   return { job: of, passed: 1 - failed, failed, skipped: 0, startMs: 0, endMs, output: "" };
 };
 
-test("the default run has every file except the long scenarios", () => {
+test("CI has every file except the long scenarios", () => {
   const missing = (names: string[]) => files.filter((file) => !names.includes(file));
   assert.deepEqual(missing(planned([])), ["test/boot/proxy.full.test.ts"]);
   assert.deepEqual(missing(planned([], true)), []);
@@ -44,7 +44,7 @@ test("a pattern selects matching files and the images they need", () => {
 
 test("a quick run has only static checks and unit tests, whatever its patterns match", () => {
   const quick = (...patterns: string[]) => {
-    const { jobs, unmatched } = planRun(files, { patterns, level: "default", quick: true });
+    const { jobs, unmatched } = planRun(files, { patterns, level: "quick" });
     return { names: jobs.map(({ name }) => name), unmatched };
   };
   assert.deepEqual(quick().names, [...planned(["static/"]), files[0]]);
@@ -58,20 +58,12 @@ test("boots start before the other test files", () => {
   assert.deepEqual(order(true), [files[2], files[1]]);
 });
 
-test("the longest scenarios run only with --release, or if a pattern matches nothing else", () => {
-  const longest = "test/boot/proxy-storm.release.test.ts";
-  const runs = (patterns: string[], level) =>
-    planRun([...files, longest], { patterns, level }).jobs.some(({ name }) => name === longest);
-  assert.deepEqual([runs([], "default"), runs([], "full"), runs(["proxy"], "full")], [false, false, false]);
-  assert.deepEqual([runs([], "release"), runs(["storm"], "default")], [true, true]);
-});
-
 test("the arm64 image is built only for the test that boots it", () => {
-  const withArm = [...files, "test/boot/arm64.release.test.ts"];
+  const withArm = [...files, "test/boot/arm64.full.test.ts"];
   const isBuilt = (patterns: string[], level): boolean =>
     planRun(withArm, { patterns, level }).jobs.some(({ name }) => name === "image/debian-13-arm64");
-  assert.deepEqual([isBuilt([], "full"), isBuilt(["proxy"], "release")], [false, false]);
-  assert.deepEqual([isBuilt([], "release"), isBuilt(["arm64"], "default")], [true, true]);
+  assert.deepEqual([isBuilt([], "release"), isBuilt(["proxy"], "full")], [false, false]);
+  assert.deepEqual([isBuilt([], "full"), isBuilt(["arm64"], "default")], [true, true]);
 });
 
 test("long scenarios get a longer time limit, and a job that passes its limit fails", async () => {
@@ -82,7 +74,7 @@ test("long scenarios get a longer time limit, and a job that passes its limit fa
     [undefined, 150, 150],
   );
   const hung = await execute(
-    { ...job("hung"), command: ["/bin/sleep", "5"], timeoutMinutes: 0.001 },
+    { ...job("hung"), command: ["/bin/sleep", "60"], timeoutMinutes: 0.001 },
     {},
     signal,
   );
@@ -238,7 +230,7 @@ test("the total of a continued run leaves out the pause", () => {
 
 test("labs use KVM only in listed files that exist, and long scenarios in the shared labs are emulated", () => {
   const rack = "test/boot/rack.test.ts";
-  assert.deepEqual([acceleratorFor(rack, "default"), acceleratorFor(rack, "full")], ["auto", "tcg"]);
-  assert.equal(acceleratorFor("test/boot/two-heads.test.ts", "default"), "tcg");
+  assert.deepEqual([acceleratorFor(rack, false), acceleratorFor(rack, true)], ["auto", "tcg"]);
+  assert.equal(acceleratorFor("test/boot/two-heads.test.ts", false), "tcg");
   for (const file of kvmFiles) assert.ok(existsSync(join(import.meta.dirname, "../../..", file)), file);
 });

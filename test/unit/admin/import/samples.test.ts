@@ -1,3 +1,4 @@
+// This file needs its own process, because it changes the working directory.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

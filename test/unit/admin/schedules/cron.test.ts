@@ -1,3 +1,4 @@
+// This file needs its own process, because it sets the time zone.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { cronPatterns } from "../../../../server/state/config/cron.ts";

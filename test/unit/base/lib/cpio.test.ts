@@ -1,3 +1,4 @@
+// This file needs its own process, because it measures the memory of the process.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { lstatSync, mkdtempSync, readFileSync, readlinkSync, rmSync } from "node:fs";

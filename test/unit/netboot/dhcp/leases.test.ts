@@ -1,3 +1,4 @@
+// This file needs its own process, because it sets a flag of V8 and measures the heap.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";

@@ -9,6 +9,7 @@ import { compileLoads, loadDhcp, loadHttp, loadTftp } from "../bench/loads.ts";
 import { Rivals } from "../bench/rivals.ts";
 import { openWorkplace } from "../bench/workplace.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { scaled } from "../support/time-limit.ts";
 
 test("the bench's loads find the head doing its work: leases, boot scripts, and files with the right content", async (t) => {
   const workplace = await openWorkplace(temporaryDirectory(t), () => undefined);
@@ -71,7 +72,7 @@ test("Ctrl-C in the middle of a bench leaves nothing behind", async (t) => {
   const child = execa(bench, ["--quick", "--only", "scale"], {
     env: { XDG_CACHE_HOME: cache },
     reject: false,
-    timeout: 600_000,
+    timeout: scaled(600_000),
   });
   child.stderr.on("data", (chunk: Buffer) => {
     if (chunk.toString().includes("round 1 of")) child.kill("SIGINT");

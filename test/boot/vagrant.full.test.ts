@@ -7,9 +7,10 @@ import { execa } from "execa";
 import { renderConfigFile } from "../../server/state/config/template.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createLibvirtHost, type HostCommand, type LibvirtHost } from "../support/libvirt-host.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
-describe("a Vagrant cluster", { timeout: 7_200_000 }, () => {
+describe("a Vagrant cluster", timeLimit(7200), () => {
   let host: LibvirtHost;
   let project: string;
 

@@ -10,6 +10,7 @@ import { incidentText } from "../../common/incidents.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { labJobs } from "../support/lab-jobs.ts";
 import { seededRandom, testSeed } from "../support/seed.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { type Mishap, mishapsOf, useSettableClock } from "./mishaps/mishaps.ts";
 
 const rack = bootLab();
@@ -82,7 +83,7 @@ async function inService(node: string, last?: Blow): Promise<string> {
   return boot;
 }
 
-test("three nodes are up", { timeout: 2_400_000 }, async () => {
+test("three nodes are up", timeLimit(2400), async () => {
   const options = ["--nodes", "3", "--firmware", "bios", "--image-store", imageStore];
   expectSuccess(await lab("up", ...options), ["lab up"]);
   expectSuccess(await lab("add-user", "bob"), ["lab add-user"]);
@@ -91,7 +92,7 @@ test("three nodes are up", { timeout: 2_400_000 }, async () => {
   await jobs.prepare(nodes);
 });
 
-test(`the rack recovers from 30 mishaps by itself (seed ${testSeed})`, { timeout: 7_200_000 }, async (t) => {
+test(`the rack recovers from 30 mishaps by itself (seed ${testSeed})`, timeLimit(7200), async (t) => {
   const random = seededRandom();
   const plan = [...kinds, ...kinds, ...kinds]
     .map((mishap) => ({ mishap, rank: random() }))

@@ -5,10 +5,11 @@ import { execa } from "execa";
 import { release } from "../bench/release.ts";
 import type { Row } from "../bench/report.ts";
 import { checkout } from "../support/boot-lab.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 test(
   "the storm replays every NFS request for the root that real boots have sent",
-  { timeout: 3_600_000 },
+  timeLimit(3600),
   async () => {
     const words = "--only root,storm --roots file,directory --rounds 1 --machines 5 --json".split(" ");
     const { stdout } = await execa(join(checkout, "scripts/bench"), words);

@@ -7,6 +7,7 @@ import { probes } from "../../server/testbed/lab/kvm-probe.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { labJobs } from "../support/lab-jobs.ts";
 import { jobUser } from "../support/migration-job.ts";
+import { scaled, timeLimit } from "../support/time-limit.ts";
 
 /** An x86-64 node and an arm64 node boot `debian-13` under one head. A U-Boot board joins them last. The tests run in order. */
 const cluster = bootLab(`arm64-${process.pid}`);
@@ -14,14 +15,11 @@ const { lab, on, eventsOf, waitForPhase } = cluster;
 const jobs = labJobs(cluster);
 const machines = { n001: "x86_64", n002: "aarch64" };
 
-before(
-  async () => {
-    const hardware = ["--architecture", "amd64,arm64", "--onboard", "virtio,e1000", "--disks", "64MiB"];
-    expectSuccess(await lab("up", ...hardware, "--image-store", imageStore), ["lab up"]);
-    await jobs.prepare(Object.keys(machines));
-  },
-  { timeout: 1_800_000 },
-);
+before(async () => {
+  const hardware = ["--architecture", "amd64,arm64", "--onboard", "virtio,e1000", "--disks", "64MiB"];
+  expectSuccess(await lab("up", ...hardware, "--image-store", imageStore), ["lab up"]);
+  await jobs.prepare(Object.keys(machines));
+}, timeLimit(1800));
 
 after(async () => void (await lab("down")));
 
@@ -91,7 +89,7 @@ test("the arm64 machine has a console, and loses a cable and a disk like any oth
 test("the program that tests KVM on an arm64 host ends QEMU with the expected status", async () => {
   const file = join(cluster.paths.directory, "probe");
   writeFileSync(file, probes.arm64.program);
-  const options = { timeout: 60_000, killSignal: "SIGKILL", reject: false } as const;
+  const options = { timeout: scaled(60_000), killSignal: "SIGKILL", reject: false } as const;
   const { exitCode } = await execa(
     "qemu-system-aarch64",
     ["-cpu", "max", ...probes.arm64.arguments(file)],
@@ -100,7 +98,7 @@ test("the program that tests KVM on an arm64 host ends QEMU with the expected st
   assert.equal(exitCode, probes.arm64.status);
 });
 
-test("a board with U-Boot is recognised, and comes up through GRUB", { timeout: 1_400_000 }, async () => {
+test("a board with U-Boot is recognised, and comes up through GRUB", timeLimit(1400), async () => {
   // The other nodes stay on: the bridge would flood the traffic for them to U-Boot, whose virtio driver then stalls.
   expectSuccess(await lab("add", "board", "--firmware", "uboot"), ["lab add"]);
   await waitForPhase("board", 1200, "up");

@@ -8,6 +8,7 @@ import { bootLab, checkout, command, eventually, imageStore } from "../support/b
 import { consoleShells } from "../support/console-shells.ts";
 import { labBuild, writeProgram } from "../support/lab-build.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { inTurns, setRunning } from "../support/time-slices.ts";
 
 // All sixteen nodes of vagrant/cabinet.yaml. They boot debian-13, because the busybox image cannot set up bonds or arrays.
@@ -30,7 +31,7 @@ const cabinet = readFileSync(join(checkout, "vagrant/cabinet.yaml"), "utf8")
   .replace("size: 6GB", "size: 40MB")
   .replace("arp_interval: 500,", "arp_interval: 5000,");
 
-test("all nodes are up at once, with their bonds and arrays", { timeout: 5_400_000 }, async (t) => {
+test("all nodes are up at once, with their bonds and arrays", timeLimit(5400), async (t) => {
   const file = join(temporaryDirectory(t), "cabinet.yaml");
   writeFileSync(file, cabinet);
   const flags = ["--nodes", "16", "--no-wait", "--image-store", imageStore];
@@ -87,7 +88,7 @@ test("all nodes are up at once, with their bonds and arrays", { timeout: 5_400_0
  */
 const renewLease = "exec 3<> <(:); while :; do read -t 1 -u 3; test -e /shared/absent-$((++n)); done";
 
-test("mpmake spreads one build over at least 14 nodes", { timeout: 4_000_000 }, async (t) => {
+test("mpmake spreads one build over at least 14 nodes", timeLimit(4000), async (t) => {
   const build = labBuild({ on, paths });
   writeProgram(build.tree, 31, 4);
   await build.prepare();
