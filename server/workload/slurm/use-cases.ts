@@ -124,17 +124,18 @@ export class SlurmUseCases {
   ): Promise<SlurmChangeResponse> {
     const { directory, slurm } = this.#deps;
     const isComplete = range === undefined || range === "all";
-    const nodes = isComplete ? slurm.hosts() : nodesOfRange(range, directory);
+    // A group can gain nodes while the check waits for the controller, so the range is resolved again afterwards.
+    const nodes = (): readonly ClusterNode[] => (isComplete ? slurm.hosts() : nodesOfRange(range, directory));
     if (!force)
       await this.#checkNoJobs(
-        nodes.filter((node) => slurm.isMember(node)),
+        () => nodes().filter((node) => slurm.isMember(node)),
         // The queue of an existing controller stays.
         isComplete && slurm.setup?.controller === undefined,
         signal,
       );
     const { controller } = slurm.setup ?? {};
     const response = {
-      ...this.#response(nodes, (node) => slurm.isHost(node), dryRun),
+      ...this.#response(nodes(), (node) => slurm.isHost(node), dryRun),
       ...(controller !== undefined && { controller }),
     };
     const edit = { author, dryRun };
@@ -297,12 +298,12 @@ export class SlurmUseCases {
 
   /** @throws AppError("conflict") if jobs would be lost, or if that cannot be ruled out */
   async #checkNoJobs(
-    nodes: readonly ClusterNode[],
+    nodes: () => readonly ClusterNode[],
     includePending: boolean,
     signal: AbortSignal | undefined,
   ): Promise<void> {
     const supervisor = this.#deps.running()?.slurm;
-    if (nodes.length === 0) return;
+    if (nodes().length === 0) return;
     const queue = (await supervisor?.whenStarted(unfinishedJobs, signal)) ?? { reason: "no head is running" };
     if ("reason" in queue) {
       if (supervisor?.lacksImage === true && signal?.aborted !== true) return;
@@ -310,7 +311,7 @@ export class SlurmUseCases {
         hint: "try again later, or force the change",
       });
     }
-    const names = new Set(nodes.map(({ name }) => name));
+    const names = new Set(nodes().map(({ name }) => name));
     const jobs = queue.result.filter((job) => includePending || job.nodes.some((name) => names.has(name)));
     if (jobs.length === 0) return;
     throw new AppError("conflict", `${jobsOf(jobs.length)} in Slurm would be lost`, {

@@ -27,7 +27,7 @@ esac
 
 /** Starts the real supervisor with a controller that does not listen yet. */
 async function startingController(t: TestContext) {
-  const { core } = await serveSlurmHead(t);
+  const { core, run } = await serveSlurmHead(t);
   const directory = temporaryDirectory(t);
   const root = core.catalog.find("work")?.root ?? "";
   const loader = `usr/lib/${architectureNames[hostArchitecture].dynamicLoader}`;
@@ -49,6 +49,7 @@ async function startingController(t: TestContext) {
   supervisor.start();
   return {
     core,
+    run,
     directory,
     launch,
     reaches: (detail: RegExp) => until(String(detail), () => detail.test(supervisor.status().detail)),
@@ -83,6 +84,17 @@ test("disable repeats a query that a restart has interrupted, and finds the jobs
   await sleep(500);
   slurm.listen("7|n1\n");
   await refused;
+});
+
+test("disable also checks the jobs of a node that has joined the range during the wait", async (t) => {
+  await using slurm = await startingController(t);
+  await slurm.run("add-group", "old");
+  await slurm.run("set-node", "n1", "--group", "old");
+  await slurm.reaches(/^starting$/);
+  const disabled = slurm.core.useCases.slurm.disable({ range: "@old" }, anna);
+  await slurm.run("set-node", "n2", "--group", "old");
+  slurm.listen("7|n2\n");
+  await assert.rejects(disabled, /1 job in Slurm would be lost/);
 });
 
 test("disable stops waiting when the controller fails", async (t) => {
