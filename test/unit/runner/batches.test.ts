@@ -64,6 +64,16 @@ test("a batch fails if test.only leaves out its later files", async (t) => {
   assert.match(output, /file1\.mjs has run no test/);
 });
 
+test("a batch that leaves a timer running ends, and reports its failures", async (t) => {
+  const shortensWaits =
+    "const real = setTimeout; globalThis.setTimeout = (run, ms) => real(run, Math.min(ms, 1000));";
+  const leaks = 'test("a", () => { setInterval(() => {}, 100); throw new Error("the cause"); });';
+  const outcome = await runTogether(t, leaks, shortensWaits + passing);
+  assert.deepEqual([outcome.passed, outcome.failed], [1, 1]);
+  assert.match(outcome.output, /left these open: .*Timeout/);
+  assert.match(summaryText([outcome]), /the cause/);
+});
+
 test("a file gets neither the mocks nor the random state of an earlier one", async (t) => {
   const prints = `import { seededBytes } from "${import.meta.resolve("../../support/seed.ts")}";
     console.log("state", Math.abs(-1), Date.now() > 0, seededBytes(4).toString("hex")); ${passing}`;
