@@ -5,7 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { after, beforeEach, describe, mock } from "node:test";
 import { pathToFileURL } from "node:url";
 import { restartSeededBytes } from "../support/seed.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
+import { timeLimit } from "../support/time-limit.ts";
 import { ownProcessMarker } from "./batches.ts";
 
 // The tests of commands set this zone when they load, which must not change it for the later files.
@@ -44,14 +44,6 @@ for (const file of files) {
   restartSeededBytes();
 }
 clearInterval(keepAlive);
-
-// A test that fails often leaves a server or a timer behind, which would delay its report until the runner's limit.
-setTimeout(() => {
-  console.error(`the tests have ended, but left these open: ${process.getActiveResourcesInfo().join(", ")}`);
-  // Node prints the failures and the counts at this event.
-  process.emit("beforeExit", 1);
-  setTimeout(() => process.exit(1), 1000);
-}, scaled(60_000)).unref();
 
 // This check is not a test, because a forgotten `test.only` makes Node leave out all later tests and hooks.
 process.on("exit", () => {

@@ -64,14 +64,17 @@ test("a batch fails if test.only leaves out its later files", async (t) => {
   assert.match(output, /file1\.mjs has run no test/);
 });
 
-test("a batch that leaves a timer running ends, and reports its failures", async (t) => {
-  const shortensWaits =
-    "const real = setTimeout; globalThis.setTimeout = (run, ms) => real(run, Math.min(ms, 1000));";
-  const leaks = 'test("a", () => { setInterval(() => {}, 100); throw new Error("the cause"); });';
-  const outcome = await runTogether(t, leaks, shortensWaits + passing);
-  assert.deepEqual([outcome.passed, outcome.failed], [1, 1]);
-  assert.match(outcome.output, /left these open: .*Timeout/);
-  assert.match(summaryText([outcome]), /the cause/);
+test("a file or a batch that fails and leaves a timer running ends after its last test", async (t) => {
+  const body = `const real = setTimeout;
+    globalThis.setTimeout = (run, ms) => real(run, ms > 60_000 ? 100 : ms);
+    test("leaks", () => { setInterval(() => {}, 100); throw new Error("the cause"); });
+    test("slow", () => new Promise((resolve) => real(resolve, 400)));`;
+  const batch = await runTogether(t, body);
+  for (const outcome of [batch, await execute(job(batch.job.files[0]), {}, t.signal)]) {
+    assert.deepEqual([outcome.passed, outcome.failed], [1, 1]);
+    assert.match(outcome.output, /left these open: .*Timeout/);
+    assert.match(summaryText([outcome]), /the cause/);
+  }
 });
 
 test("a file gets neither the mocks nor the random state of an earlier one", async (t) => {
