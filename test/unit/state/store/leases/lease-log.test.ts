@@ -22,6 +22,7 @@ import type { Mac } from "../../../../../server/base/lib/mac.ts";
 import { AppError } from "../../../../../server/base/lib/errors.ts";
 import type { Lease } from "../../../../../server/state/model/node.ts";
 import { temporaryDirectory } from "../../../../support/temporary.ts";
+import { until } from "../../../../support/until.ts";
 import { leaseFileHeader, lineOf } from "../../../../../server/state/store/leases/lease-lines.ts";
 
 function leaseOf(number: number, more: Partial<Lease> = {}): Lease {
@@ -84,16 +85,20 @@ test("the last lease of each address is loaded after any number of compactions",
 test("after many renewals, the file is still small and contains every lease", async (t) => {
   const state = temporaryDirectory(t);
   const head = headOn(state, { roomBytes: 100_000 });
-  for (let round = 0; round < 400; round += 1) {
-    await head.save(
+  const renew = (round: number) =>
+    head.save(
       Array.from({ length: 100 }, (_, n) => leaseOf((round * 37 + n) % 1000, { expiresAtMs: round })),
     );
-  }
+  for (let round = 0; round < 400; round += 1) await renew(round);
+  // A compaction also copies what is saved while it runs, so one that the burst has overtaken leaves a larger file until the next.
+  await until("the file of 1,000 leases is smaller than 1.5 MB", async () => {
+    await renew(400);
+    return statSync(join(state, "leases.log")).size < 1_500_000;
+  });
   assert.deepEqual(await loaded(state), head.table);
   await head.log.close();
   assert.deepEqual(readdirSync(state), ["leases.log"]);
-  const { size, mode } = statSync(join(state, "leases.log"));
-  assert.ok(size < 1_500_000, `${size} bytes for 1,000 leases, 40,000 times renewed`);
+  const { mode } = statSync(join(state, "leases.log"));
   assert.equal(mode & 0o777, 0o600, "for the head's eyes only");
 });
 
