@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import pLimit from "p-limit";
 import { formatBytes } from "../../../common/sizes.ts";
+import { systemClock } from "../../base/lib/clock.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import { flush, freeBytes, listOrEmpty, replaceWithAsync } from "../../base/os/files.ts";
@@ -68,8 +69,7 @@ export class OneTimeFiles {
   async #receive({ sha256, bytes, offset, data }: UploadRequest): Promise<number> {
     const [path, draft] = [this.pathOf(sha256), `${this.pathOf(sha256)}.part`];
     if (this.has(sha256)) {
-      // The new time keeps `sweep` from removing the file before the order arrives.
-      utimesSync(path, new Date(), new Date());
+      markRecent(path);
       return bytes;
     }
     const received = sizeOf(draft);
@@ -79,6 +79,7 @@ export class OneTimeFiles {
       if (received + piece.length > Math.min(bytes, limits.oneTimeFileBytes))
         throw new AppError("invalid", "the piece ends after the end of the file");
       await appendFile(draft, piece, { mode: 0o600 });
+      markRecent(draft);
     }
     if (sizeOf(draft) < bytes) return sizeOf(draft);
     const digest = createHash("sha256");
@@ -134,6 +135,12 @@ export class OneTimeFiles {
     const uploads = [program, ...initrds].map(({ sha256 }) => this.pathOf(sha256));
     return answerFile === undefined ? uploads : [...uploads, this.answerPathOf(id)];
   }
+}
+
+/** Keeps `sweep` from removing an upload before its order arrives. The time is the head's, because a file server's clock may differ. */
+function markRecent(path: string): void {
+  const now = new Date(systemClock.nowMs());
+  utimesSync(path, now, now);
 }
 
 function sizeOf(path: string): number {

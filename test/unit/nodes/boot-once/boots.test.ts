@@ -54,6 +54,14 @@ test("only the node gets the answer file, and only for an hour after the start",
   assert.equal((await get(answer)).status, 404);
 });
 
+test("an order keeps its uploads if the clock of the file system differs from the head's", async (t) => {
+  const { run, installer, state } = await bootOnceScene(t);
+  const later = Date.now() + 2 * 3_600_000;
+  t.mock.method(Date, "now", () => later);
+  await run("boot-once", "n1", ...installer, "--yes");
+  assert.equal(await state(), "pending");
+});
+
 test("a running node's users cannot use up its order, and a fast reboot goes through the firmware", async (t) => {
   const { core, node, run, kernel, get, script, state } = await bootOnceScene(t);
   await run("boot-once", "n1", ...kernel, "--yes");
