@@ -27,6 +27,7 @@ packages:
   - pciutils
   - ethtool
   - mdadm
+  - smartmontools
   - e2fsprogs
   - xfsprogs
   - make # mpmake

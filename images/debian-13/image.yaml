@@ -34,6 +34,7 @@ packages:
   - pciutils
   - ethtool
   - mdadm # RAID arrays on local disks; see provision-storage.service
+  - smartmontools # the agent runs smartctl; smartd is not enabled
   - fdisk # sfdisk
   - e2fsprogs # for XFS, add xfsprogs; it is omitted because it pulls in Python and ICU (40 MB)
   - zstd # compresses the initrd

@@ -25,6 +25,7 @@ packages:
   - pciutils
   - ethtool
   - mdadm
+  - smartmontools
   - e2fsprogs
   - xfsprogs
   - make # mpmake

@@ -19,6 +19,7 @@ packages:
   - pciutils
   - ethtool
   - mdadm
+  - smartmontools
   - fdisk # sfdisk
   - e2fsprogs
   - make # mpmake

@@ -24,7 +24,7 @@ const disabled = names(`
   nfs-server.service nfs-blkmap.service nfs-client.target rpcbind.service rpcbind.socket ssh.socket sshd.socket
   e2scrub_reap.service e2scrub_all.timer fstrim.timer systemd-pstore.service kdump.service kdump-tools.service
   dpkg-db-backup.timer apt-daily.timer apt-daily-upgrade.timer unattended-upgrades.service dnf-makecache.timer
-  selinux-autorelabel-mark.service unbound-anchor.timer`);
+  selinux-autorelabel-mark.service unbound-anchor.timer smartmontools.service smartd.service`);
 
 /** These cost boot time or fail on a read-only image, and other units would start them even if they were disabled. */
 const masked = names(`
