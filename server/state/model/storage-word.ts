@@ -55,14 +55,27 @@ export function arrayText(array: ArrayReport): string {
   return `${array.name}: level ${array.level}, ${array.state}${percentText(array)}, ${disks}`;
 }
 
-/** Returns the storage problems to include in a node's diagnosis. */
-export function storageFindings({ arrays, refusals, root }: StorageState): string[] {
+/** Returns a node's storage problems. A `key` stays the same for as long as its problem lasts, although the text may change. */
+export function storageProblems({ arrays, refusals, root }: StorageState): { key: string; text: string }[] {
   const wrong = arrays.filter(({ state }) => ["failed", "degraded", "rebuilding"].includes(state));
   return [
-    ...wrong.map((array) => `array ${arrayText(array)}`),
-    ...refusals.map(({ subject, reason }) => `disks: ${subject}: ${reason}`),
-    ...(root?.next.state === "failed" ? [`root=disk: ${rootCopyText(root.next)}`] : []),
+    ...wrong.map((array) => ({
+      key: `array ${array.name} ${array.state === "failed" ? "failed" : "degraded"}`,
+      text: `array ${arrayText(array)}`,
+    })),
+    ...refusals.map(({ subject, reason }) => ({
+      key: `disks ${subject}`,
+      text: `disks: ${subject}: ${reason}`,
+    })),
+    ...(root?.next.state === "failed"
+      ? [{ key: "root", text: `root=disk: ${rootCopyText(root.next)}` }]
+      : []),
   ];
+}
+
+/** Returns the storage problems to include in a node's diagnosis. */
+export function storageFindings(state: StorageState): string[] {
+  return storageProblems(state).map(({ text }) => text);
 }
 
 /** Explains a boot from NFS and any damage to a copy. These are not among the problems, because the node repairs them by itself. */
