@@ -34,18 +34,26 @@ function linkNews(before: BondReport | undefined, bond: BondReport): BondNews[] 
   return [];
 }
 
-/** Returns one message for each missing NIC and each degraded bond. */
-export function linkTroubles({
-  bonds = [],
-  missingPorts = [],
-}: Pick<NodeReport, "bonds" | "missingPorts">): string[] {
+type Links = Pick<NodeReport, "bonds" | "missingPorts">;
+
+/** Returns one problem for each missing NIC and each degraded bond. A bond's key changes when other members are affected. */
+export function linkProblems({ bonds = [], missingPorts = [] }: Links): { key: string; text: string }[] {
   return [
-    ...missingPorts.map((port) => `interface ${port}: configured, but the node has no matching NIC`),
+    ...missingPorts.map((port) => ({
+      key: `interface ${port}`,
+      text: `interface ${port}: configured, but the node has no matching NIC`,
+    })),
     ...bonds.flatMap((bond) => {
       const trouble = bondTrouble(bond);
-      return trouble === undefined ? [] : `bond ${bond.name}: ${trouble}`;
+      const key = ["bond", bond.name, ...downPorts(bond).toSorted()].join(" ");
+      return trouble === undefined ? [] : { key, text: `bond ${bond.name}: ${trouble}` };
     }),
   ];
+}
+
+/** Returns one message for each missing NIC and each degraded bond. */
+export function linkTroubles(links: Links): string[] {
+  return linkProblems(links).map(({ text }) => text);
 }
 
 /** Describes what is wrong with a bond, or returns undefined if it is healthy. */
