@@ -24,6 +24,8 @@ export type Member = {
   jobLimit?: number;
   /** It is a backend of an HTTP service. */
   serves?: boolean;
+  /** It boots from its own disk, and therefore runs no agent. */
+  bootsLocally?: boolean;
   rootJobs: boolean;
 };
 

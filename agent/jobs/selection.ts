@@ -67,7 +67,7 @@ function downNodes(range: string | undefined, architecture: JobArchitecture, kno
   const named = range === undefined ? undefined : new Set(namesInRange(range, known.all, known.all));
   return known.all
     .filter((member) => (named?.has(member.name) ?? member.role === "node") && canRun(member, architecture))
-    .flatMap(({ name }) => (live.has(name) ? [] : [name]));
+    .flatMap(({ name, bootsLocally }) => (live.has(name) || bootsLocally === true ? [] : [name]));
 }
 
 /**

@@ -1,5 +1,6 @@
 import { isUnready } from "../netboot/tracker/readiness.ts";
 import { headName } from "../state/config/head-name.ts";
+import { bootsLocally } from "../state/model/settings/local-boot.ts";
 import { Frontend } from "../workload/balancer/frontend.ts";
 import { otherHead } from "../standby/membership.ts";
 import type { Log } from "../base/lib/log.ts";
@@ -44,6 +45,7 @@ export function createWorkload(deps: Deps): Pick<UseCaseDeps, "slurm" | "registr
     inputs: () => [directory.revision(), jobRules.revision(), slurm.setup],
     groupsOf: ({ groups }) => directory.lineage(groups).map(({ group }) => group.name),
     backends: () => frontend.backendIds(),
+    bootsLocally: (node) => bootsLocally(node, directory),
     head: { name, address: config.address },
     standbyAddress: () => (pair && config.cluster.agent ? otherHead(pair.membership())?.address : undefined),
     users: config.cluster.users,

@@ -43,6 +43,7 @@ export type RegistryDeps = {
   groupsOf: (node: ClusterNode) => readonly string[];
   /** Returns the IDs of the nodes that are backends of an HTTP service. */
   backends?: () => ReadonlySet<number>;
+  bootsLocally?: (node: ClusterNode) => boolean;
   head: { name: string; address: Ipv4 };
   /** Returns the standby head's own address, if there is one that may run an agent. */
   standbyAddress?: () => Ipv4 | undefined;
@@ -342,6 +343,7 @@ export class Registry {
         architecture: architectureOfMember(this.#bindings.get(id)),
         ...jobsOfMember(jobRules(id)),
         ...(backends?.has(id) === true ? { serves: true } : {}),
+        ...(this.#deps.bootsLocally?.(node) === true ? { bootsLocally: true } : {}),
         rootJobs,
       });
     }

@@ -74,3 +74,15 @@ test("an architecture that no live node has is an error", () => {
   assert.throws(() => select({ architecture: "arm64" }, [head]), { message: "no available node is arm64" });
   assert.throws(() => select({ architecture: "arm64", nodes: "n001" }), /no available node in n001 is arm64/);
 });
+
+test("--all does not count a machine that boots from its own disk as down, unless it is named", () => {
+  const known = {
+    home: "head",
+    live: [head, intel],
+    all: [head, intel, unbooted, testMember(4, { groups: ["mixed"], bootsLocally: true })],
+  };
+  const options = { exclude: [], all: true, recipe: false };
+  assert.deepEqual(selectMembers(options, known).down, ["n003"]);
+  assert.equal(selectMembers({ ...options, nodes: "@mixed" }, known).down, undefined);
+  assert.throws(() => selectMembers({ ...options, nodes: "n004" }, known), /n004/);
+});
