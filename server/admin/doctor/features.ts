@@ -19,6 +19,7 @@ import { apiChecks } from "./api-checks.ts";
 import { architectureChecks } from "./architecture-checks.ts";
 import { firewallChecks } from "./firewall-checks.ts";
 import { heartbeatChecks } from "./heartbeat-check.ts";
+import { localeChecks } from "./locale-check.ts";
 import { nfsLeaseWarnings } from "./nfs-checks.ts";
 import { selinuxChecks } from "./selinux-checks.ts";
 import { timeZoneChecks } from "./time-zone-check.ts";
@@ -57,5 +58,6 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   nodeClockChecks,
   ({ config, plainNodes }) => (plainNodes ? tlsChecks(config, plainNodes) : []),
   ({ config }) => timeZoneChecks(config, new Date().getTimezoneOffset()),
+  ({ config }) => localeChecks(config),
   ({ config, status }) => apiChecks(config.api, status?.api, Date.now()),
 ];

@@ -31,6 +31,7 @@ import { createTemplates, type Templates } from "../../base/template/engine.ts";
 import { CrossPrograms } from "./cross-programs.ts";
 import { dependentNodes } from "./dependent-nodes.ts";
 import { RenderInputs } from "./render-inputs.ts";
+import { Locales } from "./locales.ts";
 import { TimeZones } from "./time-zones.ts";
 
 /** What is one node's alone, and one boot's. */
@@ -98,6 +99,7 @@ export class NodeFiles {
   readonly #common = new ClusterFiles();
   readonly #sources: FileSource[] = [];
   readonly #inputs: RenderInputs;
+  readonly #locales: Locales;
   readonly #timeZones: TimeZones;
   readonly #hostKeyChanges: () => OverlayInput["hostKeyChanges"];
   readonly crossPrograms: CrossPrograms;
@@ -121,6 +123,7 @@ export class NodeFiles {
         ? undefined
         : createTemplates(config.templates, config.templates, siteDialect);
     this.#inputs = new RenderInputs(config, this.#own);
+    this.#locales = new Locales(config.locale);
     this.#timeZones = new TimeZones(config.timezone);
     this.addSource(this.#timeZones.source);
     this.crossPrograms = new CrossPrograms(join(config.stateDirectory, "native"));
@@ -148,7 +151,7 @@ export class NodeFiles {
     const own = { ...withoutSecrets(node, await this.#programsFor(image)), sshHostKey };
     const input = this.#input(node, directory, { ...own, ...(image && { image }) });
     const view = await this.#prepareCommon(input);
-    const sources = contributedFiles(this.#sources, node, directory);
+    const sources = contributedFiles(await this.#sourcesFor(input), node, directory);
     const broken = new Map<string, string>();
     const prepared = await this.#prepareOwn(input, view, (path, error) => {
       const reason = error instanceof AppError ? errorMessages(error).join("; ") : messageOf(error);
@@ -180,8 +183,12 @@ export class NodeFiles {
       input.nodes.length > nodesAtOnce
         ? await this.#prepareOwn(input, await this.#prepareCommon(input))
         : input;
-    const contributed = contributedFiles(this.#sources, node, directory).files;
+    const contributed = contributedFiles(await this.#sourcesFor(input), node, directory).files;
     return overlayFiles(this.#templates, { ...prepared, contributed }, this.#common);
+  }
+
+  async #sourcesFor({ settings, image }: OverlayInput): Promise<FileSource[]> {
+    return [...this.#sources, await this.#locales.sourceFor(settings.locale, image?.root)];
   }
 
   /** Renders only the public part of an overlay, which is much cheaper than the whole. */

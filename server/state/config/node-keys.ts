@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { maxGossipSlowdown, type UserRule } from "../../../common/membership.ts";
 import { described, optional } from "../../base/lib/described.ts";
+import { localeForm, localePattern } from "../model/locale.ts";
 import { timeZoneForm, timeZonePattern } from "../model/time-zone.ts";
 import { amount, flag, parsed, section, toggle } from "./field-types.ts";
 
@@ -79,6 +80,13 @@ export const nodeKeys = {
   timezone: optional(
     z.string(`expected ${timeZoneForm}`).regex(timeZonePattern, `expected ${timeZoneForm}`),
     "The time zone of nodes without the setting `timezone`: `head` for that of this machine, or a name such as Europe/Vienna. If unset, nodes keep that of their image, which is usually UTC. `provision init` writes `head`.",
+    "head",
+  ),
+  locale: optional(
+    z
+      .string(`expected head, or ${localeForm}`)
+      .regex(new RegExp(`^head$|${localePattern.source}`), `expected head, or ${localeForm}`),
+    "The locale that the head sends to all nodes, and the default of the setting `locale`: `head` for that of this machine, or a name such as en_US.UTF-8. If unset, nodes have only the locales of their image. `provision init` writes `head`.",
     "head",
   ),
   requireTls: toggle(

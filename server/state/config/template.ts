@@ -14,7 +14,8 @@ const plainKeys = [
   ...(["networkServices", "unknownMachines", "image", "imageStore", "stateDirectory", "socket"] as const),
   ...(["sharedDirectory", "slurmDirectory", "exports", "loader", "loaderDirectory"] as const),
   ...(["raspberryPiDirectory", "authorizedKeys", "kernelArguments", "templates"] as const),
-  ...(["liveUpdates", "timezone", "requireTls", "management", "switches", "smallInitrds"] as const),
+  ...(["liveUpdates", "timezone", "locale", "requireTls"] as const),
+  ...(["management", "switches", "smallInitrds"] as const),
 ];
 
 /** The values that `provision init` writes to a new configuration file. All other keys keep their defaults. */

@@ -26,6 +26,7 @@ liveUpdates: true
 health: { drain: false }
 requireTls: false
 timezone: UTC
+locale: C.UTF-8
 boot: { natAddresses: [10.77.0.250, 10.77.9.0/24] }
 nfs: { clients: nodes }
 ports: { logs: 8515 }

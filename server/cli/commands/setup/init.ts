@@ -74,6 +74,7 @@ export function addInit(program: Command, context: CliContext): void {
       liveUpdates: true,
       requireTls: true,
       timezone: "head",
+      locale: "head",
     };
     check(renderConfigFile(values), file); // before anybody is asked by an interface that may not be up
     const settled = await besideOthers(run, values);

@@ -4,6 +4,7 @@ import { optional } from "../../../base/lib/described.ts";
 import { lengthError } from "../../../base/lib/limits.ts";
 import { checkedBy } from "../../../base/lib/schema-messages.ts";
 import { listSyntax } from "../../../base/lib/yaml-by-schema.ts";
+import { localeForm, localePattern } from "../locale.ts";
 import { timeZoneForm, timeZonePattern } from "../time-zone.ts";
 import { bmc } from "./bmc-schema.ts";
 import { array, disk, filesystem } from "./disk-schema.ts";
@@ -219,11 +220,8 @@ export const settingsSchema = z.strictObject(
       "The time zone: `head`, or a name such as `Europe/Vienna`. Default: `timezone` of the configuration.",
     ),
     locale: optional(
-      words(
-        /^(?:C|[a-z]{2,3}_[A-Z]{2})\.(?:UTF-8|utf8)(?:@[a-z]{1,20})?$/,
-        "a UTF-8 locale such as C.UTF-8 or en_US.UTF-8",
-      ),
-      "The value of `LANG`, such as `en_US.UTF-8`. The image must have the locale. Default: that of the image, or else `C.UTF-8`.",
+      words(localePattern, localeForm),
+      "The value of `LANG`, such as `en_US.UTF-8`. The head or the image must have the locale. Default: `locale` of the configuration, that of the image, or else `C.UTF-8`.",
     ),
     network: optional(
       thing({
