@@ -6,7 +6,6 @@ import type { PlacementRequest } from "../placement/request.ts";
 import { isForJob } from "./host.ts";
 import type { RunRequest } from "./run-request.ts";
 import type { JobListener, JobPort, Place } from "./sending.ts";
-import type { Ties } from "./ties.ts";
 
 /** `signal` aborts when the connection closes. */
 export type Asker = { connection: LocalConnection; signal: AbortSignal };
@@ -59,12 +58,13 @@ export function placementRequest(
   request: RunRequest,
   names: readonly string[] | null,
   uid: number,
-): PlacementRequest & { ties?: Ties } {
-  const { cores, memoryMiB, best, architecture, ties, ticket } = request;
+): PlacementRequest & Pick<RunRequest, "ties" | "locales"> {
+  const { cores, memoryMiB, best, architecture, ties, locales, ticket } = request;
   return {
     ...(ticket === undefined ? {} : { ticket }),
     ...(request.now && { wait: "now" }),
     ...(ties === undefined ? {} : { ties }),
+    ...(locales === undefined ? {} : { locales }),
     cores,
     ...(memoryMiB === undefined ? {} : { memoryMiB }),
     ...(names === null ? {} : { nodes: names }),

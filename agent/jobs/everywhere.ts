@@ -5,6 +5,7 @@ import { decodeExit, frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { giveBack, orRefused, placementRequest } from "./client.ts";
 import type { JobHome } from "./home.ts";
+import { localeWarning } from "./locales.ts";
 import type { Placer } from "./placer.ts";
 import type { JobPort, JobWords } from "./sending.ts";
 import type { RunRequest } from "./run-request.ts";
@@ -40,6 +41,9 @@ export async function runEverywhere(
   const ports = new Set<JobPort>();
   const directory = { path: job.spec.directory, required: false };
   const room = { left: totalLimit };
+  const otherLocales: { difference: string; node: string }[] = [];
+  const warn = (difference: string, node: string): void => void otherLocales.push({ difference, node });
+  const locales = request.locales && { locales: { ...request.locales, warn } };
   connection.onClose = () => {
     controller.abort();
     for (const port of ports) port.kill();
@@ -57,7 +61,7 @@ export async function runEverywhere(
       status: 255,
       room,
     };
-    const wanted = placementRequest({ ...request, best: true }, [name], job.owner.uid);
+    const wanted = placementRequest({ ...request, ...locales, best: true }, [name], job.owner.uid);
     const where = await place(wanted, { signal: controller.signal, directory });
     if (where.kind === "nowhere") {
       said.errors.add(Buffer.from(`mexec: ${where.message}\n`));
@@ -98,6 +102,8 @@ export async function runEverywhere(
   }));
   const results = [...all, ...down];
   const errors = foldOutputs(all.map(({ name, errors }) => errors.outputOf(name)));
+  for (const [difference, nodes] of Map.groupBy(otherLocales, (each) => each.difference))
+    connection.send(frame.note, localeWarning(difference, foldNames(nodes.map(({ node }) => node))));
   connection.send(frame.note, `${errors}${summaryOf(results)}`);
   connection.send(frame.done, Uint8Array.of(Math.max(0, ...results.map(({ status }) => status))));
   connection.hangUp();

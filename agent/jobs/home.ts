@@ -14,6 +14,7 @@ import {
   placementRequest,
 } from "./client.ts";
 import { type JobHost, noPlace } from "./host.ts";
+import { localesOf, localeWarning } from "./locales.ts";
 import { MemberRangeError } from "./member-range.ts";
 import type { LazyMigration } from "./migration.ts";
 import type { Placer } from "./placer.ts";
@@ -79,7 +80,10 @@ export class JobHome {
       refuse(connection, tied.refusal);
       return;
     }
-    const request: RunRequest = { ...parsed, architecture, ...tied };
+    const locales = localesOf(words, connection.caller);
+    if (locales !== undefined && (parsed.nodes !== undefined || !selection.runsAtHome))
+      locales.warn = (difference, node) => connection.send(frame.note, localeWarning(difference, node));
+    const request: RunRequest = { ...parsed, architecture, ...tied, ...(locales && { locales }) };
     if (note !== undefined) connection.send(frame.note, `mexec: ${note}\n`);
     if (request.only) {
       void this.#why(connection, request, names);

@@ -1,11 +1,13 @@
 /** The local requests with which mpmake finds out which paths mean the same on other nodes. */
 import { messageOf } from "../../common/errors.ts";
+import { localeArchive, localeDirectory, needsLocaleData } from "../../common/locale-data.ts";
 import type { Member } from "../../common/membership.ts";
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { type LocalRequest, refuse } from "../local/server.ts";
 import { isComparablePath, maxPaths, type PathComparison } from "../shared/path-comparison.ts";
 import type { SharedDirectories } from "../shared/shared-directories.ts";
+import { localeDifference } from "./locales.ts";
 
 /** Sends `+PATH` for each shared or automounted directory and `-PATH` for each local mount below one, each followed by NUL. */
 export function listShared(connection: LocalConnection, shared: SharedDirectories): void {
@@ -25,12 +27,29 @@ export async function comparePaths(
   if (paths.pop() !== "" || paths.length > maxPaths || !paths.every(isComparablePath))
     return refuse(connection, `invalid request: paths: expected at most ${maxPaths} lines of absolute paths`);
   try {
-    const meanings = await deps.comparison.meanings(paths, connection.caller);
-    const differing = await deps.comparison.differing(member.id, meanings);
-    reply(connection, differing.map(({ path }) => `${path}\n`).join(""));
+    const user = connection.caller;
+    // The machines can store the same locale in different files. Placement compares those that a job reads from the archive.
+    const byLocale = Map.groupBy(
+      paths.filter((path) => path !== localeArchive),
+      localeOfFile,
+    );
+    const meanings = await deps.comparison.meanings(byLocale.get("") ?? [], user);
+    const differing = (await deps.comparison.differing(member.id, meanings)).map(({ path }) => path);
+    for (const [name, files] of byLocale) {
+      if (!needsLocaleData(name)) continue;
+      const difference = await localeDifference({ user, names: [name] }, member.id, deps.comparison);
+      if (difference !== undefined) differing.push(...files);
+    }
+    reply(connection, differing.map((path) => `${path}\n`).join(""));
   } catch (error) {
     refuse(connection, `cannot compare files with ${member.name}: ${messageOf(error)}`);
   }
+}
+
+/** Returns an empty name for a path that belongs to no locale. */
+function localeOfFile(path: string): string {
+  if (!path.startsWith(localeDirectory)) return "";
+  return /^\/(\w[^/]*)(?:\/(?:SYS_)?LC_[A-Z]+)*$/.exec(path.slice(localeDirectory.length))?.[1] ?? "";
 }
 
 function reply(connection: LocalConnection, text: string): void {

@@ -1,10 +1,11 @@
 import type { PlacementRequest } from "../placement/request.ts";
+import type { JobLocales } from "./locales.ts";
 import type { Place } from "./sending.ts";
 import type { Ties } from "./ties.ts";
 
 /** Rejects when the signal aborts. */
 export type Placer = (
-  request: PlacementRequest & { ties?: Ties },
+  request: PlacementRequest & { ties?: Ties; locales?: JobLocales },
   options: {
     signal: AbortSignal;
     command?: string;

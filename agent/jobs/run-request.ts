@@ -1,5 +1,6 @@
 import { type JobArchitecture, parseJobArchitecture } from "../../common/architecture.ts";
 import type { LocalRequest } from "../local/server.ts";
+import type { JobLocales } from "./locales.ts";
 import type { SubmittedJob } from "./submitted-job.ts";
 import type { Ties } from "./ties.ts";
 
@@ -33,6 +34,8 @@ export type RunRequest = {
   command?: string;
   /** Absent if the user has chosen other machines, or for a recipe. */
   ties?: Ties;
+  /** Absent if the job uses only locales that every machine has. */
+  locales?: JobLocales;
   /** Added by the agent, except for a recipe. */
   ticket?: SubmittedJob;
 };

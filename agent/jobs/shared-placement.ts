@@ -1,6 +1,7 @@
 import type { Member } from "../../common/membership.ts";
 import type { PathComparison } from "../shared/path-comparison.ts";
 import type { SharedDirectories } from "../shared/shared-directories.ts";
+import { localeDifference } from "./locales.ts";
 import type { Placer } from "./placer.ts";
 import type { Place } from "./sending.ts";
 import { type NodeCheck, tieCheck } from "./tie-check.ts";
@@ -19,12 +20,25 @@ const maxMisses = 32;
 const shownMisses = 8;
 
 /**
- * Restricts placement to the nodes that share the job's working directory and on which its paths mean the same. If the
+ * Restricts placement to the nodes that share the job's working directory and on which its paths and locales mean the same. If the
  * user has selected the nodes and none of them shares the directory, the job runs on one of them anyway.
  */
 export function inSharedDirectory(place: Placer, deps: Deps): Placer {
+  const restricted = onSuitableNode(place, deps);
+  return async (request, options) => {
+    const { locales, ...withoutLocales } = request;
+    if (locales?.warn === undefined) return await restricted(request, options);
+    const placed = await restricted(withoutLocales, options);
+    if (placed.kind !== "node") return placed;
+    const difference = await localeDifference(locales, placed.member, deps.comparison);
+    if (difference !== undefined) locales.warn(difference, placed.name);
+    return placed;
+  };
+}
+
+function onSuitableNode(place: Placer, deps: Deps): Placer {
   const { node, shared, allMembers } = deps;
-  return async ({ ties, ...request }, options) => {
+  return async ({ ties, locales, ...request }, options) => {
     const directory =
       options.directory && shared.isShared(options.directory.path) ? options.directory : undefined;
     const finish = (placed: Place, reasons: readonly string[], stays: boolean): Place => {
@@ -36,11 +50,13 @@ export function inSharedDirectory(place: Placer, deps: Deps): Placer {
     const checkTies = ties === undefined ? undefined : await tieCheck(ties, deps.comparison);
     if (typeof checkTies === "string") return finish(await place(atHome, options), [checkTies], true);
     const check: NodeCheck = async (other) => {
-      const [isShared, difference] = await Promise.all([
+      const [isShared, difference, ofLocale] = await Promise.all([
         directory === undefined || shared.isSharedWith(other.member, directory.path),
         checkTies?.(other),
+        locales && localeDifference(locales, other.member, deps.comparison),
       ]);
-      return isShared ? difference : `${directory?.path} is not shared with ${other.name}`;
+      if (!isShared) return `${directory?.path} is not shared with ${other.name}`;
+      return difference ?? (ofLocale === undefined ? undefined : `${ofLocale} on ${other.name}`);
     };
     const without = directory === undefined ? new Set<number>() : shared.knownWithout(directory.path);
     const reasons =
@@ -58,7 +74,7 @@ export function inSharedDirectory(place: Placer, deps: Deps): Placer {
       without.add(placed.member);
       reasons.push(reason);
     }
-    const mustStay = ties !== undefined || directory?.required === true;
+    const mustStay = ties !== undefined || locales !== undefined || directory?.required === true;
     return mustStay ? finish(await place(atHome, options), reasons, true) : await place(request, options);
   };
 }

@@ -2,10 +2,12 @@ import type { Stats } from "node:fs";
 import { lstat, readlink } from "node:fs/promises";
 import { posix } from "node:path";
 import { setImmediate } from "node:timers/promises";
+import { localeDirectory } from "../../common/locale-data.ts";
 import { isWithin } from "../../common/paths.ts";
 import { contentDigest, digestCost, maxListedNames, textDigest } from "./content-digest.ts";
 import { ExpiringMap } from "./expiring-map.ts";
 import { FileQueue } from "./file-queue.ts";
+import { localeFingerprint, localePrefix } from "./locale-fingerprint.ts";
 
 /**
  * What a path is on one machine, as far as every user may know it. Two machines compare these texts, so their form is
@@ -15,6 +17,7 @@ import { FileQueue } from "./file-queue.ts";
  *     directory [DIGEST]      with the digest of its names if the path ends in a slash
  *     tree DIGEST             of all that is below a small directory, if the path ends in `treeSuffix`
  *     file SIZE DIGEST        or `program`, if every user may execute it
+ *     locale DIGEST           of a locale's data, if the path starts with `localePrefix`
  *     device NUMBER           only those that work alike everywhere, such as /dev/null
  *     closed [UID]            below a directory that only this user may search, or without UID, only some users
  *     shared PATH             the path enters a shared directory; PATH is not resolved beyond that point
@@ -60,10 +63,15 @@ export const maxLinks = 40;
 const listed = "directory /";
 
 const maxBatchBytes = 64 << 20;
+/** This much of `maxBatchBytes` is charged for a locale. */
+const localeCostBytes = 1 << 20;
 const maxBatchNames = 1 << 18;
 
 /** A build looks up the same system files many times a second, and only root can change them. */
 const rootOnlyValidMs = 1000;
+
+/** A locale has about 3 MiB, and every job of a user needs its digest. */
+const localeValidMs = 10_000;
 
 /** A file can change twice within the resolution of its timestamps, so a digest is final only if it is made this much later. */
 const settleMs = 1000;
@@ -76,18 +84,21 @@ export class Fingerprints {
   readonly #deps: FingerprintsDeps;
   readonly #queue: FileQueue;
   readonly #rootOnly: ExpiringMap<Entry>;
+  readonly #locales: ExpiringMap<Promise<Fingerprint>>;
   readonly #digests: ExpiringMap<{ digest: Promise<string | undefined>; finalFromMs?: number }>;
 
   constructor(deps: FingerprintsDeps) {
     this.#deps = deps;
     this.#queue = new FileQueue(deps);
     this.#rootOnly = new ExpiringMap(rootOnlyValidMs, deps.nowMs);
+    this.#locales = new ExpiringMap(localeValidMs, deps.nowMs);
     this.#digests = new ExpiringMap(Infinity, deps.nowMs);
   }
 
   /** Never rejects. It accesses a shared directory only on the way to a local mount. */
   async of(path: string, batch: Batch): Promise<Fingerprint> {
     try {
+      if (path.startsWith(localePrefix)) return await this.#locale(path, batch);
       if (path.endsWith(treeSuffix))
         return await this.#tree(path.slice(0, -2), batch, { left: maxListedNames });
       const fingerprint = await this.#resolve(path, batch);
@@ -126,6 +137,16 @@ export class Fingerprints {
       current = next;
     }
     return { visited: [...visited, current] };
+  }
+
+  #locale(path: string, batch: Batch): Promise<Fingerprint> {
+    const known = this.#locales.get(path);
+    if (known !== undefined) return known;
+    batch.bytesRead += localeCostBytes;
+    if (batch.bytesRead > maxBatchBytes) return Promise.resolve(unknown);
+    const fingerprint = this.#queue.run(localeDirectory, () => localeFingerprint(path));
+    this.#locales.set(path, fingerprint);
+    return fingerprint;
   }
 
   /** `directory` ends in a slash. */

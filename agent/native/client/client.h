@@ -30,6 +30,7 @@ struct run_options {
   unsigned cores;         /* 0: not specified */
   unsigned retries;
   bool best, all, why, tty, detach, no_stdin, verbose, recipe, migratable, now;
+  bool needs_locale;      /* a recipe line must go to a node that has its locale, as every other job does */
   bool task;              /* a line of a list: its range may include nodes that are down, and it needs the agent */
   /* Runs the command on this machine and returns its exit status. NULL: this process execs the command. */
   int (*run_here)(const struct run_options *options);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "locales.h"
 #include "run.h"
 #include "terminal.h"
 #include "ties.h"
@@ -87,6 +88,7 @@ void run_add_request(const struct run *run, struct buffer *request) {
   if (options->command != NULL) json_text(request, "command", options->command);
   if (run->loss->nodes[0] != '\0') json_text(request, "exclude", run->loss->nodes);
   ties_add(options, request);
+  locales_add(options, request);
   json_flag(request, "best", options->best);
   json_flag(request, "all", options->all);
   json_flag(request, "why", options->why);
