@@ -54,6 +54,7 @@ export function createArgv(step: Extract<Step, { kind: "create" }>): string[] {
 /**
  * Returns the mdadm options that keep an array consistent after a power cut. RAID 5 gets a partial parity log (PPL).
  * Without that log, a degraded array does not start automatically if power failed during a write (md.rst, "dirty degraded").
+ * The log stays disabled during the first sync, but mdadm reserves its full space only if the array is created with it.
  */
 function consistency(level: number): string[] {
   if (level === 0) return [];

@@ -103,13 +103,17 @@ export function decideFiles(target: string, made: Made, scene: Scene): Plan {
           type,
           options,
           ...(mode === undefined ? {} : { mode }),
-          ...(holdsRoot && { holdsRoot }),
+          ...(holdsRoot ? { holdsRoot } : wanted.scratch && { scratch: true }),
         };
   // The node runs from a file on this file system, so it must not be recreated even if it is scratch space.
   if (holdsRoot) return { ...emptyPlan(), steps: [use] };
-  const spoilt = wanted.scratch && scene.failed.has(stepKey(use)) && !scene.failed.has(stepKey(make));
+  const isDamaged = type === "swap" ? scene.failed.has(stepKey(use)) : scene.damaged?.has(target);
+  const spoilt = wanted.scratch && isDamaged && !scene.failed.has(stepKey(make));
   if (signature?.type === type && !spoilt) return { ...emptyPlan(), steps: [use] };
-  if (wanted.scratch || (signature === undefined && device.blank)) return { ...emptyPlan(), steps: [make] };
+  // A changed `type` must not erase a sound file system, even if it is scratch space.
+  const isOtherType = signature?.type !== type && ["ext4", "xfs", "btrfs"].includes(signature?.type ?? "");
+  if ((wanted.scratch && !isOtherType) || (signature === undefined && device.blank))
+    return { ...emptyPlan(), steps: [make] };
   const holds = signature === undefined ? "unrecognized data" : signature.type;
   return refuse(
     target,

@@ -1,5 +1,5 @@
 import type { StorageRefusal } from "../../common/contract.ts";
-import { parseSize } from "../../common/sizes.ts";
+import { formatDiskSize, parseSize } from "../../common/sizes.ts";
 import type { Chosen } from "./chosen.ts";
 import { wantedContent } from "./decide-files.ts";
 import { refOf } from "./blank.ts";
@@ -17,6 +17,7 @@ const leastDisks = { 0: 2, 1: 2, 5: 3, 6: 4, 10: 2 } as const;
 /** Plans the first setup of a group of disks. All of them must be present and blank before any is marked as this node's. */
 export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
   const { refusals, missing } = faultsOf(set, chosen);
+  refusals.push(...undersizedDisks(set, chosen, scene));
   const disks = [...new Set(set.disks.flatMap((name) => chosen.get(name)?.disks ?? []))];
   const units = set.units.map((unit) => ({ unit, disks: disksOf(unit, chosen) }));
   const sizes = unitSizes(units);
@@ -89,6 +90,25 @@ function faultsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; m
       refusals.push({ subject: unitSubject(unit), reason });
   }
   return { refusals, missing };
+}
+
+/** Refuses a disk that a selector probably matches by accident. It would limit every member of its array to its own size for good. */
+function undersizedDisks({ units }: DiskSet, chosen: Chosen, { config }: Scene): StorageRefusal[] {
+  const limited = units.filter(
+    ({ array, size }) => array !== undefined && parseSize(size ?? "") === undefined,
+  );
+  return [...new Set(limited.flatMap(({ disks, spares }) => [...disks, ...spares]))]
+    .filter((name) => config.disks[name]?.size === undefined)
+    .flatMap((name) => {
+      const disks = chosen.get(name)?.disks ?? [];
+      const largest = Math.max(...disks.map(({ bytes }) => bytes));
+      return disks
+        .filter(({ bytes }) => bytes < largest / 4)
+        .map((disk) => ({
+          subject: `disk ${diskText(disk)}`,
+          reason: `it would limit disks of ${formatDiskSize(largest)} to ${formatDiskSize(disk.bytes)}; give the selector ${name} a size that excludes or includes it`,
+        }));
+    });
 }
 
 /** Returns why an array or file system cannot be created on this number of disks. */

@@ -129,7 +129,7 @@ function write(descriptor: number, at: number, bytes: Uint8Array): void {
     done += writeSync(descriptor, bytes, done, bytes.length - done, at + done);
 }
 
-function readAt(descriptor: number, at: number, bytes: number): Uint8Array {
+export function readAt(descriptor: number, at: number, bytes: number): Uint8Array {
   const buffer = new Uint8Array(bytes);
   for (let done = 0; done < bytes;) {
     const got = readSync(descriptor, buffer, done, bytes - done, at + done);

@@ -1,11 +1,12 @@
-import { chmodSync, existsSync, mkdirSync, realpathSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { readText } from "../lib/files.ts";
 import { diskSequence } from "../probes/system.ts";
 import { signatureAreas } from "./areas.ts";
+import { writeRecord } from "./array-record.ts";
 import { notBlank } from "./blank.ts";
 import { claimBytes, claimOffset, encodeClaim, madeOffset } from "./claim.ts";
 import { must, runProgram } from "../lib/run-program.ts";
-import { createArgv, growArgvs, mkfsArgv, mountArgv, sfdiskLine, sfdiskScript } from "./commands.ts";
+import { createArgv, growArgvs, mkfsArgv, sfdiskLine, sfdiskScript } from "./commands.ts";
 import { claimInForce } from "./claim-in-force.ts";
 import {
   clearBetween,
@@ -18,6 +19,8 @@ import {
   writeClaim,
   zero,
 } from "./device.ts";
+import { disableLog, enableLog, startScrub } from "./md-control.ts";
+import { mount } from "./mount.ts";
 import type { ObservedDisk } from "./observed.ts";
 import type { DiskRef, Step } from "./steps.ts";
 
@@ -55,6 +58,7 @@ export async function execute(step: Step, tools: Tools): Promise<void> {
       for (const name of [...step.members, ...step.spares]) clear(name);
       await must(createArgv(step));
       await settle();
+      if (step.level === 5) disableLog(arrayName(step.array));
       // An older array on the same disks may have left signatures where the data of the new array starts.
       return clear(arrayName(step.array));
     }
@@ -78,7 +82,16 @@ export async function execute(step: Step, tools: Tools): Promise<void> {
       return;
     }
     case "log": {
-      return void (await must(["mdadm", "--grow", `/dev/${step.device}`, "--consistency-policy=ppl"]));
+      return enableLog(step.device);
+    }
+    case "unlog": {
+      return disableLog(step.device);
+    }
+    case "scrub": {
+      return startScrub(step);
+    }
+    case "record": {
+      return record(step, tools);
     }
     case "mkfs": {
       if (step.clear) clear(step.device);
@@ -218,6 +231,8 @@ async function assemble({
   const argv = ["mdadm", "--assemble", `/dev/md/${array}`, `--uuid=${uuid}`, ...(complete ? [] : ["--run"])];
   try {
     await must([...argv, ...members.map((name) => `/dev/${name}`)]);
+    // With md_mod.start_ro, an interrupted sync or rebuild would wait for the first write. The command fails if the array is writable.
+    await runProgram(["mdadm", "--readwrite", `/dev/md/${array}`]);
     await settle();
   } catch (error) {
     // A partly assembled array would keep its disks busy.
@@ -226,33 +241,22 @@ async function assemble({
   }
 }
 
-/** A mount on one of these paths would hide files that the node needs to boot and to receive a corrected configuration. */
-const forbiddenTargets = new Set([
-  "/",
-  "/dev",
-  "/etc",
-  "/proc",
-  "/run",
-  "/sys",
-  "/usr",
-  "/usr/local",
-  "/usr/local/bin",
-]);
-
-async function mount(step: Extract<Step, { kind: "mount" }>): Promise<void> {
-  const { target, device, type, mode } = step;
-  if (
-    !/^\/[^\0]*$/.test(target) ||
-    forbiddenTargets.has(target.replace(/(.)\/+$/, "$1")) ||
-    target.split("/").includes("..")
-  )
-    throw new Error("the mount point is invalid or a protected system directory");
-  // e2fsck's exit status is a bit mask: 1 means repaired, 2 that a root file system needs a reboot, 4 or more that the check failed.
-  if (type === "ext4" && step.holdsRoot !== true)
-    await must(["e2fsck", "-p", `/dev/${device}`], { accepted: 3 });
-  if (!existsSync(target)) mkdirSync(target, { recursive: true });
-  await must(mountArgv(step));
-  if (mode !== undefined) chmodSync(target, Number.parseInt(mode, 8));
+/** Writes an array's record to its disks. One copy is enough, because a disk may be failing at this moment. */
+function record(step: Extract<Step, { kind: "record" }>, { mark }: Tools): void {
+  const errors: unknown[] = [];
+  for (const disk of step.disks) {
+    try {
+      withDevice(disk.name, "write", (descriptor) => {
+        sameDisk(disk);
+        if (readClaim(descriptor, mark).state !== "made")
+          throw new Error(`${disk.name} is not marked as fully set up for this node`);
+        writeRecord(descriptor, step.record);
+      });
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  if (errors.length === step.disks.length) throw errors[0];
 }
 
 /** Wipes a disk. The wipe request is marked as used before the first write, so that the wipe runs at most once. */

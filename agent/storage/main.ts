@@ -10,9 +10,9 @@ import { must, runProgram } from "../lib/run-program.ts";
 import { System } from "../probes/system.ts";
 import { execute } from "./execute.ts";
 import { observe } from "./observe.ts";
-import { type Outcome, statusOf } from "./report.ts";
+import { type Outcome, statusOf, withEarlierRuns } from "./report.ts";
 import { runStorage } from "./runner.ts";
-import { writeStatus } from "./status.ts";
+import { readStatus, writeStatus } from "./status.ts";
 import { storageConfigFile } from "./watch.ts";
 import { orderFile, withOrderOnce } from "./wipe-order.ts";
 
@@ -63,7 +63,7 @@ async function run(): Promise<void> {
   const late = await scheduleScrubs(outcome);
   const refusals = [...outcome.refusals, ...late];
   for (const { subject, reason } of refusals) say(`${subject}: ${reason}`);
-  writeStatus(statusOf({ ...outcome, refusals }));
+  writeStatus(statusOf(withEarlierRuns({ ...outcome, refusals }, readStatus()?.report)));
 }
 
 /**
@@ -121,7 +121,10 @@ async function scheduleScrubs({ scene }: Outcome): Promise<{ subject: string; re
       const check = ["mdadm", "--misc", "--action=check", `/dev/md/${name}`];
       // With default dependencies, the timer would wait for a boot stage that itself waits for this program.
       const now = "--timer-property=DefaultDependencies=no";
-      await must(["systemd-run", "--quiet", `--unit=${unit}`, now, ...times, "--", ...check], { limitMs });
+      // A scrub fails to start while the array is busy. Without --collect, the failed unit would keep its name in use.
+      await must(["systemd-run", "--quiet", "--collect", `--unit=${unit}`, now, ...times, "--", ...check], {
+        limitMs,
+      });
     } catch (error) {
       refusals.push({ subject: `array ${name}`, reason: `cannot schedule scrubbing: ${String(error)}` });
     }

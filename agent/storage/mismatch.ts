@@ -35,5 +35,5 @@ function sizeDifference(size: string, { disk, partition }: Place): string | unde
 }
 
 export function repartitionHint(disk: string): string {
-  return `wipe the disk to partition it again, which erases all its data (provision wipe-disks NODE --disk ${disk})`;
+  return `back up every array and file system on ${disk} and wipe the disk to partition it again, which erases all its data (provision wipe-disks NODE --disk ${disk})`;
 }

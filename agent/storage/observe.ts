@@ -3,10 +3,11 @@ import { basename, join } from "node:path";
 import type { DiskReport } from "../../common/contract.ts";
 import { listOrEmpty, readText, realPath } from "../lib/files.ts";
 import { diskSequence } from "../probes/system.ts";
-import type { FoundClaim } from "./claim.ts";
+import { readRecords } from "./array-record.ts";
 import { runProgram } from "../lib/run-program.ts";
 import { claimInForce } from "./claim-in-force.ts";
 import { contentBeside, contentOf, ext4Bytes, readClaim, withDevice } from "./device.ts";
+import { arrayOutlines, readMembers, readSync } from "./md-state.ts";
 import type {
   Observed,
   ObservedArray,
@@ -38,6 +39,7 @@ export function observe(mark: string, listDisks: () => readonly DiskReport[]): P
 }
 
 async function look(mark: string, disks: readonly DiskReport[]): Promise<Observed> {
+  const outlines = arrayOutlines();
   const partitions = disks.flatMap(({ name }) => partitionNames(name));
   const arrays = listOrEmpty("/sys/block").filter((name) => /^md\d/.test(name) && isActive(name));
   const probed = await probeDevices([...partitions, ...arrays], runProgram);
@@ -74,6 +76,7 @@ async function look(mark: string, disks: readonly DiskReport[]): Promise<Observe
     arrays: arrays.flatMap((name) => observeArray(name, facts)),
     mounts: facts.mounts,
     swaps: facts.swaps,
+    arrayOutlines: outlines,
   };
 }
 
@@ -113,15 +116,12 @@ async function observeDisk(
           ? parseWipefs(wipefs.stdout)
           : ["unknown content (wipefs failed)"],
     ...found,
+    ...(found.claim.state === "made" && recordsOn(name)),
     partitions: partitions.map((partition) => observePartition(name, partition, facts)),
   };
 }
 
-function lookAt(
-  name: string,
-  bytes: number,
-  mark: string,
-): { claim: FoundClaim; content: ObservedDisk["content"] } {
+function lookAt(name: string, bytes: number, mark: string): Pick<ObservedDisk, "claim" | "content"> {
   try {
     return withDevice(name, "read", (descriptor) => {
       const claim = readClaim(descriptor, mark);
@@ -132,16 +132,27 @@ function lookAt(
   }
 }
 
+/** A bad sector among the records must not keep the disk out of its arrays. */
+function recordsOn(name: string): Pick<ObservedDisk, "records"> {
+  try {
+    return { records: withDevice(name, "read", readRecords) };
+  } catch {
+    return {};
+  }
+}
+
 function observePartition(disk: string, name: string, facts: Facts): ObservedPartition {
   const at = `/sys/block/${disk}/${name}`;
   const bytes = Number(readText(join(at, "size")) ?? 0) * 512;
   const { guid = "", signature } = facts.probed.get(name) ?? {};
   const raid = facts.raid.get(name);
+  const link = `/dev/disk/by-partuuid/${guid}`;
   return {
     name,
     startBytes: Number(readText(join(at, "start")) ?? 0) * 512,
     bytes,
     guid,
+    ...(kernelName(link) === name && { link }),
     ...(raid === undefined ? {} : { raid }),
     ...(signature === undefined ? {} : { signature: withSize(name, signature) }),
     blank: signature === undefined && isBlank(name, bytes),
@@ -151,11 +162,10 @@ function observePartition(disk: string, name: string, facts: Facts): ObservedPar
 function observeArray(name: string, facts: Facts): ObservedArray[] {
   const at = `/sys/block/${name}`;
   const read = (file: string): string | undefined => readText(join(at, file));
-  const members = listOrEmpty(join(at, "md"))
-    .filter((entry) => entry.startsWith("dev-") && !/faulty/.test(read(`md/${entry}/state`) ?? "faulty"))
-    .map((entry) => entry.slice("dev-".length).replaceAll("!", "/"))
-    // md lists a removed disk as a member until it detects the removal.
-    .filter((member) => existsSync(`/dev/${member}`));
+  // The action is read first, so that the results that are read afterwards are final if it is `idle`.
+  const action = read("md/sync_action") ?? "idle";
+  const listed = readMembers(`${at}/md`);
+  const members = listed.filter(({ works }) => works).map((member) => member.name);
   const known = members.flatMap((member) => facts.raid.get(member) ?? []);
   const [first] = known;
   if (first === undefined) return [];
@@ -170,7 +180,8 @@ function observeArray(name: string, facts: Facts): ObservedArray[] {
       devices: parseRaidDisks(read("md/raid_disks")),
       degraded: Number(read("md/degraded") ?? 0),
       members,
-      action: read("md/sync_action") ?? "idle",
+      action,
+      ...(level !== 0 && { sync: readSync(`${at}/md`, listed) }),
       policy: read("md/consistency_policy") ?? "unknown",
       bytes,
       ...(signature === undefined ? {} : { signature: withSize(name, signature) }),

@@ -1,4 +1,6 @@
+import type { ArrayRecord } from "./array-record.ts";
 import type { FoundClaim } from "./claim.ts";
+import type { SyncState } from "./md-state.ts";
 
 /** The scanned state of one disk. */
 export type ObservedDisk = {
@@ -26,6 +28,8 @@ export type ObservedDisk = {
   /** Why a partition could not be probed. The disk then counts as unreadable. */
   probeError?: string;
   claim: FoundClaim;
+  /** Present if the disk is fully set up and the area of the records is readable. */
+  records?: readonly ArrayRecord[];
   partitions: readonly ObservedPartition[];
 };
 
@@ -34,6 +38,8 @@ export type ObservedPartition = {
   startBytes: number;
   bytes: number;
   guid: string;
+  /** The path in /dev/disk/by-partuuid, if it leads to this partition. */
+  link?: string;
   /** The result of `mdadm --examine`, if the partition is an array member. */
   raid?: RaidMember;
   signature?: Signature;
@@ -55,6 +61,8 @@ export type RaidMember = {
   view: string;
   /** True if the array was being written or synchronised when this superblock was last updated. */
   dirty: boolean;
+  /** The member has a slot, but only a part of its data so far. */
+  rebuilding?: true;
 };
 
 /** A running array. */
@@ -72,6 +80,8 @@ export type ObservedArray = {
   action: string;
   /** The consistency policy, which repairs the array after a power cut: `resync`, `bitmap` or `ppl`. */
   policy: string;
+  /** RAID 0 has none. */
+  sync?: SyncState;
   bytes: number;
   signature?: Signature;
   /** The error from probing the array. If it is set, the contents are unknown. */
@@ -86,4 +96,6 @@ export type Observed = {
   mounts: readonly { device: string; target: string }[];
   /** Device names in use as swap. */
   swaps: readonly string[];
+  /** The fingerprints of the arrays at the start of the scan. */
+  arrayOutlines?: readonly string[];
 };

@@ -50,7 +50,7 @@ export function parseExamine(text: string): Map<string, RaidMember> {
     const events = Number(field("Events"));
     if (uuid === undefined || level === undefined || !Number.isInteger(events)) continue;
     const role = /^Active device (\d+)/.exec(field("Device Role") ?? "")?.[1];
-    const view = /^([A.R]+)/.exec(field("Array State") ?? "")?.[1] ?? "";
+    const view = /^([A.R?]+)/.exec(field("Array State") ?? "")?.[1] ?? "";
     members.set(name, {
       uuid: uuid.toLowerCase(),
       level: Number(level),
@@ -59,6 +59,9 @@ export function parseExamine(text: string): Map<string, RaidMember> {
       events,
       view,
       dirty: field("State")?.startsWith("active") ?? false,
+      // A member that a reshape adds also has a recovery offset, but it lacks no data.
+      ...(field("Recovery Offset") !== undefined &&
+        field("Reshape pos'n") === undefined && { rebuilding: true }),
     });
   }
   return members;

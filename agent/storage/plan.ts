@@ -12,6 +12,10 @@ export type Scene = {
   patient: boolean;
   /** The keys of the steps that failed in this run. */
   failed: ReadonlySet<string>;
+  /** The mount points of the scratch file systems that this run found damaged. */
+  damaged?: ReadonlySet<string>;
+  /** The arrays that this run has started and not yet recorded, with the step that started them. */
+  started?: ReadonlyMap<string, "create" | "assemble">;
 };
 
 /** The runner executes `steps`, then scans and plans again. A plan without steps means that nothing more can be done now. */

@@ -6,16 +6,27 @@ import {
   storageTextLimit,
 } from "../../common/contract.ts";
 import { shorten } from "../../common/shorten.ts";
+import { diskLabel } from "../../common/storage-subjects.ts";
 import { contentText } from "./blank.ts";
 import { chosenDisks } from "./chosen.ts";
 import { wantedContent } from "./decide-files.ts";
 import { type MadeSet, makingsOf, newGeneration } from "./generation.ts";
 import { arrayUuid } from "./marks.ts";
+import { isUsable } from "./members.ts";
 import { withoutExtraPaths } from "./multipath.ts";
-import type { ObservedArray } from "./observed.ts";
+import type { ObservedArray, ObservedDisk } from "./observed.ts";
 import type { Scene } from "./plan.ts";
-import { diskSets } from "./sets.ts";
-import { arrayNow, diskOutline, type StorageStatus } from "./status.ts";
+import { placeText } from "./selection.ts";
+import { diskSets, unitSubject } from "./sets.ts";
+import { arrayNow, diskOutline, type StorageStatus, type WatchedArray } from "./status.ts";
+import {
+  dependents,
+  droppedDisks,
+  parityOf,
+  recordedBesides,
+  type UnitState,
+  unitStates,
+} from "./unit-state.ts";
 
 /** The result of one run of the storage setup, based on its last scan of the disks. */
 export type Outcome = {
@@ -38,6 +49,7 @@ export function statusOf({ scene: scanned, refusals, done, created }: Outcome): 
   const { config, observed } = scene;
   const made = madeSets(scene);
   const running = runningArrays(made, scene);
+  const states = made.flatMap((set) => unitStates(set, scene));
   const report: StorageReport = {
     arrays: Object.entries(config.arrays).map(([name, { level }]): ArrayReport => {
       const array = running.get(name);
@@ -73,12 +85,53 @@ export function statusOf({ scene: scanned, refusals, done, created }: Outcome): 
       bytes: disk.bytes,
       ...(disk.serial === undefined ? {} : { serial: disk.serial }),
       ...(disk.paths[0] === undefined ? {} : { path: disk.paths[0] }),
-      content: shorten(contentText(disk, config), summaryLimit),
+      content: shorten(contentText(disk, config) + roleText(disk, states), summaryLimit),
     })),
     done: done.slice(-100).map((line) => shorten(line, summaryLimit)),
   };
   const devices = Object.fromEntries([...running].map(([name, array]) => [name, array.name]));
-  return { report, devices, outline: diskOutline(scanned.observed.disks) };
+  return {
+    report,
+    devices,
+    outline: diskOutline(scanned.observed.disks),
+    arrayOutlines: observed.arrayOutlines ?? [],
+    watched: Object.fromEntries(
+      states.flatMap((state) =>
+        state.running ? [[state.unit.name, watchedArray(state, state.running)]] : [],
+      ),
+    ),
+  };
+}
+
+/** Adds what earlier runs of the same boot have done, because a report covers the whole boot. */
+export function withEarlierRuns(outcome: Outcome, earlier: StorageReport | undefined): Outcome {
+  const created = earlier?.arrays.filter((array) => array.created).map(({ name }) => name) ?? [];
+  return {
+    ...outcome,
+    done: [...(earlier?.done ?? []), ...outcome.done],
+    created: new Set([...created, ...outcome.created]),
+  };
+}
+
+function watchedArray(state: UnitState, running: ObservedArray): WatchedArray {
+  return {
+    members: Object.fromEntries(state.active.map(({ disk, partition }) => [partition.name, placeText(disk)])),
+    lost: recordedBesides(state, state.active).map((entry) => `the disk with ${diskLabel(entry)}`),
+    wanted: state.wanted,
+    wasUsable: isUsable(running),
+    parity: parityOf(state),
+  };
+}
+
+/** Tells somebody who is about to remove or wipe a disk whether an array has dropped it, and which arrays depend on it. */
+function roleText(disk: ObservedDisk, states: readonly UnitState[]): string {
+  const dropped = states
+    .filter((state) => droppedDisks([state]).has(disk))
+    .map(({ unit }) => `; FAILED or out of date in ${unitSubject(unit)}`);
+  const needed = dependents(disk, states)
+    .filter(({ array }) => array !== undefined)
+    .map((unit) => `; needed by ${unitSubject(unit)}`);
+  return [...dropped, ...needed].join("");
 }
 
 function withinLimits(refusals: readonly StorageRefusal[]): StorageRefusal[] {

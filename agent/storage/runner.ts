@@ -1,6 +1,7 @@
 import type { StorageRefusal } from "../../common/contract.ts";
 import { messageOf } from "../../common/errors.ts";
 import { decide } from "./decide.ts";
+import { DamagedFileSystem } from "./mount.ts";
 import type { Observed } from "./observed.ts";
 import type { Scene } from "./plan.ts";
 import type { Outcome } from "./report.ts";
@@ -23,7 +24,7 @@ export type RunnerDeps = {
 /** Maximum number of scan, plan and execute cycles. It only stops an endless loop caused by a planner bug. */
 const mostRounds = 60;
 
-/** Limits how often one run formats a device. Two attempts are allowed, because scratch space that fails to mount is formatted again. */
+/** Limits how often one run formats a device. Two attempts are allowed, because damaged scratch space is formatted again. */
 const mostFormats = 2;
 
 /** Scans, plans and executes until no steps remain. Disk errors are not thrown; they are returned in `refusals`. */
@@ -31,13 +32,23 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
   const failed = new Map<string, StorageRefusal>();
   const done: string[] = [];
   const created = new Set<string>();
+  const damaged = new Set<string>();
+  const started = new Map<string, "create" | "assemble">();
   let { config } = deps;
   let patient = true;
   let waiting = false;
   for (let round = 1; ; round++) {
     if (!waiting) deps.progress?.("scan the disks");
     const observed = await deps.observe();
-    const scene = { config, observed, generation: deps.generation, patient, failed: new Set(failed.keys()) };
+    const scene = {
+      config,
+      observed,
+      generation: deps.generation,
+      patient,
+      failed: new Set(failed.keys()),
+      damaged,
+      started,
+    };
     const plan = decide(scene);
     waiting = plan.steps.length === 0 && patient && plan.missing.length > 0;
     if (waiting) {
@@ -51,7 +62,7 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
       return { scene, refusals: [...plan.refusals, ...failed.values()], done, created };
     }
     for (const step of plan.steps) {
-      const ok = await attempt(step, observed, deps, { failed, done });
+      const ok = await attempt(step, observed, deps, { failed, done, damaged });
       if (step.kind === "wipe") {
         const { wipe, ...rest } = config;
         const left = (wipe?.disks ?? []).filter((disk) => disk !== step.identity);
@@ -60,9 +71,13 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
       }
       // Skip the rest of this plan after a failure, because later steps may depend on the failed step.
       if (!ok) break;
-      done.push(stepText(step));
+      if (step.kind === "record") started.delete(step.array);
+      else done.push(stepText(step));
+      if (step.kind === "create" || step.kind === "assemble") started.set(step.array, step.kind);
       if (step.kind === "create") created.add(step.array);
-      if (step.kind === "mkfs") for (const use of ["mount", "swapon"]) failed.delete(`${use} ${step.target}`);
+      if (step.kind !== "mkfs") continue;
+      damaged.delete(step.target);
+      for (const use of ["mount", "swapon"]) failed.delete(`${use} ${step.target}`);
     }
   }
 }
@@ -71,18 +86,23 @@ async function attempt(
   step: Step,
   observed: Observed,
   { execute, say, progress }: RunnerDeps,
-  { failed, done }: { failed: Map<string, StorageRefusal>; done: readonly string[] },
+  {
+    failed,
+    done,
+    damaged,
+  }: { damaged: Set<string>; failed: Map<string, StorageRefusal>; done: readonly string[] },
 ): Promise<boolean> {
   const text = stepText(step);
   try {
     const formats = step.kind === "mkfs" || step.kind === "create";
     if (formats && done.filter((line) => line === text).length >= mostFormats)
       throw new Error("the command succeeded, but the next scan did not find its result");
-    say(text);
+    if (step.kind !== "record") say(text);
     progress?.(text);
     await execute(step, observed);
     return true;
   } catch (error) {
+    if (error instanceof DamagedFileSystem && step.kind === "mount") damaged.add(step.target);
     const reason = messageOf(error);
     say(`${text}: ${reason}`);
     failed.set(stepKey(step), { subject: stepSubject(step), reason: `could not ${text}: ${reason}` });

@@ -1,5 +1,6 @@
 import type { DiskSelector, StorageRefusal } from "../../common/contract.ts";
 import { formatDiskSize, parseSizeRange } from "../../common/sizes.ts";
+import { diskLabel } from "../../common/storage-subjects.ts";
 import { notBlank } from "./blank.ts";
 import type { ObservedDisk } from "./observed.ts";
 
@@ -8,24 +9,39 @@ export type Selection = {
   disks: readonly ObservedDisk[];
   /** The expected number of disks. Undefined means all disks that match. */
   count: number | undefined;
-  /** The disks that match in everything but size, each with the reason. */
+  /** The disks that match but are left out, such as those of another size, each with the reason. */
   near: readonly { disk: ObservedDisk; reason: string }[];
 };
 
 export function selectDisks(wanted: DiskSelector, disks: readonly ObservedDisk[]): Selection {
   const named = disks.filter((disk) => isNamed(wanted, disk));
   const near = named.flatMap((disk) => {
-    const reason = sizeFault(wanted.size, disk);
+    const reason = sizeFault(wanted.size, disk) ?? usbFault(wanted, disk, named);
     return reason === undefined ? [] : [{ disk, reason }];
   });
   const misfits = new Set(near.map(({ disk }) => disk));
-  // A serial number, or a path without wildcards, identifies exactly one disk.
-  const exact = wanted.serial !== undefined || (wanted.path !== undefined && !/[*?]/.test(wanted.path));
   return {
     disks: named.filter((disk) => !misfits.has(disk)),
-    count: wanted.count ?? (exact ? 1 : undefined),
+    count: expectedCount(wanted),
     near,
   };
+}
+
+/** Returns undefined if the selector takes all disks that match. A serial number, or a path without wildcards, identifies one disk. */
+export function expectedCount({ count, serial, path }: DiskSelector): number | undefined {
+  return count ?? (serial !== undefined || (path !== undefined && !/[*?]/.test(path)) ? 1 : undefined);
+}
+
+/** A general selector that matches built-in disks does not also take a USB stick or the virtual drive of a BMC. */
+function usbFault(
+  { path, serial, model, size }: DiskSelector,
+  disk: ObservedDisk,
+  named: readonly ObservedDisk[],
+): string | undefined {
+  const isMeant =
+    (path ?? serial ?? model ?? size) !== undefined || ["making", "made"].includes(disk.claim.state);
+  if (disk.bus !== "usb" || isMeant || named.every(({ bus }) => bus === "usb")) return undefined;
+  return "it is a USB disk; to use it beside built-in disks, select it by path, serial, model or size";
 }
 
 function isNamed(wanted: DiskSelector, disk: ObservedDisk): boolean {
@@ -64,6 +80,15 @@ export function diskText({ name, model, serial }: ObservedDisk): string {
     (word) => word !== undefined,
   );
   return more.length === 0 ? name : `${name} (${more.join(", ")})`;
+}
+
+export function identifiersOf({ serial, paths: [path] }: ObservedDisk): { serial?: string; path?: string } {
+  return { ...(serial !== undefined && { serial }), ...(path !== undefined && { path }) };
+}
+
+/** Names a disk that somebody may have to find in the machine, such as `sdb (serial d2 at pci-0000:00:1f.2-ata-3)`. */
+export function placeText(disk: ObservedDisk): string {
+  return `${disk.name} (${diskLabel(identifiersOf(disk))})`;
 }
 
 /** Returns an error if a selected disk must not be formatted, or undefined if formatting is allowed. */

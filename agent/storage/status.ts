@@ -1,7 +1,12 @@
-import { existsSync, mkdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import type { ArrayReport, StorageReport } from "../../common/contract.ts";
-import { listOrEmpty, readJson, readText, replaceFile } from "../lib/files.ts";
+import type { ArrayReport, StorageRefusal, StorageReport } from "../../common/contract.ts";
+import { disksSubject, paritySubject } from "../../common/storage-subjects.ts";
+import { readJson, readText, replaceFile } from "../lib/files.ts";
+import type { Parity } from "./array-record.ts";
+import { hasParity, holdsAllData, neededDisks } from "./levels.ts";
+import { type MdMember, parseProgress, readMembers, readSync, type SyncState } from "./md-state.ts";
+import { mismatchText } from "./parity.ts";
 import { parseRaidDisks } from "./parse.ts";
 
 /** The file that the storage setup leaves for the agent. It holds the final report and the data needed to refresh that report. */
@@ -11,7 +16,24 @@ export type StorageStatus = {
   devices: Readonly<Record<string, string>>;
   /** The fingerprint of the scanned disks (diskOutline). */
   outline: string;
+  arrayOutlines?: readonly string[];
+  /** The running arrays by name. */
+  watched?: Readonly<Record<string, WatchedArray>>;
 };
+
+/** What the last run knew of an array. With it, the agent describes a change at once, before the next run has finished. */
+export type WatchedArray = {
+  /** Describes the disk of each member and spare, by partition name. */
+  members: Readonly<Record<string, string>>;
+  /** Describes the disks that were already lost. */
+  lost: readonly string[];
+  wanted: number;
+  wasUsable: boolean;
+  parity: Parity;
+};
+
+/** The head rejects a report with more refusals. */
+const mostRefusals = 256;
 
 export const statusFile = "/run/provision/storage.json";
 
@@ -26,16 +48,69 @@ export function readStatus(file = statusFile): StorageStatus | undefined {
 }
 
 /** Returns the report with the current state of each array. */
-export function currentReport({ report, devices }: StorageStatus, root = "/sys/block"): StorageReport {
-  return {
-    ...report,
-    arrays: report.arrays.map((array) => {
-      const device = devices[array.name];
-      return device === undefined
-        ? array
-        : { ...array, ...arrayNow(arrayFiles(`${root}/${device}/md`), array) };
-    }),
-  };
+export function currentReport(
+  { report, devices, watched }: StorageStatus,
+  root = "/sys/block",
+): StorageReport {
+  let { refusals } = report;
+  const arrays = report.arrays.map((before) => {
+    const device = devices[before.name];
+    if (device === undefined) return before;
+    const at = `${root}/${device}/md`;
+    const members = readMembers(at);
+    const sync = readSync(at, members);
+    const array = { ...before, ...arrayNow(arrayFiles(at, members, sync), before) };
+    const known = watched?.[array.name];
+    if (known !== undefined) refusals = withCurrentDisks(refusals, array, members, known);
+    refusals = [...refusals, ...parityRefusals(array, sync, known?.parity)];
+    return array;
+  });
+  return { ...report, arrays, refusals: refusals.slice(0, mostRefusals) };
+}
+
+/** Names the disks that an array has lost since the last run, and withdraws the advice that has become needless or dangerous. */
+function withCurrentDisks(
+  refusals: readonly StorageRefusal[],
+  array: ArrayReport,
+  members: readonly MdMember[],
+  known: WatchedArray,
+): StorageRefusal[] {
+  const subject = disksSubject(array.name);
+  const working = members.filter(({ works }) => works);
+  const isWhole = array.working >= array.devices && working.length >= known.wanted;
+  const hasStopped = known.wasUsable && (array.state === "failed" || array.state === "absent");
+  const left = Object.entries(known.members)
+    .filter(
+      ([name]) => !isWhole && array.state !== "absent" && !working.some((member) => member.name === name),
+    )
+    .map(([, disk]) => disk);
+  const reasons = [
+    ...[...(hasStopped ? known.lost : []), ...left].map((disk) => `${disk} has failed or was removed`),
+    ...working
+      .filter(({ hasBadBlocks }) => hasBadBlocks)
+      .map(
+        ({ name }) =>
+          `${known.members[name] ?? name} has bad blocks, so some data has less redundancy or is lost`,
+      ),
+  ];
+  return [
+    ...reasons.map((reason) => ({ subject, reason })),
+    ...refusals.filter((each) => each.subject !== subject || !(isWhole || hasStopped)),
+  ];
+}
+
+/** Mirrors are left out, because their copies can differ harmlessly in swap and in freed blocks (md(4), "Scrubbing and mismatches"). */
+function parityRefusals(array: ArrayReport, sync: SyncState, recorded: Parity | undefined): StorageRefusal[] {
+  // While a check runs, the recorded count is preferred, because the head logs an event for each new text.
+  const counts = [sync.mismatches, recorded?.mismatches ?? 0].filter((count) => count > 0);
+  const mismatches = counts.at(sync.progress === undefined ? 0 : -1);
+  if (mismatches === undefined || !hasParity(array.level)) return [];
+  return [
+    {
+      subject: paritySubject(array.name),
+      reason: mismatchText(array, { ...recorded, mismatches }, array.working < array.devices),
+    },
+  ];
 }
 
 /** Files of /sys/block/mdN/md, as text. */
@@ -45,24 +120,24 @@ export type ArrayFiles = {
   action?: string | undefined;
   completed?: string | undefined;
   devices?: string | undefined;
-  /** The number of members whose disks are present, including failed members. */
+  /** The number of members and spares that work. */
   present?: number | undefined;
+  /** The slots that have a working member with current data. */
+  slots?: readonly number[];
+  needsResync?: boolean;
 };
 
-function arrayFiles(at: string): ArrayFiles {
+function arrayFiles(at: string, members: readonly MdMember[], { slots, needsResync }: SyncState): ArrayFiles {
   return {
     state: readText(`${at}/array_state`),
     degraded: readText(`${at}/degraded`),
     action: readText(`${at}/sync_action`),
     completed: readText(`${at}/sync_completed`),
     devices: readText(`${at}/raid_disks`),
-    present: membersPresent(at),
+    present: members.filter(({ works }) => works).length,
+    ...(members.length > 0 && { slots: Object.values(slots) }),
+    needsResync,
   };
-}
-
-function membersPresent(at: string): number {
-  const members = listOrEmpty(at).filter((name) => name.startsWith("dev-"));
-  return members.filter((name) => existsSync(`/sys/class/block/${name.slice("dev-".length)}`)).length;
 }
 
 /** Derives the state of an array from its sysfs files (md.rst). */
@@ -73,20 +148,29 @@ export function arrayNow(
   const devices = parseRaidDisks(files.devices) || before;
   if (files.state === undefined || files.state === "clear" || files.state === "inactive")
     return { state: "absent", working: 0, devices };
-  // For RAID 0, also count the disks that are present, because the kernel notices a lost disk only after I/O to it.
-  const present = files.present ?? devices;
-  if (files.state === "broken" || (level === 0 && present < devices))
-    return { state: "failed", working: Math.min(present, devices - 1), devices };
-  const degraded = Number(files.degraded ?? 0);
-  const working = devices - degraded;
-  const [done, all] = (files.completed ?? "").split("/").map(Number);
-  const percent = done !== undefined && all ? { percent: Math.floor((done / all) * 100) } : {};
+  // The members are counted too, because the kernel notices a lost disk only after I/O to it. A reshape does not need all slots yet.
+  const slots = level === 0 || files.action === "reshape" ? undefined : files.slots;
+  const counted = level === 0 ? files.present : slots && new Set(slots).size;
+  const working = Math.min(devices - Number(files.degraded ?? 0), counted ?? devices);
+  const shape = { level, devices };
+  if (
+    files.state === "broken" ||
+    working < neededDisks(shape) ||
+    (slots !== undefined && !holdsAllData(shape, slots))
+  )
+    return { state: "failed", working: Math.min(working, devices - 1), devices };
+  const progress = parseProgress(files.completed);
+  const percent = progress && { percent: Math.min(100, Math.floor((progress.done / progress.all) * 100)) };
+  if (working < devices) {
+    // Linux briefly shows `recover` whenever it looks for a spare, even if there is none.
+    const isRebuilding = files.action === "recover" && (progress !== undefined || files.present !== working);
+    return isRebuilding
+      ? { state: "rebuilding", working, devices, ...percent }
+      : { state: "degraded", working, devices };
+  }
   switch (files.action) {
     case "resync": {
       return { state: "building", working, devices, ...percent };
-    }
-    case "recover": {
-      return { state: "rebuilding", working, devices, ...percent };
     }
     case "check":
     case "repair": {
@@ -96,7 +180,7 @@ export function arrayNow(
       return { state: "reshaping", working, devices, ...percent };
     }
     default: {
-      return { state: degraded > 0 ? "degraded" : "clean", working, devices };
+      return { state: files.needsResync && level !== 0 ? "building" : "clean", working, devices };
     }
   }
 }

@@ -1,4 +1,5 @@
 import type { DiskIdentity } from "../../common/contract.ts";
+import type { ArrayRecord } from "./array-record.ts";
 
 /** Identifies a disk as it was scanned. Before a step writes, it checks that the disk has not been replaced. */
 export type DiskRef = { name: string; sequence: number; bytes: number };
@@ -37,6 +38,10 @@ export type Step =
   | { kind: "grow"; array: string; device: string; level: number; devices: number }
   /** Enables the partial parity log, so that a degraded RAID 5 array can start after a power cut. */
   | { kind: "log"; array: string; device: string }
+  | { kind: "unlog"; array: string; device: string }
+  /** Starts a scrub at the sector `from` of each member, and does not wait for it. */
+  | { kind: "scrub"; array: string; device: string; action: "check" | "repair"; from: number }
+  | { kind: "record"; array: string; disks: readonly DiskRef[]; record: ArrayRecord }
   | {
       kind: "mkfs";
       target: string;
@@ -58,6 +63,8 @@ export type Step =
       mode?: string;
       /** The initrd has checked and mounted the file system, because it holds the root file. */
       holdsRoot?: true;
+      /** A failure is examined further, because the file system is recreated if it is damaged. */
+      scratch?: true;
     }
   | { kind: "swapon"; target: string; device: string; options: readonly string[] }
   | { kind: "resize"; target: string; device: string; type: string };
@@ -82,6 +89,9 @@ export function stepKey(step: Step): string {
     }
     case "create":
     case "grow":
+    case "unlog":
+    case "scrub":
+    case "record":
     case "log": {
       return `${step.kind} ${step.array}`;
     }
@@ -135,6 +145,15 @@ export function stepText(step: Step): string {
     }
     case "log": {
       return `enable the partial parity log of array ${step.array}`;
+    }
+    case "unlog": {
+      return `disable the partial parity log of array ${step.array} until its sync ends`;
+    }
+    case "scrub": {
+      return `start to ${step.action} the parity of array ${step.array}`;
+    }
+    case "record": {
+      return `record the state of array ${step.array} on its disks`;
     }
     case "mkfs": {
       return `create ${step.type} for ${step.target}`;

@@ -10,6 +10,8 @@ export type DisksSeen = {
   /** The fingerprint of the disks (diskOutline) after the last run, or undefined if no run has finished. */
   left: string | undefined;
   now: string;
+  /** The fingerprints of the arrays (arrayOutlines) after the last run, and now. */
+  arrays?: { left: readonly string[]; now: readonly string[] };
   /** The time since the agent started. */
   elapsedMs: number;
 };
@@ -18,8 +20,12 @@ export type DisksSeen = {
  * Returns a string that identifies why the storage setup should run, or undefined if it should not. The caller runs the setup once for each
  * distinct string. Until a run finishes, the string changes every `againMs`, which causes a retry.
  */
-export function runWanted({ left, now, elapsedMs }: DisksSeen): string | undefined {
-  if (left === now) return undefined;
+export function runWanted({ left, now, arrays, elapsedMs }: DisksSeen): string | undefined {
+  if (left === now) {
+    // An array that was stopped is no reason, because the setup would start it again while an administrator works on it.
+    const isChanged = arrays?.now.some((outline) => !arrays.left.includes(outline));
+    return arrays && isChanged ? `${arrays.left.join(" ")} -> ${arrays.now.join(" ")}` : undefined;
+  }
   return left === undefined ? `unfinished, ${Math.floor(elapsedMs / againMs)}` : `${left} -> ${now}`;
 }
 

@@ -6,6 +6,7 @@ import type { Log } from "../../base/lib/log.ts";
 import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { storageChanges } from "./storage-changes.ts";
+import { isUnfinished, ownDisks, withVanishedDisks } from "./vanished-disks.ts";
 import type { StorageStore } from "../../state/store/storage-store.ts";
 
 export type StorageWatchDeps = {
@@ -21,6 +22,8 @@ export type StorageState = {
   arrays: readonly ArrayReport[];
   refusals: readonly StorageRefusal[];
   unmounted: readonly string[];
+  /** The serial numbers and paths of the disks that the node has set up. */
+  ownDisks: readonly string[];
   root: StorageReport["root"];
   /** Hash of the report without its arrays and its root file. */
   digest: string;
@@ -41,10 +44,14 @@ export class StorageWatch {
   }
 
   /** Processes a node's storage report. */
-  heard(node: ClusterNode, report: StorageReport): void {
+  heard(node: ClusterNode, received: StorageReport): void {
     const { store, record, subjectOf, clock, log } = this.#deps;
     const before = this.#states.get(node.id);
-    const after = summarize(report);
+    const report = withVanishedDisks(received, before);
+    const after = {
+      ...summarize(report),
+      ...(before && isUnfinished(report) && { ownDisks: before.ownDisks }),
+    };
     this.#states.set(node.id, after);
     const subject = subjectOf(node);
     if (subject !== undefined) {
@@ -78,6 +85,7 @@ function summarize({ arrays, root, ...rest }: StorageReport): StorageState {
     arrays,
     root,
     refusals: rest.refusals,
+    ownDisks: ownDisks(rest.disks),
     unmounted: rest.filesystems.flatMap(({ target, mounted }) => (mounted ? [] : [target])),
     digest: createHash("sha256").update(JSON.stringify(rest)).digest("base64"),
   };

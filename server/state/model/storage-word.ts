@@ -1,5 +1,6 @@
 import type { ArrayReport, StorageRefusal } from "../../../common/contract.ts";
 import type { RootCopyReport, RootDiskReport } from "../../../common/root-disk.ts";
+import { disksSubject, paritySubject } from "../../../common/storage-subjects.ts";
 
 type StorageState = {
   arrays: readonly ArrayReport[];
@@ -15,11 +16,22 @@ export function storageWord({ arrays, refusals, root }: StorageState): string {
   for (const state of order) {
     const array = arrays.find((each) => each.state === state);
     if (array !== undefined) return `${state} ${array.name}${percentText(array)}`;
-    if (state === "degraded" && refusals.length > 0) return "refused";
+    const word = state === "degraded" ? refusalWord({ arrays, refusals }) : undefined;
+    if (word !== undefined) return word;
   }
   if (root === undefined || root.next.state === "stored") return "ok";
   if (root.next.state === "failed") return "refused root";
   return `fetching root${percentText(root.next)}`;
+}
+
+/** Returns undefined if the only refusals name the disks that a rebuild is replacing. */
+function refusalWord({ arrays, refusals }: StorageState): string | undefined {
+  const subjects = new Set(refusals.map(({ subject }) => subject));
+  for (const { name, state } of arrays) {
+    if (subjects.has(paritySubject(name))) return `inconsistent ${name}`;
+    if (subjects.delete(disksSubject(name)) && state !== "rebuilding") return `incomplete ${name}`;
+  }
+  return subjects.size > 0 ? "refused" : undefined;
 }
 
 /** Describes where a node with `root=disk` reads its root file, and what its next boot will find. */
@@ -55,21 +67,46 @@ export function arrayText(array: ArrayReport): string {
   return `${array.name}: level ${array.level}, ${array.state}${percentText(array)}, ${disks}`;
 }
 
-/** Returns a node's storage problems. A `key` stays the same for as long as its problem lasts, although the text may change. */
-export function storageProblems({ arrays, refusals, root }: StorageState): { key: string; text: string }[] {
-  const wrong = arrays.filter(({ state }) => ["failed", "degraded", "rebuilding"].includes(state));
+/** A `key` stays the same for as long as its problem lasts, although the text may change. `severity` is the number of lost members. */
+type StorageProblem = { key: string; text: string; severity?: number };
+
+/** Returns a node's storage problems. The keys of those that concern an array's redundancy start with `array`. */
+export function storageProblems({ arrays, refusals, root }: StorageState): StorageProblem[] {
+  const remaining = Map.groupBy(refusals, ({ subject }) => subject);
+  const take = (subject: string): string[] => {
+    const reasons = remaining.get(subject)?.map(({ reason }) => reason) ?? [];
+    remaining.delete(subject);
+    return reasons;
+  };
+  const problems = arrays.flatMap((array) => arrayProblems(array, take));
+  for (const subject of remaining.keys())
+    problems.push({ key: `disks ${subject}`, text: `disks: ${subject}: ${take(subject).join("; ")}` });
+  if (root?.next.state === "failed")
+    problems.push({ key: "root", text: `root=disk: ${rootCopyText(root.next)}` });
+  return problems;
+}
+
+function arrayProblems(array: ArrayReport, take: (subject: string) => string[]): StorageProblem[] {
+  const { name, state, devices, working } = array;
+  const isDown = state === "failed" || state === "absent";
+  // An older agent reports a degraded array as `checking` during a scrub.
+  const kind = isDown
+    ? "failed"
+    : working < devices || state === "degraded" || state === "rebuilding"
+      ? "degraded"
+      : "incomplete";
+  const reasons = [...take(disksSubject(name)), ...(isDown ? take(`array ${name}`) : [])];
+  const text = `array ${arrayText(array)}${reasons.length === 0 ? "" : `: ${reasons.join("; ")}`}`;
   return [
-    ...wrong.map((array) => ({
-      key: `array ${array.name} ${array.state === "failed" ? "failed" : "degraded"}`,
-      text: `array ${arrayText(array)}`,
+    ...(kind === "incomplete" && reasons.length === 0
+      ? []
+      : [
+          { key: `array ${name} ${kind}`, text, ...(kind === "degraded" && { severity: devices - working }) },
+        ]),
+    ...take(paritySubject(name)).map((reason) => ({
+      key: `array ${name} parity`,
+      text: `array ${name}: ${reason}`,
     })),
-    ...refusals.map(({ subject, reason }) => ({
-      key: `disks ${subject}`,
-      text: `disks: ${subject}: ${reason}`,
-    })),
-    ...(root?.next.state === "failed"
-      ? [{ key: "root", text: `root=disk: ${rootCopyText(root.next)}` }]
-      : []),
   ];
 }
 
