@@ -49,7 +49,7 @@ import { Session } from "./session/session.ts";
 import { machineStops, reboot, startStorage } from "./session/systemd.ts";
 import { runTaskProgram, TaskRunner } from "./session/tasks.ts";
 import { currentReport, diskOutline, readStatus } from "./storage/status.ts";
-import { runWanted, storageConfigFile, unfinishedReport } from "./storage/watch.ts";
+import { comparedWith, runWanted, storageConfigFile, unfinishedReport } from "./storage/watch.ts";
 import { Updater } from "./updates/updater.ts";
 import { System } from "./probes/system.ts";
 
@@ -297,13 +297,10 @@ async function watchDisks(signal: AbortSignal): Promise<void> {
     // The kernel counts what it tells udev: of a disk that comes or goes too. Read first, so that nothing is missed.
     const event = readText("/sys/kernel/uevent_seqnum") ?? "";
     if (event === "" || event !== seen.event) seen = { event, outline: diskOutline(system.diskSequences()) };
-    const wanted = runWanted({
-      left: readStatus()?.outline,
-      now: seen.outline,
-      elapsedMs: performance.now(),
-    });
-    if (wanted === undefined || wanted === asked) continue;
-    asked = wanted;
+    const wanted = runWanted({ ...comparedWith(readStatus(), seen.outline), elapsedMs: performance.now() });
+    const isNew = wanted !== undefined && wanted !== asked;
+    asked = wanted ?? "";
+    if (!isNew) continue;
     say(`starting storage setup: the disks changed or the last run did not finish (${wanted})`);
     await startStorage(say);
   }

@@ -1,4 +1,6 @@
 import type { StorageReport } from "../../common/contract.ts";
+import { arrayOutlines } from "./md-state.ts";
+import type { StorageStatus } from "./status.ts";
 
 /** Path of the node's storage configuration, which the node overlay provides. */
 export const storageConfigFile = "/etc/provision/storage.json";
@@ -15,6 +17,12 @@ export type DisksSeen = {
   /** The time since the agent started. */
   elapsedMs: number;
 };
+
+/** Pairs the fingerprints that the last run left with the current ones. `now` is that of the disks. */
+export function comparedWith(status: StorageStatus | undefined, now: string): Omit<DisksSeen, "elapsedMs"> {
+  const left = status?.arrayOutlines;
+  return { left: status?.outline, now, ...(left && { arrays: { left, now: arrayOutlines() } }) };
+}
 
 /**
  * Returns a string that identifies why the storage setup should run, or undefined if it should not. The caller runs the setup once for each

@@ -7,6 +7,7 @@ import { observe } from "../../agent/storage/observe.ts";
 import { statusOf } from "../../agent/storage/report.ts";
 import { runStorage } from "../../agent/storage/runner.ts";
 import { currentReport, diskOutline, readStatus, writeStatus } from "../../agent/storage/status.ts";
+import { comparedWith, runWanted } from "../../agent/storage/watch.ts";
 import type { StorageConfig, StorageReport } from "../../common/contract.ts";
 
 const system = new System();
@@ -30,7 +31,9 @@ export const agentCalls = {
   },
 
   /** Returns true if the agent would now start the storage setup again. */
-  wantsSetup: (): boolean => readStatus()?.outline !== diskOutline(system.diskSequences()),
+  wantsSetup: (): boolean =>
+    runWanted({ ...comparedWith(readStatus(), diskOutline(system.diskSequences())), elapsedMs: 0 }) !==
+    undefined,
 
   report: (): StorageReport => currentReport(readStatus()),
 };

@@ -12,7 +12,7 @@ import { type Phase, stepIndex } from "../../state/model/phase.ts";
 import { crashCheck } from "../../state/model/recovery.ts";
 import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../state/model/rollout.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
-import { storageFindings } from "../../state/model/storage-word.ts";
+import { storageProblems } from "../../state/model/storage-word.ts";
 import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
 import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
 import type { NodeChecks } from "../health/node-checks.ts";
@@ -154,10 +154,14 @@ export class NodeHealth {
       (isEnabled(healthChecks, check) && nodeChecks.drains(node, check));
     const problems = status.problems.filter((problem) => counts(checkBehind(problem)));
     const state = storage.stateOf(node.id);
-    const disks = state === undefined || counts("arrays") ? state : { ...state, arrays: [] };
-    const texts = [...(disks === undefined ? [] : storageFindings(disks)), ...linkTroubles(status)];
+    const isNotStarted = (key: string): boolean =>
+      state?.refusals.some(({ subject }) => key === `${subject} failed`) ?? false;
+    const disks = (state === undefined ? [] : storageProblems(state)).filter(
+      ({ key }) => counts("arrays") || !key.startsWith("array ") || isNotStarted(key),
+    );
     return new Map([
-      ...texts.map((text) => [text.replaceAll(/\d+ ?%/g, ""), text] as const),
+      ...disks.map(({ key, severity = 0, text }) => [`${key} ${severity}`, text] as const),
+      ...linkTroubles(status).map((text) => [text, text] as const),
       ...problems.map((problem) => [`${problem.kind} ${problem.subject}`, problemText(problem)] as const),
     ]);
   }
