@@ -176,7 +176,8 @@ export class JobHome {
     const { isShared, node } = this.#deps;
     const { directory, command } = job.spec;
     const signal = abortOnClose(connection);
-    const mayStay = names === null && runsAtHome;
+    // The machines that a list avoids are no choice of the user.
+    const mayStay = (names === null || (request.task === true && request.nodes === undefined)) && runsAtHome;
     if (mayStay && !request.best && !isShared(directory)) {
       await this.#stay({ connection, signal }, request, `${directory} is not shared with other nodes`);
       return;

@@ -22,7 +22,7 @@ type List = { request: RunRequest; uid: number; directory: string };
 
 const checkMs = 500;
 
-/** Serves `list`: sends the capacity and this machine's name, again after each change, and shows the list in `mps`. */
+/** Serves `list`: sends a report of the capacity, again after each change, and shows the list in `mps`. */
 export function followList(
   connection: LocalConnection,
   words: LocalRequest,
@@ -35,16 +35,16 @@ export function followList(
   if (typeof name !== "string" || typeof directory !== "string")
     return refuse(connection, "invalid request: list and directory: expected strings");
   const list: List = { request, uid: connection.caller.uid, directory };
-  const first = capacityOf(list, cluster);
+  const first = capacitiesOf(list, cluster);
   if (first instanceof MemberRangeError) return refuse(connection, first.message);
   const { home } = cluster.known();
-  connection.send(frame.text, `${first} ${home}`);
-  let reported = first;
+  let reported = reportOf(first, home);
+  connection.send(frame.text, reported);
   const timer = setInterval(() => {
-    const result = capacityOf(list, cluster);
-    const capacity = result instanceof MemberRangeError ? 0 : result;
-    if (capacity !== reported) connection.send(frame.text, `${capacity} ${home}`);
-    reported = capacity;
+    const result = capacitiesOf(list, cluster);
+    const report = reportOf(result instanceof MemberRangeError ? new Map() : result, home);
+    if (report !== reported) connection.send(frame.text, report);
+    reported = report;
   }, checkMs);
   const unlist = submitted.addBuild(connection, `mexec --list ${name}`);
   connection.onClose = () => {
@@ -53,21 +53,27 @@ export function followList(
   };
 }
 
-/** Returns the number of tasks that occupy every core of the permitted machines, or why none of them is up. */
-export function capacityOf(list: List, cluster: ListCluster): number | MemberRangeError {
+/** Returns the total, this machine's name, and NAME=TASKS for each machine. */
+function reportOf(capacities: ReadonlyMap<string, number>, home: string): string {
+  const total = capacities.values().reduce((sum, tasks) => sum + tasks, 0);
+  return [total, home, ...capacities.entries().map((entry) => entry.join("="))].join(" ");
+}
+
+/** Returns the number of tasks that occupy every core of each permitted machine, or why none of them is up. */
+export function capacitiesOf(list: List, cluster: ListCluster): Map<string, number> | MemberRangeError {
   const { request, uid } = list;
   const known = cluster.known();
   const members = permittedMembers(list, known, cluster);
   if (members instanceof MemberRangeError) return members;
-  let capacity = 0;
+  const capacities = new Map<string, number>();
   for (const member of members) {
     const isHome = member.name === known.home;
     const load = cluster.load(member.id);
     if (load === undefined || stateRefusal({ ...member, state: load.state, load }, isHome, uid)) continue;
     const tasks = Math.max(1, Math.floor(load.cores / request.cores));
-    capacity += isHome ? tasks : Math.min(tasks, member.jobLimit ?? tasks);
+    capacities.set(member.name, isHome ? tasks : Math.min(tasks, member.jobLimit ?? tasks));
   }
-  return capacity;
+  return capacities;
 }
 
 function permittedMembers(

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseRunRequest } from "../../../../agent/jobs/run-request.ts";
-import { capacityOf } from "../../../../agent/jobs/task-lists.ts";
+import { capacitiesOf } from "../../../../agent/jobs/task-lists.ts";
 import type { KnownLoad } from "../../../../common/contract.ts";
 import { testMember } from "../../../support/peer-pair.ts";
 
@@ -18,7 +18,7 @@ const live = [
 function capacity(options: Record<string, unknown>, directory = "/shared"): number | string {
   const request = parseRunRequest({ ...options, task: true });
   assert.ok(!("faults" in request));
-  const result = capacityOf(
+  const result = capacitiesOf(
     { request, uid: 1000, directory },
     {
       known: () => ({ home: "head", live, all: [...live, down] }),
@@ -26,7 +26,7 @@ function capacity(options: Record<string, unknown>, directory = "/shared"): numb
       isShared: (path) => path === "/shared",
     },
   );
-  return typeof result === "number" ? result : result.message;
+  return result instanceof Map ? result.values().reduce((sum, tasks) => sum + tasks, 0) : result.message;
 }
 
 test("a list counts the cores of the home node, and of the nodes that accept its tasks", () => {
