@@ -122,7 +122,10 @@ if (process.arch === "x64") {
     const directory = join(nodes.place, "conda");
     const sha256 = "2b5f2e865122f9fc0637f520a7cb22e16b9727b2db6761ee16cb5e6404412c81";
     await unpackCondaPackage({ path: "linux-64/ninja-1.13.2-h171cf75_1.conda", sha256 }, directory);
-    await assertBuilds({ ...toolProjects.cmake, build: "ninja -C build" }, `PATH=${directory}/bin:$PATH`);
+    await assertBuilds(
+      { ...toolProjects.cmake, build: "ninja -C build" },
+      `${toolProjects.cmake.variables} PATH=${directory}/bin:$PATH`,
+    );
     assert.ok(read("build/CMakeCache.txt").includes(directory));
   });
 }
@@ -329,7 +332,7 @@ async function hangOnNode() {
     "bin/hang": `#!/bin/sh\n[ ! -e ${local}/hangs ] || { echo partial >out; touch begun; exec sleep 86322; }\necho whole >out\n`,
   });
   writeFileSync(join(nodes.place, "node/hangs"), "");
-  const running = bash(`MPMAKE_IGNORE='${local}/*' exec mpmake --force-remote --run ninja`);
+  const running = bash(`MPMAKE_IGNORE='${local}/* */begun' exec mpmake --force-remote --run ninja`);
   while (!existsSync(join(work, "begun"))) {
     const ended = await Promise.race([running, sleep(20)]);
     assert.equal(ended, undefined, `the step did not reach n002: ${ended?.all}`);

@@ -63,7 +63,7 @@ function build(file: string, argv: readonly string[] = [], more: Record<string, 
   const shell = join(nodes.place, "native/mpmake/sh");
   const env = { ...mpmakeCommand().env, SEEN: seen, MPMAKE_SLOTS: "6", MPMAKE_SUMMARY: "1", ...more };
   return execa("nsenter", [networkFile(1), "taskset", "-c", "0", file, ...argv], {
-    env: { ...env, MPMAKE_NODE_SHELL: shell },
+    env: { ...env, MPMAKE_NODE_SHELL: shell, MPMAKE_IGNORE: `${seen}/*` },
     extendEnv: false,
     reject: false,
     cwd: tree,

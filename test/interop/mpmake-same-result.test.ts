@@ -39,7 +39,10 @@ before(async () => {
   for (const id of [1, 2]) await nodes.knows(id, "1:alive 2:alive");
 });
 
-after(async () => await nodes.dispose());
+after(async () => {
+  await nodes.dispose();
+  rmSync(`/tmp/mpmake-${user.uid}`, { recursive: true, force: true });
+});
 
 beforeEach(async () => {
   rmSync(work, { recursive: true, force: true });
@@ -98,7 +101,7 @@ describe("a recipe's result on a node", timeLimit(600), () => {
   it("counts if the programs and files are the same", async () => {
     await bash("printf '#include <stdio.h>\\n#include <equal.h>\\n' >a.c");
     await assertRemote("cc -I$(L)/only-node -I$(L)/include -MD -c a.c -o $@");
-    await assertRemote("equal-tool >t; cat $(L)/equal t >u && mv u $@ && rm t");
+    await assertRemote("equal-tool | cat $(L)/equal - >$@.tmp && mv $@.tmp $@");
     await assertRemote("t=$$(mktemp -d) && echo x >$$t/x && cp $$t/x $@ && rm -r $$t");
     await assertRemote("equal-tool >$@; true", "PATH=$L/private:$PATH build");
     await assertRemote("echo one >$@; echo two >>$@; sed -i s/one/1/ $@");
@@ -173,26 +176,102 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     await assertStays("sed s/a/aa/ file >t && cp t file; cat file", reason, "aaa");
     await assertStays("echo more >>file; cat file", reason, "aaa\nmore");
     await assertStays("touch new; mv other moved; rm old; cat moved", reason, "b");
-    await assertStays("mkdir directory", reason, "");
+    await assertStays("mkdir directory", "creates a directory", "");
     assert.deepEqual(readdirSync(work).toSorted(), ["Makefile", "directory", "file", "moved", "new", "t"]);
   });
 
   it("keeps the mode of a file that a discarded attempt has overwritten", async () => {
-    await bash("install -m 750 /dev/null program");
-    await assertStays("tool >program; stat -c %a program; cat program", "differs", "750\nhome");
+    await bash("install -m 750 /dev/null out");
+    await assertStays("tool >$@; stat -c %a $@; cat $@", "differs", "750\nhome");
   });
 
-  it("restores the files that a discarded attempt has changed", async () => {
-    const list =
-      "stat -c '%N %a %h %y' file other moved link out; stat -c %a mode; cksum file other moved out";
-    await bash(
-      "seq 3000 >file; ln file other; printf 'a\\0b' >moved; ln -s file link; touch mode; echo old >out",
-    );
+  it("leaves the target and all other files as they were if it is discarded", async () => {
+    const list = "ls -I Makefile; stat -c '%N %a %h %y' file link out; cksum file out";
+    await bash("seq 3000 >out; printf 'a\\0b' | tee file >>out; ln -s file link");
     const original = (await bash(list)).stdout;
-    const changes =
-      "seq 2 >file; chmod 400 file mode; seq 2 >t; mv t moved; ln -s moved t; mv -T t link; rm $@";
-    await assertStays(`test -e $(L)/names/only-home || { ${changes}; }`, "only-home differs", "");
-    assert.equal((await bash(list)).stdout, original);
+    const own = ["seq 2 >$@", "rm $@", "touch $@", "chmod 400 $@", "echo x 1<>$@", "sed -i 1d $@"];
+    const foreign = ["seq 2 >file", "chmod 400 file", "rm link", "perl -e 'open F, q(file); chmod 0400, *F'"];
+    for (const change of [...own, ...foreign]) {
+      const reason = own.includes(change) ? "only-home differs" : "cannot be repeated";
+      await assertStays(`test -e $(L)/names/only-home || ${change}`, reason, "");
+      assert.equal((await bash(list)).stdout, original, change);
+    }
+  });
+
+  it("counts if the line updates its existing target", async () => {
+    await bash("echo old >out");
+    for (const recipe of ["seq 2 && touch $@", "printf n 1<>$@", "sed -i s/ld/ew/ $@"])
+      await assertRemote(recipe);
+    assert.equal(read("out"), "new\n");
+    await assertStays("seq 1 >$@; cat alias", "cannot be repeated", "1", "ln out alias; build");
+  });
+
+  it("counts if the line writes its compiler's outputs, also in a rebuild", async () => {
+    await bash("echo 'int a;' >a.c; mkdir .deps .libs");
+    const recipes = [
+      "cc -Wp,-MMD,.a.o.d -c -o a.o a.c; objcopy a.o; cat .a.o.d >.a.o.cmd; echo >>.a.o.cmd; rm -f .a.o.d",
+      "rm -f a.lo; cc -MD -MF .deps/a.Tpo -c a.c -o .libs/a.o; echo >a.loT; mv a.loT a.lo; mv .deps/a.Tpo .deps/a.Plo",
+      "cc --coverage -c a.c; echo $$$$ >m.mod0; cmp -s m.mod0 m.mod; rm -f m.mod; mv m.mod0 m.mod",
+    ];
+    for (const recipe of [...recipes, ...recipes]) await assertRemote(recipe);
+    for (const name of ["a.db", "common.o"])
+      await assertStays(`cc -c a.c; echo >${name}`, "cannot be repeated", "");
+  });
+
+  it("may use temporary files in a shared directory only if their names are random", async () => {
+    await assertRemote("t=$$(mktemp -d -p .) && mkdir $$t/d && seq 2 >$$t/d/x && mv $$t/d/x $@ && rm -r $$t");
+    await assertStays("mktemp left.XXXXXX >/dev/null; ls left.* | wc -l", "cannot be repeated", "1");
+    await assertStays("mkdir -m 700 lock && rmdir lock && echo had", "cannot be repeated", "had");
+    await assertStays("set -C; until true >lock; do :; done; rm lock", "cannot be repeated", "");
+    await assertStays("mkdir $(L)/out/lock && rmdir $(L)/out/lock", "writes outside", "");
+    const numbered = "perl -e '$$n++ until mkdir qq(run$$n); print qq(run$$n); rmdir qq(run$$n)'";
+    await assertStays(numbered, "cannot be repeated", "run");
+  });
+
+  it("does not take away what another process has added to its new file or directory", async () => {
+    writeFileSync(
+      join(work, "store.py"),
+      `import sqlite3, sys
+db = sqlite3.connect("results.db", timeout=100, isolation_level=None)
+db.execute("create table if not exists results(name)")
+db.execute("insert into results values(?)", sys.argv[1:])
+print(*sorted(name for name, in db.execute("select * from results")))`,
+    );
+    const cases = [
+      [
+        "python3 store.py a >/dev/null",
+        "-s results.db",
+        "python3 store.py b >/dev/null",
+        "python3 store.py c",
+        "a b c",
+      ],
+      ["test -e index || echo a >index", "-s index", "echo b >>index", "cat index", "a\nb"],
+      ["perl -e 'mkdir q(d)'", "-d d", "chmod 701 d", "stat -c %a d", "701"],
+    ] as const;
+    for (const [create, created, adopt, show, expected] of cases) {
+      const { stdout } = await build(
+        `${create}; until test -e go; do sleep 0.05; done; echo >>log`,
+        `build & until test ${created}; do sleep 0.05; done; ${adopt}; touch go; wait $! && rm go && ${show}`,
+      );
+      assert.equal(stdout, expected, create);
+    }
+  });
+
+  it("does not restore a target that the line has only opened to lock it", async () => {
+    const script =
+      "open F, q(+<out); open G, q(>opened); select undef, undef, undef, 0.05 until -e q(go); flock F, 2";
+    const other = "until test -e opened; do sleep 0.05; done; echo b >>out; touch go";
+    await build(`perl -e '${script}'`, `echo a >out; MPMAKE_IGNORE='*/opened' build & ${other}; wait $!`);
+    assert.equal(read("out"), "a\nb\n");
+  });
+
+  it("fails the line if it cannot be undone", async () => {
+    writeFileSync(join(work, "Makefile"), "out:\n\t@seq 2 >$@; while test -w .; do sleep 0.05; done; tool\n");
+    const { exitCode, stdout, stderr } = await bash(
+      "mpmake --force-remote & until test -s out; do sleep 0.05; done; chmod a-w .; wait $!",
+    );
+    assert.deepEqual([exitCode, stdout], [2, ""]);
+    assert.match(stderr, /cannot remove \S+\/out after a discarded attempt on a node: Permission denied/);
   });
 
   it("loses no large file without an error", async () => {
@@ -208,8 +287,10 @@ describe("a recipe's result on a node", timeLimit(600), () => {
 
   it("leaves no directory that would change the repeated line", async () => {
     await assertStays("test -d a || { mkdir -p a && tool >a/f; }; cat a/f", "cannot be repeated", "home");
-    await assertStays("perl -e 'mkdir q(b) or die' && tool", "differs", "home");
-    await assertRemote("mkdir -p c/d && seq 2 >c/d/f");
+    await assertStays("perl -e 'mkdir q(b) or die' && tool", "cannot be repeated", "home");
+    await assertRemote("mkdir -p a && seq 2 >$@");
+    writeFileSync(join(work, "Makefile"), "run/out:\n\t@cp -r a run && cat run/f >$@ && echo >>log\n");
+    assert.equal((await bash("mpmake --force-remote && ls run")).stdout, "f\nout");
   });
 
   it("appends to no file twice", async () => {
@@ -219,7 +300,7 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     await assertStays("grep -c a a.c; sh append log; tool; cat log", reason, "1\nhome\nx");
     await assertStays("ln file alias && echo b >>alias; tool; cat file", reason, "home\na\nb");
     await assertStays("echo x >>userdb/log; tool; cat userdb/log", reason, "home\nx");
-    await assertRemote("cc $$(echo -O) -c a.c && sh append wrapper-log");
+    await assertStays("cc -c a.c && sh append report; tool; cat report", reason, "home\nx");
     await assertRemote("sh append cache/stats; true", "mkdir cache; CCACHE_DIR=$PWD/cache build");
   });
 
@@ -228,16 +309,19 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     await assertStays(waits, "only-home differs", "1\n2");
   });
 
-  it("takes no lock on a node, and keeps the lock file", async () => {
+  it("takes no lock on a node", async () => {
     await assertStays("flock . echo locked", "uses a device, service", "locked");
-    await assertStays("ls lock; flock lock true", "uses a device, service", "lock");
+    await assertStays("ls lock; flock lock true", "cannot be repeated", "");
+    const lockf = `python3 -c 'import fcntl; fcntl.lockf(open("lock"), fcntl.LOCK_SH)'`;
+    await assertStays(lockf, "uses a device, service", "");
   });
 
   it("does not count if the line hides a failure that the node has caused", async () => {
     const temporary = "t=$$(mktemp) && echo x >$$t; cat $$t; rm -f $$t";
     await assertStays(temporary, "failed on a node", "x", "TMPDIR=$L/tmp build </dev/null");
     await assertStays(temporary, "differs", "x", "mkdir $L/out/new-tmp; TMPDIR=$L/out/new-tmp build");
-    const kill = "build & until test -s pid; do sleep 0.05; done; touch again; kill -9 $(cat pid); wait $!";
+    const kill =
+      "MPMAKE_IGNORE='*/pid' build & until test -s pid; do sleep 0.05; done; touch again; kill -9 $(cat pid); wait $!";
     await assertStays(
       "sh -c 'test -e again || { echo $$$$ >pid; exec sleep 100; }; echo whole' | cat",
       "failed on a node",
@@ -333,6 +417,8 @@ describe("a recipe's result on a node", timeLimit(600), () => {
       /^mpmake: warning: the recipe for out failed on n002, but succeeded on this machine\n/,
     );
     assert.doesNotMatch(stderr, /No space/);
+    const log = /^mpmake: its output on n002 is in (.+)$/m.exec(stderr)?.[1] ?? assert.fail(stderr);
+    assert.match(readFileSync(log, "utf8"), /No space/);
     assert.ok(existsSync(join(work, "out")));
   });
 

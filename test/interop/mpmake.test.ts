@@ -32,8 +32,10 @@ let native: Native;
 /** The fake agent's jobs. The next `dying` jobs are reported as lost. With `alone`, jobs are refused and counted in `sentHome`. */
 let jobs: NativeJob[] = [];
 let dying = 0;
+let losesReport = false;
 let alone = false;
 let sentHome = 0;
+let ended = 0;
 
 function pass(connection: LocalConnection): void {
   let job: NativeJob | undefined;
@@ -67,8 +69,9 @@ function pass(connection: LocalConnection): void {
     if (dies) dying -= 1;
     const process = Buffer.from(payload);
     job = native.spawn(connection.caller, process, (type, payload) => {
+      if (type === frame.exit) ended += 1;
       if (dies && type === frame.exit) connection.send(frame.lost, twoTexts("n002", "n002 died"));
-      else connection.send(type, payload);
+      else if (!dies || type !== frame.stderr || !losesReport) connection.send(type, payload);
       if (type === frame.exit || type === frame.error) connection.hangUp();
     });
     jobs.push(job);
@@ -99,8 +102,10 @@ beforeEach(() => {
   mkdirSync(work);
   jobs = [];
   dying = 0;
+  losesReport = false;
   alone = false;
   sentHome = 0;
+  ended = 0;
 });
 
 /** Runs a build with one local CPU (taskset) and, by default, three remote slots. */
@@ -209,7 +214,7 @@ describe("mpmake", timeLimit(300), () => {
   });
 
   it("obeys -j in MAKEFLAGS, and the user's -j before the makefile's", async () => {
-    const rules = `all: a b c d\na b c d:\n\t@touch $@.on; sleep 0.3; ls *.on | wc -l; rm $@.on\n`;
+    const rules = `export MPMAKE_IGNORE = *.on\nall: a b c d\na b c d:\n\t@touch $@.on; sleep 0.3; ls *.on | wc -l; rm $@.on\n`;
     for (const { stdout, stderr } of [
       await make(rules, [], { MAKEFLAGS: "-j2" }),
       await make(`MAKEFLAGS += -j8\n${rules}`, ["-j2"]),
@@ -247,9 +252,25 @@ describe("mpmake", timeLimit(300), () => {
     }
   });
 
+  it("restores an edited target although the node's report is lost with the node", async () => {
+    writeFileSync(join(work, "a"), "x\n");
+    [dying, losesReport] = [1, true];
+    await make("a:\n\t@sed -i s/x/xx/ $@\n", ["--force-remote", "-B"]);
+    assert.deepEqual([where("a"), jobs.length], ["xx", 2]);
+  });
+
+  it("observes the lines that a home node of release 0.5.0 sends", async () => {
+    const marker = "0123456789abcdef";
+    const words = ["--mpmake-watch", "a", "/bin/sh", "sh", "-c", "echo >a; echo >b"];
+    const env = { MPMAKE_WATCH: `${marker}\n--\n\n\n+${work}\n` };
+    const { stderr } = await execa(join(place, "native/mpmake/sh"), words, { env, cwd: work, reject: false });
+    const records = stderr.split(marker).filter((record) => /^[CSE]/.test(record));
+    assert.deepEqual(records, [`C${work}/a\0`, `SI${work}/b\0`, "E\0"]);
+  });
+
   it("removes the other files of a lost line before it retries", async () => {
     dying = 1;
-    const result = await make("a:\n\t@ln -s nowhere link && mkdir $@ && touch $@/file\n", ["--force-remote"]);
+    const result = await make("a:\n\t@ln -s nowhere $@.tmp && ln -s nowhere $@\n", ["--force-remote"]);
     assert.equal(result.exitCode, 0, result.stderr);
     assert.equal(jobs.length, 2);
   });
@@ -421,5 +442,81 @@ describe("mpmake", timeLimit(300), () => {
     assert.equal(jobs.length, 0);
     const version = await make("", ["--version"]);
     assert.match(version.stdout, /^GNU Make/);
+  });
+});
+
+const untilExists = (name: string): string => `until test -e ${name}; do sleep 0.05; done`;
+
+describe("the time of a build", timeLimit(300), () => {
+  it("is not spent on a rule that keeps returning, and the discarded time is reported", async () => {
+    writeFileSync(
+      join(work, "step"),
+      "! grep -q '/mexec\\.' /proc/self/cgroup || sleep 1.1; sleep 0.1; echo $1 >>log",
+    );
+    const result = await make("all: $(shell seq -f %g.x 30)\n%.x:\n\t@sh step $@\n");
+    assert.equal(result.exitCode, 0, result.stderr);
+    assert.equal(where("log").split("\n").length, 30);
+    // The three remote slots are taken before the first return, and once more before the second.
+    assert.ok(jobs.length <= 4, `${jobs.length}`);
+    assert.match(
+      result.stderr,
+      /^mpmake: discarded [\d.]+ s of work on nodes in \d attempts \(longest: .*\/log\)$/m,
+    );
+  });
+
+  it("is not spent on a line that visibly appends to a log", async () => {
+    const result = await make("all: a b c\na b c:\n\t@sleep 0.1 && echo $@ >>progress\n", ["--summary"]);
+    assert.match(result.stderr, /3 here: changes a file .*: progress\)/);
+    assert.equal(jobs.length, 0);
+  });
+
+  it("is measured for file utilities too, whose long lines leave", async () => {
+    const running = make("all: a b c\na b c:\n\t@until test -e go; do :; done; sort go >$@\n");
+    await until("two lines have left", () => jobs.length === 2).finally(() =>
+      writeFileSync(join(work, "go"), ""),
+    );
+    assert.equal((await running).exitCode, 0);
+  });
+
+  it("is not lost by a line that has returned only for a directory that now exists", async () => {
+    const holder = `holder:\n\t@touch held; ${untilExists("d/a")}\n`;
+    const rules = `all: holder d/a\n${holder}gate:\n\t@${untilExists("held")}\nd/a: gate\n\t@mkdir -p d && ${told}\n`;
+    const running = make(rules, ["--force-remote", "-j4"], { MPMAKE_HOME: "holder" });
+    await until("the line has returned", () => ended === 2);
+    mkdirSync(join(work, "d"));
+    assert.equal((await running).exitCode, 0);
+    assert.equal(where("d/a"), "away");
+  });
+});
+
+describe("a target in MPMAKE_REMOTE", timeLimit(300), () => {
+  const listed = { MPMAKE_REMOTE: "other a*" };
+
+  it("runs once on a node, with live output, even if it fails", async () => {
+    const recipe = `flock lock echo x >>log; echo begun; ${untilExists("go")}; ${told}; exit 3`;
+    const running = make(`export MPMAKE_REMOTE = a\na:\n\t@${recipe}\n`, [], {}, [
+      "env",
+      "-u",
+      "MPMAKE_SLOTS",
+      mpmake,
+    ]);
+    running.stdout.once("data", () => writeFileSync(join(work, "go"), ""));
+    const { stdout, stderr } = await running;
+    assert.match(stderr, /Error 3$/);
+    assert.deepEqual([stdout, where("log"), where("a"), jobs.length], ["begun", "x", "away", 1]);
+  });
+
+  it("fails with the reason if its node dies, and leaves no partial target", async () => {
+    dying = 1;
+    const { exitCode, stderr } = await make("a:\n\t@echo x >>log; echo part >$@\n", [], listed);
+    assert.match(stderr, /n002 died\nmpmake: the remote job for a was lost; it is not repeated/);
+    assert.deepEqual([exitCode, where("log"), existsSync(join(work, "a"))], [2, "x", false]);
+  });
+
+  it("runs at home if it is also in MPMAKE_HOME, or if no node accepts it", async () => {
+    await make(`a:\n\t@${told}\n`, [], { ...listed, MPMAKE_HOME: "a" });
+    alone = true;
+    await make(`a2:\n\t@${told}\n`, [], listed);
+    assert.deepEqual([where("a"), where("a2")], ["here", "here"]);
   });
 });

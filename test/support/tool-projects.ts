@@ -35,6 +35,9 @@ done
 exec ${compiler} "$@"
 `;
 
+/** A line on a node could otherwise not write its record. */
+const mayRecord = "MPMAKE_IGNORE='*/bin/seen/*'";
+
 const cProject = {
   files: {
     "bin/record-cc": recording("cc"),
@@ -52,7 +55,7 @@ ${parts.map((part) => `int ${part}(void);`).join("\n")}
 int main(void) { return printf("%d\\n", ${parts.map((part) => `${part}()`).join(" + ")}) < 0; }
 `,
   },
-  variables: "",
+  variables: mayRecord,
   program: "build/program",
   edit: "echo '#define VALUE 21' >value.h",
   sources: cSources,
@@ -104,7 +107,7 @@ const cargo: ToolProject = {
   },
   configure: "true",
   build: "cargo build --offline --release",
-  variables: "RUSTC_WRAPPER=mpcc RUSTC=$PWD/bin/record-rustc CARGO_HOME=$PWD/cargo-home",
+  variables: `${mayRecord} RUSTC_WRAPPER=mpcc RUSTC=$PWD/bin/record-rustc CARGO_HOME=$PWD/cargo-home`,
   program: "target/release/program",
   edit: "sed -i s/20/21/ part0/part0.rs",
   sources: ["build.rs", "main.rs", "one.rs", ...parts.map((part) => `${part}.rs`)],
@@ -134,7 +137,7 @@ export function writeToolProject(directory: string, { files }: Pick<ToolProject,
   }
 }
 
-/** Returns the source files that were compiled since the last call, and on how many machines. A discarded attempt leaves no record. */
+/** Returns the source files that were compiled since the last call, and on how many machines. */
 export function takeCompilations(directory: string): { sources: string[]; machines: number } {
   const seen = join(directory, "bin/seen");
   const records = readdirSync(seen).map((name) => {

@@ -23,7 +23,7 @@ int mpcc_main(int argc, char **argv) {
   build_leave(&line.build->setup);
   /* The command cannot take its input to a node. It needs no slot, because the writer may hold the last one until this command reads. */
   if (reads_pipeline(line.build)) return line_become(&line);
-  const struct recipe recipe = recipe_read(words, "make");
+  const struct recipe recipe = recipe_read(words, "make", "");
   line.target = recipe.output;
   return line_run(&line, &recipe, holder);
 }

@@ -44,6 +44,15 @@ static struct running *add_line(struct driver *driver, pid_t pid) {
   return line;
 }
 
+/* Counts the time that a line has spent on a node in vain. */
+static void count_discarded(struct driver *driver, struct running *line, const struct question *question) {
+  if (line == NULL || line->choice != CHOICE_AWAY) return;
+  const double seconds = now_seconds() - line->since;
+  line->since += seconds;
+  summary_count_discarded(&driver->summary, question, seconds);
+  if (question->kind != QUESTION_LOST) rule_learn_return(rule_of(&driver->slots.rules, question), question, seconds);
+}
+
 /* Returns true if the line now waits for a reply on the connection. A line that has returned from a node requests a second slot. */
 static bool take_request(struct driver *driver, pid_t pid, int connection, const struct question *question) {
   struct running *holder = question->holder == 0 ? NULL : line_of(driver, question->holder), *line = line_of(driver, pid);
@@ -51,12 +60,15 @@ static bool take_request(struct driver *driver, pid_t pid, int connection, const
   if (holder != NULL && holder->connection < 0) set_choice(driver, holder, CHOICE_NONE);
   if (line == NULL) line = add_line(driver, pid);
   if (line == NULL || line->connection >= 0) return false;
+  if (question->node[0] != '\0') count_discarded(driver, line, question);
   set_choice(driver, line, CHOICE_WAIT);
   line->depth = holder == NULL || holder == line ? line->depth : holder->depth + 1;
   line->connection = connection;
   *line->question = *question;
-  if (question->stay == STAY_DIFFERENT || question->stay == STAY_UNWATCHED || question->stay == STAY_BACKGROUND) slots_learn_failure(&driver->slots, question);
-  summary_warn(&driver->summary, question);
+  if (question->stay == STAY_DIFFERENT || question->stay == STAY_UNWATCHED) slots_learn_failure(&driver->slots, question);
+  /* A line of file utilities would probably have stayed anyway. */
+  if (question->command[0] != '\0' || question->returns > 0 || question->runs_once || driver->slots.force_remote)
+    summary_warn(&driver->summary, question);
   return true;
 }
 
@@ -69,7 +81,10 @@ bool line_accept(struct driver *driver) {
   if (getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && (peer.uid == geteuid() || peer.uid == 0) && read_question(connection, &question)) {
     if (question.kind == QUESTION_SLOT && take_request(driver, peer.pid, connection, &question)) return true;
     if (question.kind == QUESTION_SUCCEEDED) slots_learn_success(&driver->slots, &question);
-    if (question.kind == QUESTION_LOST) summary_report_loss(&driver->summary, &question);
+    if (question.kind == QUESTION_LOST) {
+      count_discarded(driver, line_of(driver, peer.pid), &question);
+      summary_report_loss(&driver->summary, &question);
+    }
     if (question.kind == QUESTION_ONLY_HERE) {
       slots_learn_failure(&driver->slots, &question);
       summary_warn(&driver->summary, &question);
@@ -89,9 +104,28 @@ static bool may_be_awaited(const struct driver *driver, const struct running *li
   return true;
 }
 
+/* A line that was expected to be short corrects its rule's time while it runs, so that the waiting lines of that rule can leave. */
+static void find_overdue(struct driver *driver) {
+  const double now = now_seconds();
+  for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
+    if ((line->choice != CHOICE_BRIEF && line->choice != CHOICE_TRIAL) || now - line->since < UTILITY_SECONDS) continue;
+    rule_of(&driver->slots.rules, line->question)->seconds = now - line->since;
+    set_choice(driver, line, CHOICE_OVERDUE);
+  }
+}
+
+/* All of the first lines in a directory return for `mkdir -p $(@D)` or libtool's .libs, but only one of them has to create it here. */
+static void release_if_created(struct question *question) {
+  if (!question->may_leave_again || access(question->detail, F_OK) != 0) return;
+  question->may_leave_again = false;
+  question->stay = STAY_NONE;
+}
+
 void lines_answer(struct driver *driver) {
+  find_overdue(driver);
   for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
     if (line->connection < 0) continue;
+    release_if_created(line->question);
     set_choice(driver, line, slots_choose(&driver->slots, line->question, may_be_awaited(driver, line)));
     if (line->choice == CHOICE_WAIT) continue;
     struct answer answer = {.is_remote = line->choice == CHOICE_AWAY};
@@ -109,7 +143,7 @@ void line_end(struct driver *driver, unsigned index) {
   if (line->connection >= 0) close(line->connection);
   else if (line->choice != CHOICE_NONE) {
     const double seconds = now_seconds() - line->since;
-    slots_learn_time(&driver->slots, line->question->command, seconds);
+    rule_learn_time(rule_of(&driver->slots.rules, line->question), seconds, line->choice == CHOICE_AWAY);
     summary_count(&driver->summary, line->question, line->choice == CHOICE_AWAY, seconds);
   }
   driver->slots.busy[line->choice]--;

@@ -30,6 +30,8 @@
 
 /* Linux has pidfds since 5.3. Without them, mpmake polls the processes of recipe lines at this interval. */
 #define PROCESS_POLL_MS 10
+/* A waiting line is considered again at this interval, because the running lines take time and create directories. */
+#define WAITING_POLL_MS 100
 /* A forced build and one with --run wait this long for the agent's first report of the free slots. */
 #define FIRST_VIEW_MS 10000
 
@@ -106,7 +108,8 @@ static int serve(struct driver *driver) {
     files[2] = (struct pollfd){.fd = driver->agent, .events = POLLIN};
     const unsigned count = driver->running_count;
     for (unsigned i = 0; i < count; i++) files[3 + i] = (struct pollfd){.fd = driver->running[i].process, .events = POLLIN};
-    if (poll(files, 3 + count, count > 0 && driver->running[0].process < 0 ? PROCESS_POLL_MS : -1) < 0) continue;
+    const int timeout = driver->slots.busy[CHOICE_WAIT] > 0 ? WAITING_POLL_MS : -1;
+    if (poll(files, 3 + count, count > 0 && driver->running[0].process < 0 ? PROCESS_POLL_MS : timeout) < 0) continue;
     is_over = files[0].revents != 0 && take_signal(driver, &status);
     while ((files[1].revents != 0 || is_over) && line_accept(driver)) {}
     /* make starts a line when another has ended. The new line must find that line's slot free. */
@@ -114,6 +117,7 @@ static int serve(struct driver *driver) {
     for (unsigned i = count; i-- > 0;)
       if (files[3 + i].fd >= 0 ? files[3 + i].revents != 0 : has_ended(driver->running[i].pid)) line_end(driver, i);
     if (files[2].revents != 0) view_read(driver);
+    if (files[2].revents != 0 || now_seconds() - driver->summary.began > FIRST_VIEW_MS / 1000) driver->slots.awaits_view = false;
     lines_answer(driver);
     offer_jobs(driver);
     summary_show_progress(&driver->summary, &driver->slots);
@@ -220,13 +224,14 @@ int mpmake_main(int argc, char **argv) {
   build->force_remote = options.force_remote;
   if (command != NULL) driver.tool_setup = &build->setup;
   if ((options.force_remote || command != NULL) && driver.agent >= 0 && poll(&(struct pollfd){.fd = driver.agent, .events = POLLIN}, 1, FIRST_VIEW_MS) == 1) view_read(&driver);
+  else slots->awaits_view = driver.agent >= 0;
   /* A forced build is serial without -j, as make is, so that its output can be compared with make's. */
   driver.has_jobserver = slots->limit != 1 && (!options.force_remote || arguments.has_jobs || slots->limit > 0);
   if (driver.has_jobserver) jobserver_begin(&driver.jobserver, &build->setup, slots->here, slots->limit);
   else if (arguments.has_jobs) set_jobs(&arguments, 1);
   driver.summary.shows_progress = command == NULL && isatty(STDERR_FILENO) && (arguments.silent || !isatty(STDOUT_FILENO));
   const int status = run_build(&driver, command != NULL ? command : arguments.words);
-  summary_end(&driver.summary, options.summary);
+  summary_end(&driver.summary, options.summary, options.force_remote);
   if (WIFSIGNALED(status)) signals_die_by(WTERMSIG(status));
   return WEXITSTATUS(status);
 }

@@ -5,9 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Running a recipe remotely adds several milliseconds, so commands that are faster than this run locally. */
-#define WORTH_THE_WAY_SECONDS 0.02
-
 /* Two slots per remote CPU: one for the running recipe, and one for the next, so that the CPU does not idle. */
 #define PLACES_PER_PROCESSOR 2
 
@@ -24,7 +21,6 @@ static struct known_command *command_named(struct slots *slots, const char *name
   if (slots->known_count == COMMANDS_KNOWN) return NULL;
   struct known_command *command = &slots->known[slots->known_count++];
   snprintf(command->name, sizeof command->name, "%.31s", name);
-  command->seconds = -1;
   return command;
 }
 
@@ -36,32 +32,56 @@ unsigned slots_total(const struct slots *slots) { return limited(slots, slots->h
 
 unsigned slots_most(const struct slots *slots) { return limited(slots, slots->here + slots->away_most); }
 
+static unsigned brief_count(const struct slots *slots) {
+  return slots->busy[CHOICE_BRIEF] + slots->busy[CHOICE_TRIAL] + slots->busy[CHOICE_OVERDUE];
+}
+
+/* Only one untimed line starts for each CPU. If such lines turn out to be long, the next ones go to the nodes. */
+static enum slots_choice choose_for_short(const struct slots *slots, const struct rule *rule, struct question *question) {
+  const unsigned *busy = slots->busy;
+  const bool is_trial = rule->seconds == 0 && question->stay == STAY_NONE;
+  if (is_trial && busy[CHOICE_OVERDUE] >= slots->here && busy[CHOICE_AWAY] < slots->away) return CHOICE_AWAY;
+  if (brief_count(slots) >= BRIEF_PER_PROCESSOR * slots->here || (is_trial && busy[CHOICE_TRIAL] >= slots->here)) return CHOICE_WAIT;
+  if (question->returns == 0) question->stay = STAY_SHORT;
+  return is_trial ? CHOICE_TRIAL : CHOICE_BRIEF;
+}
+
+/* Returns the earlier line whose return from a node explains why this one stays, or NULL. */
+static const struct question *precedent_for(struct slots *slots, const struct rule *rule, const struct question *question) {
+  const struct known_command *command = command_named(slots, question->command);
+  if (question->runs_once) return NULL;
+  if (command != NULL && command->outcomes.failures > 0 && question->stay == STAY_NO_NODE) return &command->last_failure;
+  if (question->stay != STAY_NONE || slots->force_remote || question->returns > 0) return NULL;
+  if (command != NULL && mostly_fails(command->outcomes, 4 * FAILURES_TOLERATED)) return &command->last_failure;
+  return rule_keeps_returning(rule) ? &rule->last_return : NULL;
+}
+
 /* Prefers local slots, so that the first job and builds without parallelism run locally. */
 enum slots_choice slots_choose(struct slots *slots, struct question *question, bool is_urgent) {
   const unsigned *busy = slots->busy;
-  const struct known_command *command = command_named(slots, question->command);
+  const struct rule *rule = rule_of(&slots->rules, question);
+  const bool is_forced = slots->force_remote || question->runs_once;
   /* A makefile can give make a jobserver with more tokens than the user's -j allows. */
-  if (slots->limit > 0 && busy[CHOICE_HERE] + busy[CHOICE_BRIEF] + busy[CHOICE_AWAY] >= slots->limit) return CHOICE_WAIT;
-  if (question->stay == STAY_NONE && command != NULL && !slots->force_remote && command->seconds >= 0 && command->seconds < WORTH_THE_WAY_SECONDS) question->stay = STAY_SHORT;
-  if (question->stay == STAY_SHORT) return busy[CHOICE_BRIEF] < BRIEF_PER_PROCESSOR * slots->here ? CHOICE_BRIEF : CHOICE_WAIT;
-  const bool is_avoided = command != NULL && command->outcomes.failures > 0 && question->stay == STAY_NO_NODE;
-  if (is_avoided || (question->stay == STAY_NONE && command != NULL && !slots->force_remote && mostly_fails(command->outcomes, 4 * FAILURES_TOLERATED))) {
-    question->stay = command->last_failure.stay;
-    strcpy(question->node, command->last_failure.node);
-    strcpy(question->detail, command->last_failure.detail);
-  }
+  if (slots->limit > 0 && busy[CHOICE_HERE] + brief_count(slots) + busy[CHOICE_AWAY] >= slots->limit) return CHOICE_WAIT;
+  if (question->runs_once && slots->awaits_view) return CHOICE_WAIT;
+  const bool may_be_short = !is_forced && (question->stay == STAY_NONE || (question->command[0] == '\0' && question->stay != STAY_JOBSERVER));
+  if (question->stay == STAY_SHORT || (may_be_short && rule_is_short(rule, question))) return choose_for_short(slots, rule, question);
   /* A forced line asks even if the nodes seem full, because their report may still count the previous line. */
-  const unsigned away = slots->force_remote && slots->away == 0 && slots->away_most > 0 ? 1 : slots->away;
-  if (question->stay == STAY_NONE && slots->force_remote && away == 0) question->stay = STAY_NO_NODE;
-  const bool may_leave = question->stay == STAY_NONE && away > 0;
-  if (busy[CHOICE_HERE] < slots->here && !(may_leave && slots->force_remote)) return CHOICE_HERE;
-  if (!may_leave) return is_urgent ? CHOICE_HERE : CHOICE_WAIT;
-  return busy[CHOICE_AWAY] < away ? CHOICE_AWAY : CHOICE_WAIT;
-}
-
-void slots_learn_time(struct slots *slots, const char *name, double seconds) {
-  struct known_command *command = command_named(slots, name);
-  if (command != NULL) command->seconds = command->seconds < 0 ? (float)seconds : command->seconds + (float)(seconds - command->seconds) / 4;
+  const unsigned away = is_forced && slots->away == 0 && slots->away_most > 0 ? 1 : slots->away;
+  if (question->stay == STAY_NONE && is_forced && away == 0) question->stay = STAY_NO_NODE;
+  const struct question *precedent = precedent_for(slots, rule, question);
+  const bool may_leave = question->stay == STAY_NONE && precedent == NULL && away > 0;
+  /* An overdue line does not block the lines that must stay, because it may be waiting for one of them. */
+  const bool has_cpu = busy[CHOICE_HERE] + (may_leave ? busy[CHOICE_OVERDUE] : 0) < slots->here;
+  if (may_leave && (is_forced || !has_cpu)) return busy[CHOICE_AWAY] < away ? CHOICE_AWAY : CHOICE_WAIT;
+  if (!has_cpu && !is_urgent) return CHOICE_WAIT;
+  /* The reason is set only now, because the successes of other lines can still let a waiting line leave. */
+  if (precedent != NULL) {
+    question->stay = precedent == &rule->last_return ? STAY_RETURNING : precedent->stay;
+    strcpy(question->node, precedent == &rule->last_return ? "" : precedent->node);
+    strcpy(question->detail, precedent->detail);
+  }
+  return CHOICE_HERE;
 }
 
 static void learn_outcome(struct slots *slots, const struct question *question, bool has_failed) {

@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 #include "../mpsh/question.h"
+#include "rules.h"
 
 #define COMMANDS_KNOWN 256
 #define OUTCOMES_KNOWN 1024
@@ -14,6 +15,8 @@ enum slots_choice {
   CHOICE_WAIT,
   CHOICE_HERE,
   CHOICE_BRIEF, /* locally, beside the lines that occupy the CPUs, because the line needs almost no CPU time */
+  CHOICE_TRIAL, /* the same, for a line of file utilities whose rule has not been timed */
+  CHOICE_OVERDUE, /* the line has started as one of these two, and has turned out to be long */
   CHOICE_AWAY,
   CHOICE_NONE, /* the line runs make, and has given up its slot */
   CHOICES,
@@ -29,10 +32,11 @@ struct slots {
   unsigned away_most;     /* the remote slots that the nodes would have if they were idle */
   unsigned limit;         /* the value of -j, or 0 */
   bool force_remote;
+  bool awaits_view;       /* the agent has not yet reported the remote slots */
+  struct rules rules;
   unsigned busy[CHOICES]; /* number of lines in each state */
   struct known_command {
     char name[32];
-    float seconds; /* moving average of the run time, or negative */
     struct outcomes outcomes;
     struct question last_failure;
   } known[COMMANDS_KNOWN];
@@ -40,7 +44,7 @@ struct slots {
   unsigned known_count, on_nodes_count;
 };
 
-/* Chooses where a recipe line runs. If it stays because of its command's earlier lines, sets the reason in `question`.
+/* Chooses where a recipe line runs. If it stays because of earlier lines, sets the reason in `question`.
  * With `is_urgent`, a line that cannot leave does not wait for a local CPU. */
 enum slots_choice slots_choose(struct slots *slots, struct question *question, bool is_urgent);
 /* Returns how many lines make may run at once. */
@@ -48,7 +52,6 @@ unsigned slots_total(const struct slots *slots);
 /* Returns that number for an idle cluster. */
 unsigned slots_most(const struct slots *slots);
 
-void slots_learn_time(struct slots *slots, const char *command, double seconds);
 void slots_learn_success(struct slots *slots, const struct question *question);
 /* Records that a line has wasted its time on a node. */
 void slots_learn_failure(struct slots *slots, const struct question *question);

@@ -7,6 +7,9 @@
 
 #define PROGRESS_SECONDS 0.25
 #define FAILURE_WARNINGS_MOST 10
+/* Discarded time is reported without --summary if it reaches both this time and this share of the useful work. */
+#define NOTABLE_SECONDS 2
+#define NOTABLE_SHARE 0.1
 
 static const char *const reasons[STAY_REASONS] = {
     [STAY_NONE] = "a local CPU was free",
@@ -26,6 +29,8 @@ static const char *const reasons[STAY_REASONS] = {
     [STAY_NO_NODE] = "no node accepted it",
     [STAY_NO_LAUNCHER] = "does not start with mpcc",
     [STAY_INCREMENTAL] = "uses rustc's incremental cache, which CARGO_INCREMENTAL=0 turns off",
+    [STAY_DIRECTORY] = "creates a directory, which cannot be repeated",
+    [STAY_RETURNING] = "earlier lines of its rule kept returning from the nodes",
 };
 
 double now_seconds(void) {
@@ -48,6 +53,14 @@ void summary_count(struct summary *summary, const struct question *question, boo
   else if (summary->local[question->stay].count++ == 0) summary->local[question->stay].first = *question;
 }
 
+void summary_count_discarded(struct summary *summary, const struct question *question, double seconds) {
+  summary->discarded.count++;
+  summary->discarded.seconds += seconds;
+  if (seconds < summary->discarded.longest_seconds) return;
+  summary->discarded.longest_seconds = seconds;
+  summary->discarded.longest = *question;
+}
+
 void summary_warn(struct summary *summary, const struct question *question) {
   char text[1024] = "";
   const char *target = question->target, *node = question->node[0] == '\0' ? "a node" : question->node;
@@ -61,6 +74,9 @@ void summary_warn(struct summary *summary, const struct question *question) {
   if (text[0] == '\0') return;
   summary->warnings[question->stay]++;
   if (summary->shows_progress) fputs("\r\033[K", stderr);
+  print_line(text);
+  if (question->kind != QUESTION_ONLY_HERE || question->detail[0] == '\0') return;
+  snprintf(text, sizeof text, "its output on %s is in %s", node, question->detail);
   print_line(text);
 }
 
@@ -86,10 +102,23 @@ void summary_show_progress(struct summary *summary, const struct slots *slots) {
           summary->busy_seconds / (now - summary->began + 1e-9));
 }
 
-void summary_end(const struct summary *summary, bool wanted) {
+static void print_discarded(const struct summary *summary) {
+  const struct question *longest = &summary->discarded.longest;
+  const char *reason = longest->kind == QUESTION_LOST ? "its remote job was lost" : reasons[longest->stay];
+  char text[1024];
+  snprintf(text, sizeof text, "discarded %.1f s of work on nodes in %u attempt%s (longest: %s: %s%s%s)", summary->discarded.seconds,
+           summary->discarded.count, summary->discarded.count == 1 ? "" : "s", longest->target, reason,
+           longest->detail[0] == '\0' ? "" : ": ", longest->detail);
+  print_line(text);
+  if (longest->kind != QUESTION_LOST) fputs("mpmake: to run a target's recipe only once, list it in MPMAKE_HOME or MPMAKE_REMOTE\n", stderr);
+}
+
+void summary_end(const struct summary *summary, bool wanted, bool is_forced) {
   const double seconds = now_seconds() - summary->began;
   if (summary->shows_progress) fputs("\r\033[K", stderr);
   if (summary->has_missed_launcher && !summary->has_placed_compiler) fputs("mpmake: warning: the compiler ran only on this machine, because the build does not start it with mpcc; see mpcc --help\n", stderr);
+  const double discarded = summary->discarded.seconds;
+  if (!wanted && !is_forced && discarded >= NOTABLE_SECONDS && discarded >= NOTABLE_SHARE * summary->busy_seconds) print_discarded(summary);
   if (!wanted) return;
   fprintf(stderr, "mpmake: %u recipes here, %u on other nodes, in %.2f s; average parallelism %.2f\n", local_count(summary), summary->remote, seconds, summary->busy_seconds / (seconds + 1e-9));
   for (int stay = 0; stay < STAY_REASONS; stay++) {
@@ -101,4 +130,5 @@ void summary_end(const struct summary *summary, bool wanted) {
       snprintf(text + length, sizeof text - (size_t)length, " (first: %s%s%s%s%s)", first->target, first->node[0] == '\0' ? "" : " on ", first->node, first->detail[0] == '\0' ? "" : ": ", first->detail);
     print_line(text);
   }
+  if (summary->discarded.count > 0) print_discarded(summary);
 }

@@ -13,6 +13,7 @@ struct summary {
   unsigned remote;
   struct { unsigned count; struct question first; } local[STAY_REASONS];
   unsigned warnings[STAY_REASONS];
+  struct { unsigned count; double seconds, longest_seconds; struct question longest; } discarded;
   double began, busy_seconds, shown;
 };
 
@@ -20,12 +21,13 @@ struct summary {
 double now_seconds(void);
 
 void summary_count(struct summary *summary, const struct question *question, bool is_remote, double seconds);
+void summary_count_discarded(struct summary *summary, const struct question *question, double seconds);
 /* Prints a warning if the line stays for a reason that the user or the administrator can remove. */
 void summary_warn(struct summary *summary, const struct question *question);
 /* Prints that a line runs again because its remote job was lost. */
 void summary_report_loss(const struct summary *summary, const struct question *question);
 void summary_show_progress(struct summary *summary, const struct slots *slots);
-/* Clears the progress line, and prints the summary if it is `wanted`. */
-void summary_end(const struct summary *summary, bool wanted);
+/* Clears the progress line, and prints the summary if it is `wanted`. Much discarded time is always reported, unless the build `is_forced`. */
+void summary_end(const struct summary *summary, bool wanted, bool is_forced);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,13 +12,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "../mpmake/jobserver.h"
+#include "../common/words.h"
+#include "../mpwatch/path-table.h"
 #include "../mpwatch/report.h"
 #include "child.h"
+#include "remote-job.h"
 
-/* The user sets these variables. */
+/* The user sets this variable. */
 #define NODE_SHELL_VARIABLE "MPMAKE_NODE_SHELL"
-#define IGNORE_VARIABLE "MPMAKE_IGNORE"
 
 struct job {
   const struct line *line;
@@ -26,6 +28,7 @@ struct job {
   struct run_loss *loss;
   char marker[MARKER_BYTES + 1];
   int output, errors;
+  bool has_target_copy;
   bool *is_cancelled;
 };
 
@@ -33,7 +36,9 @@ static void set_watch_variable(const struct job *job) {
   const struct build_state *build = job->line->build;
   char *ignored = must(strdup(getenv(IGNORE_VARIABLE) == NULL ? "" : getenv(IGNORE_VARIABLE))), *text;
   for (char *newline = ignored; (newline = strchr(newline, '\n')) != NULL;) *newline = ' ';
-  if (asprintf(&text, "%s\n%c%c\n%s\n%s\n%s", job->marker, job->recipe->compiles ? WATCH_COMPILES : '-', build->any_architecture ? WATCH_ANY_ARCHITECTURE : '-', job->inherited, ignored, build->shared) < 0) abort();
+  const char options[] = {job->recipe->compiles ? WATCH_COMPILES : '-', build->any_architecture ? WATCH_ANY_ARCHITECTURE : '-',
+                          job->has_target_copy ? WATCH_TARGET_COPY : '-', '\0'};
+  if (asprintf(&text, "%s\n%s\n%s\n%s\n%s", job->marker, options, job->inherited, ignored, build->shared) < 0) abort();
   setenv(WATCH_VARIABLE, text, 1);
 }
 
@@ -46,15 +51,10 @@ static int run_job(const void *context) {
   while (line->arguments[count] != NULL) count++;
   char **words = must(calloc(count + 5, sizeof *words));
   memcpy(mempcpy(words, first, sizeof first), line->arguments, count * sizeof *words);
-  /* A make on another node has no jobserver to limit its jobs. */
-  jobserver_hide();
-  unsetenv("CARGO_MAKEFLAGS");
   set_watch_variable(job);
   dup2(job->output >= 0 ? job->output : job->errors, STDOUT_FILENO);
   dup2(job->errors, STDERR_FILENO);
-  /* The job gets no input, because mexec reads ahead and would take what is meant for another recipe. */
-  return run_command(&(struct run_options){.arguments = words, .architecture = line->build->any_architecture ? "any" : NULL, .target = line->target[0] == '\0' ? NULL : line->target,
-                                           .command = job->recipe->command[0] == '\0' ? "sh" : job->recipe->command, .loss = job->loss, .recipe = true, .no_stdin = true});
+  return remote_job_run(&(struct remote_job){line, job->recipe, words, job->loss});
 }
 
 /* The marker's first byte does not occur in UTF-8 text. */
@@ -118,7 +118,8 @@ struct attempt attempt_run(const struct line *line, const struct recipe *recipe,
   struct job job = {.line = line, .recipe = recipe, .inherited = inherited, .loss = loss, .output = is_merged ? -1 : create_file("output"), .errors = create_file("errors")};
   struct attempt attempt = {.loss = loss, .output = job.output};
   job.is_cancelled = &attempt.is_cancelled;
-  attempt.had_target = lstat(line->target, &attempt.target_before) == 0;
+  attempt.target_before = target_state_read(line->target, !recipe->compiles);
+  job.has_target_copy = attempt.target_before.content != NULL;
   /* The child clears this when it has reached the agent. */
   loss->declined = true;
   if (job.errors < 0 || (!is_merged && job.output < 0) || !create_marker(job.marker)) return attempt;
@@ -140,9 +141,32 @@ static bool write_all(int file, const void *bytes, size_t length) {
   return true;
 }
 
-bool attempt_print(const struct attempt *attempt) {
+static bool write_output(const struct attempt *attempt, int output_file, int error_file) {
   size_t length;
   const char *output = map_file(attempt->output, &length);
-  const bool has_written = write_all(STDOUT_FILENO, output, length);
-  return write_all(STDERR_FILENO, attempt->errors.data, attempt->errors.length) && has_written;
+  const bool has_written = write_all(output_file, output, length);
+  return write_all(error_file, attempt->errors.data, attempt->errors.length) && has_written;
+}
+
+bool attempt_print(const struct attempt *attempt) { return write_output(attempt, STDOUT_FILENO, STDERR_FILENO); }
+
+/* The same line gets the same file in each build, so that repeated failures do not fill /tmp. */
+static unsigned line_hash(const struct line *line) {
+  char directory[PATH_MAX];
+  uint64_t hash = hash_bytes(HASH_START, line->target, strlen(line->target));
+  if (getcwd(directory, sizeof directory) != NULL) hash = hash_bytes(hash, directory, strlen(directory));
+  for (char **word = line->arguments; *word != NULL; word++) hash = hash_bytes(hash, *word, strlen(*word) + 1);
+  return (unsigned)(hash >> 32);
+}
+
+void attempt_keep_output(const struct line *line, const struct attempt *attempt, char *path, size_t size) {
+  struct stat status;
+  /* TMPDIR is not used, because it may belong to the build. */
+  const size_t length = (size_t)snprintf(path, size, "/tmp/mpmake-%u", geteuid());
+  mkdir(path, 0700);
+  const bool is_private = lstat(path, &status) == 0 && S_ISDIR(status.st_mode) && status.st_uid == geteuid() && (status.st_mode & 077) == 0;
+  snprintf(path + length, size - length, "/%.100s-%08x.log", line->target[0] == '\0' ? "line" : last_part(line->target), line_hash(line));
+  const int file = is_private ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : -1;
+  if (file < 0 || !write_output(attempt, file, file)) path[0] = '\0';
+  if (file >= 0) close(file);
 }

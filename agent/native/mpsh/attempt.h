@@ -9,6 +9,15 @@
 #include "question.h"
 #include "recipe.h"
 
+/* The user sets this variable. */
+#define IGNORE_VARIABLE "MPMAKE_IGNORE"
+
+struct target_state {
+  bool exists;
+  struct stat status;
+  char *content; /* NULL if the target has not been copied */
+};
+
 struct attempt {
   int status;            /* a wait status */
   struct run_loss *loss; /* the node, and whether it has failed */
@@ -17,8 +26,7 @@ struct attempt {
   struct buffer records; /* each is a letter of enum record_type, a text and a NUL */
   bool is_complete;      /* mpwatch has sent its last record */
   bool is_cancelled;     /* mpsh has ended the line, because it had used a file that differs */
-  bool had_target;
-  struct stat target_before;
+  struct target_state target_before;
 };
 
 #define FOR_EACH_RECORD(record, attempt) \
@@ -30,7 +38,13 @@ struct attempt attempt_run(const struct line *line, const struct recipe *recipe,
 /* Writes the line's output. Returns false if that fails. */
 bool attempt_print(const struct attempt *attempt);
 
-/* Undoes what the attempt has changed in the shared directories, so that the line can run again. Exits if a file cannot be restored. */
+/* Writes the line's output to a file that outlasts the build. Sets `path`, which is empty if that fails. */
+void attempt_keep_output(const struct line *line, const struct attempt *attempt, char *path, size_t size);
+
+/* Returns the state of the target. With `copies`, that includes the content of a small regular file. */
+struct target_state target_state_read(const char *target, bool copies);
+
+/* Undoes what the attempt has changed in the shared directories, so that the line can run again. Exits if that fails. */
 void attempt_undo(const struct line *line, const struct attempt *attempt);
 
 /* Returns true if the target exists, and no undone attempt has emptied it. */

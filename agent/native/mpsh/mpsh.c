@@ -2,7 +2,7 @@
  * Receives each program that make or another build tool starts (make-hook/preload.c), and runs it here or on a node.
  *
  * A line on a node is observed (mpwatch/mpwatch.c). Its result counts only if it has succeeded, and if every file that it has used is the
- * same here. Otherwise its changes are undone, and it runs here.
+ * same here. Otherwise its changes are undone, and it runs here. A line that the user sends to the nodes is neither observed nor repeated.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -25,13 +25,16 @@
 #include "child.h"
 #include "descriptors.h"
 #include "released-home.h"
+#include "remote-job.h"
 
 #define ATTEMPTS_ON_NODES 3
-/* With --force-remote, a line asks again while the nodes are full or slow to respond. */
+/* With --force-remote or MPMAKE_REMOTE, a line asks again while the nodes are full or slow to respond. */
 #define FORCED_REQUESTS 20
 #define FORCED_PAUSE_MICROSECONDS 250000
 /* The user lists the patterns of targets that must be built here. */
 #define HOME_VARIABLE "MPMAKE_HOME"
+/* The user lists the patterns of targets whose lines run once on a node. */
+#define REMOTE_VARIABLE "MPMAKE_REMOTE"
 
 int line_become(const void *context) {
   const struct line *line = context;
@@ -71,13 +74,18 @@ static bool is_shared(const struct build_state *build, const char *path, char *r
 /* Returns a reason to stay that is known before the line runs, which saves an attempt on a node. */
 static enum stay first_reason(const struct line *line, const struct recipe *recipe, struct question *question) {
   char path[PATH_MAX] = "", directory[PATH_MAX];
-  if (recipe->command[0] == '\0' && !line->build->force_remote) return STAY_SHORT;
   if (matches_any(line->target, getenv(HOME_VARIABLE))) return STAY_REQUESTED;
   snprintf(directory, sizeof directory, "%s", line->target);
   const bool is_local = getcwd(path, sizeof path) == NULL || shared_root_length(line->build->shared, path) == 0 ||
                         (strchr(directory, '/') != NULL && !is_shared(line->build, dirname(directory), path));
   snprintf(question->detail, sizeof question->detail, "%.255s", is_local ? path : recipe->native);
-  return is_local ? STAY_UNSHARED : recipe->native[0] != '\0' ? STAY_PROCESSOR : recipe->is_incremental ? STAY_INCREMENTAL : STAY_NONE;
+  if (is_local || recipe->native[0] != '\0') return is_local ? STAY_UNSHARED : STAY_PROCESSOR;
+  if (question->runs_once) return STAY_NONE;
+  if (recipe->is_incremental) return STAY_INCREMENTAL;
+  /* A node would stop the line only when it reaches the append, which usually follows the work. */
+  if (recipe->log[0] == '\0' || line->build->force_remote || getenv(IGNORE_VARIABLE) != NULL) return STAY_NONE;
+  strcpy(question->detail, recipe->log);
+  return STAY_IN_PLACE;
 }
 
 /* Returns the signal with which somebody has ended the attempt on purpose, or 0. The kernel sends the others, as for lack of memory. */
@@ -98,12 +106,32 @@ static void report_loss(const struct line *line, const struct attempt *attempt, 
   question_send(line->build->socket, &question);
 }
 
+/* Runs the line on a node without observing it, and ends as it does. Returns only if no node has started it. */
+static enum stay run_once(const struct line *line, const struct recipe *recipe, struct run_loss *loss) {
+  for (int refusals = 0; refusals < FORCED_REQUESTS; refusals++) {
+    /* The child clears this when it has reached the agent. */
+    loss->declined = true;
+    const int status = child_run(remote_job_run, NULL, &(struct remote_job){line, recipe, line->arguments, loss});
+    if (child_interruption() != 0) signals_die_by(child_interruption());
+    if (loss->lost) {
+      fprintf(stderr, "mpmake: the remote job for %s was lost; it is not repeated, because the target is listed in " REMOTE_VARIABLE "\n",
+              line->target);
+      /* make deletes a partly written target only if a signal has ended the line. */
+      raise(SIGKILL);
+    }
+    if (!loss->declined) end_as(status);
+    usleep(FORCED_PAUSE_MICROSECONDS);
+  }
+  return STAY_NO_NODE;
+}
+
 /* Runs the line on a node, and exits if that gives a valid result. Otherwise returns why the line has to run here. */
 static enum stay run_remotely(const struct line *line, const struct recipe *recipe, struct question *question, const char *excluded) {
   char inherited[256];
   if (!list_inherited(inherited, sizeof inherited)) return STAY_DESCRIPTOR;
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (loss == MAP_FAILED) return STAY_NO_NODE;
+  if (question->runs_once) return run_once(line, recipe, loss);
   strcpy(loss->nodes, excluded);
   for (int losses = 0, refusals = 0; losses < ATTEMPTS_ON_NODES;) {
     const struct attempt attempt = attempt_run(line, recipe, inherited, loss);
@@ -121,14 +149,18 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
     if (loss->lost) {
       attempt_undo(line, &attempt);
       report_loss(line, &attempt, *question);
+      close(attempt.output);
       losses++;
       continue;
     }
     strcpy(question->node, loss->node);
     const enum stay stay = attempt_verify(line, &attempt, question);
     if (stay != STAY_NONE || attempt.status != 0 || attempt.is_cancelled) {
+      const bool has_failed = stay == STAY_NONE || stay == STAY_FAILED || (!attempt.is_complete && WIFSIGNALED(attempt.status));
+      if (has_failed) attempt_keep_output(line, &attempt, question->detail, sizeof question->detail);
       attempt_undo(line, &attempt);
-      return stay == STAY_NONE || (!attempt.is_complete && WIFSIGNALED(attempt.status)) ? STAY_FAILED : stay;
+      close(attempt.output);
+      return has_failed ? STAY_FAILED : stay;
     }
     question->kind = QUESTION_SUCCEEDED;
     question_send(line->build->socket, question);
@@ -151,7 +183,7 @@ static int repeat_here(const struct line *line, struct question *question, bool 
 }
 
 static struct question question_for(const struct line *line, const struct recipe *recipe, int holder) {
-  struct question question = {.kind = QUESTION_SLOT, .holder = holder, .compiles = recipe->compiles};
+  struct question question = {.kind = QUESTION_SLOT, .holder = holder, .compiles = recipe->compiles, .rule = recipe->rule};
   strcpy(question.command, recipe->command);
   snprintf(question.target, sizeof question.target, "%.127s", line->target[0] != '\0' ? line->target : recipe->output[0] != '\0' ? recipe->output : recipe->command);
   return question;
@@ -168,13 +200,19 @@ static struct answer wait_for_slot(const struct line *line, const struct questio
 
 int line_run(const struct line *line, const struct recipe *recipe, int holder) {
   struct question question = question_for(line, recipe, holder);
+  question.runs_once = matches_any(line->target, getenv(REMOTE_VARIABLE));
   question.stay = first_reason(line, recipe, &question);
-  const struct answer answer = wait_for_slot(line, &question);
+  struct answer answer = wait_for_slot(line, &question);
   if (!answer.is_remote) return line_become(line);
   const bool had_target = is_intact(line->target);
-  question.stay = run_remotely(line, recipe, &question, answer.excluded);
-  const bool has_lost_target = had_target && !is_intact(line->target);
-  wait_for_slot(line, &question);
+  bool has_lost_target;
+  do {
+    question.node[0] = question.detail[0] = '\0';
+    question.stay = run_remotely(line, recipe, &question, answer.excluded);
+    has_lost_target = had_target && !is_intact(line->target);
+    question.may_leave_again = ++question.returns < ATTEMPTS_ON_NODES && question.stay == STAY_DIRECTORY && !has_lost_target;
+    answer = wait_for_slot(line, &question);
+  } while (answer.is_remote);
   return question.stay == STAY_FAILED || has_lost_target ? repeat_here(line, &question, has_lost_target) : line_become(line);
 }
 
@@ -187,7 +225,7 @@ static int run_as_holder(const struct line *line, const struct recipe *recipe, c
 }
 
 static int run_recipe(const struct line *line, const char *path, int holder) {
-  const struct recipe recipe = recipe_read(line->arguments, line->make);
+  const struct recipe recipe = recipe_read(line->arguments, line->make, line->target);
   if (recipe.is_idle) return 0;
   const bool is_recursive = has_jobserver(&line->build->setup);
   if (recipe.runs_make || (is_recursive && (recipe.names_make || recipe.command[0] == '\0'))) return become_recursive(line, path, holder);
@@ -198,7 +236,7 @@ static int run_recipe(const struct line *line, const char *path, int holder) {
 
 /* Ninja and cargo start as many steps as the cluster has slots, so those without mpcc have to wait for a local CPU. */
 static int run_step(const struct line *line, const char *path, int holder) {
-  const struct recipe recipe = recipe_read(line->arguments, "make");
+  const struct recipe recipe = recipe_read(line->arguments, "make", line->target);
   /* A make in a step is serial without mpmake, so its makefile may not be safe for parallel builds. */
   jobserver_hide();
   jobserver_offer_to_cargo(&line->build->setup);

@@ -18,11 +18,15 @@ struct question {
   uint8_t kind;
   uint8_t stay;
   bool compiles;
+  bool runs_once;   /* the target is listed in MPMAKE_REMOTE */
+  uint8_t returns;  /* how often the line has returned from a remote slot */
+  bool may_leave_again; /* the line has returned only because the directory in `detail` was missing */
+  uint64_t rule;    /* mpmake records run times and returns under this key */
   int holder;       /* the PID of an enclosing line that no longer needs its slot, or 0 */
-  char command[32]; /* mpmake records run times and failures under this name */
+  char command[32]; /* mpmake records the failures on each node under this name */
   char target[128];
   char node[128];   /* the node from which the line has returned, or empty */
-  char detail[256]; /* the file or option to which `stay` refers */
+  char detail[256]; /* the file or option to which `stay` refers; for STAY_FAILED, the file with the node's output */
 };
 
 struct answer {

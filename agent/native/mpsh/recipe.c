@@ -8,11 +8,12 @@
 #include <string.h>
 
 #include "../common/words.h"
+#include "../mpwatch/path-table.h"
 
 #define SEPARATORS " \t\n;&|<>()`"
 
-/* These commands finish faster than a remote job could start. */
-static const char trivial[] =
+/* A rule that has only these commands is first timed on make's machine, because most such lines end before a remote job could start. */
+static const char utilities[] =
     ": [ basename break case cat cd chmod cmp continue cp cut dirname done echo esac exit expr export false fi for grep head in install ln ls mkdir mv "
     "printf pwd read rm rmdir sed set shift sort tail test touch tr trap true umask uname unset wc }";
 
@@ -41,6 +42,11 @@ bool matches_any(const char *text, const char *patterns) {
   for (const char *at = patterns; at != NULL && (at = next_word(at, pattern, sizeof pattern)) != NULL;)
     if (fnmatch(pattern, text, 0) == 0) return true;
   return false;
+}
+
+size_t stem_length(const char *name) {
+  const char *suffix = strrchr(name, '.');
+  return suffix == NULL || suffix == name ? strlen(name) : (size_t)(suffix - name);
 }
 
 static bool is_assignment(const char *word) {
@@ -84,8 +90,9 @@ static bool does_nothing(const char *script) {
 struct reading {
   struct recipe recipe;
   const char *make;
-  bool expects_command, is_utility, has_compile_option, has_source;
-  char previous[16]; /* the start of the word before the current one */
+  char stem[256]; /* of the target */
+  bool expects_command, is_utility, has_compile_option, has_branch;
+  char previous[64]; /* the start of the word before the current one */
   char crate[256], out_directory[3800];
 };
 
@@ -96,7 +103,25 @@ static void read_option_value(struct reading *reading, const char *word) {
   if (strcmp(option, "--crate-name") == 0) snprintf(reading->crate, sizeof reading->crate, "%s", word);
   if (strcmp(option, "--out-dir") == 0) snprintf(reading->out_directory, sizeof reading->out_directory, "%s", word);
   recipe->is_incremental |= behind(word, strcmp(option, "-C") == 0 ? "incremental=" : "-Cincremental=") != NULL;
-  snprintf(reading->previous, sizeof reading->previous, "%.15s", word);
+  snprintf(reading->previous, sizeof reading->previous, "%.63s", word);
+}
+
+/* A program that is named after the target, as a test is, differs between the lines of one rule. So do numbers. */
+static void add_to_rule(struct reading *reading, const char *name) {
+  if (stem_length(name) == strlen(reading->stem) && behind(name, reading->stem) != NULL) name += strlen(reading->stem);
+  for (; *name != '\0'; name++)
+    if (!isdigit((unsigned char)*name)) reading->recipe.rule = hash_bytes(reading->recipe.rule, name, 1);
+}
+
+/* Reads the operators at `at`, which precede the word. */
+static void read_operators(struct reading *reading, const char *at, const char *word) {
+  const size_t length = strspn(at, SEPARATORS);
+  for (size_t i = 0; i < length; i++)
+    if (!isspace((unsigned char)at[i])) reading->recipe.rule = hash_bytes(reading->recipe.rule, at + i, 1);
+  reading->has_branch |= memmem(at, length, "||", 2) != NULL || is_listed("if case test [ mktemp", word);
+  if (reading->has_branch || memmem(at, length, ">>", 2) == NULL || strchr(word, '$') != NULL || is_listed("/dev/* /tmp/*", word)) return;
+  const char *name = last_part(word), *rest = behind(name + (name[0] == '.' && reading->stem[0] != '.'), reading->stem);
+  if (rest == NULL || isalnum((unsigned char)*rest)) snprintf(reading->recipe.log, sizeof reading->recipe.log, "%.255s", word);
 }
 
 static void read_word(struct reading *reading, const char *word) {
@@ -105,14 +130,19 @@ static void read_word(struct reading *reading, const char *word) {
   const bool is_make = strcmp(name, reading->make) == 0 || is_listed("make gmake mpmake $MAKE ${MAKE}", name);
   recipe->names_make |= is_make;
   reading->has_compile_option |= !reading->is_utility && is_listed("-c -S -E --emit --emit=*", word);
-  reading->has_source |= suffix != NULL && is_listed("c C cc cpp cxx c++ m mm s S f F f90 F90 f95 cu rs", suffix + 1);
+  if (suffix != NULL && is_listed("c C cc cpp cxx c++ m mm s S f F f90 F90 f95 f03 f08 cu rs", suffix + 1))
+    snprintf(recipe->source, sizeof recipe->source, "%.255s", name);
+  /* An interpreter's name says little without its script. */
+  if (is_listed("sh bash python* perl ruby node Rscript julia", last_part(reading->previous))) add_to_rule(reading, name);
   read_option_value(reading, word);
   if (native_option_in(word) != NULL) snprintf(recipe->native, sizeof recipe->native, "%.63s", word);
   if (!reading->expects_command || *word == '\0' || is_assignment(word) || is_listed(opening, word)) return;
   reading->expects_command = false;
+  /* automake puts the source file after a command substitution, where it looks like a command. */
+  if (strcmp(name, recipe->source) != 0) add_to_rule(reading, name);
   reading->is_utility = standard_kind(name) == PROGRAM_PLAIN;
   recipe->runs_make |= is_make;
-  if (recipe->command[0] == '\0' && !is_listed(trivial, name)) snprintf(recipe->command, sizeof recipe->command, "%.31s", name);
+  if (recipe->command[0] == '\0' && !is_listed(utilities, name)) snprintf(recipe->command, sizeof recipe->command, "%.31s", name);
 }
 
 /* Returns the script if the command is a POSIX shell with the option -c, or NULL. */
@@ -124,8 +154,10 @@ static const char *script_of(char **arguments) {
   return flags[0] == '-' && flags[1] != '-' && strchr(flags, 'c') != NULL ? arguments[count - 1] : NULL;
 }
 
-struct recipe recipe_read(char **arguments, const char *make) {
-  struct reading reading = {.make = make, .expects_command = true};
+struct recipe recipe_read(char **arguments, const char *make, const char *target) {
+  struct reading reading = {.recipe.rule = HASH_START, .make = make, .expects_command = true};
+  snprintf(reading.stem, sizeof reading.stem, "%.*s", (int)stem_length(last_part(target)), last_part(target));
+  add_to_rule(&reading, last_part(target));
   const char *script = script_of(arguments);
   char word[512];
   for (char **each = arguments; script == NULL && *each != NULL; each++) read_word(&reading, *each);
@@ -133,10 +165,13 @@ struct recipe recipe_read(char **arguments, const char *make) {
     reading.expects_command |= begins_command(at);
     /* After a command substitution, the words belong to the enclosing command again. */
     if (strcspn(at, ")`") < strspn(at, SEPARATORS)) reading.is_utility = false;
+    read_operators(&reading, at, word);
     read_word(&reading, word);
   }
   if (reading.crate[0] != '\0' && reading.out_directory[0] != '\0') snprintf(reading.recipe.output, sizeof reading.recipe.output, "%s/%s", reading.out_directory, reading.crate);
-  reading.recipe.compiles = reading.has_compile_option && reading.has_source;
+  reading.recipe.compiles = reading.has_compile_option && reading.recipe.source[0] != '\0';
+  reading.recipe.is_crate = reading.crate[0] != '\0';
+  if (reading.recipe.compiles) add_to_rule(&reading, "-c");
   reading.recipe.is_idle = script != NULL && arguments[2] == script && strcmp(arguments[0], "/bin/sh") == 0 && is_listed("-c -ec", arguments[1]) && does_nothing(script);
   return reading.recipe;
 }

@@ -4,20 +4,28 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct recipe {
-  char command[32]; /* the first program that is not trivial; empty if all finish faster than a remote job could start */
+  char command[32]; /* the first program that is no file utility or builtin of the shell, or empty */
+  uint64_t rule;    /* a hash of what the lines of one rule have in common, because make does not name the rule */
   bool runs_make;   /* one of the commands is make */
   bool names_make;  /* any word is make, as in `xargs make` */
   bool compiles;    /* the line has a compiler's option -c, -S, -E or --emit, and a source file */
   bool is_idle;     /* the line only prepares its shell, and then ends */
   bool is_incremental; /* the line has rustc's option for a cache, which rustc locks and changes in place */
+  bool is_crate;    /* the line has rustc's option --crate-name */
+  char source[256]; /* the name of the last source file, or empty */
+  char log[256];    /* a file other than the target to which the line always appends, or empty */
   char output[4096]; /* the value of -o, or rustc's output directory and crate name, or empty */
   char native[64];  /* an option that selects the processor of the compiling machine, or empty */
 };
 
 /* `arguments` is the command that make starts, and `make` the name of that make. */
-struct recipe recipe_read(char **arguments, const char *make);
+struct recipe recipe_read(char **arguments, const char *make, const char *target);
+
+/* Returns the length of a file name without its last suffix. */
+size_t stem_length(const char *name);
 
 /* Copies the script's next word, unquoted, into `word`. Returns the position after it, or NULL at the end of the script. */
 const char *next_word(const char *script, char *word, size_t size);

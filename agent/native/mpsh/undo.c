@@ -12,7 +12,7 @@
 
 #define OUTDATED_SECONDS 1
 
-/* The fields of RECORD_SAVED and RECORD_ATTRIBUTES. */
+/* The fields of RECORD_SAVED. */
 struct saved {
   mode_t mode;
   ino_t inode;
@@ -49,10 +49,9 @@ static char *content_of(const char *first, const char *record, size_t *length) {
   return bytes;
 }
 
-static void restore_attributes(const struct saved *saved) {
-  if (!S_ISLNK(saved->mode)) chmod(saved->path, saved->mode & 07777);
-  /* Other lines may have changed a directory since. */
-  if (!S_ISDIR(saved->mode)) utimensat(AT_FDCWD, saved->path, saved->times, AT_SYMLINK_NOFOLLOW);
+static bool restore_attributes(const struct saved *saved) {
+  if (!S_ISLNK(saved->mode) && chmod(saved->path, saved->mode & 07777) != 0) return false;
+  return utimensat(AT_FDCWD, saved->path, saved->times, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
 static bool restore_content(const struct saved *saved, const char *bytes, size_t length) {
@@ -67,45 +66,87 @@ static bool restore_content(const struct saved *saved, const char *bytes, size_t
 }
 
 /* An overwritten file keeps its mode and its links, and is older than any prerequisite until it is written again. */
-static void outdate(const char *path) { utimensat(AT_FDCWD, path, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = OUTDATED_SECONDS}}, 0); }
+static bool outdate(const char *path) {
+  return utimensat(AT_FDCWD, path, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = OUTDATED_SECONDS}}, 0) == 0;
+}
 
-static bool restore_file(const char *first, const char *record) {
+static bool report_failure(const char *action, const char *path) {
+  fprintf(stderr, "mpmake: cannot %s %s after a discarded attempt on a node: %s\n", action, path, strerror(errno));
+  outdate(path);
+  return false;
+}
+
+/* A creation is recorded before its call, which may have failed. */
+static bool remove_created(const char *path) {
+  struct stat status;
+  if (remove(path) == 0) return true;
+  const int error = errno;
+  if (lstat(path, &status) != 0 && (errno == ENOENT || errno == ENOTDIR || errno == ENAMETOOLONG)) return true;
+  errno = error;
+  return report_failure("remove", path);
+}
+
+/* Only the owner of a file can set its time back, so the file of another user is removed. */
+static bool invalidate(const char *path) { return (truncate(path, 0) == 0 && outdate(path)) || remove_created(path); }
+
+static bool restore(const struct saved *saved, const char *bytes, size_t length) {
+  return (restore_content(saved, bytes, length) && restore_attributes(saved)) || report_failure("restore", saved->path);
+}
+
+static bool restore_recorded(const char *first, const char *record) {
   const struct saved saved = read_saved(record);
   size_t length;
   char *bytes = content_of(first, record, &length);
-  const bool is_restored = restore_content(&saved, bytes, length);
-  if (is_restored) restore_attributes(&saved);
-  else {
-    fprintf(stderr, "mpmake: cannot restore %s after a discarded attempt on a node: %s\n", saved.path, strerror(errno));
-    outdate(saved.path);
-  }
+  const bool is_restored = restore(&saved, bytes, length);
   free(bytes);
   return is_restored;
 }
 
+struct target_state target_state_read(const char *target, bool copies) {
+  struct target_state state = {0};
+  state.exists = lstat(target, &state.status) == 0;
+  const int file = copies && S_ISREG(state.status.st_mode) && state.status.st_uid == geteuid() ? open(target, O_RDONLY | O_CLOEXEC) : -1;
+  if (file < 0) return state;
+  if (fstat(file, &state.status) == 0 && state.status.st_size <= SAVED_BYTES_MOST) {
+    char *bytes = must(malloc((size_t)state.status.st_size + 1));
+    if (read(file, bytes, (size_t)state.status.st_size + 1) == state.status.st_size) state.content = bytes;
+    else free(bytes);
+  }
+  close(file);
+  return state;
+}
+
+static bool is_unchanged(const struct stat *before, const struct stat *now) {
+  const bool has_same_time = now->st_mtim.tv_sec == before->st_mtim.tv_sec && now->st_mtim.tv_nsec == before->st_mtim.tv_nsec;
+  return has_same_time && now->st_size == before->st_size && now->st_mode == before->st_mode;
+}
+
 /* The records of a node that has failed may be missing. A target that an earlier line of the recipe has written must not be lost. */
-static void undo_target(const char *target, const struct attempt *attempt) {
-  struct stat now;
-  const struct stat *before = &attempt->target_before;
-  if (lstat(target, &now) != 0 || S_ISDIR(now.st_mode)) return;
-  if (attempt->had_target && now.st_mtim.tv_sec == before->st_mtim.tv_sec && now.st_mtim.tv_nsec == before->st_mtim.tv_nsec && now.st_size == before->st_size) return;
-  if (!attempt->had_target || now.st_ino != before->st_ino) unlink(target);
-  else outdate(target);
+static bool undo_target(const char *target, const struct target_state *before) {
+  /* Opening the file makes an NFS client fetch its current attributes. */
+  const struct target_state now = target_state_read(target, true);
+  const struct stat *old = &before->status;
+  free(now.content);
+  if (S_ISDIR(now.status.st_mode) || is_unchanged(old, &now.status)) return true;
+  const struct saved saved = {old->st_mode, old->st_ino, {{.tv_nsec = UTIME_OMIT}, old->st_mtim}, target};
+  if (before->content != NULL) return restore(&saved, before->content, (size_t)old->st_size);
+  return (before->exists && now.status.st_ino == old->st_ino && outdate(target)) || remove_created(target);
 }
 
 void attempt_undo(const struct line *line, const struct attempt *attempt) {
-  const char *first = (const char *)attempt->records.data, *lock = "";
-  bool is_restored = true;
+  const char *first = (const char *)attempt->records.data, *unwritten = "";
+  struct stat status;
+  bool is_undone = true;
   /* The records are taken from the last to the first, so that a directory is empty when its turn comes. */
   for (const char *record = first == NULL ? NULL : first + attempt->records.length; (record = record_before(first, record)) != NULL;) {
-    if (record[0] == RECORD_LOCK) lock = record + 1;
-    if (record[0] == RECORD_CREATED && strcmp(record + 1, lock) != 0) remove(record + 1);
-    if (record[0] == RECORD_TRUNCATED && truncate(record + 1, 0) == 0) outdate(record + 1);
-    if (record[0] == RECORD_SAVED) is_restored &= restore_file(first, record);
-    if (record[0] == RECORD_ATTRIBUTES) restore_attributes((struct saved[]){read_saved(record)});
+    if (record[0] == RECORD_UNWRITTEN && lstat(record + 1, &status) == 0 && status.st_size > 0) unwritten = record + 1;
+    if (strcmp(record[0] == RECORD_SAVED ? read_saved(record).path : record + 1, unwritten) == 0) continue;
+    if (record[0] == RECORD_CREATED) is_undone &= remove_created(record + 1);
+    if (record[0] == RECORD_TRUNCATED) is_undone &= invalidate(record + 1);
+    if (record[0] == RECORD_SAVED) is_undone &= restore_recorded(first, record);
   }
-  if (!attempt->is_complete && attempt->loss->node[0] != '\0') undo_target(line->target, attempt);
-  if (!is_restored) _exit(1);
+  if (!attempt->is_complete && attempt->loss->node[0] != '\0') is_undone &= undo_target(line->target, &attempt->target_before);
+  if (!is_undone) _exit(1);
 }
 
 bool is_intact(const char *target) {

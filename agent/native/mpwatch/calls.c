@@ -1,7 +1,6 @@
 #define _GNU_SOURCE
 #include "calls.h"
 
-#include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/audit.h>
@@ -18,19 +17,23 @@
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/un.h>
-#include <sys/user.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include "../common/words.h"
 #include "../mpsh/recipe.h"
 #include "changes.h"
+#include "name-test.h"
+#include "registers.h"
 #include "uses.h"
 
 /* Response files can name each other in a cycle. */
 #define RESPONSE_DEPTH_MOST 8
 
-enum action { OPEN, LOOKUP, READ_LINK, EXECUTE, LIST, CREATE, LINK, MKDIR, REMOVE, RENAME, ATTRIBUTES, TRUNCATE, CREAT, CONNECT, SIGNAL, LOCK, UNTRACED, MACHINE, UNAVAILABLE };
+enum action {
+  OPEN, LOOKUP, READ_LINK, EXECUTE, LIST, CREATE, LINK, MKDIR, REMOVE, RENAME, ATTRIBUTES, OPEN_FILE_ATTRIBUTES, TRUNCATE, CREAT,
+  CONNECT, SIGNAL, LOCK, UNTRACED, MACHINE, UNAVAILABLE,
+};
 
 /* `path` is the position of the path among the arguments. With `is_relative`, the argument before it is a directory's descriptor.
  * `flags` is the position of flags in which AT_EMPTY_PATH means that the call has no path, or 0. */
@@ -56,6 +59,8 @@ static const struct call calls[] = {
     PLAIN(execve, EXECUTE), AT(execveat, EXECUTE), PLAIN(getdents64, LIST), CALL(symlinkat, CREATE, 2, true, 0), AT(mknodat, CREATE), AT(linkat, LINK),
     AT(mkdirat, MKDIR), AT(unlinkat, REMOVE), AT(renameat, RENAME), AT(renameat2, RENAME), AT(fchmodat, ATTRIBUTES), AT(fchmodat2, ATTRIBUTES),
     AT(fchownat, ATTRIBUTES), AT(utimensat, ATTRIBUTES), PLAIN(setxattr, ATTRIBUTES), PLAIN(lsetxattr, ATTRIBUTES), PLAIN(truncate, TRUNCATE),
+    PLAIN(removexattr, ATTRIBUTES), PLAIN(lremovexattr, ATTRIBUTES), PLAIN(fchmod, OPEN_FILE_ATTRIBUTES), PLAIN(fchown, OPEN_FILE_ATTRIBUTES),
+    PLAIN(fsetxattr, OPEN_FILE_ATTRIBUTES), PLAIN(fremovexattr, OPEN_FILE_ATTRIBUTES),
 #ifdef __x86_64__
     PLAIN(open, OPEN), PLAIN(creat, CREAT), PLAIN(stat, LOOKUP), PLAIN(lstat, LOOKUP), PLAIN(access, LOOKUP), PLAIN(readlink, READ_LINK), PLAIN(getdents, LIST), CALL(symlink, CREATE, 1, false, 0),
     PLAIN(mknod, CREATE), PLAIN(link, LINK), PLAIN(mkdir, MKDIR), PLAIN(unlink, REMOVE), PLAIN(rmdir, REMOVE), PLAIN(rename, RENAME), PLAIN(chmod, ATTRIBUTES),
@@ -64,7 +69,7 @@ static const struct call calls[] = {
     PLAIN(connect, CONNECT), PLAIN(bind, CONNECT), PLAIN(kill, SIGNAL), PLAIN(ptrace, MACHINE), PLAIN(mount, MACHINE), PLAIN(umount2, MACHINE), PLAIN(chroot, MACHINE),
     PLAIN(unshare, MACHINE), PLAIN(setns, MACHINE), PLAIN(reboot, MACHINE), PLAIN(init_module, MACHINE), PLAIN(finit_module, MACHINE), PLAIN(delete_module, MACHINE),
     PLAIN(sethostname, MACHINE), PLAIN(clock_settime, MACHINE), PLAIN(settimeofday, MACHINE), PLAIN(swapon, MACHINE), PLAIN(swapoff, MACHINE), PLAIN(msgget, MACHINE),
-    PLAIN(semget, MACHINE), PLAIN(shmget, MACHINE), PLAIN(flock, LOCK), PLAIN(clone, UNTRACED),
+    PLAIN(semget, MACHINE), PLAIN(shmget, MACHINE), PLAIN(flock, LOCK), PLAIN(fcntl, LOCK), PLAIN(clone, UNTRACED),
     /* These reach files in ways that are not observed. Programs fall back to the other calls, as on an older kernel. */
     PLAIN(io_uring_setup, UNAVAILABLE), PLAIN(openat2, UNAVAILABLE)};
 #define CALL_COUNT (sizeof calls / sizeof *calls)
@@ -78,6 +83,9 @@ static const struct call calls[] = {
 #define LOAD(field) (struct sock_filter) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)(field))
 #define RETURN(value) (struct sock_filter) BPF_STMT(BPF_RET | BPF_K, (uint32_t)(value))
 
+static const uint32_t lock_commands[] = {F_GETLK, F_SETLK, F_SETLKW, F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW};
+#define LOCK_COMMAND_COUNT (sizeof lock_commands / sizeof *lock_commands)
+
 /* The filter passes the index of the call to the tracer, and CALL_COUNT for a call of a 32-bit program. */
 bool calls_trap(const struct watch *watch) {
   struct sock_filter rules[5 * CALL_COUNT + 5], *rule = rules;
@@ -88,7 +96,13 @@ bool calls_trap(const struct watch *watch) {
   for (const struct call *call = calls; call < calls + CALL_COUNT; call++) {
     /* gcc resolves every directory of every system header in this way, only to shorten the names that it prints. */
     if (call->action == READ_LINK && watch->compiles) continue;
-    *rule++ = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, (uint32_t)call->number, 0, call->flags == 0 && call->action != UNTRACED ? 1 : 4);
+    struct sock_filter *const test = rule++;
+    if (call->number == SYS_fcntl) {
+      *rule++ = LOAD(offsetof(struct seccomp_data, args[1]));
+      for (size_t i = 0; i < LOCK_COMMAND_COUNT; i++)
+        *rule++ = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, lock_commands[i], (uint8_t)(LOCK_COMMAND_COUNT - i), 0);
+      *rule++ = RETURN(SECCOMP_RET_ALLOW);
+    }
     /* LeakSanitizer starts a thread with this flag, in which every observed call would fail. */
     if (call->action == UNTRACED) {
       *rule++ = LOAD(offsetof(struct seccomp_data, args));
@@ -101,24 +115,12 @@ bool calls_trap(const struct watch *watch) {
       *rule++ = RETURN(SECCOMP_RET_ALLOW);
     }
     *rule++ = RETURN(call->action == UNAVAILABLE ? SECCOMP_RET_ERRNO | ENOSYS : SECCOMP_RET_TRACE | (call - calls));
+    *test = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, (uint32_t)call->number, 0, (uint8_t)(rule - test - 1));
   }
   *rule++ = RETURN(SECCOMP_RET_ALLOW);
   const struct sock_fprog program = {(unsigned short)(rule - rules), rules};
   /* Before Linux 5.16, a filter otherwise turns on speculation mitigations that slow the program down. */
   return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &program) == 0;
-}
-
-static bool read_arguments(pid_t pid, unsigned long long *arguments) {
-  struct user_regs_struct registers;
-#ifdef __x86_64__
-  /* User-mode Linux 6.1, in which the benchmark runs, lacks PTRACE_GETREGSET. */
-  if (ptrace(PTRACE_GETREGS, pid, 0, &registers) != 0) return false;
-  memcpy(arguments, (unsigned long long[]){registers.rdi, registers.rsi, registers.rdx, registers.r10, registers.r8}, 5 * sizeof *arguments);
-#else
-  if (ptrace(PTRACE_GETREGSET, pid, NT_PRSTATUS, &(struct iovec){&registers, sizeof registers}) != 0) return false;
-  memcpy(arguments, registers.regs, 5 * sizeof *arguments);
-#endif
-  return true;
 }
 
 /* Returns the number of bytes read. The kernel stops at the first page that is not mapped. */
@@ -200,6 +202,10 @@ static void examine_signal(struct watch *watch, int receiver) {
   if (receiver != 0 && path_entry(&watch->processes, pid)->flags == 0) watch_stop(watch, STAY_MACHINE, "a signal to another process");
 }
 
+static void fail_as_existing(struct watch *watch, pid_t pid) {
+  if (!fail_call(pid, EEXIST) && errno != ESRCH) watch_stop(watch, STAY_UNWATCHED, strerror(errno));
+}
+
 static void examine_path(struct watch *watch, pid_t pid, const struct call *call, const unsigned long long *argument) {
   char path[PATH_MAX], second[PATH_MAX];
   if (!read_path(watch, pid, argument, call->is_relative, path)) return;
@@ -211,14 +217,16 @@ static void examine_path(struct watch *watch, pid_t pid, const struct call *call
     case READ_LINK: use_link(watch, pid, path); break;
     case EXECUTE: examine_execute(watch, pid, path); break;
     case CREATE: change_create(watch, path); break;
-    case MKDIR: change_mkdir(watch, pid, path, (mode_t)argument[1]); break;
+    case MKDIR:
+      if (!change_mkdir(watch, pid, path)) fail_as_existing(watch, pid);
+      break;
     case REMOVE: change_remove(watch, path); break;
     case ATTRIBUTES: change_attributes(watch, path); break;
     case RENAME:
       if (has_second) change_rename(watch, path, second, call->number == SYS_renameat2 ? (unsigned)argument[3] : 0);
       break;
     case LINK:
-      if (has_second) change_link(watch, pid, path, second);
+      if (has_second) change_link(watch, path, second);
       break;
     default: use_path(watch, pid, path, false);
   }
@@ -240,11 +248,14 @@ void calls_examine(struct watch *watch, pid_t pid) {
   const struct call *call = &calls[index];
   if (call->action == MACHINE) watch_stop(watch, STAY_MACHINE, call->name);
   else if (call->action == UNTRACED) watch_stop(watch, STAY_MACHINE, "a program that cannot be traced");
-  else if (call->action == LOCK) change_lock(watch, read_descriptor(pid, (int)arguments[0], path) > 0 ? path : "a lock");
+  else if (call->action == LOCK) change_lock(watch, pid, read_descriptor(pid, (int)arguments[0], path) > 0 ? path : "a lock");
   else if (call->action == CONNECT) examine_connect(watch, pid, arguments[1], (socklen_t)arguments[2]);
   else if (call->action == SIGNAL) examine_signal(watch, (int)arguments[0]);
-  else if (call->action != LIST) examine_path(watch, pid, call, arguments + call->path);
+  else if (call->action == OPEN_FILE_ATTRIBUTES || (call->number == SYS_utimensat && arguments[1] == 0)) {
+    if (read_descriptor(pid, (int)arguments[0], path) > 0) change_attributes(watch, path);
+  } else if (call->action != LIST) examine_path(watch, pid, call, arguments + call->path);
   else if (read_descriptor(pid, (int)arguments[0], path) > 0) use_listing(watch, path);
+  if (name_test_rejects_call(watch, pid)) fail_as_existing(watch, pid);
 }
 
 /* Checks the arguments in a command line, at depth 0, or in a response file. In both, @FILE stands for further arguments. */

@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "../common/words.h"
+#include "name-test.h"
+#include "ownership.h"
 #include "save.h"
 #include "uses.h"
 
@@ -16,27 +18,36 @@ struct change {
   const char *path;
   struct resolved file;
   struct path_entry *entry;
-  bool is_target;
+  enum ownership ownership;
+  bool is_private; /* the file or a directory above it has a random name */
 };
 
-/* Returns false if the change needs no examination: the file is ignored, or it is the line's own. */
-static bool examine(struct watch *watch, const char *path, bool follow, struct change *change) {
-  use_pending(watch);
-  resolve(watch, path, follow, &change->file);
-  change->path = path;
-  change->entry = path_entry(&watch->paths, change->file.path);
-  change->is_target = strcmp(change->file.path, watch->target) == 0;
-  return !change->file.is_virtual && (change->entry->flags & PATH_OWNED) == 0 && !is_disposable(watch, path) && !is_disposable(watch, change->file.path);
-}
-
 static bool is_local(const struct change *change) { return change->file.shared_length == 0; }
-
-static void refuse(struct watch *watch, const struct change *change) { watch_stop(watch, is_local(change) ? STAY_LOCAL_WRITE : STAY_IN_PLACE, change->file.path); }
 
 static void parent_of(const char *path, char *parent) {
   const int length = (int)(strrchr(path, '/') - path);
   sprintf(parent, "%.*s", length > 0 ? length : 1, path);
 }
+
+/* Returns false if the change needs no examination: the file is ignored, or the line has already taken it. */
+static bool examine(struct watch *watch, const char *path, bool follow, struct change *change) {
+  char parent[PATH_MAX];
+  use_pending(watch);
+  resolve(watch, path, follow, &change->file);
+  parent_of(change->file.path, parent);
+  change->path = path;
+  change->entry = path_entry(&watch->paths, change->file.path);
+  change->is_private = (change->entry->flags | path_entry(&watch->paths, parent)->flags) & PATH_PRIVATE;
+  change->ownership = change->is_private || is_local(change) ? OWN_TEMPORARY : ownership_of(watch, change->file.path);
+  if (change->ownership == OWN_TARGET) watch->target_opener = 0;
+  if (change->file.is_virtual || (change->entry->flags & PATH_OWNED)) return false;
+  /* Undo has to know all files in a private directory to remove it. */
+  return change->is_private || (!is_disposable(watch, path) && !is_disposable(watch, change->file.path));
+}
+
+static enum stay reason_for(const struct change *change) { return is_local(change) ? STAY_LOCAL_WRITE : STAY_IN_PLACE; }
+
+static void refuse(struct watch *watch, const struct change *change) { watch_stop(watch, reason_for(change), change->file.path); }
 
 /* A temporary file needs its directory, which make's machine may have although this one lacks it. */
 static void use_missing_parent(struct watch *watch, const char *path) {
@@ -45,110 +56,120 @@ static void use_missing_parent(struct watch *watch, const char *path) {
   if (access(parent.path, F_OK) != 0) use_resolved(watch, parent.path, &parent);
 }
 
-/*
- * Saves a shared file that is about to be overwritten or removed. Returns false if it has not. The line may then go on only if the file is
- * one that it writes in every run. Object files are never saved, because that would slow down each rebuild.
- */
-static bool save(struct watch *watch, const struct change *change) {
-  const bool is_object = watch->compiles && (change->is_target || is_listed("*.o", change->file.path));
-  if (!is_object && save_file(watch, change->file.path)) return true;
-  if (!change->is_target && !watch->compiles) refuse(watch, change);
-  return false;
+/* Lets the line change the file freely from now on. */
+static void take(struct watch *watch, const struct change *change) {
+  if (is_local(change) && change->is_private) use_missing_parent(watch, change->file.path);
+  else use_resolved(watch, change->path, &change->file);
+  change->entry->flags |= PATH_OWNED | (change->is_private ? PATH_PRIVATE : 0);
+  if (change->ownership == OWN_TEMPORARY) change->entry->flags |= is_local(change) ? PATH_LOCAL : PATH_SHARED_TEMPORARY;
 }
 
-/* Makes the file the line's own. With `is_unique`, it does not matter whether make's machine has a file of this name. */
-static void own(struct watch *watch, const struct change *change, enum record_type record, bool is_unique) {
-  if (!is_local(change) || !is_unique) use_resolved(watch, change->path, &change->file);
-  else use_missing_parent(watch, change->file.path);
-  change->entry->flags |= PATH_OWNED | (is_local(change) ? PATH_LOCAL : 0);
-  if (is_local(change) || (change->file.mode != 0 && save(watch, change)) || watch->stopped != STAY_NONE) return;
-  report_add(watch, record, change->file.path);
+static void create(struct watch *watch, const struct change *change) {
+  if (change->ownership == OWN_NOT) {
+    refuse(watch, change);
+    return;
+  }
+  take(watch, change);
+  if (is_local(change)) return;
+  report_add(watch, RECORD_CREATED, change->file.path);
   /* If this node fails, make's machine must already know what to undo. It knows the target, and a compiler overwrites its files anyway. */
-  if (!change->is_target && !watch->compiles) report_flush();
+  if (change->ownership == OWN_TEMPORARY) report_flush();
 }
 
-/* Returns true if a repeated line would not miss the file. A compiler's wrapper, such as libtool, removes the earlier results. */
-static bool may_remove(const struct watch *watch, const struct change *change) {
-  return !is_local(change) && (change->entry->flags & PATH_READ) == 0 && (change->is_target || watch->compiles);
+/* Handles an exclusive creation, which is a lock or a claim unless the name is random. */
+static void create_private(struct watch *watch, pid_t pid, struct change *change, enum stay stay) {
+  if (!change->is_private && !name_test_offer(watch, pid, change->file.path, stay)) return;
+  change->is_private = true;
+  change->ownership = OWN_TEMPORARY;
+  create(watch, change);
+}
+
+/* A change of the content would also appear under the other names. */
+static bool has_other_names(const struct change *change) {
+  struct stat status;
+  return lstat(change->file.path, &status) == 0 && status.st_nlink > 1;
+}
+
+/* Handles a change that depends on the old content. The node's copy could be lost with the node, so make's machine needs one too. */
+static void edit(struct watch *watch, const struct change *change) {
+  const bool may_edit = change->ownership == OWN_TARGET && watch->has_target_copy && !has_other_names(change);
+  if (may_edit && save_file(watch, change->file.path)) take(watch, change);
+  else refuse(watch, change);
+}
+
+/* Handles the overwriting or removal of a file. `record` describes the undo for a file that is not saved. */
+static void replace(struct watch *watch, const struct change *change, enum record_type record) {
+  if (change->ownership == OWN_NOT || change->ownership == OWN_TEMPORARY || S_ISDIR(change->file.mode)) refuse(watch, change);
+  else if ((change->entry->flags & PATH_READ) && change->ownership != OWN_MODULE) edit(watch, change);
+  else {
+    /* Object files are never saved, because that would slow down each rebuild. */
+    const bool is_object = watch->compiles && (change->ownership == OWN_TARGET || is_listed("*.o", change->file.path));
+    if (is_object || !save_file(watch, change->file.path)) report_add(watch, record, change->file.path);
+    take(watch, change);
+  }
+}
+
+/* Returns true if the line is going to change a file that it has not taken. A call that is going to fail only looks the path up. */
+static bool takes_effect(struct watch *watch, const char *path, bool follow, bool must_exist, struct change *change) {
+  if (!examine(watch, path, follow, change)) return false;
+  if ((change->file.mode != 0) == must_exist) return true;
+  use_resolved(watch, path, &change->file);
+  return false;
 }
 
 void change_open(struct watch *watch, pid_t pid, const char *path, int flags) {
   struct change change;
   const bool is_exclusive = (flags & (O_CREAT | O_EXCL)) == (O_CREAT | O_EXCL);
   if (!examine(watch, path, !is_exclusive, &change)) {
-    if ((change.entry->flags & PATH_ALIAS) && change.file.mode != 0) refuse(watch, &change);
     /* bash opens /dev/tty in this way at every start, only to check for a terminal. */
     if (change.file.is_virtual && (strcmp(path, "/dev/tty") != 0 || (flags & O_NONBLOCK) == 0)) use_virtual(watch, pid, change.file.path);
     return;
   }
-  const bool exists = change.file.mode != 0;
-  if ((exists ? is_exclusive || S_ISDIR(change.file.mode) : (flags & O_CREAT) == 0)) use_resolved(watch, path, &change.file);
+  const bool exists = change.file.mode != 0, appends = (flags & (O_APPEND | O_TRUNC | O_EXCL)) == O_APPEND;
+  if (change.ownership == OWN_TARGET && (flags & (O_TRUNC | O_EXCL)) == 0 && (exists || (flags & O_CREAT))) watch->target_opener = pid;
+  /* Whether another recipe's file exists decides nothing, because that can change before the call runs. */
+  if (is_exclusive && (change.ownership == OWN_NOT || is_local(&change))) create_private(watch, pid, &change, reason_for(&change));
+  else if (exists ? is_exclusive || S_ISDIR(change.file.mode) : (flags & O_CREAT) == 0 && change.ownership != OWN_NOT)
+    use_resolved(watch, path, &change.file);
   else if (exists && !S_ISREG(change.file.mode)) watch_stop(watch, STAY_MACHINE, change.file.path);
-  else if ((flags & (O_APPEND | O_TRUNC | O_EXCL)) == O_APPEND && !is_local(&change) && !change.is_target) {
-    /* Appends from several NFS clients overwrite each other. Only the log of a compiler's wrapper is taken to be no result. */
-    if (!watch->may_log) refuse(watch, &change);
-  } else if (!exists) own(watch, &change, RECORD_CREATED, is_exclusive);
-  else if (is_local(&change) || (flags & O_TRUNC) == 0 || (change.entry->flags & PATH_READ)) refuse(watch, &change);
-  else if (access(change.file.path, W_OK) == 0) own(watch, &change, RECORD_TRUNCATED, false);
+  /* A file to which a line appends may be a log of several recipes, whatever its name. */
+  else if (appends && !change.is_private && (exists || change.ownership != OWN_TARGET)) refuse(watch, &change);
+  else if (!exists) create(watch, &change);
+  else if (access(change.file.path, W_OK) != 0 || has_other_names(&change)) refuse(watch, &change);
+  else if (flags & O_TRUNC) replace(watch, &change, RECORD_TRUNCATED);
+  else edit(watch, &change);
 }
 
 void change_create(struct watch *watch, const char *path) {
   struct change change;
   if (!examine(watch, path, false, &change)) return;
-  if (change.file.mode == 0) own(watch, &change, RECORD_CREATED, false);
+  if (change.file.mode == 0 || change.ownership == OWN_NOT) create(watch, &change);
   else use_resolved(watch, path, &change.file);
 }
 
-void change_link(struct watch *watch, pid_t pid, const char *from, const char *to) {
-  struct change source, link;
-  use_path(watch, pid, from, true);
-  examine(watch, from, true, &source);
-  examine(watch, to, false, &link);
-  change_create(watch, to);
-  if ((source.entry->flags & (PATH_OWNED | PATH_ALIAS)) != PATH_OWNED) link.entry->flags |= PATH_ALIAS;
+void change_link(struct watch *watch, const char *from, const char *to) {
+  struct change source;
+  /* The line could change another's file through the new name. */
+  if (takes_effect(watch, from, true, true, &source)) refuse(watch, &source);
+  else change_create(watch, to);
 }
 
-void change_lock(struct watch *watch, const char *path) {
-  if (is_ignored(watch, path)) return;
-  report_add(watch, RECORD_LOCK, path);
+void change_lock(struct watch *watch, pid_t pid, const char *path) {
+  /* gcc locks the coverage notes that it writes. */
+  const bool is_notes = is_listed("*.gcno", path) && ownership_of(watch, path) == OWN_OUTPUT;
+  if (is_notes || is_ignored(watch, path)) return;
+  if (pid == watch->target_opener && strcmp(path, watch->target) == 0) report_add(watch, RECORD_UNWRITTEN, path);
   watch_stop(watch, STAY_MACHINE, path);
 }
 
-/* Returns true if the process is mkdir(1). Sets `accepts_existing` if it has the option -p. */
-static bool is_mkdir(pid_t pid, bool *accepts_existing) {
-  char path[32], words[4096] = "";
-  snprintf(path, sizeof path, "/proc/%d/cmdline", pid);
-  const int file = open(path, O_RDONLY | O_CLOEXEC);
-  const ssize_t length = read(file, words, sizeof words - 1);
-  close(file);
-  for (const char *word = words; word < words + length; word += strlen(word) + 1)
-    *accepts_existing |= word[0] == '-' && strchr(word, 'p') != NULL;
-  return strcmp(last_part(words), "mkdir") == 0;
-}
-
-static bool holds_target(const struct watch *watch, const char *directory) {
-  return strncmp(watch->target, directory, strlen(directory)) == 0 && watch->target[strlen(directory)] == '/';
-}
-
-void change_mkdir(struct watch *watch, pid_t pid, const char *path, mode_t mode) {
+bool change_mkdir(struct watch *watch, pid_t pid, const char *path) {
   struct change change;
-  char parent[PATH_MAX];
-  if (!examine(watch, path, false, &change)) return;
-  parent_of(change.file.path, parent);
-  /* mkdtemp(3) uses this mode. */
-  const bool is_private = (mode & 0777) == 0700;
-  bool accepts_existing = false;
-  const bool is_utility = change.file.mode == 0 && is_mkdir(pid, &accepts_existing);
-  const bool is_for_results = !is_utility && !watch->compiles && !holds_target(watch, change.file.path);
-  if (change.file.mode != 0) use_resolved(watch, path, &change.file);
-  else if (is_local(&change) || is_private || is_for_results || change.is_target || (path_entry(&watch->paths, parent)->flags & PATH_REMOVABLE)) {
-    own(watch, &change, RECORD_CREATED, is_private);
-    change.entry->flags |= PATH_REMOVABLE;
-  }
-  /* Other lines may already be using any other directory, so it cannot be removed again. A repeated line would then fail, or take another
-   * branch if it has tested for the directory. libtool accepts an existing one. */
-  else if (!watch->compiles && is_utility && (!accepts_existing || (change.entry->flags & PATH_MISSED))) refuse(watch, &change);
-  else if (watch->compiles) change.entry->flags |= PATH_MADE;
+  if (!examine(watch, path, false, &change) && (change.entry->flags & (PATH_OWNED | PATH_PRIVATE)) != PATH_OWNED) return true;
+  if (change.file.mode == 0) create_private(watch, pid, &change, is_local(&change) ? STAY_LOCAL_WRITE : STAY_DIRECTORY);
+  /* The directory may be a lock that its holder has removed since it was cached. */
+  else if (access(change.file.path, F_OK) != 0) refuse(watch, &change);
+  else use_resolved(watch, path, &change.file);
+  return change.file.mode == 0;
 }
 
 /* A pipeline or a test driver can hide that a program had no space for its temporary file. */
@@ -159,45 +180,31 @@ static void check_space(struct watch *watch, const char *path) {
 
 void change_remove(struct watch *watch, const char *path) {
   struct change change;
-  if (examine(watch, path, false, &change)) {
-    if (change.file.mode == 0) use_resolved(watch, path, &change.file);
-    /* rustc lists and removes the temporary directories that it has created beside its results. */
-    else if (S_ISDIR(change.file.mode) && (change.entry->flags & PATH_MADE)) change.entry->flags &= ~(unsigned)PATH_MADE;
-    else if (!may_remove(watch, &change)) refuse(watch, &change);
-    else save(watch, &change);
-  } else if (change.entry->flags & PATH_LOCAL) check_space(watch, change.file.path);
+  if (takes_effect(watch, path, false, true, &change)) replace(watch, &change, RECORD_CREATED);
+  else if (change.entry->flags & PATH_LOCAL) check_space(watch, change.file.path);
   change.entry->flags &= ~(unsigned)PATH_DIRECTORY;
 }
 
 void change_rename(struct watch *watch, const char *from, const char *to, unsigned flags) {
   struct change source, destination;
-  const bool is_foreign = examine(watch, from, false, &source);
-  if (source.file.mode == 0) {
-    use_resolved(watch, from, &source.file);
-    return;
-  }
   /* The paths of the files in a renamed directory would no longer be known. */
-  if (is_foreign || S_ISDIR(source.file.mode) || (flags & RENAME_EXCHANGE)) {
-    refuse(watch, &source);
-    return;
-  }
-  const bool is_examined = examine(watch, to, false, &destination);
-  destination.entry->flags |= source.entry->flags & PATH_ALIAS;
-  if (!is_examined || (destination.file.mode != 0 && (flags & RENAME_NOREPLACE))) return;
-  if (destination.file.mode != 0 && (is_local(&destination) || (destination.entry->flags & PATH_READ))) refuse(watch, &destination);
-  else if (!S_ISDIR(destination.file.mode)) own(watch, &destination, RECORD_CREATED, false);
+  if (takes_effect(watch, from, false, true, &source) || S_ISDIR(source.file.mode) || (flags & RENAME_EXCHANGE)) refuse(watch, &source);
+  else if (source.file.mode == 0 || !examine(watch, to, false, &destination)) return;
+  else if (destination.file.mode == 0) create(watch, &destination);
+  else if ((flags & RENAME_NOREPLACE) == 0 && !S_ISDIR(destination.file.mode)) replace(watch, &destination, RECORD_CREATED);
 }
 
 void change_attributes(struct watch *watch, const char *path) {
   struct change change;
-  if (!examine(watch, path, true, &change) && (change.entry->flags & PATH_ALIAS) == 0) return;
-  use_resolved(watch, path, &change.file);
-  if (change.file.mode != 0 && is_local(&change)) refuse(watch, &change);
-  else if (change.file.mode != 0) save_attributes(watch, change.file.path);
+  if (takes_effect(watch, path, true, true, &change)) edit(watch, &change);
 }
 
 void changes_finish(struct watch *watch) {
+  struct stat status;
   /* A directory is older than its files, so it is empty when its turn comes. */
-  for (const struct path_entry *entry = watch->paths.newest; entry != NULL; entry = entry->older)
-    if ((entry->flags & PATH_LOCAL) && remove(entry->path) == 0) watch_stop(watch, STAY_LOCAL_WRITE, entry->path);
+  for (const struct path_entry *entry = watch->paths.newest; entry != NULL; entry = entry->older) {
+    if ((entry->flags & (PATH_LOCAL | PATH_SHARED_TEMPORARY)) == 0 || lstat(entry->path, &status) != 0) continue;
+    watch_stop(watch, entry->flags & PATH_LOCAL ? STAY_LOCAL_WRITE : STAY_IN_PLACE, entry->path);
+    if (entry->flags & PATH_LOCAL) remove(entry->path);
+  }
 }

@@ -1,6 +1,6 @@
 /*
- * Examines each change of a file before it happens. A line may create files and overwrite them, because it can then be repeated with
- * the same result. It is stopped before any other change. Outside the shared directories, it may only have temporary files.
+ * Examines each change of a file before it happens. A line may change only what no other recipe uses: its target, its compiler's outputs
+ * (ownership.h) and its temporary files (name-test.h). It is stopped before any other change, so undo never affects another recipe.
  * All paths are absolute.
  */
 #ifndef PROVISION_CHANGES_H
@@ -12,17 +12,18 @@
 void change_open(struct watch *watch, pid_t pid, const char *path, int flags);
 /* A symbolic link or a special file is created. */
 void change_create(struct watch *watch, const char *path);
-void change_link(struct watch *watch, pid_t pid, const char *from, const char *to);
-/* A process calls flock(2), which excludes only the processes of one machine if a server has the file on a disk of its own. */
-void change_lock(struct watch *watch, const char *path);
-void change_mkdir(struct watch *watch, pid_t pid, const char *path, mode_t mode);
+void change_link(struct watch *watch, const char *from, const char *to);
+/* A process locks a file, which shows that others use it. */
+void change_lock(struct watch *watch, pid_t pid, const char *path);
+/* Returns false if the path exists. The call must then fail, even if another recipe removes the path before it runs. */
+bool change_mkdir(struct watch *watch, pid_t pid, const char *path);
 void change_remove(struct watch *watch, const char *path);
 /* `flags` are those of renameat2(2). */
 void change_rename(struct watch *watch, const char *from, const char *to, unsigned flags);
 /* The mode, owner or times of a file are set. */
 void change_attributes(struct watch *watch, const char *path);
 
-/* Removes the local files that the ended line has left. If it has left any, its result is not at home, so it is stopped. */
+/* Stops the ended line if it has left a temporary file, which may be a result. Removes those that make's machine cannot reach. */
 void changes_finish(struct watch *watch);
 
 #endif

@@ -22,6 +22,7 @@
 #include "../common/words.h"
 #include "calls.h"
 #include "changes.h"
+#include "name-test.h"
 #include "uses.h"
 
 /* A line that waits for input makes no system calls, so the tracer also wakes at this interval. */
@@ -46,9 +47,9 @@ static bool has_plain_locale(void) {
 
 /* Returns the list of inherited descriptors, or NULL if the settings are missing. */
 static char *read_settings(struct watch *watch) {
-  const char *text = getenv(WATCH_VARIABLE);
+  const char *name = getenv(WATCH_VARIABLE) != NULL ? WATCH_VARIABLE : RELEASED_WATCH_VARIABLE, *text = getenv(name);
   char *rest = text == NULL ? NULL : must(strdup(text));
-  unsetenv(WATCH_VARIABLE);
+  unsetenv(name);
   watch->marker = strsep(&rest, "\n");
   const char *options = strsep(&rest, "\n");
   char *descriptors = strsep(&rest, "\n");
@@ -57,6 +58,7 @@ static char *read_settings(struct watch *watch) {
   if (rest == NULL || strlen(watch->marker) != MARKER_BYTES) return NULL;
   watch->compiles = strchr(options, WATCH_COMPILES) != NULL;
   watch->any_architecture = strchr(options, WATCH_ANY_ARCHITECTURE) != NULL;
+  watch->has_target_copy = strchr(options, WATCH_TARGET_COPY) != NULL;
   watch->has_plain_locale = has_plain_locale();
   return descriptors;
 }
@@ -167,6 +169,7 @@ static int follow_line(struct watch *watch, pid_t first, int placeholder) {
       result = status;
       lingering = 0;
     }
+    if (pid > 0 && !WIFSTOPPED(status)) name_test_end(watch, pid);
     /* A pipeline or a test driver would hide this failure. */
     if (pid > 0 && is_killed_by_node(watch, status)) watch_stop(watch, STAY_FAILED, "");
     if (has_ticked) {
@@ -190,8 +193,7 @@ int mpwatch_main(int argc, char **argv) {
     return 2;
   }
   resolve_target(&watch, argv[2]);
-  watch.may_log = watch.compiles;
-  for (int i = 4; i < argc; i++) watch.may_log &= strstr(argv[i], ">>") == NULL && strstr(argv[i], "tee ") == NULL;
+  watch.recipe = recipe_read(argv + 4, "make", argv[2]);
   const int placeholder = create_placeholder(&watch);
   const pid_t first = placeholder < 0 ? -1 : start_line(&watch, placeholder, descriptors, argv + 3);
   int status = 0;

@@ -11,11 +11,16 @@
 #define PROVISION_REPORT_H
 
 #define WATCH_MODE "--mpmake-watch"
-#define WATCH_VARIABLE "MPMAKE_WATCH"
+/* A node of release 0.5.0 lets a line change the files of other recipes. It does not know this name, and so refuses the line. */
+#define WATCH_VARIABLE "MPMAKE_WATCH_2"
+/* A home node of release 0.5.0 sends the same lines under this name, and understands all records. */
+#define RELEASED_WATCH_VARIABLE "MPMAKE_WATCH"
+#define SAVED_BYTES_MOST (1 << 20)
 #define MARKER_BYTES 16
 
 enum watch_option {
   WATCH_COMPILES = 'c',
+  WATCH_TARGET_COPY = 't',      /* make's machine can restore the target without a record */
   WATCH_ANY_ARCHITECTURE = 'a', /* the user has declared that the nodes' own programs give the same results */
 };
 
@@ -28,8 +33,7 @@ enum record_type {
   RECORD_TRUNCATED = 'T', /* a shared file that existed, and that the line has overwritten without saving it */
   RECORD_CONTENT = 'D',   /* a part of the file of the next RECORD_SAVED, in hexadecimal */
   RECORD_SAVED = 'B',     /* a shared file before its change: the octal mode, inode, seconds and nanoseconds of its time, and path */
-  RECORD_ATTRIBUTES = 'M', /* the same fields, for a file whose content stays */
-  RECORD_LOCK = 'K',      /* a lock file, which other lines may be holding by the time that this one is undone */
+  RECORD_UNWRITTEN = 'W', /* the line has only opened this file to lock it, so any new content comes from another process */
   RECORD_STOPPED = 'S',   /* the line cannot run on a node: 'A' plus the number of an enum stay, then the detail */
   RECORD_END = 'E',       /* the report is complete */
 };

@@ -11,12 +11,10 @@ enum path_flag {
   PATH_OPENED = 4,     /* an opening of exactly this text has been examined */
   PATH_REPORTED = 8,
   PATH_READ = 16,      /* the line has opened the file for reading */
-  PATH_OWNED = 32,     /* the line has created or overwritten the file, so all of its content comes from the line */
+  PATH_OWNED = 32,     /* the file is the line's own, and its undo has been reported */
   PATH_LOCAL = 64,     /* the line has created the file outside the shared directories */
-  PATH_REMOVABLE = 128, /* the line has created the directory, which is removed if the line is undone */
-  PATH_MISSED = 256,   /* the line has looked for the resolved path and not found it */
-  PATH_ALIAS = 512,    /* the line has created this name as a hard link to a file that is not its own */
-  PATH_MADE = 1024,    /* the line has created the directory, which stays if the line is undone */
+  PATH_SHARED_TEMPORARY = 128, /* the line has created the shared file, and has to remove it again */
+  PATH_PRIVATE = 256,  /* the line has created the file with a random name, or below a directory with one */
 };
 
 struct resolved {

@@ -5,14 +5,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define SAVED_BYTES_MOST (1 << 20)
 /* A record with this many bytes in hexadecimal fits into one atomic write. */
 #define BYTES_PER_RECORD 2000
 
-static void report_state(const struct watch *watch, enum record_type type, const char *path, const struct stat *status) {
+static void report_state(const struct watch *watch, const char *path, const struct stat *status) {
   char text[PATH_MAX + 100];
   snprintf(text, sizeof text, "%o %llu %lld %ld %s", (unsigned)status->st_mode, (unsigned long long)status->st_ino, (long long)status->st_mtim.tv_sec, status->st_mtim.tv_nsec, path);
-  report_add(watch, type, text);
+  report_add(watch, RECORD_SAVED, text);
   report_flush();
 }
 
@@ -45,11 +44,6 @@ bool save_file(const struct watch *watch, const char *path) {
   const ssize_t length = S_ISLNK(status.st_mode) ? readlink(path, (char *)bytes, sizeof bytes) : S_ISREG(status.st_mode) ? read_file(path, bytes, sizeof bytes) : -1;
   if (length != status.st_size) return false;
   report_content(watch, bytes, (size_t)length);
-  report_state(watch, RECORD_SAVED, path, &status);
+  report_state(watch, path, &status);
   return true;
-}
-
-void save_attributes(const struct watch *watch, const char *path) {
-  struct stat status;
-  if (stat(path, &status) == 0) report_state(watch, RECORD_ATTRIBUTES, path, &status);
 }

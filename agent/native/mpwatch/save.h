@@ -7,7 +7,4 @@
 /* Saves a regular file or a symbolic link. Returns false if it is too large, or could not be restored. */
 bool save_file(const struct watch *watch, const char *path);
 
-/* Saves only the mode and the modification time. */
-void save_attributes(const struct watch *watch, const char *path);
-
 #endif

@@ -113,7 +113,6 @@ void use_pending(struct watch *watch) {
   else if (watch->pending_is_read && S_ISFIFO(resolved.mode) && (entry->flags & PATH_OWNED) == 0) watch_stop(watch, STAY_MACHINE, resolved.path);
   else use_resolved(watch, watch->pending, &resolved);
   if (watch->pending_is_read && resolved.mode != 0) entry->flags |= PATH_READ;
-  if (resolved.mode == 0) entry->flags |= PATH_MISSED;
   watch->pending[0] = '\0';
 }
 

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
+#include "../mpsh/recipe.h"
 #include "../mpsh/stay.h"
 #include "path-table.h"
 #include "report.h"
@@ -14,7 +15,10 @@
 struct watch {
   const char *marker, *ignored, *shared;
   bool compiles, any_architecture, has_plain_locale;
-  bool may_log;         /* the line is a compilation, and only the programs that it starts append to files */
+  bool has_target_copy;
+  pid_t target_opener; /* the process that has opened the target without changing its content, or 0 */
+  struct recipe recipe;
+  struct name_test *name_tests;
   bool has_sent_signal;
   char target[PATH_MAX]; /* resolved */
   struct stat placeholder; /* the file that stands in for the descriptors that the line inherits at home */

@@ -1,0 +1,45 @@
+#define _GNU_SOURCE
+#include "ownership.h"
+
+#include <string.h>
+
+#include "../common/words.h"
+
+/* These are objects, dependency lists and the other by-products of compilers, libtool, automake and Kbuild. An omission only costs speed. */
+static const char output_suffixes[] =
+    "o obj os lo loT d dd dt dep deps P pp Po Tpo TPo Plo TPlo cmd tmp gcno gcda dwo su ci s i ii bc ll lst gch pch ddi rlib rmeta";
+
+/* A recipe writes its target under such a name, and then renames it. */
+static const char draft_endings[] = ".tmp .tmp.* .temp .new .part -t -tmp";
+
+static bool has_stem(const char *name, const char *stem, size_t length) {
+  static const char *const prefixes[] = {"", ".", "lib", ".tmp_"};
+  for (size_t i = 0; length > 0 && i < sizeof prefixes / sizeof *prefixes; i++) {
+    const size_t start = strlen(prefixes[i]);
+    if (strncmp(name, prefixes[i], start) != 0 || strncmp(name + start, stem, length) != 0) continue;
+    if (name[start + length] == '\0' || name[start + length] == '.' || name[start + length] == '-') return true;
+  }
+  return false;
+}
+
+static bool is_named_after(const char *name, const char *path) { return has_stem(name, last_part(path), stem_length(last_part(path))); }
+
+static bool is_output(const struct watch *watch, const char *name) {
+  const struct recipe *recipe = &watch->recipe;
+  const char *suffix = strrchr(name, '.');
+  /* rustc also links. */
+  if (suffix == NULL || is_listed(".a .so .wasm", suffix)) return recipe->is_crate && is_named_after(name, recipe->output);
+  /* A name that extends an object's whole name belongs to that object. */
+  const char *object = last_part(watch->target);
+  if (is_listed("*.o *.lo *.obj", object) && has_stem(name, object, strlen(object))) return strcmp(suffix, ".lock") != 0;
+  if (!is_listed(output_suffixes, suffix + 1)) return false;
+  return is_named_after(name, watch->target) || is_named_after(name, recipe->output) || is_named_after(name, recipe->source);
+}
+
+enum ownership ownership_of(const struct watch *watch, const char *path) {
+  const size_t length = strlen(watch->target);
+  if (strcmp(path, watch->target) == 0) return OWN_TARGET;
+  if (watch->compiles && is_output(watch, last_part(path))) return OWN_OUTPUT;
+  if (watch->compiles && is_listed("*.mod *.mod0 *.smod *.smod0", path)) return OWN_MODULE;
+  return length > 0 && strncmp(path, watch->target, length) == 0 && is_listed(draft_endings, path + length) ? OWN_TEMPORARY : OWN_NOT;
+}
