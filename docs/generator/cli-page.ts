@@ -22,7 +22,8 @@ export function commandTree(): Command {
 /** The environment variables that mpmake reads. */
 export const mpmakeVariables: Readonly<Record<string, string>> = {
   MPMAKE_HOME: "Patterns of targets that are always built locally, separated by spaces.",
-  MPMAKE_IGNORE: "Patterns of paths that may differ on the nodes, separated by spaces.",
+  MPMAKE_REMOTE: "Patterns of targets whose lines run on a node once, unobserved and with live output.",
+  MPMAKE_IGNORE: "Patterns of paths that may differ or be changed on the nodes, separated by spaces.",
   MPMAKE_SLOTS: "The number of recipe lines that may run on other nodes at once.",
   MPMAKE_SUMMARY: "If set, the same as `--summary`.",
   MPMAKE_MAKE: "The make program to run. The default is `make`.",

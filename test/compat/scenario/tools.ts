@@ -81,6 +81,7 @@ export const tools: Step[] = [
   exec("mpmake -s -j2 -C project NAME=test", text),
   fails(exec("mpmake -s -C project bad")),
   exec("mpmake --summary --force-remote --architecture any -s -C project", text),
+  exec("mpmake -s -C project MPMAKE_REMOTE=a", text),
   exec("mpmake -j 2 --run sh -c 'run/native/bin/mpcc echo compiled'", text),
   fails(exec("mpmake --run sh -c 'exit 7'")),
   exec("mpcc echo outside a build", text),
