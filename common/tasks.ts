@@ -3,7 +3,7 @@
  *
  * While a node has a task, the response to each of its reports has the header `Provision-Task`. The agent then sends:
  *
- *     POST /task          credential   {}            200: AssignedTask; 204: there is none any more
+ *     POST /task          credential   TaskRequest   200: AssignedTask; 204: there is none any more
  *     POST /task-result   credential   TaskOutcome   204
  *
  * An agent that restarts fetches the task again, so every task must be safe to repeat.
@@ -51,12 +51,36 @@ export type NetworkTask = { kind: "network"; token: string; peer?: string };
 /** Peers get the same `maxBytes` for their buffers, because a smaller buffer stays in the CPU's caches and seems faster. */
 export type ComputeTask = { kind: "compute"; maxBytes: number };
 
-export type Task = BmcTask | NetworkTask | ComputeTask;
+/** `vlans` has the IDs of the VLANs that the bond carries. */
+export type BondToTest = { name: string; nics: readonly string[]; vlans: readonly number[] };
+
+/** All nodes of one check get the same `token`, of 32 hexadecimal digits, by which they recognize one another's frames. */
+export type CablesTask = { kind: "cables"; token: string; bonds: readonly BondToTest[] };
+
+/** `detail` explains a state other than `ok`. */
+export type CableResult = { bond: string; nic: string; state: "ok" | "wrong" | "unknown"; detail?: string };
+
+export type Task = BmcTask | NetworkTask | ComputeTask | CablesTask;
+
+/** An agent that lists no kinds knows only these, and would run any other task as a speed test. */
+export const firstTaskKinds: readonly Task["kind"][] = ["bmc", "network", "compute"];
+
+export const taskKinds: readonly Task["kind"][] = [...firstTaskKinds, "cables"];
+
+/** `kinds` lists the tasks that the agent can run. The head of an earlier release ignores it. */
+export type TaskRequest = { kinds?: readonly string[] };
 
 export type AssignedTask = { id: string; task: Task };
 
 /** `cpu` is in MB/s hashed, `memory` in MB/s copied, and `network` in Mbit/s received. `mac` is that of the BMC. */
-export type TaskResult = { error?: string; mac?: string; cpu?: number; memory?: number; network?: number };
+export type TaskResult = {
+  error?: string;
+  mac?: string;
+  cpu?: number;
+  memory?: number;
+  network?: number;
+  cables?: readonly CableResult[];
+};
 
 export type TaskOutcome = TaskResult & { id: string };
 

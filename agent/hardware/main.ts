@@ -4,6 +4,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { messageOf, orUndefined } from "../../common/errors.ts";
 import type { Task, TaskResult } from "../../common/tasks.ts";
 import { setUpBmc } from "./bmc-setup.ts";
+import { testCables } from "./cable-test.ts";
 import { measureThread, testCompute, type WorkerInput } from "./compute-test.ts";
 import { openIpmiDevice } from "./ipmi-device.ts";
 import { testNetwork } from "./network-test.ts";
@@ -21,6 +22,7 @@ async function run(): Promise<TaskResult> {
   // A test must not inherit the agent's priority, or its protection from the OOM killer.
   orUndefined(() => setPriority(0));
   orUndefined(() => writeFileSync("/proc/self/oom_score_adj", "1000"));
+  if (task.kind === "cables") return { cables: await testCables(task) };
   return task.kind === "network"
     ? { network: await testNetwork(task) }
     : testCompute(task, process.argv[1] ?? "");

@@ -4,6 +4,7 @@ import {
   type AssignedTask,
   type Task,
   taskErrorLimit,
+  taskKinds,
   taskLimitMs,
   type TaskOutcome,
   type TaskResult,
@@ -36,7 +37,12 @@ export class TaskRunner {
     this.#isBusy = true;
     const { head, run, say } = this.#deps;
     try {
-      const { status, body } = await head.post("/task", secret, {}, { limitMs: requestLimitMs });
+      const { status, body } = await head.post(
+        "/task",
+        secret,
+        { kinds: taskKinds },
+        { limitMs: requestLimitMs },
+      );
       if (status !== 200) return;
       const { id, task } = JSON.parse(body) as AssignedTask;
       if (this.#last?.id !== id) {

@@ -32,6 +32,7 @@ import {
   overlayRequestSchema,
   phaseReportSchema,
   taskOutcomeSchema,
+  taskRequestSchema,
   tpmChallengeRequestSchema,
   wipeRequestSchema,
 } from "../../state/model/node-reports.ts";
@@ -123,7 +124,11 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const { node } = memberOf(deps, request);
     if (!deps.access.isNode(node, { address: clientAddress(request) }))
       throw refusal(deps, request, node, "a request for a task from another address than the node's");
-    const task = deps.nodeReports.task(node, isEncrypted(request));
+    const task = deps.nodeReports.task(
+      node,
+      isEncrypted(request),
+      checked(taskRequestSchema, request.body ?? {}),
+    );
     if (task === undefined) response.status(204).end();
     else response.json(task);
   });

@@ -8,7 +8,7 @@ import type { Heartbeat, HeartbeatOutcome } from "../../../common/heartbeat.ts";
 import type { IncidentBatch } from "../../../common/incidents.ts";
 import type { KernelMessage } from "../../../common/kernel-messages.ts";
 import type { NextBoot, NextBootRequest } from "../../../common/next-boot.ts";
-import type { AssignedTask, TaskOutcome } from "../../../common/tasks.ts";
+import type { AssignedTask, TaskOutcome, TaskRequest } from "../../../common/tasks.ts";
 import type { NodeTasks } from "../../nodes/tasks/node-tasks.ts";
 import { bootOfToken } from "../../netboot/boot/boot-number.ts";
 import type { Proof } from "../../netboot/boot/credentials.ts";
@@ -143,8 +143,8 @@ export class NodeReportUseCases {
   }
 
   /** Returns the task that waits for a node. */
-  task(node: ClusterNode, isEncrypted: boolean): AssignedTask | undefined {
-    return this.#deps.tasks.fetch(node, isEncrypted);
+  task(node: ClusterNode, isEncrypted: boolean, request: TaskRequest): AssignedTask | undefined {
+    return this.#deps.tasks.fetch(node, isEncrypted, request);
   }
 
   taskResult(node: ClusterNode, outcome: TaskOutcome): void {

@@ -16,6 +16,7 @@ import type { PowerUseCases } from "../power/use-cases.ts";
 import type { NodeTasks } from "../tasks/node-tasks.ts";
 import { type BmcReading, compareBmcData } from "./bmc-data.ts";
 import { checkBmc } from "./bmc-state.ts";
+import { checkBondCables } from "./bond-cables.ts";
 import { checkCabling } from "./cabling.ts";
 import { compareHardware } from "./hardware.ts";
 import { LastReport } from "./last-report.ts";
@@ -109,6 +110,8 @@ export class RackCheckUseCases {
           this.#testSpeed(kind, speedTests, results, signal),
         ]),
       );
+      // This test comes last, because starting it would make a node with one CPU seem too busy for the speed tests.
+      await checkBondCables(present, this.#deps, results, signal);
     }
     if (signal.aborted) throw new AppError("unavailable", "the check was cancelled");
     return { range, dryRun, speedTests, atMs: Date.now(), ...(await reportOf(nodes, kinds, results)) };

@@ -1,9 +1,11 @@
 import { randomUUID } from "node:crypto";
 import {
   type AssignedTask,
+  firstTaskKinds,
   type Task,
   taskLimitMs,
   type TaskOutcome,
+  type TaskRequest,
   type TaskResult,
 } from "../../../common/tasks.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
@@ -12,6 +14,8 @@ import type { ClusterNode } from "../../state/model/node.ts";
 /** An agent learns of a task with its next heartbeat, unless it is still running one that was cancelled. */
 const fetchLimitMs = 60_000;
 const resultLimitMs = taskLimitMs + 20_000;
+
+const olderAgent = "the node runs the agent of an earlier release; reboot it";
 
 type Entry = AssignedTask & {
   finish: (result: TaskResult) => void;
@@ -33,7 +37,7 @@ export class NodeTasks {
     if (this.#tracker.stateOf(node).phase !== "up") return "the node is not up";
     const report = this.#tracker.reportOf(node);
     if (report === undefined) return "the node has not sent a report yet";
-    return report.takesTasks ? undefined : "the node runs the agent of an earlier release; reboot it";
+    return report.takesTasks ? undefined : olderAgent;
   }
 
   /** Runs a task after the node's earlier ones. Never rejects. */
@@ -67,9 +71,17 @@ export class NodeTasks {
   }
 
   /** Returns the task for a node that asks for it. A task with a secret fails unless the request `isEncrypted`. */
-  fetch({ id: nodeId }: ClusterNode, isEncrypted: boolean): AssignedTask | undefined {
+  fetch(
+    { id: nodeId }: ClusterNode,
+    isEncrypted: boolean,
+    { kinds = firstTaskKinds }: TaskRequest = {},
+  ): AssignedTask | undefined {
     const entry = this.#queues.get(nodeId)?.[0];
     if (entry === undefined) return undefined;
+    if (!kinds.includes(entry.task.kind)) {
+      entry.finish({ error: olderAgent });
+      return undefined;
+    }
     if (entry.task.kind === "bmc" && !isEncrypted) {
       entry.finish({ error: "the node does not use TLS; rebuild its image and reboot it" });
       return undefined;

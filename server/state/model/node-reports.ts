@@ -4,7 +4,7 @@ import { type IncidentBatch, incidentLimits } from "../../../common/incidents.ts
 import type { CertificateRequest } from "../../../common/membership.ts";
 import type { NextBootRequest } from "../../../common/next-boot.ts";
 import { waitTextLimit } from "../../../common/readiness.ts";
-import { taskErrorLimit, type TaskOutcome } from "../../../common/tasks.ts";
+import { taskErrorLimit, type TaskOutcome, type TaskRequest } from "../../../common/tasks.ts";
 import { z } from "zod";
 import { identifierLimits } from "../../../common/hardware-identifiers.ts";
 import {
@@ -269,6 +269,17 @@ export const incidentBatchSchema: z.ZodType<IncidentBatch> = z.strictObject({
     .max(incidentLimits.count),
 });
 
+export const taskRequestSchema: z.ZodType<TaskRequest> = z.object({
+  kinds: z.array(word).max(64).exactOptional(),
+});
+
+const cableResult = z.strictObject({
+  bond: word,
+  nic: word,
+  state: z.enum(["ok", "wrong", "unknown"]),
+  detail: z.string().max(taskErrorLimit).exactOptional(),
+});
+
 export const taskOutcomeSchema: z.ZodType<TaskOutcome> = z.strictObject({
   id: word,
   error: z.string().max(taskErrorLimit).exactOptional(),
@@ -276,6 +287,7 @@ export const taskOutcomeSchema: z.ZodType<TaskOutcome> = z.strictObject({
   cpu: size.exactOptional(),
   memory: size.exactOptional(),
   network: size.exactOptional(),
+  cables: z.array(cableResult).max(256).exactOptional(),
 });
 
 export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({

@@ -13,7 +13,7 @@ import { writeTextFile } from "../../text-file.ts";
 
 const text: CommandText = {
   summary: "compare nodes with their peers, and name the odd ones out",
-  description: `Compares each node with the other machines of its kind in the range: memory, CPUs, disks, GPUs, NICs, link speed, PCIe link width, firmware versions and BIOS settings. It also checks the cabling against the plan, reads the health and the event logs from the BMCs, tests the speed of the CPUs, the memory and the network, and lists the nodes that never came up. The output ends with what could not be checked.
+  description: `Compares each node with the other machines of its kind in the range: memory, CPUs, disks, GPUs, NICs, link speed, PCIe link width, firmware versions and BIOS settings. It also checks the cabling against the plan and the standby cables of bonds, reads the health and the event logs from the BMCs, tests the speed of the CPUs, the memory and the network, and lists the nodes that never came up. The output ends with what could not be checked.
 
 Machines of the same vendor and model are one kind, unless the setting machineKind divides them. The speed tests load each idle node for a few seconds, and omit busy ones. Nothing is changed or drained.`,
   examples: [
