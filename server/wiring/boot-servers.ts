@@ -256,13 +256,17 @@ function overlaysOf(core: Core): Overlays {
     initrds: core.initrds,
     scriptedImage: (node) => bootPlans.scriptedImage(node),
     identify: (node, { identity, ...caller }) => core.identities.admit(node, caller, identity),
-    publicArchive: (node, bootId, image) =>
-      overlayArchive([
+    publicArchive: async (node, bootId, image) => {
+      const nics = await core.nodeNics.filesFor(node);
+      return overlayArchive([
         ...nodeFiles.publicPart(node, directory, bootId, image),
+        ...nics,
         { ...textFile("/provision/tpm.env", initrdSettings(core.identities.rulesOf(node))), place: "initrd" },
-      ]),
+      ]);
+    },
     secretArchive: async (node, token, image) => {
       const files = await core.overlay(node, token, image);
+      core.nodeNics.boots(node);
       return overlayArchive(hasTlsInitrd(image) ? files.filter((file) => !isPublic(file)) : files);
     },
   });

@@ -121,7 +121,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   });
   tracker.subscribe(recoveryHistory.observe);
   const { crashProblemOf } = recoveryHistory;
-  const { nodeChecks, healthDrains } = createHealth({ ...base, ...tracking, crashProblemOf });
+  const { nodeChecks, healthDrains, nodeNics } = createHealth({ ...base, ...tracking, crashProblemOf });
 
   // These decide which client may boot as a node, and which TPM it must have.
   const bootAccess: BootAccessParts = createBootAccess({
@@ -174,6 +174,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     stores.oneTimeOrders,
     jobRules,
     recoveryHistory,
+    nodeNics,
     nodeChecks,
     healthDrains,
     stores.rolloutStore,
@@ -184,6 +185,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   inventory.onCommit(() => void frontend.sync());
   inventory.onCommit(() => exchanges.prune());
   inventory.onCommit(() => bootFiles.initrds.prune());
+  inventory.onCommit(() => nodeNics.prune());
 
   let running: RunningHead | undefined;
   const core: Omit<Core, "useCases"> = {
@@ -195,6 +197,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     leaseLog,
     journals,
     unknownBmcs: new UnknownBmcs(),
+    nodeNics,
     nodeChecks,
     healthDrains,
     recoveryHistory,
@@ -219,6 +222,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
       await bootFiles.smallInitrds.stop();
       await bootFiles.initrds.stop();
       await nodeChecks.stop();
+      await nodeNics.stop();
       await recoveryHistory.stop();
       await leaseLog.close();
       await database.close();

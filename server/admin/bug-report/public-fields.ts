@@ -23,7 +23,7 @@ const siteMaps = namesIn("variables options dhcpOptions registries");
 /** Tables, columns and rows of `settings` that hold what nodes have reported or the head has done. Every viewer can read them. */
 const publicRecords = namesIn(`
   boots boot_events discovered incidents actions node_ports node_groups node_states node_hardware node_storage node_addresses
-  node_exchanges node_recovery node_initrds expected_hardware job_rules wipe_orders kysely_migration kysely_migration_lock
+  node_exchanges node_recovery node_initrds node_nics expected_hardware job_rules wipe_orders kysely_migration kysely_migration_lock
   history.user history.command history.summary history.lines settings.rollout settings.rotation settings.writes
 `);
 

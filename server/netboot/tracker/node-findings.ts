@@ -82,6 +82,10 @@ function hintFor(kind: string, node: string, ip: string): string | undefined {
       `provision reboot ${node}    (if the damage returns, rebuild the image with provision build-image --force)`,
     ],
     ["hardware", `provision health accept ${node}    (if the change is intended)`],
+    [
+      "nic",
+      `provision health accept ${node}    (if the unused NIC has the right cable; then reboot the node)`,
+    ],
     ["gpu", `ssh root@${ip} dmesg    (shows why the driver has not loaded or has lost the GPU)`],
     ["check", `provision show-node ${node} --origins    (shows the command of each health check)`],
     [crashCheck, `provision undrain ${node}    (if the cause of its crashes has been removed)`],

@@ -1,5 +1,7 @@
 import { HealthDrains } from "./drains.ts";
 import { NodeChecks, type NodeChecksDeps } from "./node-checks.ts";
+import { NodeNics } from "../nics/node-nics.ts";
+import type { Config } from "../../state/config/config.ts";
 import { systemClock as clock } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
@@ -9,19 +11,21 @@ import type { Stores } from "../../state/store/stores.ts";
 
 type Deps = Stores &
   Tracking &
-  Pick<NodeChecksDeps, "config" | "directory" | "crashProblemOf"> & { retryLog: Log };
+  Pick<NodeChecksDeps, "directory" | "crashProblemOf"> & { config: Config; retryLog: Log };
 
 /** These take a node that fails a health check out of service. */
-export type Health = { nodeChecks: NodeChecks; healthDrains: HealthDrains };
+export type Health = { nodeChecks: NodeChecks; healthDrains: HealthDrains; nodeNics: NodeNics };
 
 export function createHealth(deps: Deps): Health {
   const { database, directory, jobRules, tracker, retryLog: log } = deps;
+  const nodeNics = new NodeNics({ ...deps, store: new NodeValuesStore(database, "node_nics") });
   const nodeChecks = new NodeChecks({
     ...deps,
+    nodeNics,
     store: new NodeValuesStore(database, "expected_hardware"),
     onUnsaved: (error) => log.error({ error: messageOf(error) }, "cannot save node hardware; retrying"),
     clock,
   });
   const healthDrains = new HealthDrains({ checks: nodeChecks, directory, jobRules, tracker, clock, log });
-  return { nodeChecks, healthDrains };
+  return { nodeChecks, healthDrains, nodeNics };
 }

@@ -19,6 +19,7 @@ import { type HeadExport, isRequiredMount } from "../../state/model/mounts.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { crashCheck } from "../../state/model/recovery.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import type { NodeNics } from "../nics/node-nics.ts";
 import { Clocks } from "./clocks.ts";
 import { failedChecks, type Failure } from "./failures.ts";
 import { gpuProblems, hardwareProblems, nextExpected, summarize } from "./hardware.ts";
@@ -33,6 +34,7 @@ export type NodeChecksDeps = {
   store: NodeValues<HardwareRecord>;
   tracker: Pick<Tracker, "reportOf" | "setFoundProblems">;
   storage: Pick<StorageWatch, "stateOf">;
+  nodeNics: Pick<NodeNics, "reported" | "problemsOf">;
   jobRules: Pick<JobRulesTable, "of">;
   /** Returns the message of the check `crashes`, if the node fails it. */
   crashProblemOf: (node: ClusterNode) => string | undefined;
@@ -111,6 +113,7 @@ export class NodeChecks {
   /** Evaluates a report that the tracker has recorded. Returns the new failures. */
   reported(node: ClusterNode, { hardware, uptimeSeconds }: NodeReport): Failure[] {
     if (hardware !== undefined) {
+      this.#deps.nodeNics.reported(node, hardware);
       const reported = summarize(hardware);
       const expected = this.#records.get(node.id)?.expected ?? reported;
       const isBooting = uptimeSeconds <= bootSeconds;
@@ -240,6 +243,7 @@ export class NodeChecks {
       ...this.changesOf(node),
       ...(crashes === undefined ? [] : [{ kind: "check", subject: crashCheck, message: crashes }]),
       ...(clock === undefined ? [] : [{ kind: "clock", subject: "offset", message: clock }]),
+      ...this.#deps.nodeNics.problemsOf(node),
       ...gpuProblems(gpus ?? []),
     ].map((problem) => ({ ...problem, message: shorten(problem.message, problemLimits.message) }));
   }

@@ -20,7 +20,7 @@ export const healthOperations = {
         summary: "accept that nodes have less memory or fewer CPUs, GPUs or links",
         description: `A node fails a health check if it has less memory or fewer CPUs, GPUs or network links than expected. Each is compared with the highest value seen, so several small losses of memory add up. This command makes the hardware that the node reported last the expected one. The node then takes work again, unless it fails another check or was drained with provision drain.
 
-Added hardware needs no command.`,
+It also accepts a NIC that a node has left unused because its NICs have changed. Check that cable first, and reboot the node afterwards. Other added hardware needs no command.`,
         examples: [
           ["provision health accept n003", "return n003 to service after a memory module was removed"],
           ["provision health accept all --dry-run", "show what is missing on which nodes"],

@@ -2,10 +2,11 @@ import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import { mapInSlices } from "../../base/lib/steps.ts";
+import type { NodeNics } from "../nics/node-nics.ts";
 import type { HealthDrains } from "./drains.ts";
 import type { NodeChecks } from "./node-checks.ts";
 
-type Deps = { directory: Directory; nodeChecks: NodeChecks; healthDrains: HealthDrains };
+type Deps = { directory: Directory; nodeChecks: NodeChecks; healthDrains: HealthDrains; nodeNics: NodeNics };
 type Request = { range: string; dryRun?: boolean };
 
 /** The administrator's actions on health checks. */
@@ -18,15 +19,16 @@ export class HealthUseCases {
 
   /** Makes the hardware that each node reported last the expected one. @throws AppError if the range is invalid */
   async acceptHardware({ range, dryRun = false }: Request): Promise<ChangeResponse> {
-    const { directory, nodeChecks, healthDrains } = this.#deps;
+    const { directory, nodeChecks, healthDrains, nodeNics } = this.#deps;
     const all = await mapInSlices(nodesOfRange(range, directory), (node) => ({
       node,
-      changes: nodeChecks.changesOf(node),
+      changes: [...nodeChecks.changesOf(node), ...nodeNics.changesOf(node)],
     }));
     const { changed = [], unchanged = [] } = Object.groupBy(all, ({ changes }) =>
       changes.length > 0 ? "changed" : "unchanged",
     );
     if (!dryRun && changed.length > 0) {
+      await nodeNics.accept(changed.map(({ node }) => node));
       await nodeChecks.accept(changed.map(({ node }) => node));
       await healthDrains.update();
     }

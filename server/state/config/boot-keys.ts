@@ -43,6 +43,11 @@ export const bootKeys = {
     absolutePath.default(defaultLoaderDirectory),
     "The directory that holds the boot loader files, such as undionly.kpxe and snponly.efi.",
   ),
+  nicNumbering: optional(
+    z.enum(["pci", "firmware"], "expected pci or firmware"),
+    "How `card` and `port` select a NIC at the first boot with that setting. `firmware` counts the mainboard's NICs first, and skips the number of a dead port where that can be seen. `pci`, the default, counts in the order of PCI addresses. `provision init` writes `firmware`.",
+    "firmware",
+  ),
   imageIpxe: optional(
     flag,
     "Whether the head serves the iPXE in the image debian-13 instead of the one in /usr/lib/ipxe, which may be too old to wait for a slow link. Files in another loaderDirectory still take precedence. If unset or false, the head serves its own iPXE. `provision init` writes true.",

@@ -8,6 +8,7 @@ type Table =
   | "expected_hardware"
   | "node_recovery"
   | "node_initrds"
+  | "node_nics"
   | "wipe_orders"
   | "one_time_boots"
   | "member_keys"

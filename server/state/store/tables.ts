@@ -90,6 +90,8 @@ export type Tables = {
   node_recovery: { node_id: number; value: string };
   /** JSON: InitrdRecord */
   node_initrds: { node_id: number; value: string };
+  /** JSON: NicRecord */
+  node_nics: { node_id: number; value: string };
   /** JSON: JobRules */
   job_rules: { node_id: number; value: string };
   /** JSON: SeenAddresses */

@@ -79,19 +79,22 @@ AlternativeNamesPolicy=database onboard slot path mac
 EOF
 }
 
+# The kernel may have given the name of an interface to another NIC, which would then get that interface's settings.
+free_name() {
+    [ -e "$SYS/class/net/$1" ] || return 0
+    read -r _index <"$SYS/class/net/$1/ifindex"
+    ip link set dev "$1" name "port$_index"
+}
+
 # Now, as one name may be another port's still and udev does not exchange names.
 rename_port() { # FROM TO
-    [ -n "$1" ] && [ "$1" != "$2" ] || return 0
-    if [ -e "$SYS/class/net/$2" ]; then
-        read -r _index <"$SYS/class/net/$2/ifindex"
-        ip link set dev "$2" name "port$_index"
-    fi
+    [ "$1" != "$2" ] || return 0
+    free_name "$2"
     ip link set dev "$1" name "$2"
 }
 
 # name_pci_port NAME ADDRESS [NUMBER]: fails if there is no such port.
 name_pci_port() {
-    [ -n "${2-}" ] || return 1
     _current=$(provision_name_at "$2" "${3-}")
     if [ -n "$_current" ] && provision_has_several_ports "$2"; then
         # All ports of a function have the same path.
@@ -102,23 +105,69 @@ name_pci_port() {
     else
         return 1
     fi
-    rename_port "$_current" "$1"
+    if [ -n "$_current" ]; then rename_port "$_current" "$1"; else free_name "$1"; fi
     return 0
 }
 
+# Prints the NICs on the PCI bus for provision-select-nics.awk.
+present_nics() {
+    for _dev in "$SYS"/bus/pci/devices/*; do
+        read -r _class 2>/dev/null <"$_dev/class" || continue
+        case $_class in 0x02* | 0x0c06* | 0x0680*) ;; *) continue ;; esac
+        read -r _vendor <"$_dev/vendor"
+        read -r _device <"$_dev/device"
+        echo "device ${_dev##*/} ${_vendor#0x}:${_device#0x}"
+        provision_ports_at "${_dev##*/}" | while read -r _number _current; do
+            read -r _mac <"$SYS/class/net/$_current/address" && echo "nic $_mac ${_dev##*/} $_number"
+        done
+    done
+}
+
+# Prints the settings of the interfaces for provision-select-nics.awk.
+wanted_nics() {
+    while read -r _word _name _by _what _number; do
+        case "$_word $_by" in
+            'port mac') echo "reserved $_what" ;;
+            'port pci') echo "want $_name pci $_what $_number" ;;
+            'port card') echo "want $_name card $(address_of_card "$_what" "$_number")" ;;
+            stack*) grep -qs '^DHCP=ipv4' "$PLAN/root-$_by.conf" && echo "boot $_name $boot_mac" ;;
+        esac
+    done <"$PLAN/plan"
+}
+
+# omit_port NAME [MAC]: leaves an interface without a NIC. Only the NIC with that MAC address may get the name later.
+omit_port() {
+    echo "provision: no NIC found for interface $1 ($where)"
+    [ -z "${2-}" ] || write_link "$1" "PermanentMACAddress=$2"
+    free_name "$1"
+}
+
+# offer_port NAME ADDRESS NUMBER: reports a NIC that is in doubt. The head reads the start of the message (server/nodes/nics/record.ts).
+offer_port() {
+    mkdir -p "$RUN/provision/problems"
+    printf 'nic\t%s\t%s\n' "$1" "port $3 at $2 is not used, because the machine's NICs have changed and its cable may lead to another network" \
+        >>"$RUN/provision/problems/nics"
+}
+
 name_ports() {
+    _decisions=$({ cat "$PLAN/nics" 2>/dev/null; present_nics; wanted_nics; } | awk -f "${LIB:-/usr/lib}/provision-select-nics.awk")
     while read -r _name _by _what _number; do
         [ -n "$_by" ] || continue
         where="$_by $_what${_number:+ $_number}"
         if [ "$_by" = mac ]; then
             write_link "$_name" "PermanentMACAddress=$_what"
-            rename_port "$(provision_name_of "$_what")" "$_name"
+            if _current=$(provision_name_of "$_what"); then rename_port "$_current" "$_name"; else free_name "$_name"; fi
             continue
         fi
-        _place="$_what $_number"
-        [ "$_by" != card ] || _place=$(address_of_card "$_what" "$_number")
-        # shellcheck disable=SC2086
-        name_pci_port "$_name" $_place || echo "provision: no NIC found for interface $_name ($where)"
+        while read -r _action _subject _nic _port; do
+            case "$_action $_subject" in
+                "use $_name") name_pci_port "$_name" "$_nic" "$_port" || omit_port "$_name" ;;
+                "omit $_name") omit_port "$_name" "$_nic" ;;
+                "offer $_name") offer_port "$_name" "$_nic" "$_port" ;;
+            esac
+        done <<EOF
+$_decisions
+EOF
     done <<EOF
 $(words_of port)
 EOF
@@ -147,6 +196,8 @@ bring() { # LINK: its files, with an address that the head knows
 mkdir -p "$net" "$RUN/provision"
 load_drivers
 wait_for_boot_port
+# A head of an earlier release sends no such file, and its settings count in PCI order.
+grep -qsx 'numbering firmware' "$PLAN/nics" || NUMBERING=pci
 cards=$(provision_cards)
 # On a machine without a card, `znyx` still selects four on-board ports, as existing settings may expect.
 case $cards in

@@ -32,6 +32,7 @@ install() {
     inst_simple "$moddir/provision-head.sh" /usr/lib/provision-head.sh
     inst_simple "$moddir/provision-root.sh" /usr/lib/provision-root.sh
     inst_simple "$moddir/provision-ports.sh" /usr/lib/provision-ports.sh
+    inst_simple "$moddir/provision-select-nics.awk" /usr/lib/provision-select-nics.awk
     inst_simple "$moddir/provision-arguments.sh" /usr/lib/provision-arguments.sh
     install_tpm_support
     # Waits before the initqueue, which knows better what to do when nothing comes up.

@@ -6,11 +6,54 @@
 # the order in which drivers are loaded nor the port that booted changes a name.
 #
 # Some functions have several ports, as on a ConnectX-3. Only their drivers reveal those, so they are numbered after all functions.
+#
+# NUMBERING is the head's key nicNumbering. With `firmware`, the mainboard's NICs come first, and a dead port leaves a gap where that can be seen.
 SYS=${SYS:-/sys}
+NUMBERING=${NUMBERING:-firmware}
 
 # provision_cards [any-quad]: prints a line `CARD PORT ADDRESS` for every Ethernet function, and `CARD PORT ADDRESS NUMBER` for each
 # further port of a function. With `any-quad`, four on-board ports count as a card too.
 provision_cards() {
+    if [ "$NUMBERING" = pci ]; then
+        provision_cards_in_pci_order "$@"
+        return
+    fi
+    provision_cards_in_pci_order "$@" | while read -r _card _port _address _further; do
+        [ -z "$_further" ] && provision_has_onboard_index "$SYS/bus/pci/devices/$_address" || _index=0
+        echo "$_card $_port $_index $_address $_further"
+    done | provision_renumber
+}
+
+# Reads lines `CARD PORT INDEX ADDRESS [NUMBER]`, and prints them with new ports and without the firmware's index.
+# Indexes need not start at 1 or follow the bus, so they become port numbers only if exactly one of an even number of ports is missing.
+provision_renumber() {
+    awk '
+        # Returns the position from 1 to 4 that the function number, or else the device number, gives a port of a card.
+        function positionOnCard(row,    digit) {
+            digit = substr(place[row], length(place[row]) - ((card[row] in hasFunctions) ? 0 : 2), 1)
+            return (index("0123456789abcdef", digit) - 1) % 4 + 1
+        }
+        {
+            card[NR] = $1; port[NR] = $2; position[NR] = $3 + 0; place[NR] = $4 (NF > 4 ? " " $5 : "")
+            if ($4 !~ /0$/) hasFunctions[$1] = 1
+        }
+        END {
+            for (row = 1; row <= NR; row++) {
+                name = card[row]
+                if (name != "onboard") position[row] = positionOnCard(row)
+                if (!position[row]) continue
+                if (position[row] <= last[name]) isUnordered[name] = 1
+                last[name] = position[row]
+                port[row] = ++count[name]
+            }
+            for (name in count) hasGap[name] = count[name] % 2 && last[name] == count[name] + 1 && !(name in isUnordered)
+            others = count["onboard"] + hasGap["onboard"]
+            for (row = 1; row <= NR; row++)
+                print card[row], (!position[row] ? ++others : hasGap[card[row]] ? position[row] : port[row]), place[row]
+        }'
+}
+
+provision_cards_in_pci_order() {
     _nics='' _further='' _seen='' _ports='' _number=0 _builtin=''
     for _dev in "$SYS"/bus/pci/devices/*; do
         read -r _class 2>/dev/null <"$_dev/class" || continue
@@ -87,7 +130,8 @@ provision_is_card() {
         onboard) return 1 ;;
     esac
     case " $_builtin " in *" $1 "*) return 1 ;; esac
-    [ "$(printf %s "$_nics" | grep -c " $1\$")" = 4 ]
+    case $NUMBERING/$(printf %s "$_nics" | grep -c " $1\$") in */4 | firmware/3) return 0 ;; esac
+    return 1
 }
 
 # provision_ports_at ADDRESS: prints `NUMBER NAME` for each Ethernet port of a PCI function, in order. NUMBER is the kernel's dev_port plus 1.

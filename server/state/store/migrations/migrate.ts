@@ -30,6 +30,7 @@ import * as serialNumbers from "./0021-serial-numbers.ts";
 import * as nodeInitrds from "./0022-node-initrds.ts";
 import * as bmcAccounts from "./0023-bmc-accounts.ts";
 import * as oneTimeBoots from "./0024-one-time-boots.ts";
+import * as nodeNics from "./0025-node-nics.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -57,6 +58,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0022-node-initrds": nodeInitrds,
     "0023-bmc-accounts": bmcAccounts,
     "0024-one-time-boots": oneTimeBoots,
+    "0025-node-nics": nodeNics,
   };
 }
 
