@@ -56,6 +56,7 @@ function activeKeys(values: ConfigValues): Record<string, unknown> {
     ...Object.fromEntries(plainKeys.map((key) => [key, values[key]])),
     version: configVersion,
     imageIpxe: true,
+    nicNumbering: "firmware",
     smallInitrds: values.smallInitrds ?? true,
     dhcp: dhcpMode === undefined ? undefined : { mode: dhcpMode },
     tftp: tftpSinglePort === undefined ? undefined : { singlePort: tftpSinglePort },

@@ -61,7 +61,7 @@ export const networkInterface = thing({
   ),
   port: optional(
     whole(1, 64, "a NIC number on the card"),
-    "The NIC's position on the card, counted from 1 in the order of PCI addresses. With `pci`, the port of a card that has several at that address.",
+    "The NIC's position on the card, counted from 1 as `nicNumbering` describes. The interface then keeps that NIC when others die or are added. With `pci`, the port of a card that has several at that address.",
   ),
   pci: optional(pciAddress, "The NIC's PCI address, such as `0000:02:04.0`."),
   ...addressing,
