@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { NicReport, NodeProblem } from "../../../common/contract.ts";
 
-/** `port` counts the ports of one PCI function from 1. */
+/** `port` counts the ports of one PCI function from 1. `model` includes the subsystem IDs, in which cards with the same chip differ. */
 export type Nic = { name: string; mac: string; address: string; port: number; model: string };
 
 /** An interface that selects its NIC by position. `selector` is a text such as `card onboard 2` or `pci 0000:03:00.0`. */
@@ -30,12 +30,12 @@ export const emptyRecord: NicRecord = { assignments: [], known: [], reported: []
 export function pciNics(reports: readonly NicReport[]): Nic[] {
   return reports
     .filter(({ driver }) => !driver.endsWith("vf"))
-    .map(({ name, mac, pciAddress = "", port, pciId = "0" }) => ({
+    .map(({ name, mac, pciAddress = "", port, pciId, pciSubsystemId }) => ({
       name,
       mac,
       address: pciAddress,
       port: port + 1,
-      model: pciId,
+      model: [pciId, pciSubsystemId].join(":"),
     }))
     .filter(({ mac, address, model }) => [mac, address, model].every((word) => /^[0-9a-f:.]+$/.test(word)));
 }

@@ -114,9 +114,11 @@ present_nics() {
     for _dev in "$SYS"/bus/pci/devices/*; do
         read -r _class 2>/dev/null <"$_dev/class" || continue
         case $_class in 0x02* | 0x0c06* | 0x0680*) ;; *) continue ;; esac
-        read -r _vendor <"$_dev/vendor"
-        read -r _device <"$_dev/device"
-        echo "device ${_dev##*/} ${_vendor#0x}:${_device#0x}"
+        _model=''
+        for _file in vendor device subsystem_vendor subsystem_device; do
+            read -r _id 2>/dev/null <"$_dev/$_file" && _model=$_model:${_id#0x}
+        done
+        echo "device ${_dev##*/} ${_model#:}"
         provision_ports_at "${_dev##*/}" | while read -r _number _current; do
             read -r _mac <"$SYS/class/net/$_current/address" && echo "nic $_mac ${_dev##*/} $_number"
         done

@@ -135,6 +135,12 @@ test("an identical replacement is used at once, and another model after accept o
   assert.doesNotMatch(problems(), /nic lan/);
 });
 
+test("a card that has the chip and the address of a dead on-board NIC does not replace it", async (t) => {
+  const { boot } = await site(t, lans);
+  await boot([chip("01", "01"), chip("02", "02")]);
+  assert.equal(await boot([chip("01", "01"), chip("02", "a1", { subsystem: "0x8086" })]), "lan0=01");
+});
+
 test("identical cards that have changed places wait for accept", async (t) => {
   const { boot, accept } = await site(t, lans);
   await boot([chip("01", "01"), chip("02", "02")]);

@@ -38,6 +38,7 @@ export function machine(t: TestContext, nics: readonly Nic[]) {
       vendor: `0x${vendor}`,
       device: `0x${model}`,
       subsystem_vendor: subsystem,
+      subsystem_device: "0x0001",
       modalias: `pci:v${vendor}`,
     }))
       write(join(device, file), text);
