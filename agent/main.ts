@@ -5,6 +5,7 @@ import { messageOf } from "../common/errors.ts";
 import { taskProgram } from "../common/tasks.ts";
 import { type Confinement, confineProcesses } from "./confinement/confinement.ts";
 import { type AgentChecks, agentChecks } from "./health/agent-checks.ts";
+import type { DiskHealth } from "./health/disk-health.ts";
 import { nvidiaDeviceCreator } from "./health/nvidia-devices.ts";
 import { IncidentQueue } from "./incidents/queue.ts";
 import { watchIncidents } from "./incidents/watch.ts";
@@ -178,6 +179,7 @@ async function run(): Promise<void> {
           waitingFor: () => readiness.current()?.text,
         },
         rootKeeper,
+        checks.disks,
       ),
       waitingFor: () => {
         const wait = readiness.current();
@@ -238,6 +240,7 @@ async function run(): Promise<void> {
 class NodeMachine extends System {
   readonly #ports: readonly string[];
   readonly #rootKeeper: RootKeeper;
+  readonly #diskHealth: DiskHealth;
   readonly #createNvidiaDevices = nvidiaDeviceCreator(runBriefly);
   readonly jobs: () => JobsReport | undefined;
   readonly problems: () => readonly NodeProblem[];
@@ -249,8 +252,10 @@ class NodeMachine extends System {
     jobs: () => JobsReport | undefined,
     { problems, pendingChecks, waitingFor }: Pick<NodeMachine, "problems" | "pendingChecks" | "waitingFor">,
     rootKeeper: RootKeeper,
+    diskHealth: DiskHealth,
   ) {
     super();
+    this.#diskHealth = diskHealth;
     this.#rootKeeper = rootKeeper;
     this.problems = problems;
     this.pendingChecks = pendingChecks;
@@ -262,7 +267,11 @@ class NodeMachine extends System {
   override hardware(): Hardware {
     const hardware = super.hardware();
     this.#createNvidiaDevices(hardware.gpus);
-    return hardware;
+    return { ...hardware, disks: this.#diskHealth.watch(hardware.disks) };
+  }
+
+  override outline(): string {
+    return super.outline() + this.#diskHealth.outline();
   }
 
   missingPorts(): readonly string[] {
@@ -342,12 +351,14 @@ function problemMonitor(
   const sources = [
     checks.siteSource,
     checks.spaceSource,
+    checks.writeSource,
     () => {
       if (!existsSync("/run/systemd/system")) direct.start(missingNetworkMounts().filter(isSupervised));
       return [];
     },
     mounts,
     nfsHealth(() => supervisedMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "")),
+    checks.disks.problems,
     pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
     () => recordedProblems(join(stateDirectory, "problems")),
     missingUnits(),

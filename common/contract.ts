@@ -217,6 +217,8 @@ export type DiskReport = {
   serial?: string;
   rotational: boolean;
   usb?: true;
+  /** Starts with `passed`, `failing` or `not read`. Absent if the agent is from a release that does not read SMART data. */
+  smart?: string;
   /** As in /dev/disk/by-path. */
   path?: string;
 };

@@ -22,6 +22,12 @@ export const hardwareChecks = ["memory", "cpus", "gpus", "links"] as const;
 export const builtInChecks = [...hardwareChecks, "mounts", "arrays", "disk-space", "clock"] as const;
 
 /**
+ * This name turns off the reading of SMART data, which drains no node. It is not among `builtInChecks`, because a site may already
+ * have its own check of that name.
+ */
+export const smartCheck = "smart";
+
+/**
  * The default `limit` of the checks that have one: the percentage of memory that may be missing, the percentage of a file system that
  * may be in use, and the seconds by which the clock may differ from the head's. One module out of 48 is 2% of the memory.
  */

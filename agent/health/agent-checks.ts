@@ -1,17 +1,26 @@
 import { join } from "node:path";
-import { readText } from "../lib/files.ts";
-import { mountedTypes } from "../probes/mounts.ts";
+import type { StorageConfig } from "../../common/contract.ts";
+import { isEnabled } from "../../common/health-checks.ts";
+import { readJson, readText } from "../lib/files.ts";
+import { runProgram } from "../lib/run-program.ts";
+import { mountedTypes, type MountEntry } from "../probes/mounts.ts";
 import type { ProblemSource } from "../problems/monitor.ts";
+import { currentReport, readStatus } from "../storage/status.ts";
+import { storageConfigFile } from "../storage/watch.ts";
+import { DiskHealth } from "./disk-health.ts";
 import { diskSpace } from "./disk-space.ts";
 import { runCheck } from "./run-check.ts";
 import { healthSettings } from "./settings.ts";
 import { SiteChecks } from "./site-checks.ts";
+import { failingWrites, writableMounts } from "./writes.ts";
 
 export type AgentChecks = {
   site: SiteChecks;
   /** The monitor's sources. The first also starts the site's checks that are due. */
   siteSource: ProblemSource;
   spaceSource: ProblemSource;
+  writeSource: ProblemSource;
+  disks: DiskHealth;
 };
 
 /** The root of a node is an overlay whose writable layer is in RAM. */
@@ -43,7 +52,22 @@ export function agentChecks(
       .map((target) => join(root, target))
       .filter((target) => localTypes.has(types.get(target) ?? ""));
   };
+  const disks = new DiskHealth({
+    root,
+    settings,
+    run: (argv) => runProgram(argv, { limitMs: 120_000 }),
+    nowMs: () => performance.now(),
+  });
+  const writable = (): MountEntry[] => {
+    if (!isEnabled(settings(), "mounts")) return [];
+    const status = readStatus();
+    const config = status && (readJson(storageConfigFile) as StorageConfig | undefined);
+    const storage = { config, report: status && currentReport(status) };
+    return writableMounts(storage, readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "");
+  };
   return {
+    disks,
+    writeSource: failingWrites(writable, disks.describe),
     site,
     siteSource: () => {
       site.startDue();

@@ -1,7 +1,7 @@
 import { statfs } from "node:fs/promises";
 import { connect } from "node:net";
-import type { NodeProblem } from "../../common/contract.ts";
 import type { MountEntry } from "../probes/mounts.ts";
+import { BackgroundProbes } from "./background-probes.ts";
 import type { ProblemSource } from "./monitor.ts";
 
 const timeoutMs = 10_000;
@@ -11,37 +11,18 @@ const rechecksPerProbe = 4;
 
 /**
  * Reports NFS mounts whose server is unreachable or no longer exports the directory. `mounted` returns the kernel's
- * entries for the mounts to watch. Probes run in the background, so that they delay no other check.
+ * entries for the mounts to watch.
  */
 export function nfsHealth(mounted: () => readonly MountEntry[], probe = probeMount): ProblemSource {
-  const errors = new Map<string, string>();
+  const hangText = ({ source }: MountEntry): string => `${source} is not responding`;
+  const probes = new BackgroundProbes({ kind: "nfs", probe, limitMs: 2 * timeoutMs, hangText });
   let rechecks = 0;
-  let isProbing = false;
-  const probeAll = async (mounts: readonly MountEntry[]): Promise<void> => {
-    isProbing = true;
-    // One at a time: a probe that hangs occupies one of Node's four threads for file system calls.
-    for (const mount of mounts) {
-      const timer = setTimeout(
-        () => errors.set(mount.target, `${mount.source} is not responding`),
-        2 * timeoutMs,
-      );
-      const error = await probe(mount);
-      clearTimeout(timer);
-      if (error === undefined) errors.delete(mount.target);
-      else errors.set(mount.target, error);
-    }
-    isProbing = false;
-  };
   return (recheck) => {
     if (recheck) {
       const mounts = mounted().filter(({ type }) => type === "nfs" || type === "nfs4");
-      for (const target of errors.keys())
-        if (!mounts.some((each) => each.target === target)) errors.delete(target);
-      rechecks += 1;
-      const isDue = rechecks % rechecksPerProbe === 0;
-      if (!isProbing) void probeAll(mounts.filter(({ target }) => isDue || errors.has(target)));
+      void probes.probe(mounts, ++rechecks % rechecksPerProbe === 0);
     }
-    return [...errors].map(([subject, message]): NodeProblem => ({ kind: "nfs", subject, message }));
+    return probes.problems();
   };
 }
 

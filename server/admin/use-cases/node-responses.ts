@@ -26,6 +26,7 @@ import type { Settings } from "../../state/model/settings/settings.ts";
 import { bondTrouble, linkTroubles } from "../../netboot/tracker/bond-changes.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import { oneTimeBootResponse, type OneTimeOrder } from "../../state/model/one-time-boot.ts";
+import { withDiskProblems } from "../../state/model/health.ts";
 import { storageWord } from "../../state/model/storage-word.ts";
 import type { NodeStatus } from "../../netboot/tracker/node-status.ts";
 
@@ -97,7 +98,7 @@ export function briefNodeResponse(node: NodeResponse): BriefNodeResponse {
   const { name, macs, ip, groups, effectiveImage, phase, lastHeartbeatMs, hardware } = node;
   const brief: BriefNodeResponse = { name, macs, ip, groups, effectiveImage, phase };
   if (node.identity !== undefined) brief.identity = identityText(node.identity);
-  if (node.storage !== undefined) brief.storage = storageWord(node.storage);
+  if (node.storage !== undefined) brief.storage = withDiskProblems(storageWord(node.storage), node.problems);
   if (lastHeartbeatMs !== undefined) brief.lastHeartbeatMs = lastHeartbeatMs;
   if (hardware !== undefined) {
     const { cpu, memoryBytes, gpus, nics } = hardware;

@@ -81,6 +81,14 @@ function hintFor(kind: string, node: string, ip: string): string | undefined {
       "root",
       `provision reboot ${node}    (if the damage returns, rebuild the image with provision build-image --force)`,
     ],
+    [
+      "filesystem",
+      `provision logs ${node}    (shows the kernel's errors; a reboot checks and mounts the file system)`,
+    ],
+    [
+      "disk",
+      `provision show-node ${node}    (shows what each disk holds; see the manual's storage.md before you replace one)`,
+    ],
     ["hardware", `provision health accept ${node}    (if the change is intended)`],
     [
       "nic",

@@ -61,8 +61,10 @@ export function failedChecks(evidence: Evidence, before: readonly Failure[], now
 function symptomsOf({ problems, arrays, unmounted, isRequiredMount, waitingFor }: Evidence): Symptom[] {
   /** Returns undefined for a problem that does not fail its check. */
   const textOf = ({ kind, subject, message }: NodeProblem): string | undefined => {
-    if (kind === "gpu" || (kind === "check" && isOneOf(builtInChecks, subject))) return undefined;
+    if (kind === "gpu" || kind === "disk" || (kind === "check" && isOneOf(builtInChecks, subject)))
+      return undefined;
     if (kind === "disk-space") return `${subject} is ${message}`;
+    if (kind === "filesystem") return isRequiredMount(subject) ? `${subject}: ${message}` : undefined;
     if (kind !== "mount" && kind !== "nfs") return message;
     if (!isRequiredMount(subject)) return undefined;
     return `${subject} ${kind === "mount" ? "is not mounted" : "cannot be accessed"}`;

@@ -1,5 +1,6 @@
 import type { NodeProblem } from "../../../common/contract.ts";
 import type { GpuReport } from "../../../common/gpus.ts";
+import { smartCheck } from "../../../common/health-checks.ts";
 import type { NodeJobsResponse } from "./responses/jobs.ts";
 
 /** A health check that a node fails. A check that fails for several reasons, such as two mounts, has one message for all. */
@@ -20,8 +21,16 @@ export type HardwareRecord = { expected: HardwareSummary; reported: HardwareSumm
 export function checkBehind({ kind, subject }: NodeProblem): string | undefined {
   if (kind === "hardware" || kind === "check") return subject;
   if (kind === "clock" || kind === "disk-space") return kind;
-  if (kind === "mount" || kind === "nfs") return "mounts";
+  if (kind === "mount" || kind === "nfs" || kind === "filesystem") return "mounts";
+  if (kind === "disk") return smartCheck;
   return kind === "gpu" ? "gpus" : undefined;
+}
+
+/** Returns the storage state for tables. The disks and file systems can fail while their layout, which `word` describes, is in order. */
+export function withDiskProblems(word: string, problems: readonly NodeProblem[] = []): string {
+  const failed = problems.find(({ kind }) => kind === "filesystem");
+  if (failed !== undefined && !word.startsWith("failed")) return `failed ${failed.subject}`;
+  return word === "ok" && problems.some(({ kind }) => kind === "disk") ? "failing disk" : word;
 }
 
 /** Describes failed checks in one line: `memory: 384 MiB instead of 512 MiB; fans: fan 2 has stopped (exit status 1)`. */

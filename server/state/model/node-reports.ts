@@ -74,6 +74,7 @@ const disk = z.strictObject({
   serial: word.exactOptional(),
   rotational: z.boolean(),
   usb: z.literal(true).exactOptional(),
+  smart: word.exactOptional().describe("The SMART result. It starts with `passed`, `failing` or `not read`."),
   path: word.exactOptional(),
 });
 

@@ -284,5 +284,8 @@ function nicLine(nic: NicReport): string {
 
 function diskLine(disk: DiskReport): string {
   const words = [disk.name, formatBytes(disk.bytes), disk.rotational ? "rotational" : "solid-state"];
-  return [...words, disk.model, disk.serial, disk.path].filter((word) => word !== undefined).join("  ");
+  const smart = `SMART ${disk.smart ?? "not read: the node needs a reboot"}`;
+  return [...words, disk.model, disk.serial, disk.path, smart]
+    .filter((word) => word !== undefined)
+    .join("  ");
 }
