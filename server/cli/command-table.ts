@@ -59,6 +59,9 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
     "wipe-disks": async () => (await import("./commands/nodes/wipe-disks.ts")).addWipeDisks,
     "boot-once": async () => (await import("./commands/nodes/boot-once.ts")).addBootOnce,
     "health accept": declared(async () => (await import("../nodes/health/operations.ts")).healthOperations),
+    "health notify": declared(
+      async () => (await import("../admin/notifications/operations.ts")).notificationOperations,
+    ),
     "tpm enroll": declared(async () => (await import("../nodes/tpm/operations.ts")).tpmOperations),
     "add-group": async () => (await import("./commands/nodes/add-group.ts")).addAddGroup,
     "set-group": async () => (await import("./commands/nodes/set-group.ts")).addSetGroup,
@@ -171,7 +174,7 @@ Build the head's box once with \`provision vagrant box\`, write a project with \
     "A rollout reboots nodes in waves. Start one with `provision reboot --batch`.",
   ],
   health: [
-    "respond to failed health checks",
+    "respond to failed health checks, and test notifications",
     "Health checks find faulty nodes. `provision why` explains a failure.",
   ],
   tpm: [

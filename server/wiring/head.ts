@@ -130,7 +130,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
         stop: async () => link.stop(),
       },
       { name: "metrics", start: () => useCases.metrics.start(), stop: async () => {} },
-      ...(config.api.enabled ? [{ name: "rack", start: useCases.rack.start, stop: useCases.rack.stop }] : []),
+      { name: "rack", start: useCases.rack.start, stop: useCases.rack.stop },
       { name: "listener", start: listener.start, stop: listener.stop },
       startNfs,
       { ...componentOf("frontend", frontend), isShown: () => directory.services().length > 0 },
@@ -161,6 +161,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       recovery.component,
       bmcSetupComponent(core.bmcSetups, log),
       ...servers.flatMap(([, ...finish]) => finish),
+      useCases.notifications.component(),
     ],
     log,
   );

@@ -15,6 +15,7 @@ import type { OperationResponses } from "../../state/model/responses/operations.
 import { serviceOperations } from "../../workload/balancer/operations.ts";
 import { jobOperations } from "../../workload/jobs/operations.ts";
 import { slurmOperations } from "../../workload/slurm/operations.ts";
+import { notificationOperations } from "../notifications/operations.ts";
 
 /** The operations of all features, by route. */
 export const operations = {
@@ -25,6 +26,7 @@ export const operations = {
   ...healthOperations,
   ...imageOperations,
   ...jobOperations,
+  ...notificationOperations,
   ...powerOperations,
   ...rackCheckOperations,
   ...rolloutOperations,

@@ -1,18 +1,20 @@
 import { type Load, problemText } from "../../../common/contract.ts";
 import { onClockStep, systemClock } from "../../base/lib/clock.ts";
 import { reconcile } from "../../base/lib/reconcile.ts";
-import { inBatches, pollSockets } from "../../base/lib/steps.ts";
+import { inBatches, mapInSlices, pollSockets } from "../../base/lib/steps.ts";
 import type { NodeState } from "../../state/model/boot-record.ts";
+import { checkBehind } from "../../state/model/health.ts";
 import { inherited } from "../../state/model/inherited.ts";
-import { type Condition, conditionOf } from "../../state/model/node-condition.ts";
+import { type Condition, conditionOf, type KeyedProblem } from "../../state/model/node-condition.ts";
 import { identityText } from "../../state/model/node-identity.ts";
 import { nodeNamed, nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
-import { storageFindings } from "../../state/model/storage-word.ts";
-import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
+import { storageProblems } from "../../state/model/storage-word.ts";
+import { linkProblems } from "../../netboot/tracker/bond-changes.ts";
 import { type Progress, progressAfter } from "../../netboot/tracker/boot-progress.ts";
 import { waitValidMs } from "../../netboot/tracker/node-findings.ts";
+import { waitOf } from "../../netboot/tracker/readiness.ts";
 import { patienceMs } from "../../netboot/tracker/stalls.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { LoadHistory, type LoadSample } from "./load-history.ts";
@@ -45,6 +47,12 @@ const sharedMs = 500;
 
 /** Nodes that are processed before the event loop polls its sockets again. */
 const batchSize = 200;
+
+/** A node that has waited this long for a mount or a check has a problem. */
+const longWaitMs = 300_000;
+
+/** Without an open dashboard, the survey of updates advances at this interval. */
+const surveyIntervalMs = 15_000;
 
 /** Provides the live state of all nodes cheaply enough to be read every few seconds. */
 export class RackUseCases {
@@ -88,9 +96,11 @@ export class RackUseCases {
       timer = setTimeout(sample, this.#history.intervalMs);
     };
     let timer = setTimeout(sample, this.#history.intervalMs);
+    const survey = setInterval(() => this.#advanceSurvey(), surveyIntervalMs);
     this.#stop = () => {
       unsubscribe();
       clearTimeout(timer);
+      clearInterval(survey);
     };
   };
 
@@ -106,6 +116,25 @@ export class RackUseCases {
     const node = nodeNamed(name, this.#deps.directory);
     await this.#loadCapacities([node]);
     return this.#rackNode(node, systemClock.nowMs());
+  }
+
+  /** Returns the nodes that have problems. A drain, a shutdown or a pending reboot is not one. */
+  async problems(): Promise<{ node: ClusterNode; problems: KeyedProblem[] }[]> {
+    const { directory, tracker } = this.#deps;
+    const nowMs = systemClock.nowMs();
+    const all = await mapInSlices([...directory.nodes()], (node) => {
+      const { phase, phaseSinceMs } = tracker.stateOf(node);
+      const waitingFor = nowMs - phaseSinceMs < longWaitMs ? undefined : waitOf(tracker, node, nowMs);
+      const waits = waitingFor === undefined ? [] : [{ key: "wait", text: `waiting for ${waitingFor}` }];
+      if (phase === "up") {
+        const errors = (this.#updates.of(node)?.errors ?? []).map((text) => ({ key: "updates", text }));
+        return { node, problems: [...this.#problemsOf(node), ...errors, ...waits] };
+      }
+      // A lost node whose next boots fail in various ways has one problem until it is up.
+      const failures = this.#conditionOf(node, nowMs).issues.map((text) => ({ key: "down", text }));
+      return { node, problems: [...failures, ...waits] };
+    });
+    return all.filter(({ problems }) => problems.length > 0);
   }
 
   /** Returns the names in a range. @throws AppError if it is invalid */
@@ -133,9 +162,13 @@ export class RackUseCases {
       for (const node of batch) nodes.push(this.#rackNode(node, atMs));
       await pollSockets();
     }
-    // For the next snapshot. A failure, such as an unreadable image store, leaves the earlier results in place.
-    this.#updates.advance().catch(() => undefined);
+    this.#advanceSurvey();
     return { atMs, revision, nodes, parts: running()?.components() ?? [] };
+  }
+
+  /** A failure, such as an unreadable image store, leaves the earlier results in place. */
+  #advanceSurvey(): void {
+    this.#updates.advance().catch(() => undefined);
   }
 
   /** Reads a node's hardware from the database once per boot, after its first report. */
@@ -157,21 +190,26 @@ export class RackUseCases {
     }
   }
 
-  #rackNode(node: ClusterNode, nowMs: number): RackNode {
-    const { tracker, jobRules, identities, directory, config } = this.#deps;
+  #conditionOf(node: ClusterNode, nowMs: number): Condition {
+    const { tracker, jobRules } = this.#deps;
     const nodeState = tracker.stateOf(node);
     const { phase, bootId } = nodeState;
     const rules = jobRules.of(node.id);
     const known = this.#progress.get(node.id);
     const progress = known?.bootId === bootId ? known : undefined;
-    const { state, label, issues } = conditionOf({
+    return conditionOf({
       phase,
-      problems: phase === "up" ? this.#problemsOf(node) : [],
+      problems: phase === "up" ? this.#problemsOf(node).map(({ text }) => text) : [],
       updates: this.#updates.of(node),
       restriction: (["rebooting", "unhealthy", "drained"] as const).find((rule) => rules[rule] !== undefined),
       refusal: progress?.refusal?.message ?? this.#refusalOf(node),
       stalledAfterMs: this.#exceededPatience(node, nodeState, progress, nowMs),
     });
+  }
+
+  #rackNode(node: ClusterNode, nowMs: number): RackNode {
+    const { tracker, identities, directory, config } = this.#deps;
+    const { state, label, issues } = this.#conditionOf(node, nowMs);
     const load = this.#loadOf(node);
     const { threads = 1, memoryBytes = 0 } = this.#capacities.get(node.id)?.capacity ?? {};
     const remoteJobs = tracker.statusOf(node).jobs?.jobs?.guests ?? 0;
@@ -185,7 +223,7 @@ export class RackUseCases {
       issues,
       image: inherited("image", node, directory, config).value,
       identity: identityText(identities.of(node)),
-      sinceMs: nodeState.phaseSinceMs,
+      sinceMs: tracker.stateOf(node).phaseSinceMs,
       usage: load && { load, threads: Math.max(1, threads), memoryBytes, remoteJobs },
     };
   }
@@ -201,14 +239,18 @@ export class RackUseCases {
     return tracker.stateOf(node).phase === "up" ? tracker.statusOf(node).load : undefined;
   }
 
-  #problemsOf(node: ClusterNode): string[] {
+  #problemsOf(node: ClusterNode): KeyedProblem[] {
     const { tracker, storage } = this.#deps;
     const status = tracker.statusOf(node);
     const disks = storage.stateOf(node.id);
     return [
-      ...(disks === undefined ? [] : storageFindings(disks)),
-      ...linkTroubles(status),
-      ...status.problems.map(problemText),
+      ...(disks === undefined ? [] : storageProblems(disks)),
+      ...linkProblems(status),
+      ...status.problems.map((problem) => ({
+        key: `${problem.kind} ${problem.subject}`,
+        text: problemText(problem),
+        check: checkBehind(problem),
+      })),
     ];
   }
 

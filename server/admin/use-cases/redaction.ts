@@ -40,6 +40,8 @@ const quotations: readonly { pattern: RegExp; replacement: string; readableBy: R
     replacement: "$1: the configuration has an error",
     readableBy: "admin",
   },
+  // The output of the command can contain the secret URL of a webhook.
+  { pattern: /(notifications\.command failed \(.*?\)): .*/s, replacement: "$1", readableBy: "admin" },
   // Slurm quotes the site's slurm.conf and scripts, which can hold the passwords of its database.
   {
     pattern: /(is invalid and was not applied|did not start with the new one): .*/s,

@@ -1,18 +1,22 @@
 import { formatIpv4Range, formatSubnet } from "../../base/lib/ipv4.ts";
 import type { ListenerStatus, StatusResponse } from "../../state/model/responses/head.ts";
 import { type LoaderKind, loaderKinds } from "../../state/model/arch.ts";
+import { withDiskProblems } from "../../state/model/health.ts";
 import { storageWord } from "../../state/model/storage-word.ts";
 import { provisionVersion } from "../../paths.ts";
 import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { listLeases } from "./leases.ts";
+import type { RackUseCases } from "./rack.ts";
 import { featureFindings } from "./findings.ts";
 
 /** Summarizes the state of the head and its nodes. */
 export class StatusUseCases {
   readonly #deps: UseCaseDeps;
+  readonly #rack: RackUseCases;
 
-  constructor(deps: UseCaseDeps) {
+  constructor(deps: UseCaseDeps, rack: RackUseCases) {
+    this.#rack = rack;
     this.#deps = deps;
   }
 
@@ -36,6 +40,7 @@ export class StatusUseCases {
     const features: Partial<StatusResponse> = {};
     for (const { status } of featureFindings) Object.assign(features, status?.(deps));
     const api = this.listener();
+    const problems = running === undefined ? [] : await this.#problems();
     return {
       version: provisionVersion,
       running: running?.hasStarted() === true,
@@ -64,20 +69,29 @@ export class StatusUseCases {
         .filter(({ id }) => deps.jobRules.of(id).drained !== undefined)
         .map(({ name }) => name),
       ...features,
+      ...(problems.length > 0 && { problems }),
       unknownMachines: tracker.discovered().length,
       leases,
       images: deps.catalog.list().length,
       ...(api === undefined ? {} : { api }),
     };
   }
+
+  async #problems(): Promise<{ text: string; nodes: string[] }[]> {
+    const all = (await this.#rack.problems()).flatMap(({ node, problems }) =>
+      problems.map(({ text }) => ({ text, name: node.name })),
+    );
+    const byText = Map.groupBy(all, ({ text }) => text);
+    return [...byText].map(([text, some]) => ({ text, nodes: [...new Set(some.map(({ name }) => name))] }));
+  }
 }
 
-function storageCounts({ directory, storage }: UseCaseDeps): Record<string, number> {
+function storageCounts({ directory, storage, tracker }: UseCaseDeps): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const node of directory.nodes()) {
     const state = storage.stateOf(node.id);
     if (state === undefined) continue;
-    const word = storageWord(state).split(" ", 1)[0] ?? "";
+    const word = withDiskProblems(storageWord(state), tracker.statusOf(node).problems).split(" ", 1)[0] ?? "";
     counts[word] = (counts[word] ?? 0) + 1;
   }
   return counts;

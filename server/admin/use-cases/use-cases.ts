@@ -28,6 +28,8 @@ import { NodeLogUseCases } from "./node-logs.ts";
 import { NodeReportUseCases } from "./node-reports.ts";
 import { NodeUseCases } from "./nodes.ts";
 import { listPlainNodes } from "./plain-nodes.ts";
+import { NotificationUseCases } from "../notifications/use-cases.ts";
+import { problemFinder } from "./problems.ts";
 import { RackUseCases } from "./rack.ts";
 import { renderNode } from "./render.ts";
 import { RolloutUseCases } from "../../nodes/rollouts/rollouts.ts";
@@ -45,7 +47,8 @@ export type UseCases = ReturnType<typeof createUseCases>;
 
 export function createUseCases(deps: UseCaseDeps) {
   const { bmc, power, powerTargets } = deps;
-  const status = new StatusUseCases(deps);
+  const rack = new RackUseCases(deps);
+  const status = new StatusUseCases(deps, rack);
   const tokens = new TokenUseCases(deps);
   const jobRules = new JobRuleUseCases(deps);
   const nodes = new NodeUseCases(deps);
@@ -65,6 +68,7 @@ export function createUseCases(deps: UseCaseDeps) {
     identities: new IdentityUseCases(deps),
     images: new ImageUseCases(deps),
     jobRules,
+    notifications: new NotificationUseCases(deps, problemFinder(deps, rack)),
     power,
     rackCheck: new RackCheckUseCases({ ...deps, discovery }),
     rollouts: new RolloutUseCases(deps, { jobRules, diagnose }, systemClock),
@@ -87,7 +91,7 @@ export function createUseCases(deps: UseCaseDeps) {
     diagnose,
     status,
     plainNodes: { list: () => listPlainNodes(deps) },
-    rack: new RackUseCases(deps),
+    rack,
     runningJobs: { on: (name: string) => listRunningJobs(deps, name) },
     logins: new LoginUseCases(status, tokens),
     render: { node: (name: string, wanted?: ImageArchitecture) => renderNode(deps, name, wanted) },

@@ -104,6 +104,21 @@ export const nodeKeys = {
       "Whether a node that fails a built-in health check takes no new jobs or HTTP requests. If `false`, the failure is only reported. `provision init` writes `true`.",
     ),
   }),
+  notifications: section({
+    command: optional(
+      z
+        .string()
+        .max(4096)
+        .regex(/^\s*[^\s\0][^\0]*$/, "expected a shell command"),
+      "The shell command that is told when problems start and end. It runs as root, with the message on standard input and a subject in PROVISION_SUBJECT. Try it with `provision health notify`.",
+      'mail -s "$PROVISION_SUBJECT" root',
+    ),
+    format: described(z.enum(["text", "json"]).default("text"), "The format of that message: text or json."),
+    timeoutSeconds: described(
+      amount("a number of seconds", 1, 600).default(60),
+      "The time after which the command is killed. The message is then sent again later.",
+    ),
+  }),
   recovery: described(
     recovery,
     "How nodes recover without a command. `provision init` writes `true` for each key. A node's settings take precedence.",

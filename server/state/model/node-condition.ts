@@ -7,6 +7,16 @@ export const rackStates = ["failed", "degraded", "booting", "drained", "up", "lo
 
 export type RackState = (typeof rackStates)[number];
 
+/** Something that is wrong. Its text may change while it lasts, but its key does not. */
+export type KeyedProblem = {
+  key: string;
+  text: string;
+  /** The health check that finds it. */
+  check?: string | undefined;
+  /** This rises when the problem gets worse, as when an array loses another disk. */
+  severity?: number;
+};
+
 /** A summary of a node's health. */
 export type Condition = {
   state: RackState;

@@ -50,7 +50,7 @@ describe("bash completion", () => {
     ["provision set-group compute --loader i", ["ipxe"]],
     ["provision list-nodes n001 ", []],
     ["provision add-node n", []],
-    ["provision health ", ["accept"]],
+    ["provision health ", ["accept", "notify"]],
     ["provision tpm enroll n001 --fo", ["--forget"]],
     ["provision enrol-tpm n001 --fo", ["--forget"]],
     ["provision accept-hardware log", ["login"]],

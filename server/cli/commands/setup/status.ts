@@ -13,6 +13,7 @@ const text: CommandText = {
   description: `Shows whether the head is running, the networks it serves, and the number of nodes in each phase. Lists the state and counters of each service (DHCP, TFTP, HTTP, NFS, the database, scheduled tasks). If no head is running, the totals are read from the database.`,
   examples: [
     ["provision status", "show the head and its services"],
+    ["provision status --check", "also fail while a node has a problem, for a monitoring system"],
     [
       "provision status --json | jq -r '.parts[] | select(.state != \"running\").name'",
       "print the names of the services that are not running",
@@ -20,20 +21,24 @@ const text: CommandText = {
   ],
   exitStatus: [
     "0  the head and all its services are running",
-    "1  no head is running, or a service is degraded, stopped, failed or still starting",
+    "1  no head is running, or a service is degraded, stopped, failed or still starting; with --check, also if a node has a problem",
     "2  usage error or invalid configuration",
   ],
 };
 
-const maxWaits = 5;
+const maxCauses = 5;
 
 /** `provision status` */
 export function addStatus(program: Command, context: CliContext): void {
-  const command = define(program, "status", text);
-  act(command, text, "reads", context, async (run) => {
+  const command = define(program, "status", text).option(
+    "--check",
+    "also exit with 1 while a node has a problem",
+  );
+  act<{ check?: boolean }>(command, text, "reads", context, async (run) => {
     const answer = await run.head((head) => head.call("GET /api/v1/status"));
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(describe(answer, run.terminal));
+    if (run.options.check === true && (answer.problems ?? answer.unhealthy) !== undefined) return 1;
     return answer.running && answer.parts.every(({ state }) => state === "running") ? 0 : 1;
   });
 }
@@ -67,6 +72,7 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ["drained", warning(foldNames(answer.drained))],
     ["unhealthy", warning(foldNames(answer.unhealthy ?? []))],
     ...waitLines(answer).map((line): [string, string | undefined] => ["not ready", warning(line)]),
+    ...causeLines(answer.problems).map((line): [string, string | undefined] => ["problem", warning(line)]),
     ["unknown machines", String(answer.unknownMachines)],
     ["leases", String(answer.leases)],
     ["image versions", String(answer.images)],
@@ -76,11 +82,11 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
   return [renderFields(shown, paint), ...parts].join("\n");
 }
 
-/** Returns the table of components. The findings about accounts, rack caches, health checks and recovery follow it, because a cell would cut them off. */
+/** Returns the table of components. The findings of some follow it, because a cell would cut them off. */
 function describeComponents(components: readonly ComponentStatus[], terminal: Terminal): string[] {
   const lines: string[] = [];
   const rows = components.map((each) => {
-    if (!["accounts", "caches", "health", "recovery"].includes(each.name)) return each;
+    if (!["accounts", "caches", "health", "recovery", "notifications"].includes(each.name)) return each;
     const [summary = "", ...findings] = each.detail?.split("; ") ?? [];
     lines.push(...findings.map((finding) => `${terminal.paint("yellow", `${each.name}:`)} ${finding}`));
     return { ...each, detail: summary };
@@ -88,12 +94,16 @@ function describeComponents(components: readonly ComponentStatus[], terminal: Te
   return [renderTable(componentColumns, rows, terminal), ...(lines.length === 0 ? [] : ["", ...lines])];
 }
 
-/** The error of a check can differ from node to node, so the number of causes is limited. */
 function waitLines({ waiting = [] }: StatusResponse): string[] {
-  const lines = waiting
-    .slice(0, maxWaits)
-    .map(({ waitingFor, nodes }) => `${foldNames(nodes)}: waiting for ${escapeControls(waitingFor)}`);
-  const others = waiting.slice(maxWaits).flatMap(({ nodes }) => nodes);
+  return causeLines(waiting.map(({ waitingFor, nodes }) => ({ text: `waiting for ${waitingFor}`, nodes })));
+}
+
+/** An error can differ from node to node, so the number of causes is limited. */
+function causeLines(causes: StatusResponse["problems"] = []): string[] {
+  const lines = causes
+    .slice(0, maxCauses)
+    .map((cause) => `${foldNames(cause.nodes)}: ${escapeControls(cause.text)}`);
+  const others = [...new Set(causes.slice(maxCauses).flatMap(({ nodes }) => nodes))];
   return others.length === 0 ? lines : [...lines, `${foldNames(others)}: see provision why`];
 }
 

@@ -1,0 +1,47 @@
+import { inBatches } from "../../base/lib/steps.ts";
+import type { KeyedProblem } from "../model/node-condition.ts";
+import type { Database } from "./database.ts";
+import { upsertInto } from "./statements.ts";
+
+/** A problem of a node or, without `node`, of the head. */
+export type ProblemRecord = KeyedProblem & {
+  node?: string | undefined;
+  nodeId?: number;
+  startedAtMs: number;
+  endedAtMs?: number | undefined;
+  /** What the administrator was sent last: the severity of the open problem, or its end. */
+  sent?: number | "ended" | undefined;
+};
+
+const prefix = "problem/";
+const saveSetting = upsertInto("settings", "key", ["value"]);
+
+/** Stores the open and unsent problems, so that a restart or a takeover neither repeats nor loses a notification. */
+export class ProblemStore {
+  readonly #database: Database;
+
+  constructor(database: Database) {
+    this.#database = database;
+  }
+
+  async all(): Promise<ProblemRecord[]> {
+    const query = this.#database.db.selectFrom("settings").select("value").where("key", "like", `${prefix}%`);
+    return (await query.execute()).map(({ value }) => this.#database.parse(value) as ProblemRecord);
+  }
+
+  /** Undefined deletes a record. */
+  async save(records: readonly (readonly [key: string, record: ProblemRecord | undefined])[]): Promise<void> {
+    for (const batch of inBatches([...records], 500)) {
+      await this.#database.write([
+        {
+          sql: "delete from settings where key = ?",
+          rows: batch.flatMap(([key, record]) => (record ? [] : [[prefix + key]])),
+        },
+        {
+          sql: saveSetting,
+          rows: batch.flatMap(([key, record]) => (record ? [[prefix + key, JSON.stringify(record)]] : [])),
+        },
+      ]);
+    }
+  }
+}
