@@ -16,7 +16,7 @@ const subjects = {
   arm64: "{arm64,*architectures,cross-build}",
   nodes: "{rack,debian-node,busybox-node,ordinary-linux,accounts*,node-logs,ram-files,ssh}",
   recovery: "{health,recovery,power-cut,watchdog,rollouts,head-away,link-away}",
-  hardware: "{new-rack,bmc-setup,management-*,power,serial-number,switches}",
+  hardware: "{new-rack,nics,bmc-setup,management-*,power,serial-number,switches}",
   security: "{access,remote-api,rotate*,secure-boot,tls-boot,tpm*}",
   jobs: "{jobs-*,mpmake*,mpcc,cluster*,gossip,head-agent,quiet-agents,sanitizers,build-tools,el-userlands,one-computer,rack}",
   migration: "{migration*,owner-access,balancing}",

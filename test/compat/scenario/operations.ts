@@ -38,6 +38,7 @@ nfs: { portableRoots: true }
 cluster: { gossipSlowdown: 2 }
 accounts: { checkAccess: false }
 smallInitrds: true
+nicNumbering: firmware
 `;
 
 export const operations: Step[] = [
