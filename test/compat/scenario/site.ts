@@ -9,9 +9,10 @@ import { api, change, cli, exec, fails, read, shapeOnly, start, stop, write } fr
  * This head has its own state directory, so that its controller and its orders do not affect the other suites. A backup could not
  * hold its state, because a restore cancels one-time boots.
  */
-const siteConfiguration = `${configuration}imageIpxe: false\n`
-  .replace(`${root}/state`, `${root}/site/state`)
-  .replace(`${root}/images`, `${root}/site/images`);
+const siteConfiguration =
+  `${configuration}imageIpxe: false\nnotifications: { command: cat, format: json, timeoutSeconds: 30 }\n`
+    .replace(`${root}/state`, `${root}/site/state`)
+    .replace(`${root}/images`, `${root}/site/images`);
 
 const useSite = write({ "provision.yaml": siteConfiguration });
 
@@ -135,6 +136,9 @@ export const storedSite: Step[] = [
   cli("plan site --json"),
   api("GET /api/render/n001"),
   api("GET /api/v1/rack-check"),
+  cli("health notify --json", shapeOnly),
+  api("POST /api/v1/test-notification", { dryRun: true }, shapeOnly),
+  cli("status --check --json", shapeOnly),
 
   // The controller still has the former version of the nodes' image, so only the newer one is a change.
   cli(`slurm upgrade work@${versions[1]} --json`),

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { readdirSync, statSync } from "node:fs";
+import { test } from "node:test";
+import { failingWrites, writableMounts } from "../../../../agent/health/writes.ts";
+import { requiredMountOption } from "../../../../common/mount-options.ts";
+import { temporaryDirectory } from "../../../support/temporary.ts";
+import { until } from "../../../support/until.ts";
+
+const mountAt = (target) => () => [{ source: "/dev/sda1", target, type: "ext4", options: ["rw"] }];
+
+test("the settings decide which file systems are written, and not the kernel's options", () => {
+  const on = (where, ...options) => ({ on: where, type: "ext4", options });
+  const filesystems = {
+    "/remounted": on({ disk: "a" }),
+    "/archive": on({ disk: "b" }, "ro"),
+    "/unmounted": on({ disk: "c" }),
+    "/parity": on({ array: "five" }),
+    "/mirror": on({ array: "one" }),
+  };
+  const arrays = [
+    { name: "five", level: 5, devices: 3, working: 2 },
+    { name: "one", level: 1, devices: 2, working: 1 },
+  ];
+  const fstab = `LABEL=old /old ext4 ${requiredMountOption}\npc1:/x /nfs nfs4 ${requiredMountOption}`;
+  const table = ["remounted", "archive", "parity", "mirror", "old", "foreign"].map(
+    (name) => `/dev/x /${name} ext4 ro`,
+  );
+  const found = writableMounts(
+    { config: { filesystems }, report: { arrays } },
+    fstab,
+    `${table.join("\n")}\npc1:/x /nfs nfs4 rw`,
+  );
+  assert.deepEqual(
+    found.map(({ target }) => target),
+    ["/remounted", "/mirror", "/old"],
+  );
+});
+
+test("the probe leaves no trace in a directory that works, and reports one that does not", async (t) => {
+  const directory = temporaryDirectory(t);
+  const before = statSync(directory).mtimeMs;
+  const source = failingWrites(
+    () => [directory, `${directory}/gone`].flatMap((each) => mountAt(each)()),
+    String,
+  );
+  await until("a result", async () => (await source(true)).length > 0);
+  assert.deepEqual(
+    (await source(false)).map(({ subject }) => subject),
+    [`${directory}/gone`],
+  );
+  assert.deepEqual([readdirSync(directory), statSync(directory).mtimeMs], [[], before]);
+});
+
+test("an error names the disk and lasts until a write works; a full disk is not damage", async () => {
+  let code;
+  const source = failingWrites(
+    mountAt("/scratch"),
+    () => "disk Z1",
+    () => Promise.reject(Object.assign(new Error(code), { code })),
+  );
+  const messages = [];
+  for (code of ["EIO", "EROFS", "ENOSPC"]) messages.push((await source(true))[0]?.message);
+  assert.deepEqual(messages, [
+    "cannot be written: I/O error, on disk Z1",
+    "cannot be written: it has become read-only, on disk Z1",
+    undefined,
+  ]);
+});
+
+test("a write that hangs is reported", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const source = failingWrites(mountAt("/scratch"), String, () => new Promise(() => {}));
+  void source(true);
+  t.mock.timers.tick(120_000);
+  assert.match((await source(false))[0].message, /^a write has not finished within 120 s/);
+});
