@@ -53,6 +53,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
     "power",
     "tasks",
     "bmc",
+    "nics",
     "health",
     "recovery",
     "rollouts",

@@ -1,9 +1,9 @@
 /** One node with three NICs, of which two form a bond: the cable test of check-rack, and a boot with a dead NIC. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { taskProgram } from "../../../common/tasks.ts";
+import { tapName } from "../../../server/testbed/lab/addresses.ts";
 import { findMachine, turn } from "../../../server/testbed/lab/machines.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 import { timeLimit } from "../../support/time-limit.ts";
@@ -57,9 +57,7 @@ test(
   "check-rack finds a standby cable in another network, without sending through it",
   timeLimit(300),
   async () => {
-    const [, tap] = readFileSync(`/proc/${findMachine(paths, "n001").process.pid}/cmdline`, "utf8").match(
-      /(?<=ifname=)[^,]+/g,
-    );
+    const tap = tapName(findMachine(paths, "n001").index, 1);
     const traces = async () => [
       await inLab(`cat /sys/class/net/${tap}/statistics/rx_packets`),
       (await nodeOf("n001")).bonds,

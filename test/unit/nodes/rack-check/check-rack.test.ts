@@ -230,3 +230,28 @@ test("an operator checks the rack in the dashboard, and a viewer sees the result
   assert.match((await viewer.get("/rack-check.csv")).text, /^S-N3,n3,Acme R1,firmware,BIOS version,/m);
   assert.doesNotMatch((await send("/rack-check.csv")).text, /S-N3/);
 });
+
+test("a wrong standby cable is a finding, and an agent that lacks the test is not checked", async (t) => {
+  const head = await rackOf(t, [{}, {}, {}]);
+  const settings = `interfaces.a.pci=0000:01:00.0 interfaces.b.pci=0000:01:00.1 bonds.x.ports=a,b
+    bridges.br.ports=x vlans.data.parent=br vlans.data.id=7`.split(/\s+/);
+  await head.run("set-node", "all", ...settings.flatMap((each) => ["--setting", each]));
+  const { tasks, directory } = head.core;
+  const [current, older] = directory.nodes();
+  for (const { name } of [current, older]) await healthScene(head.core).report(name, { takesTasks: true });
+  const checked = check(head, "--no-speed-tests");
+  await until("the nodes have their tasks", () => tasks.has(older.id));
+  assert.equal(tasks.fetch(older, true, {}), undefined);
+  const { id, task } = tasks.fetch(current, true, { kinds: ["cables"] });
+  assert.deepEqual(task.bonds, [{ name: "x", nics: ["a", "b"], vlans: [7] }]);
+  const cables = [
+    { bond: "x", nic: "a", state: "ok" },
+    { bond: "x", nic: "b", state: "wrong", detail: "no link" },
+  ];
+  tasks.finish(current, { id, cables });
+  const { lines, unchecked } = await checked;
+  assert.deepEqual(lines, ["n1 | bond cables | b | no link | in the network of x"]);
+  const { nodes, reason } = unchecked.find((each) => each.check === "bond cables");
+  assert.deepEqual(nodes.toSorted(), ["n2", "n3"]);
+  assert.match(reason, /earlier release/);
+});
