@@ -136,9 +136,9 @@ export const storedSite: Step[] = [
   cli("plan site --json"),
   api("GET /api/render/n001"),
   api("GET /api/v1/rack-check"),
-  cli("health notify --json", shapeOnly),
-  api("POST /api/v1/test-notification", { dryRun: true }, shapeOnly),
-  cli("status --check --json", shapeOnly),
+  shapeOnly(cli("health notify --json")),
+  shapeOnly(api("POST /api/v1/test-notification", { dryRun: true })),
+  shapeOnly(cli("status --check --json")),
 
   // The controller still has the former version of the nodes' image, so only the newer one is a change.
   cli(`slurm upgrade work@${versions[1]} --json`),
