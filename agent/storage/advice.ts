@@ -38,9 +38,7 @@ export function lostDisks(state: UnitState, all: readonly UnitState[]): StorageR
   if (running.members.length >= wanted)
     return running.degraded === 0
       ? []
-      : refusals(
-          [...gone, ...former.map(dropped)].map((text) => `${text}; another disk is taking its place`),
-        );
+      : refusals(former.map((place) => `${dropped(place)}; another disk is taking its place`));
   const reasons = [
     ...gone.map((text) => `${text}; reconnect it, or insert a blank disk`),
     ...former.map((place) => `${dropped(place)}. ${formerAdvice(state, place, all)}`),

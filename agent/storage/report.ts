@@ -116,7 +116,7 @@ export function withEarlierRuns(outcome: Outcome, earlier: StorageReport | undef
 function watchedArray(state: UnitState, running: ObservedArray): WatchedArray {
   return {
     members: Object.fromEntries(state.active.map(({ disk, partition }) => [partition.name, placeText(disk)])),
-    lost: recordedBesides(state, state.active).map((entry) => `the disk with ${diskLabel(entry)}`),
+    lost: recordedBesides(state, state.active).map(diskLabel),
     wanted: state.wanted,
     wasUsable: isUsable(running),
     parity: parityOf(state),

@@ -25,7 +25,7 @@ export type StorageStatus = {
 export type WatchedArray = {
   /** Describes the disk of each member and spare, by partition name. */
   members: Readonly<Record<string, string>>;
-  /** Describes the disks that were already lost. */
+  /** The labels of the disks that were already lost. */
   lost: readonly string[];
   wanted: number;
   wasUsable: boolean;
@@ -84,8 +84,14 @@ function withCurrentDisks(
       ([name]) => !isWhole && array.state !== "absent" && !working.some((member) => member.name === name),
     )
     .map(([, disk]) => disk);
+  const kept = refusals.filter((each) => each.subject !== subject || !(isWhole || hasStopped));
+  const unnamed = known.lost
+    .filter(
+      (label) => !isWhole && !kept.some((each) => each.subject === subject && each.reason.includes(label)),
+    )
+    .map((label) => `the disk with ${label}`);
   const reasons = [
-    ...[...(hasStopped ? known.lost : []), ...left].map((disk) => `${disk} has failed or was removed`),
+    ...[...unnamed, ...left].map((disk) => `${disk} has failed or was removed`),
     ...working
       .filter(({ hasBadBlocks }) => hasBadBlocks)
       .map(
@@ -93,10 +99,7 @@ function withCurrentDisks(
           `${known.members[name] ?? name} has bad blocks, so some data has less redundancy or is lost`,
       ),
   ];
-  return [
-    ...reasons.map((reason) => ({ subject, reason })),
-    ...refusals.filter((each) => each.subject !== subject || !(isWhole || hasStopped)),
-  ];
+  return [...reasons.map((reason) => ({ subject, reason })), ...kept];
 }
 
 /** Mirrors are left out, because their copies can differ harmlessly in swap and in freed blocks (md(4), "Scrubbing and mismatches"). */

@@ -531,6 +531,7 @@ longTest("a disk is pulled: the head reports it, and the data is still there", t
   await on("n001", "echo more >/data/more; sync");
   await stateReached("safe 5 degraded", 120);
   assert.match((await provision("list-nodes")).stdout, /failed fast|degraded safe/);
+  assert.match(JSON.stringify(await why("n001")), /array safe: .*serial LAB001D02G01 at /);
   assert.equal(
     await on("n001", "echo 3 >/proc/sys/vm/drop_caches; sha256sum /data/file"),
     sums.split("\n")[1],

@@ -23,3 +23,10 @@ test("an unfinished run is retried once per retry interval", () => {
 test("the report for an unfinished run matches the head's schema", () => {
   assert.deepEqual(storageReportSchema.parse(unfinishedReport), unfinishedReport);
 });
+
+test("setup runs again when an array has changed, but not when one was stopped", () => {
+  const wanted = (...now: string[]) =>
+    runWanted({ ...seen, arrays: { left: ["md0:resync", "md1:idle"], now } });
+  assert.notEqual(wanted("md0:idle", "md1:idle"), undefined);
+  assert.equal(wanted("md1:idle"), undefined);
+});

@@ -1,4 +1,6 @@
 import type { StorageConfig } from "../../../../common/contract.ts";
+import type { ArrayRecord } from "../../../../agent/storage/array-record.ts";
+import type { SyncState } from "../../../../agent/storage/md-state.ts";
 import type { Claim } from "../../../../agent/storage/claim.ts";
 import type { Observed, ObservedDisk, RaidMember, Signature } from "../../../../agent/storage/observed.ts";
 import { notBlank } from "../../../../agent/storage/blank.ts";
@@ -24,6 +26,7 @@ export type SimDisk = {
     | undefined;
   claim: Claim | undefined;
   made: Claim | undefined;
+  records: ArrayRecord[];
   partitions: SimPartition[];
   /** True if an administrator has requested a wipe of this disk. */
   mayBeWiped: boolean;
@@ -49,8 +52,13 @@ type SimArray = {
   members: string[];
   rebuilding: Set<string>;
   events: number;
-  policy: string;
+  /** The running scrub. Like the next field, it does not survive a reboot. */
+  scrub: "check" | "repair" | undefined;
+  counters: Pick<SyncState, "lastAction" | "isUnfinished" | "mismatches" | "progress">;
 };
+
+/** The state of an array's parity on the disks. */
+type SimParity = { wrongSectors: number; needsResync: boolean; policy: string };
 
 /** Simulates a power failure in the middle of a step. */
 export class PowerCut extends Error {}
@@ -70,6 +78,7 @@ export function simDisk(index: number, change: Partial<SimDisk> = {}): SimDisk {
     foreign: undefined,
     claim: undefined,
     made: undefined,
+    records: [],
     partitions: [],
     mayBeWiped: false,
     attached: true,
@@ -83,12 +92,16 @@ export class World {
   arrays: SimArray[] = [];
   /** The contents of each array by UUID. They persist while the array is stopped. */
   contents = new Map<string, SimContent>();
+  parities = new Map<string, SimParity>();
+  /** If true, a new array starts with wrong parity, and its first sync lasts until `finishSyncs`. Otherwise that stage is skipped. */
+  hasSlowSync = false;
   mounts: { device: string; target: string }[] = [];
   swaps: string[] = [];
   /** The number of writes left before the power fails. */
   writesLeft = Number.POSITIVE_INFINITY;
   writes = 0;
   violations: string[] = [];
+  /** Lists the writes, except those of array records. */
   log: string[] = [];
 
   constructor(disks: SimDisk[]) {
@@ -105,16 +118,20 @@ export class World {
     return {
       disks: this.disks.filter(({ attached }) => attached).map((disk) => this.#observedDisk(disk)),
       arrays: this.arrays.map((array) => {
-        const inStep = array.members.filter((member) => !array.rebuilding.has(member)).length;
+        const slots = this.#slots(array);
+        const { policy, needsResync } = this.parityOf(array);
         return {
           name: array.name,
           uuid: array.uuid,
           level: array.level,
           devices: array.devices,
-          degraded: array.devices - Math.min(array.devices, inStep),
+          degraded: array.devices - Object.keys(slots).length,
           members: array.members,
-          policy: array.policy,
-          action: array.rebuilding.size > 0 ? "recover" : "idle",
+          policy,
+          action: array.rebuilding.size > 0 ? "recover" : needsResync ? "resync" : (array.scrub ?? "idle"),
+          ...(array.level !== 0 && {
+            sync: { ...array.counters, slots, needsResync, isBroken: false, isReadOnly: false },
+          }),
           bytes: 100e6,
           ...contentOf(this.#contentOfArray(array.uuid)),
         };
@@ -122,6 +139,25 @@ export class World {
       mounts: this.mounts,
       swaps: this.swaps,
     };
+  }
+
+  parityOf({ uuid, level }: { uuid: string; level: number }): SimParity {
+    return this.parities.getOrInsert(uuid, {
+      wrongSectors: 0,
+      needsResync: false,
+      policy: level === 5 ? "ppl" : "bitmap",
+    });
+  }
+
+  #slots({ members, rebuilding }: SimArray): Record<string, number> {
+    const partitions = this.disks.filter(({ attached }) => attached).flatMap((disk) => disk.partitions);
+    return Object.fromEntries(
+      partitions.flatMap(({ name, raid }) =>
+        typeof raid?.role === "number" && members.includes(name) && !rebuilding.has(name)
+          ? [[name, raid.role]]
+          : [],
+      ),
+    );
   }
 
   #observedDisk(disk: SimDisk): ObservedDisk {
@@ -159,6 +195,7 @@ export class World {
       signatures: [...(disk.partitions.length > 0 ? ["gpt"] : []), ...(foreign?.signatures ?? [])],
       content: isEmpty ? "zero" : "data",
       claim: found,
+      ...(found.state === "made" && { records: disk.records }),
       partitions: disk.partitions.map(({ content, raid, ...partition }) => ({
         ...partition,
         ...(raid === undefined ? {} : { raid }),
@@ -190,7 +227,7 @@ export class World {
     if (this.writesLeft <= 0) throw new PowerCut();
     this.writesLeft -= 1;
     this.writes += 1;
-    this.log.push(`${what} on ${disk.name}`);
+    if (what !== "record") this.log.push(`${what} on ${disk.name}`);
     if (disk.foreign !== undefined && !disk.mayBeWiped)
       this.violations.push(`${what} on foreign ${disk.name}`);
     if (!disk.attached) this.violations.push(`${what} on absent ${disk.name}`);
@@ -220,7 +257,7 @@ export class World {
       .filter((other) => other !== disk)
       .flatMap(({ partitions }) => partitions.flatMap((each) => each.raid ?? []))
       .filter(({ uuid, events, role }) => uuid === raid.uuid && role !== "spare" && events >= raid.events);
-    const needed = raid.level === 1 ? 1 : raid.devices - (raid.level === 0 ? 0 : 1);
+    const needed = raid.level === 1 ? 1 : raid.devices - (raid.level === 0 ? 0 : raid.level === 6 ? 2 : 1);
     if (raid.role !== "spare" && others.length < needed)
       this.#lose(this.#contentOfArray(raid.uuid), `partition of ${disk.name}`);
   }
@@ -246,6 +283,7 @@ export class World {
         this.#write(disk, "wiped");
         disk.foreign = undefined;
         disk.made = undefined;
+        disk.records = [];
         disk.claim = { state: "wiped", generation: "0".repeat(16), disks: 1 };
         return;
       }
@@ -319,6 +357,8 @@ export class World {
           };
         }
         this.contents.set(step.uuid, { signature: undefined, blank: true, precious: false });
+        if (this.hasSlowSync && step.level === 5)
+          this.parities.set(step.uuid, { wrongSectors: 4096, needsResync: true, policy: "resync" });
         this.#start(step.array, step.uuid, all);
         return;
       }
@@ -345,13 +385,38 @@ export class World {
         return;
       }
       case "grow": {
-        const array = this.arrays.find(({ name }) => name === step.device);
-        if (array !== undefined) Object.assign(array, { devices: step.devices, policy: "resync" });
+        const array = this.#array(step.device);
+        if (array.level === 5) this.parityOf(array).policy = "resync";
+        while (array.devices < step.devices) {
+          array.devices += 1;
+          this.#takeSpare(array);
+        }
+        array.rebuilding.clear();
+        this.#touch(array);
         return;
       }
-      case "log": {
-        const array = this.arrays.find(({ name }) => name === step.device);
-        if (array !== undefined) array.policy = "ppl";
+      case "log":
+      case "unlog": {
+        this.parityOf(this.#array(step.device)).policy = step.kind === "log" ? "ppl" : "resync";
+        return;
+      }
+      case "scrub": {
+        const array = this.#array(step.device);
+        if (Object.keys(this.#slots(array)).length < array.devices)
+          this.violations.push(`${step.action} of a degraded array`);
+        this.log.push(`${step.action} from ${step.from}`);
+        this.startScrub(array, step.action);
+        array.counters.isUnfinished = true;
+        return;
+      }
+      case "record": {
+        for (const disk of step.disks.map((ref) => this.#disk(ref))) {
+          this.#write(disk, "record");
+          disk.records = [
+            ...disk.records.filter(({ uuid }) => uuid !== step.record.uuid),
+            structuredClone(step.record),
+          ];
+        }
         return;
       }
       case "mkfs": {
@@ -385,6 +450,12 @@ export class World {
     }
   }
 
+  #array(device: string): SimArray {
+    const array = this.arrays.find(({ name }) => name === device);
+    if (array === undefined) throw new Error(`no ${device}`);
+    return array;
+  }
+
   #device(name: string): { content: SimContent; disk: SimDisk } {
     const array = this.arrays.find((each) => each.name === name);
     if (array === undefined) {
@@ -398,16 +469,19 @@ export class World {
     const raids = members.flatMap((member) => this.#place(member).partition.raid ?? []);
     const [first] = raids;
     if (first === undefined) throw new Error(`nothing to assemble ${name} of`);
-    const array = {
+    // Linux takes a replayed partial parity log for a complete sync.
+    if (this.parityOf(first).policy === "ppl") this.parityOf(first).needsResync = false;
+    const array: SimArray = {
       // The name must be unique, because an older array that has lost all its disks may still exist.
       name: `md_${name}${"_".repeat(this.arrays.filter((each) => each.name.startsWith(`md_${name}`)).length)}`,
       uuid,
       level: first.level,
       devices: first.devices,
       members: [...members],
-      rebuilding: new Set<string>(),
+      rebuilding: new Set(members.filter((member) => this.#place(member).partition.raid?.rebuilding)),
       events: Math.max(...raids.map(({ events }) => events)),
-      policy: first.level === 5 ? "ppl" : "bitmap",
+      scrub: undefined,
+      counters: { lastAction: "idle", isUnfinished: false, mismatches: 0, progress: undefined },
     };
     this.arrays.push(array);
     this.#touch(array);
@@ -419,7 +493,17 @@ export class World {
     const places = array.members.map((member) => this.#place(member).partition);
     const roles = new Set(places.map(({ raid }) => raid?.role));
     const view = [...Array(array.devices).keys()].map((role) => (roles.has(role) ? "A" : ".")).join("");
-    for (const place of places) if (place.raid) place.raid = { ...place.raid, events: array.events, view };
+    for (const place of places) {
+      if (place.raid === undefined) continue;
+      const { rebuilding: _before, ...raid } = place.raid;
+      place.raid = {
+        ...raid,
+        devices: array.devices,
+        events: array.events,
+        view,
+        ...(array.rebuilding.has(place.name) && { rebuilding: true }),
+      };
+    }
   }
 
   /** Removes a disk while the system is running. */
@@ -430,8 +514,10 @@ export class World {
       if (!array.members.some((member) => names.has(member))) continue;
       array.members = array.members.filter((member) => !names.has(member));
       for (const name of names) array.rebuilding.delete(name);
+      array.scrub = undefined;
       this.#takeSpare(array);
-      this.#touch(array);
+      // RAID 0 never updates its superblocks.
+      if (array.level !== 0) this.#touch(array);
     }
   }
 
@@ -447,7 +533,35 @@ export class World {
   }
 
   finishRebuilds(): void {
-    for (const array of this.arrays) array.rebuilding.clear();
+    for (const array of this.arrays.filter(({ rebuilding }) => rebuilding.size > 0)) {
+      array.rebuilding.clear();
+      Object.assign(array.counters, { lastAction: "recover", mismatches: 0 });
+      // The rebuilt data matches the parity, whether that was right or not.
+      this.parityOf(array).wrongSectors = 0;
+      this.#touch(array);
+    }
+  }
+
+  startScrub(array: SimArray, action: "check" | "repair"): void {
+    array.scrub = action;
+    Object.assign(array.counters, { lastAction: action, mismatches: 0 });
+  }
+
+  /** Lets every resync and scrub reach its end. */
+  finishSyncs(): void {
+    for (const array of this.arrays) {
+      const parity = this.parityOf(array);
+      const lastAction = parity.needsResync ? "resync" : array.scrub;
+      if (lastAction === undefined) continue;
+      if (lastAction !== "check") Object.assign(parity, { wrongSectors: 0, needsResync: false });
+      array.counters = {
+        lastAction,
+        isUnfinished: false,
+        mismatches: parity.wrongSectors,
+        progress: undefined,
+      };
+      array.scrub = undefined;
+    }
   }
 }
 
@@ -463,10 +577,11 @@ export function run(world: World, config: StorageConfig): Plan & { done: string[
   const generation = generations.toString(16).padStart(16, "0");
   const failed = new Set<string>();
   const done: string[] = [];
+  const started = new Map<string, "create" | "assemble">();
   let patient = true;
   let current = config;
   for (let round = 0; round < 40; round++) {
-    const plan = decide({ config: current, observed: world.observe(), generation, patient, failed });
+    const plan = decide({ config: current, observed: world.observe(), generation, patient, failed, started });
     if (plan.steps.length === 0) {
       if (patient && plan.missing.length > 0) {
         patient = false;
@@ -476,7 +591,9 @@ export function run(world: World, config: StorageConfig): Plan & { done: string[
     }
     for (const step of plan.steps) {
       world.apply(step);
-      done.push(stepKey(step));
+      if (step.kind === "record") started.delete(step.array);
+      else done.push(stepKey(step));
+      if (step.kind === "create" || step.kind === "assemble") started.set(step.array, step.kind);
       if (step.kind === "wipe") {
         const { wipe: _spent, ...rest } = current;
         current = rest;
