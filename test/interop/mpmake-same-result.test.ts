@@ -143,6 +143,17 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     assert.equal(read("out"), "node\n");
   });
 
+  it("is not attempted on a node with other locales, even for MPMAKE_REMOTE", async () => {
+    await assertRemote("seq 2 | sort", "LANG=C.UTF-8 build");
+    for (const listed of ["", "out"])
+      await assertStays(
+        "seq 1",
+        "needs a locale",
+        "1",
+        `LOCPATH=$L/names LANG=xx_XX MPMAKE_REMOTE=${listed} build`,
+      );
+  });
+
   it("is compared again after the build has changed a local file", async () => {
     const look = "\t@cat $(L)/out/later 2>/dev/null || echo absent\n";
     writeFileSync(join(work, "Makefile"), `all:\n${look}\t@echo present >$(L)/out/later\n${look}`);

@@ -30,6 +30,7 @@ static const char *const reasons[STAY_REASONS] = {
     [STAY_NO_LAUNCHER] = "does not start with mpcc",
     [STAY_INCREMENTAL] = "uses rustc's incremental cache, which CARGO_INCREMENTAL=0 turns off",
     [STAY_DIRECTORY] = "creates a directory, which cannot be repeated",
+    [STAY_LOCALE] = "needs a locale that differs on the nodes",
     [STAY_RETURNING] = "earlier lines of its rule kept returning from the nodes",
 };
 
@@ -69,6 +70,8 @@ void summary_warn(struct summary *summary, const struct question *question) {
   else if (question->stay == STAY_UNSHARED) snprintf(text, sizeof text, "warning: %s is not shared with the nodes; recipes that work there run on this machine", question->detail);
   else if (question->stay == STAY_DIFFERENT)
     snprintf(text, sizeof text, "warning: %s differs between %s and this machine; recipes that use it, such as that for %s, run on this machine", question->detail, node, target);
+  else if (question->stay == STAY_LOCALE)
+    snprintf(text, sizeof text, "warning: %s; recipes other than compilations run on this machine", question->detail);
   else if (question->stay == STAY_UNWATCHED)
     snprintf(text, sizeof text, "warning: %s could not check the recipe for %s, which runs on this machine; the node may need a reboot after an upgrade", node, target);
   if (text[0] == '\0') return;

@@ -9,9 +9,6 @@
 #include "question.h"
 #include "recipe.h"
 
-/* The user sets this variable. */
-#define IGNORE_VARIABLE "MPMAKE_IGNORE"
-
 struct target_state {
   bool exists;
   struct stat status;

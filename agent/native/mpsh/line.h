@@ -17,6 +17,9 @@
 /* mpmake's makefile exports the current target in this variable. */
 #define TARGET_VARIABLE "MPMAKE_TARGET"
 
+/* The user lists the patterns of paths that are neither compared nor restored. */
+#define IGNORE_VARIABLE "MPMAKE_IGNORE"
+
 /* One program that make starts: a recipe line, or a call of $(shell). A step of another build tool and a command of mpcc are lines too. */
 struct line {
   struct build_state *build;

@@ -106,8 +106,15 @@ static void report_loss(const struct line *line, const struct attempt *attempt, 
   question_send(line->build->socket, &question);
 }
 
+/* Returns true if the agent has declined the line because of its locale, which asking again cannot change. */
+static bool lacks_locale(const struct run_loss *loss, struct question *question) {
+  const char *reason = loss->declined ? strstr(loss->reason, "the locale") : NULL;
+  if (reason != NULL) snprintf(question->detail, sizeof question->detail, "%.255s", reason);
+  return reason != NULL;
+}
+
 /* Runs the line on a node without observing it, and ends as it does. Returns only if no node has started it. */
-static enum stay run_once(const struct line *line, const struct recipe *recipe, struct run_loss *loss) {
+static enum stay run_once(const struct line *line, const struct recipe *recipe, struct question *question, struct run_loss *loss) {
   for (int refusals = 0; refusals < FORCED_REQUESTS; refusals++) {
     /* The child clears this when it has reached the agent. */
     loss->declined = true;
@@ -120,6 +127,7 @@ static enum stay run_once(const struct line *line, const struct recipe *recipe, 
       raise(SIGKILL);
     }
     if (!loss->declined) end_as(status);
+    if (lacks_locale(loss, question)) return STAY_LOCALE;
     usleep(FORCED_PAUSE_MICROSECONDS);
   }
   return STAY_NO_NODE;
@@ -131,7 +139,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
   if (!list_inherited(inherited, sizeof inherited)) return STAY_DESCRIPTOR;
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (loss == MAP_FAILED) return STAY_NO_NODE;
-  if (question->runs_once) return run_once(line, recipe, loss);
+  if (question->runs_once) return run_once(line, recipe, question, loss);
   strcpy(loss->nodes, excluded);
   for (int losses = 0, refusals = 0; losses < ATTEMPTS_ON_NODES;) {
     const struct attempt attempt = attempt_run(line, recipe, inherited, loss);
@@ -140,6 +148,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
       /* make deletes an unfinished target itself, unless it is precious. */
       signals_die_by(ending_signal(&attempt));
     }
+    if (lacks_locale(loss, question)) return STAY_LOCALE;
     if (loss->declined && line->build->force_remote && ++refusals < FORCED_REQUESTS) {
       close(attempt.output);
       usleep(FORCED_PAUSE_MICROSECONDS);

@@ -18,6 +18,7 @@ int remote_job_run(const void *context) {
       .command = job->recipe->command[0] == '\0' ? "sh" : job->recipe->command,
       .loss = job->loss,
       .recipe = true,
+      .needs_locale = !job->recipe->compiles && !matches_any("/usr/lib/locale/any", getenv(IGNORE_VARIABLE)),
       /* mexec reads ahead, and would take input that is meant for another recipe. */
       .no_stdin = true,
   });

@@ -19,7 +19,6 @@
 
 #include "../client/signals.h"
 #include "../common/wire.h"
-#include "../common/words.h"
 #include "calls.h"
 #include "changes.h"
 #include "name-test.h"
@@ -36,15 +35,6 @@ static volatile sig_atomic_t has_ticked;
 
 static void on_signal(int number) { has_ticked |= number == SIGALRM; }
 
-static bool has_plain_locale(void) {
-  for (char **entry = environ; *entry != NULL; entry++) {
-    if (strncmp(*entry, "LANG=", 5) != 0 && strncmp(*entry, "LC_", 3) != 0) continue;
-    const char *value = strchrnul(*entry, '=');
-    if (*value != '\0' && !is_listed("= =C =POSIX =C.UTF-8 =C.utf8", value)) return false;
-  }
-  return true;
-}
-
 /* Returns the list of inherited descriptors, or NULL if the settings are missing. */
 static char *read_settings(struct watch *watch) {
   const char *name = getenv(WATCH_VARIABLE) != NULL ? WATCH_VARIABLE : RELEASED_WATCH_VARIABLE, *text = getenv(name);
@@ -59,7 +49,6 @@ static char *read_settings(struct watch *watch) {
   watch->compiles = strchr(options, WATCH_COMPILES) != NULL;
   watch->any_architecture = strchr(options, WATCH_ANY_ARCHITECTURE) != NULL;
   watch->has_target_copy = strchr(options, WATCH_TARGET_COPY) != NULL;
-  watch->has_plain_locale = has_plain_locale();
   return descriptors;
 }
 

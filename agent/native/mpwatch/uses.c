@@ -41,9 +41,12 @@ static bool is_in_ccache(const char *path) {
 
 bool is_disposable(const struct watch *watch, const char *path) { return matches(path, caches) || is_in_ccache(path) || matches_any(path, watch->ignored); }
 
+/* Machines can store one locale in different files, so the agents compare these paths by the locale, even if they are missing. */
+static bool is_locale(const char *path) { return is_listed("/usr/lib/locale/*", path); }
+
 bool is_ignored(const struct watch *watch, const char *path) {
   /* The locale affects only a compiler's messages, but the order and the formats of other programs. */
-  if ((watch->compiles || watch->has_plain_locale) && strncmp(path, "/usr/lib/locale/", 16) == 0) return true;
+  if (watch->compiles && is_locale(path)) return true;
   return matches(path, always_ignored) || is_disposable(watch, path);
 }
 
@@ -76,7 +79,7 @@ void use_resolved(struct watch *watch, const char *path, const struct resolved *
   else if (S_ISREG(resolved->mode) && is_utility(resolved->path)) {
     snprintf(text, sizeof text, "%s\n%s", path, last_part(resolved->path));
     report_once(watch, RECORD_UTILITY, text);
-  } else report_once(watch, resolved->mode == 0 && resolved->shared_length == 0 ? RECORD_ABSENT : RECORD_USED, path);
+  } else report_once(watch, resolved->mode == 0 && resolved->shared_length == 0 && !is_locale(path) ? RECORD_ABSENT : RECORD_USED, path);
 }
 
 /* Returns the number of the descriptor that a path names, or -1. */

@@ -14,8 +14,7 @@
 
 struct watch {
   const char *marker, *ignored, *shared;
-  bool compiles, any_architecture, has_plain_locale;
-  bool has_target_copy;
+  bool compiles, any_architecture, has_target_copy;
   pid_t target_opener; /* the process that has opened the target without changing its content, or 0 */
   struct recipe recipe;
   struct name_test *name_tests;
