@@ -73,6 +73,11 @@ function decideStart(
 ): UnitPlan {
   const { unit, places, members, uuid } = state;
   const subject = unitSubject(unit);
+  if (isStillMounted(unit, scene)) {
+    const reason =
+      "it lost all its disks while it was in use. Do not wipe or replace them: reconnect them and reboot the node";
+    return { plan: refuse(subject, reason), hungry: false };
+  }
   const found = startable(members);
   switch (found.kind) {
     case "apart": {
@@ -114,6 +119,20 @@ function decideStart(
       return { plan: { ...plan, refusals: writeHole(unit, found.members, plan, scene) }, hungry: false };
     }
   }
+}
+
+/** The scan identifies an array by its members, so it misses one that has lost them all. Such an array cannot be started a second time. */
+function isStillMounted({ name }: Unit, { config, observed }: Scene): boolean {
+  return observed.mounts.some(({ device, target }) => {
+    const on = config.filesystems[target]?.on;
+    return (
+      on !== undefined &&
+      "array" in on &&
+      on.array === name &&
+      device.startsWith("md") &&
+      !observed.arrays.some((array) => array.name === device)
+    );
+  });
 }
 
 /** Returns how many disks the configuration assigns to the array, including spares. Returns 0 if any disk selector omits `count`. */

@@ -33,15 +33,19 @@ export async function mount(step: MountStep, run: Run = runProgram): Promise<voi
     target.split("/").includes("..")
   )
     throw new Error("the mount point is invalid or a protected system directory");
-  if (!existsSync(target)) mkdirSync(target, { recursive: true });
   if (type === "ext4" && step.holdsRoot !== true) {
     const checked = await run(["e2fsck", "-p", `/dev/${device}`]);
     if (checked.status === undefined || checked.status >= uncorrectedErrors)
       throw await failure("e2fsck", checked, step, run);
   }
-  const mounted = await run(mountArgv(step));
+  const mounted = await attach(step, run);
   if (mounted.status !== 0) throw await failure("mount", mounted, step, run);
   if (mode !== undefined) chmodSync(target, Number.parseInt(mode, 8));
+}
+
+function attach(step: MountStep, run: Run): Promise<CommandResult> {
+  if (!existsSync(step.target)) mkdirSync(step.target, { recursive: true });
+  return run(mountArgv(step));
 }
 
 async function failure(program: string, result: CommandResult, step: MountStep, run: Run): Promise<Error> {
@@ -54,7 +58,7 @@ async function failure(program: string, result: CommandResult, step: MountStep, 
   )
     return new Error(text);
   if (program === "e2fsck" && result.status === uncorrectedErrors) return new DamagedFileSystem(text);
-  const trial = await run(mountArgv({ ...step, options: ["ro"] }));
+  const trial = await attach({ ...step, options: ["ro"] }, run);
   if (trial.status !== 0)
     return /bad superblock|needs cleaning|Bad message/.test(trial.stderr)
       ? new DamagedFileSystem(text)

@@ -71,6 +71,13 @@ describe("an array that has lost too many disks", () => {
     assert.doesNotMatch(text, /mdadm/);
   });
 
+  test("is not started again while its dead file system is mounted", () => {
+    const { world, glitch, bootWithout } = node(settings(1, 2));
+    world.arrays = [];
+    assert.match(glitch(0, 1), /^array safe: it lost all its disks.*reboot the node$/);
+    assert.match(bootWithout(), /mount \/data$/);
+  });
+
   test("a partly rebuilt member does not count", () => {
     const { world, insert, bootWithout } = node(settings(5, 3));
     world.pull(world.disks[1]!);
