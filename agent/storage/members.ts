@@ -78,10 +78,12 @@ export function sidesApart(members: readonly Member[]): Member[][] {
 
 /** Returns true if one of `others` fits a slot that `side` saw filled and does not fill itself. */
 function mayInclude(side: readonly Member[], others: readonly Member[]): boolean {
-  const open = side
-    .flatMap(({ raid }) => slotsSeen(raid))
-    .filter((slot) => !side.some(({ raid }) => raid.role === slot));
-  return others.some(({ raid }) => raid.role !== "spare" && open.includes(raid.role));
+  const open = new Set(
+    side
+      .flatMap(({ raid }) => slotsSeen(raid))
+      .filter((slot) => !side.some(({ raid }) => raid.role === slot)),
+  );
+  return others.some(({ raid }) => raid.role !== "spare" && open.has(raid.role));
 }
 
 /** Returns true if `side` certainly ran without `others`. A disk that was merely replaced has the same slot as its successor. */
