@@ -175,7 +175,7 @@ const ioPackages =
 
 /** Folders of pure logic, each with the only files in it that may import an I/O module. */
 const ioFiles: Readonly<Record<string, readonly string[]>> = {
-  common: ["head-tls.ts"],
+  common: ["head-tls.ts", "locale-data.ts"],
   "server/base/lib": [],
   "server/state/model": [],
   "server/state/config": ["export-directory.ts", "head-name.ts", "load.ts", "machine.ts"],
