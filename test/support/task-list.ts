@@ -7,6 +7,7 @@ export type ListReport = {
   done: number;
   failed: number;
   left: number;
+  leftOut?: string[];
   tasks: {
     line: number;
     command: string;
@@ -16,6 +17,7 @@ export type ListReport = {
     exitStatus?: number;
     signal?: number;
     lost?: true;
+    timedOut?: true;
   }[];
 };
 

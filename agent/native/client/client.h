@@ -16,10 +16,13 @@ struct run_loss {
   int output_error; /* the errno with which writing the command's output has failed, or 0 */
   char nodes[4096]; /* comma-separated names of the nodes that failed; a retry excludes them */
   char reason[512]; /* why the agent has refused the command, or has kept it on this machine */
+  char warning[320];  /* the agent's last warning about the chosen node */
+  int64_t started_ms; /* the monotonic time at which the command started, after any wait for a slot */
 };
 
 struct run_options {
   const char *nodes;      /* a node range, or NULL */
+  const char *avoided;    /* comma-separated names of nodes that the first attempt excludes, or NULL */
   const char *architecture; /* NULL: this machine's architecture */
   const char *directory;  /* NULL: the current directory */
   const char *output;     /* output file of a detached command; NULL: mexec.out */

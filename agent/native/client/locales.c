@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "../common/words.h"
+#include "environment.h"
 
 /* The list is explicit, because terminals pass other data through SSH in variables such as LC_TERMINAL. */
 static const char variables[] = "LANG LC_ALL LC_CTYPE LC_NUMERIC LC_TIME LC_COLLATE LC_MONETARY LC_MESSAGES LC_PAPER LC_NAME LC_ADDRESS "
@@ -30,26 +31,19 @@ static void take_script(struct buffer *names, const char *text) {
     if (at == text || (!isalnum((uint8_t)at[-1]) && at[-1] != '_')) take_assignment(names, at);
 }
 
-/* Returns the entry of a variable that is not empty, or NULL. `start` ends with the equals sign. */
-static const char *find_entry(char **environment, const char *start) {
-  for (; *environment != NULL; environment++)
-    if (strncmp(*environment, start, strlen(start)) == 0 && (*environment)[strlen(start)] != '\0') return *environment;
-  return NULL;
-}
-
 void locales_add(const struct run_options *options, struct buffer *request) {
   if (options->recipe && !options->needs_locale) return;
   char **environment = options->environment != NULL ? options->environment : environ;
-  const char *overriding = find_entry(environment, "LC_ALL="), *path = find_entry(environment, "LOCPATH=");
+  const char *overriding = variable_in(environment, "LC_ALL"), *path = variable_in(environment, "LOCPATH");
   struct buffer names = {0};
   for (char **each = environment; *each != NULL; each++) {
-    if (overriding == NULL || *each == overriding) take_assignment(&names, *each);
-    if (strncmp(*each, "BASH_FUNC_", 10) == 0) take_script(&names, *each);
+    if (overriding == NULL || overriding[0] == '\0' || strncmp(*each, "LC_ALL=", 7) == 0) take_assignment(&names, *each);
+    if (is_exported_function(*each, NULL)) take_script(&names, *each);
   }
   for (char **each = options->arguments; *each != NULL; each++) take_script(&names, *each);
   if (names.length == 0) return;
   buffer_add8(&names, '\0');
   json_text(request, "locales", (const char *)buffer_bytes(&names));
-  if (path != NULL) json_text(request, "localePath", strchr(path, '=') + 1);
+  if (path != NULL && path[0] != '\0') json_text(request, "localePath", path);
   free(names.data);
 }

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "../mexecd/endpoint.h"
 #include "run.h"
 #include "terminal.h"
 
@@ -16,6 +17,7 @@ static void take_started(struct run *run, const char *payload, size_t length) {
   run->may_peek = length > 5 && memcmp(payload + length - 5, "\0peek", 5) == 0;
   run->peeked_length = 0;
   run->started = true;
+  run->loss->started_ms = monotonic_ms();
   run_begin_outputs(run);
   if (run->options->verbose) say("running on %s as job %s", run->node, run->job);
   if (run->options->detach) {
@@ -53,6 +55,12 @@ static void take_lost(struct run *run, const char *payload, size_t length) {
   run->outcome = OUTCOME_LOST;
 }
 
+/* A list shows a warning itself, because its user may never read the task's log. */
+static void take_note(struct run *run, const char *text, size_t length) {
+  if (run->options->task && sscanf(text, "mexec: warning: %319[^\n]", run->loss->warning) == 1) return;
+  run_take_output(run, 1, (const uint8_t *)text, length);
+}
+
 /* Handles one frame from the agent. The caller puts a NUL after `payload`, so that it can be used as a string. */
 static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, size_t length) {
   switch (type) {
@@ -75,7 +83,7 @@ static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, si
       return;
     case FRAME_LOST: take_lost(run, (const char *)payload, length); return;
     case FRAME_TEXT: run_take_output(run, 0, payload, length); return;
-    case FRAME_NOTE: run_take_output(run, 1, payload, length); return;
+    case FRAME_NOTE: take_note(run, (const char *)payload, length); return;
     case FRAME_DONE:
       run->outcome = OUTCOME_DONE;
       run->value = length > 0 ? payload[0] : 0;

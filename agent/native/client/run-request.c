@@ -87,6 +87,7 @@ void run_add_request(const struct run *run, struct buffer *request) {
   if (options->target != NULL) json_text(request, "target", options->target);
   if (options->command != NULL) json_text(request, "command", options->command);
   if (run->loss->nodes[0] != '\0') json_text(request, "exclude", run->loss->nodes);
+  else if (options->avoided != NULL) json_text(request, "exclude", options->avoided);
   ties_add(options, request);
   locales_add(options, request);
   json_flag(request, "best", options->best);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "environment.h"
 #include "ties.h"
 
 /* Logins, terminals, desktops and the tools that start jobs set these for every command, whether it needs them or not. */
@@ -20,12 +21,7 @@ static const char temporary_directories[] = "TMPDIR TMP TEMP TEMPDIR";
 
 static const char program_variables[] = "CC CXX CPP FC F77 AS LD AR RUSTC PYTHON PERL";
 
-const char *tie_variable(const struct ties *ties, const char *name) {
-  const size_t length = strlen(name);
-  for (char **each = ties->environment; *each != NULL; each++)
-    if (strncmp(*each, name, length) == 0 && (*each)[length] == '=') return *each + length + 1;
-  return NULL;
-}
+const char *tie_variable(const struct ties *ties, const char *name) { return variable_in(ties->environment, name); }
 
 static void take_variable(struct ties *ties, const char *name, const char *value) {
   char path[PATH_MAX];

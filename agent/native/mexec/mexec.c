@@ -7,6 +7,7 @@
 
 #include "../client/architecture.h"
 #include "../client/client.h"
+#include "../client/environment.h"
 #include "../task-list/task-list.h"
 
 extern char **environ;
@@ -37,6 +38,25 @@ static uint64_t memory_size(const char *text) {
   return (uint64_t)((bytes + 1048575) / 1048576);
 }
 
+/* Parses a time such as 90, 1.5h or 1h30m. Returns milliseconds, rounded up. */
+static int64_t time_limit(const char *text) {
+  static const char units[] = "smhd";
+  static const double unit_seconds[] = {1, 60, 3600, 86400};
+  double seconds = 0;
+  const char *at = text;
+  for (size_t digits; (digits = strspn(at, "0123456789.")) > 0;) {
+    char *end;
+    const double number = strtod(at, &end);
+    const char *unit = *end != '\0' ? strchr(units, *end) : at == text ? units : NULL;
+    if (end != at + digits || unit == NULL) break;
+    seconds += number * unit_seconds[unit - units];
+    at = end + (*end != '\0');
+  }
+  if (*at != '\0' || seconds <= 0 || seconds > 1e9)
+    usage_fault("mexec", "--timeout: expected a time such as 90s, 10m or 1h30m, got \"%s\"", text);
+  return (int64_t)(seconds * 1000) + 1;
+}
+
 static bool is_named(const char *entry, const char *name, size_t length) { return strncmp(entry, name, length) == 0 && entry[length] == '='; }
 
 static bool is_always_passed(const char *entry) {
@@ -58,7 +78,7 @@ static char **chosen_environment(char **words, size_t count) {
     bool passed = !some_only || is_always_passed(environ[i]);
     for (size_t k = 0; k < count; k++) {
       const char *equals = strchr(words[k], '=');
-      if (equals == NULL) passed = passed || is_named(environ[i], words[k], strlen(words[k]));
+      if (equals == NULL) passed = passed || is_named(environ[i], words[k], strlen(words[k])) || is_exported_function(environ[i], words[k]);
       else if (is_named(environ[i], words[k], (size_t)(equals - words[k]))) { passed = false; break; }
     }
     if (passed) environment[kept++] = environ[i];
@@ -70,7 +90,7 @@ static char **chosen_environment(char **words, size_t count) {
 
 enum long_option {
   OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE, OPTION_ARCHITECTURE, OPTION_NOW,
-  OPTION_LIST, OPTION_FRESH, OPTION_DRY_RUN, OPTION_JSON
+  OPTION_LIST, OPTION_FRESH, OPTION_DRY_RUN, OPTION_JSON, OPTION_SHELL, OPTION_TIMEOUT
 };
 
 static const struct option mexec_options[] = {
@@ -86,8 +106,9 @@ static const struct option mexec_options[] = {
     {"list", required_argument, NULL, OPTION_LIST}, {"jobs", required_argument, NULL, 'j'},
     {"fresh", no_argument, NULL, OPTION_FRESH}, {"dry-run", no_argument, NULL, OPTION_DRY_RUN},
     {"json", no_argument, NULL, OPTION_JSON},
-    /* Define --m, --a and --d as short forms of --memory, --all and --detach. As abbreviations they would also match newer options. */
-    {"d", no_argument, NULL, 'd'},
+    {"shell", required_argument, NULL, OPTION_SHELL}, {"timeout", required_argument, NULL, OPTION_TIMEOUT},
+    /* These are short forms of --detach, --tty, --memory and --all. As abbreviations they would also match newer options. */
+    {"d", no_argument, NULL, 'd'},             {"t", no_argument, NULL, 't'},
     {"m", required_argument, NULL, 'm'},       {"a", no_argument, NULL, 'a'},
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
 
@@ -102,6 +123,7 @@ static void check_together(const struct run_options *options) {
 static void check_list(const struct list_options *list, const struct run_options *options) {
   if (list->path == NULL && (list->jobs > 0 || list->fresh)) usage_fault("mexec", "--jobs and --fresh require --list");
   if (list->path == NULL && (list->dry_run || list->json)) usage_fault("mexec", "--dry-run and --json require --list or --migrate");
+  if (list->path == NULL && (list->shell != NULL || list->timeout_ms > 0)) usage_fault("mexec", "--shell and --timeout require --list");
   if (list->path == NULL) return;
   if (options->arguments[0] != NULL) usage_fault("mexec", "--list: unexpected argument \"%s\"; the commands come from the list", options->arguments[0]);
   if (options->all || options->tty || options->detach || options->migratable || options->now || options->why)
@@ -164,6 +186,8 @@ int mexec_main(int argc, char **argv) {
         list.path = optarg;
         break;
       case 'j': list.jobs = (unsigned)whole_number("mexec", "--jobs", optarg, MAX_RUNNING_TASKS); break;
+      case OPTION_SHELL: list.shell = optarg; break;
+      case OPTION_TIMEOUT: list.timeout_ms = time_limit(optarg); break;
       case OPTION_FRESH: list.fresh = true; break;
       case OPTION_DRY_RUN: list.dry_run = true; break;
       case OPTION_JSON: list.json = true; break;

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -45,10 +46,13 @@ void capacity_read(struct capacity *capacity) {
   received->length += (size_t)got;
   while (received->length >= HEADER_BYTES && received->length >= HEADER_BYTES + read32(buffer_bytes(received))) {
     const uint8_t *frame = buffer_bytes(received);
-    char text[sizeof capacity->error];
-    snprintf(text, sizeof text, "%.*s", (int)read32(frame), (const char *)frame + HEADER_BYTES);
-    if (frame[4] == FRAME_TEXT) capacity->is_known = sscanf(text, "%u %127s", &capacity->tasks, capacity->home) == 2;
+    char *text = must(strndup((const char *)frame + HEADER_BYTES, read32(frame)));
+    if (frame[4] == FRAME_TEXT) {
+      capacity->is_known = sscanf(text, "%u %127s", &capacity->tasks, capacity->home) == 2;
+      machines_set_capacities(&capacity->machines, text);
+    }
     if (frame[4] == FRAME_ERROR) snprintf(capacity->error, sizeof capacity->error, "%s", text);
+    free(text);
     buffer_take(received, HEADER_BYTES + read32(frame));
   }
 }

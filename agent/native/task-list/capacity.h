@@ -3,12 +3,14 @@
 #define PROVISION_CAPACITY_H
 
 #include "../client/client.h"
+#include "machines.h"
 
 struct capacity {
   int agent; /* -1 without a connection */
   struct buffer received;
   bool is_known; /* this connection has delivered a report */
   unsigned tasks;
+  struct machines machines; /* an older agent reports none */
   char home[128];  /* this machine's name in the cluster */
   char error[512]; /* the agent's last refusal */
 };

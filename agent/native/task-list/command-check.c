@@ -1,56 +1,119 @@
+#define _GNU_SOURCE
 #include "command-check.h"
 
-#include <ctype.h>
-#include <stdbool.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
-/* The text outside quotes and before a comment. Quotes within command substitutions are not told apart from the outer ones. */
-struct outline {
-  unsigned words;
-  bool ends_with_backslash, ends_with_ampersand, has_bash_redirection;
+#include "../common/words.h"
+#include "bash-features.h"
+#include "shell-scan.h"
+
+/* A larger file that a line reads with `.` is not examined. */
+#define MAX_SOURCED_BYTES 65536
+
+/* What the commands of a line do, apart from those in subshells. */
+struct effects {
+  bool works, changes_shell;
+  bool may_work;        /* in a substitution or in a file that it reads */
+  bool ends_with_test;  /* whose status is then the task's result */
+  bool ends_with_setup; /* its last command serves only further commands, as in `mkdir out && cd out` */
+  unsigned directory_changes, sourced_files;
+  char sourced[SCAN_WORD_BYTES];
 };
 
-static bool is_blank(char character) { return character == ' ' || character == '\t'; }
-
-static struct outline outline_of(const char *command) {
-  struct outline outline = {0};
-  char quote = '\0', previous = ' '; /* `previous` is NUL after a quoted character */
-  for (const char *at = command; *at != '\0'; at++) {
-    char plain = '\0';
-    if (*at == '#' && previous != '\0' && strchr(" \t;&", previous) != NULL) break;
-    if (*at == '\\' && quote != '\'') {
-      outline.ends_with_backslash = *++at == '\0';
-      if (outline.ends_with_backslash) break;
-    } else if (quote != '\0') quote = *at == quote ? '\0' : quote;
-    else if (*at == '\'' || *at == '"') quote = *at;
-    else plain = *at;
-    if (plain == '&' && at[1] == '>' && previous != '&') outline.has_bash_redirection = true;
-    if (!is_blank(plain)) {
-      outline.words += is_blank(previous);
-      outline.ends_with_ampersand = plain == '&';
-    }
-    previous = plain;
-  }
-  return outline;
+static bool only_changes_shell(const struct simple_command *command) {
+  if (command->count == 0) return !command->writes;
+  const char *name = command->words[0], *first = command->count > 1 ? command->words[1] : "";
+  if (strcmp(name, "exec") == 0) return command->count == 1;
+  if (command->writes) return false;
+  if (is_listed("cd pushd popd export set unset wait readonly local shift setenv", name)) return true;
+  /* Without an operand, these print their settings. */
+  if (is_listed("alias unalias umask ulimit trap shopt setopt declare typeset let", name))
+    return command->count > 1 && command->words[command->count - 1][0] != '-' && strcmp(first, "-p") != 0;
+  return is_listed("module ml conda mamba micromamba spack", name) &&
+         is_listed("load unload purge swap switch use restore activate deactivate", first);
 }
 
-/* Such a line comes from a shell script, whose later lines depend on it. */
-static bool affects_only_shell(const char *command, unsigned words) {
-  static const char *const builtins[] = {"cd", "export", "set", "unset", "wait"};
-  if (strpbrk(command, ";&|<>`(") != NULL) return false;
-  size_t name = 0;
-  while (isalnum((unsigned char)command[name]) || command[name] == '_') name++;
-  if (command[name] == '=') return name > 0 && words == 1;
-  for (size_t i = 0; i < sizeof builtins / sizeof *builtins; i++)
-    if (strcspn(command, " \t") == strlen(builtins[i]) && strncmp(command, builtins[i], strlen(builtins[i])) == 0) return true;
-  return false;
+static void add_effect(struct scan *scan, const struct simple_command *command) {
+  struct effects *effects = scan->context;
+  const char *name = command->count > 0 ? command->words[0] : "";
+  if (command->is_nested || (command->follows_or && is_listed("exit true :", name) && !command->writes)) return;
+  effects->ends_with_test = is_listed("[ [[ test", name);
+  effects->ends_with_setup = (is_listed("cd pushd", name) && effects->directory_changes++ == 0) || strcmp(name, "export") == 0;
+  effects->ends_with_setup &= !command->writes;
+  if (is_listed(". source", name) && command->count > 1 && !command->writes) {
+    effects->sourced_files++;
+    strcpy(effects->sourced, command->words[1]);
+  } else if (strcmp(name, "eval") == 0 && command->substitutes && !command->writes && command->count == 2 && command->words[1][0] == '$') {
+    effects->changes_shell = effects->may_work = true;
+  } else if (only_changes_shell(command)) {
+    effects->changes_shell = true;
+    effects->may_work |= command->count == 0 && command->substitutes;
+  } else if (!effects->ends_with_test) effects->works = true;
 }
 
-const char *command_error(const char *command) {
-  const struct outline outline = outline_of(command);
-  if (outline.ends_with_backslash) return "ends with a backslash; put each command on one line";
-  if (outline.ends_with_ampersand) return "ends with &; remove it, because mexec runs the lines in parallel itself";
-  if (outline.has_bash_redirection) return "contains &>, with which /bin/sh can start the command in the background; write >FILE 2>&1";
-  if (affects_only_shell(command, outline.words)) return "has no effect, because each line has its own shell; remove it, or join it to its command with &&";
-  return NULL;
+static struct effects effects_of(const char *text, struct scan *scan) {
+  struct effects effects = {0};
+  *scan = (struct scan){.on_command = add_effect, .context = &effects};
+  scan_text(scan, text);
+  scan->context = NULL;
+  effects.works |= scan->has_subshell || effects.ends_with_test;
+  effects.changes_shell |= scan->defines_function;
+  return effects;
+}
+
+/* Returns NULL unless the name is that of a small regular file. */
+static const char *read_sourced(const struct list_shell *shell, const char *name) {
+  static char text[MAX_SOURCED_BYTES + 1];
+  char path[PATH_MAX];
+  struct stat status;
+  if (snprintf(path, sizeof path, "%s/%s", name[0] == '/' ? "" : shell->directory, name) >= PATH_MAX) return NULL;
+  if (stat(path, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > MAX_SOURCED_BYTES) return NULL;
+  const int file = open(path, O_RDONLY | O_CLOEXEC);
+  if (file < 0) return NULL;
+  const ssize_t length = read(file, text, MAX_SOURCED_BYTES);
+  close(file);
+  text[length > 0 ? length : 0] = '\0';
+  return length < 0 ? NULL : text;
+}
+
+/* `. FILE` is a task if the file only does work, and has no effect if it only changes the shell. */
+static void add_sourced(const struct list_shell *shell, struct effects *effects) {
+  const char *text = effects->directory_changes == 0 ? read_sourced(shell, effects->sourced) : NULL;
+  const struct effects file = text == NULL ? (struct effects){.may_work = true} : effects_of(text, &(struct scan){0});
+  effects->works = file.works && !file.changes_shell && file.sourced_files == 0;
+  effects->may_work |= file.works || file.may_work || file.sourced_files > 0 || effects->sourced_files > 1;
+  effects->changes_shell = true;
+}
+
+static const char *syntax_error(const struct list_shell *shell, const char *line, const struct scan *scan) {
+  /* The shell confirms the first incomplete line. The list is then invalid anyway, and a process for each further line would be slow. */
+  static bool has_incomplete_line;
+  if (scan->ends_with_backslash) return "ends with a backslash; put each command on one line";
+  if (scan->ends_with_ampersand) return "ends with &; remove it, because mexec runs the lines in parallel itself";
+  if (scan->has_here_document) return "starts a here-document, but the next lines are other tasks; put the text in a file";
+  if (!scan->seems_incomplete || !(has_incomplete_line || shell_rejects(shell, line))) return NULL;
+  has_incomplete_line = true;
+  return "is not a complete command; put each loop, condition and quoted text on one line";
+}
+
+struct command_check command_check(const struct list_shell *shell, const char *line) {
+  static char message[256];
+  struct scan scan;
+  struct effects effects = effects_of(line, &scan);
+  const char *feature = bash_feature_in(shell, line);
+  if (!effects.works && effects.sourced_files > 0) add_sourced(shell, &effects);
+  struct command_check check = {.error = syntax_error(shell, line, &scan), .needs_bash = feature != NULL};
+  if (check.error != NULL) return check;
+  if (effects.changes_shell && !effects.works && !effects.may_work) {
+    check.error = "has no effect, because each line has its own shell; remove it, or join it to its command with &&";
+  } else if (feature != NULL && !shell->is_bash_here) {
+    snprintf(message, sizeof message, "contains %s, which needs bash; start the list with #!/bin/bash, or use --shell bash", feature);
+    check.error = message;
+  } else check.may_prepare = effects.works ? effects.ends_with_setup : effects.may_work;
+  return check;
 }

@@ -2,7 +2,14 @@
 #ifndef PROVISION_COMMAND_CHECK_H
 #define PROVISION_COMMAND_CHECK_H
 
-/* Returns why a command is invalid, as the end of a sentence about its line, or NULL. The command must not start with a blank. */
-const char *command_error(const char *command);
+#include "shell.h"
+
+struct command_check {
+  const char *error; /* why the line is invalid, as the end of a sentence about it, or NULL; valid until the next check */
+  bool may_prepare;  /* it may do work, or may be meant to set up the shell for later lines, as `x=$(program)` can */
+  bool needs_bash;   /* it works with this machine's /bin/sh only because that is bash */
+};
+
+struct command_check command_check(const struct list_shell *shell, const char *line);
 
 #endif

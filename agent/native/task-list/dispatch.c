@@ -12,6 +12,7 @@
 
 #include "../client/signals.h"
 #include "../mexecd/endpoint.h"
+#include "failing-nodes.h"
 #include "worker.h"
 
 /* While the tasks are shorter than this, each core gets a second one, so that it does not idle while the next is being placed. */
@@ -22,6 +23,8 @@
 #define MAX_REFUSALS 3
 /* Interrupted tasks are killed after this time. */
 #define GRACE_MS 10000
+/* A task that has exceeded its time limit is killed this long after SIGTERM. */
+#define TIMEOUT_GRACE_MS 3000
 /* A worker that has not killed its task this much later is waiting for a file server, which only SIGKILL interrupts. */
 #define STUCK_MS 5000
 #define TICK_MS 250
@@ -30,6 +33,7 @@ struct slot {
   pid_t worker; /* 0 if the slot is free */
   struct task *task;
   int64_t started_ms;
+  int64_t timed_out_ms; /* 0 while the task is within its time limit */
 };
 
 struct loop {
@@ -39,27 +43,31 @@ struct loop {
   unsigned running;
   struct task *again[MAX_RUNNING_TASKS]; /* tasks to repeat; they start before any new one, so they cannot outnumber the slots */
   unsigned again_count;
-  size_t next; /* the index of the first task that this run has not considered */
+  unsigned node_tests;
   double mean_ms;
   int64_t paused_until_ms, connected_ms, kill_at_ms;
   int signals;
   sigset_t original_mask;
-  bool is_waiting, has_explained_home, is_journal_broken;
+  bool is_waiting, has_explained_home, has_warned, is_journal_broken;
   char last_lost[128];
 };
 
 static bool is_stopping(const struct dispatch *dispatch) { return dispatch->stopped_by != 0 || dispatch->has_failed; }
 
 static bool has_more(struct loop *loop) {
-  const struct tasks *tasks = &loop->dispatch->tasks;
-  while (loop->next < tasks->count && tasks->all[loop->next].result == RESULT_DONE) loop->next++;
-  return !is_stopping(loop->dispatch) && (loop->again_count > 0 || loop->next < tasks->count);
+  struct dispatch *dispatch = loop->dispatch;
+  const struct tasks *tasks = &dispatch->tasks;
+  while (dispatch->next < tasks->count && !tasks->all[dispatch->next].is_due) dispatch->next++;
+  return !is_stopping(dispatch) && (loop->again_count > 0 || dispatch->next < tasks->count);
 }
 
 static unsigned running_limit(const struct loop *loop) {
-  const unsigned capacity = loop->dispatch->capacity.tasks, jobs = loop->dispatch->list->jobs;
-  if (capacity > 0 && jobs > 0) return jobs;
-  const unsigned limit = loop->mean_ms < SHORT_TASK_MS ? 2 * capacity : capacity;
+  const struct capacity *all = &loop->dispatch->capacity;
+  if (all->tasks == 0) return 0;
+  if (loop->dispatch->list->jobs > 0) return loop->dispatch->list->jobs;
+  const unsigned capacity = all->tasks - machines_unused_capacity(&all->machines);
+  /* A test does not wait for a free core, because the suspected machine is idle until it ends. */
+  const unsigned limit = (loop->mean_ms < SHORT_TASK_MS ? 2 * capacity : capacity) + loop->node_tests;
   return limit < MAX_RUNNING_TASKS ? limit : MAX_RUNNING_TASKS;
 }
 
@@ -80,7 +88,7 @@ static void take_refusal(struct loop *loop, struct task *task, const char *reaso
 
 static void start_task(struct loop *loop) {
   struct dispatch *dispatch = loop->dispatch;
-  struct task *task = loop->again_count > 0 ? loop->again[--loop->again_count] : &dispatch->tasks.all[loop->next++];
+  struct task *task = loop->again_count > 0 ? loop->again[--loop->again_count] : &dispatch->tasks.all[dispatch->next++];
   struct slot *slot = loop->slots;
   char log[PATH_MAX];
   while (slot->worker != 0) slot++;
@@ -88,10 +96,13 @@ static void start_task(struct loop *loop) {
   job.loss = &loop->losses[slot - loop->slots];
   job.retries = 0;
   job.verbose = false;
+  /* A refused task may fit only on the machines that it has avoided. */
+  job.avoided = task->refusals == 0 ? machines_to_avoid(&dispatch->capacity.machines, task) : NULL;
+  task->is_due = false;
   task->result = RESULT_LEFT;
   task->log_line = task->line;
   journal_log_path(&dispatch->journal, task, log);
-  const pid_t worker = worker_start(job, task->command, log, &loop->original_mask);
+  const pid_t worker = worker_start(job, &dispatch->shell, task, log, &loop->original_mask);
   if (worker < 0) {
     take_refusal(loop, task, strerror(errno));
     return;
@@ -118,14 +129,18 @@ static void record_result(struct loop *loop, const struct slot *slot, const stru
   struct dispatch *dispatch = loop->dispatch;
   struct task *task = slot->task;
   task->result = loss->lost ? RESULT_LOST : WIFSIGNALED(status) ? RESULT_SIGNAL : WEXITSTATUS(status) == 0 ? RESULT_DONE : RESULT_STATUS;
+  /* The task may have caught the signal and exited with status 0. */
+  if (slot->timed_out_ms != 0) task->result = RESULT_TIMEOUT;
   task->value = (uint8_t)(WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
   task->milliseconds = (uint32_t)(monotonic_ms() - slot->started_ms);
   task_set_node(task, loss->node[0] != '\0' ? loss->node : loss->nodes[0] != '\0' ? loss->nodes : dispatch->capacity.home);
-  loop->mean_ms += (task->milliseconds - loop->mean_ms) / 8;
+  /* Quick failures would make long tasks seem short. */
+  if (task->result == RESULT_DONE) loop->mean_ms += (task->milliseconds - loop->mean_ms) / 8;
   ++*(task->result == RESULT_DONE ? &dispatch->progress.done : &dispatch->progress.failed);
   /* A record after an incomplete one would be joined to it. */
   if (!loop->is_journal_broken && !journal_add(&dispatch->journal, task)) journal_failed(loop);
   if (dispatch->job.verbose) report_task(&dispatch->progress, &dispatch->journal, task);
+  if (!is_stopping(dispatch)) failing_nodes_count(dispatch, task, loss->node[0] == '\0' && loss->reason[0] != '\0');
 }
 
 /* The log cannot hold the reason. Only a limit on the size of files would spare the other tasks. */
@@ -141,6 +156,10 @@ static void end_task(struct loop *loop, struct slot *slot, int status) {
   loop->running--;
   /* An interrupted task is not done even with status 0, because it may have caught the signal and stopped early. */
   if (loop->dispatch->stopped_by != 0) return;
+  if (loss->warning[0] != '\0' && !loop->has_warned) {
+    loop->has_warned = true;
+    report_note(&loop->dispatch->progress, "warning: %s", loss->warning);
+  }
   if (loss->output_error != 0) log_failed(loop->dispatch, slot->task, loss->output_error);
   if (loss->lost && loss->reason[0] != '\0') take_refusal(loop, slot->task, loss->reason);
   else if (!loss->lost || !repeat_lost(loop, slot->task, loss->nodes)) record_result(loop, slot, loss, status);
@@ -166,11 +185,30 @@ static void signal_workers(const struct loop *loop, int number) {
     if (slot->worker != 0) worker_signal(slot->worker, number);
 }
 
+static void kill_if_overdue(const struct slot *slot, int64_t kill_at_ms) {
+  const int64_t overdue_ms = monotonic_ms() - kill_at_ms;
+  if (overdue_ms >= STUCK_MS) worker_signal(slot->worker, SIGKILL);
+  if (overdue_ms >= 0) worker_kill(slot->worker);
+}
+
 static void kill_workers(const struct loop *loop) {
-  const int64_t overdue_ms = monotonic_ms() - loop->kill_at_ms;
-  if (overdue_ms >= STUCK_MS) signal_workers(loop, SIGKILL);
-  for (const struct slot *slot = loop->slots; overdue_ms >= 0 && slot < loop->slots + MAX_RUNNING_TASKS; slot++)
-    if (slot->worker != 0) worker_kill(slot->worker);
+  for (const struct slot *slot = loop->slots; slot < loop->slots + MAX_RUNNING_TASKS; slot++)
+    if (slot->worker != 0) kill_if_overdue(slot, loop->kill_at_ms);
+}
+
+static void enforce_timeout(struct loop *loop) {
+  const int64_t now = monotonic_ms();
+  /* A task that has ended while the list was suspended keeps its result. */
+  reap_workers(loop);
+  for (struct slot *slot = loop->slots; slot < loop->slots + MAX_RUNNING_TASKS; slot++) {
+    const int64_t started_ms = slot->worker == 0 ? 0 : loop->losses[slot - loop->slots].started_ms;
+    if (started_ms == 0 || now - started_ms < loop->dispatch->list->timeout_ms) continue;
+    if (slot->timed_out_ms == 0) {
+      slot->timed_out_ms = now;
+      worker_signal(slot->worker, SIGTERM);
+    }
+    kill_if_overdue(slot, slot->timed_out_ms + TIMEOUT_GRACE_MS);
+  }
 }
 
 static void take_signals(struct loop *loop) {
@@ -238,9 +276,11 @@ void dispatch_tasks(struct dispatch *dispatch) {
     if (dispatch->stopped_by != 0) kill_workers(&loop);
     report_progress(&dispatch->progress, loop.running);
     struct pollfd files[2] = {{.fd = loop.signals, .events = POLLIN}, {.fd = dispatch->capacity.agent, .events = POLLIN}};
-    if (poll(files, 2, may_start(&loop) ? 0 : TICK_MS) <= 0) continue;
+    poll(files, 2, may_start(&loop) ? 0 : TICK_MS);
     if (files[0].revents != 0) take_signals(&loop);
     if (files[1].revents != 0) capacity_read(&dispatch->capacity);
+    if (dispatch->list->timeout_ms > 0) enforce_timeout(&loop);
+    if (!is_stopping(dispatch)) loop.node_tests = failing_nodes_test(dispatch);
   }
   if (!journal_close(&dispatch->journal)) journal_failed(&loop);
 }

@@ -10,7 +10,9 @@ struct dispatch {
   const struct list_options *list;
   struct run_options job;
   char working_directory[PATH_MAX];
+  struct list_shell shell;
   struct tasks tasks;
+  size_t next; /* no task before this index is due */
   struct journal journal;
   struct capacity capacity;
   struct progress progress;

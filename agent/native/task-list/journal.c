@@ -15,7 +15,7 @@
 #define HEADER_START "mexec list\t"
 #define VERSION 1
 
-static const char *const result_names[RESULTS] = {"left", "done", "status", "signal", "lost"};
+static const char *const result_names[RESULTS] = {"left", "done", "status", "signal", "lost", "timeout"};
 
 static _Noreturn void fail(const char *action, const char *path) {
   say("cannot %s %s: %s\ntry: --output DIR, to keep the logs and results in another directory", action, path, strerror(errno));

@@ -130,7 +130,8 @@ int local_task_run(const struct run_options *options) {
   if (shell.pid == 0) {
     dup2(ends[1], STDOUT_FILENO);
     dup2(ends[1], STDERR_FILENO);
-    execve(options->arguments[0], options->arguments, options->environment != NULL ? options->environment : environ);
+    if (options->environment != NULL) environ = options->environment;
+    execvp(options->arguments[0], options->arguments);
     say("cannot run %s: %s", options->arguments[0], strerror(errno));
     _exit(126);
   }
@@ -144,6 +145,7 @@ int local_task_run(const struct run_options *options) {
   sigaddset(&signals, SIGCHLD);
   shell.exits = signalfd(-1, &signals, SFD_NONBLOCK);
   if (shell.exits < 0) worker_refuse(options->loss, "wait for a process");
+  options->loss->started_ms = monotonic_ms();
   reap_children(&shell);
   const bool is_finished = follow_shell(&shell);
   local_task_kill();

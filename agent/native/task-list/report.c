@@ -67,6 +67,7 @@ void report_task(struct progress *progress, const struct journal *journal, const
   if (task->result == RESULT_DONE) snprintf(result, sizeof result, "done on %s", task->node);
   else if (task->result == RESULT_STATUS) snprintf(result, sizeof result, "exited with status %u on %s", task->value, task->node);
   else if (task->result == RESULT_SIGNAL) snprintf(result, sizeof result, "killed by signal %u on %s", task->value, task->node);
+  else if (task->result == RESULT_TIMEOUT) snprintf(result, sizeof result, "timed out on %s", task->node);
   else snprintf(result, sizeof result, "lost its node in every attempt, last %s", task->node);
   journal_log_path(journal, task, log);
   report_note(progress, "line %u: %s: %.*s%s (log: %s)", task->line, result, MAX_SHOWN_COMMAND, task->command, strlen(task->command) > MAX_SHOWN_COMMAND ? "..." : "", log);
@@ -111,6 +112,7 @@ static void add_task(struct buffer *object, const struct journal *journal, const
   json_text(object, "state", task->result == RESULT_LEFT ? "left" : task->result == RESULT_DONE ? "done" : "failed");
   if (task->result == RESULT_LEFT) return;
   if (task->result == RESULT_LOST) json_flag(object, "lost", true);
+  else if (task->result == RESULT_TIMEOUT) json_flag(object, "timedOut", true);
   else json_number(object, task->result == RESULT_SIGNAL ? "signal" : "exitStatus", task->value);
   json_text(object, "node", task->node);
   json_number(object, "elapsedMs", task->milliseconds);
@@ -118,13 +120,24 @@ static void add_task(struct buffer *object, const struct journal *journal, const
   json_text(object, "log", log);
 }
 
-void report_json(const struct journal *journal, const struct tasks *tasks) {
+static void print_left_out(const struct machines *machines) {
+  bool is_first = true;
+  for (const struct machine *each = machines->first_unused; each != NULL; each = each->next_unused) {
+    if (each->state != MACHINE_LEFT_OUT) continue;
+    printf("%s\"%s\"", is_first ? ",\"leftOut\":[" : ",", each->name);
+    is_first = false;
+  }
+  if (!is_first) putchar(']');
+}
+
+void report_json(const struct journal *journal, const struct tasks *tasks, const struct machines *machines) {
   const struct totals totals = totals_of(tasks);
   struct buffer object = {0};
   json_number(&object, "done", totals.done);
   json_number(&object, "failed", totals.failed);
   json_number(&object, "left", totals.left);
   print_open_object(&object);
+  print_left_out(machines);
   fputs(",\"tasks\":[", stdout);
   for (size_t i = 0; i < tasks->count; i++) {
     add_task(&object, journal, &tasks->all[i]);

@@ -3,6 +3,7 @@
 #define PROVISION_LIST_REPORT_H
 
 #include "journal.h"
+#include "machines.h"
 
 struct progress {
   size_t total, done, failed; /* `done` includes earlier runs; `failed` does not */
@@ -25,6 +26,6 @@ void report_summary(struct progress *progress, const struct journal *journal, co
 
 /* These print to standard output: the commands that are not done, and the state of every task as JSON. */
 void report_unfinished(const struct tasks *tasks);
-void report_json(const struct journal *journal, const struct tasks *tasks);
+void report_json(const struct journal *journal, const struct tasks *tasks, const struct machines *machines);
 
 #endif

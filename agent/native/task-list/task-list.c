@@ -54,13 +54,16 @@ static void find_machines(struct dispatch *dispatch) {
 static void count_earlier_results(struct dispatch *dispatch) {
   struct progress *progress = &dispatch->progress;
   progress->total = dispatch->tasks.count;
-  for (size_t i = 0; i < progress->total; i++) progress->done += dispatch->tasks.all[i].result == RESULT_DONE;
+  for (struct task *task = dispatch->tasks.all; task < dispatch->tasks.all + progress->total; task++) {
+    task->is_due = task->result != RESULT_DONE;
+    progress->done += !task->is_due;
+  }
   progress->done_before = progress->done;
 }
 
 static void print_results(struct dispatch *dispatch) {
   const struct list_options *list = dispatch->list;
-  if (list->json) report_json(&dispatch->journal, &dispatch->tasks);
+  if (list->json) report_json(&dispatch->journal, &dispatch->tasks, &dispatch->capacity.machines);
   else if (list->dry_run) report_unfinished(&dispatch->tasks);
   if ((fflush(stdout) != 0 || ferror(stdout)) && errno != EPIPE) {
     report_note(&dispatch->progress, "cannot write standard output: %s", strerror(errno));
@@ -77,7 +80,9 @@ int task_list_main(const struct list_options *list, const struct run_options *jo
     if (fcntl(file, F_GETFD) < 0 && open("/dev/null", O_RDWR) < 0) return STATUS_FAILED;
   dispatch.list = list;
   dispatch.job = *job;
-  dispatch.tasks = tasks_read(list->path);
+  dispatch.shell.environment = job->environment != NULL ? job->environment : environ;
+  dispatch.shell.directory = job->directory != NULL ? job->directory : ".";
+  dispatch.tasks = tasks_read(list->path, list->shell, &dispatch.shell);
   find_working_directory(job, dispatch.working_directory);
   /* An invalid range of nodes must be reported before --fresh discards any results. */
   const bool runs = dispatch.tasks.count > 0 && !list->dry_run;

@@ -12,6 +12,8 @@
 
 struct list_options {
   const char *path;
+  const char *shell;  /* NULL: that of the first line, or /bin/sh */
+  int64_t timeout_ms; /* 0: no limit */
   unsigned jobs; /* 0: as many as the machines have cores */
   bool fresh, dry_run, json;
 };

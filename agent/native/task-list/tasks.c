@@ -55,9 +55,28 @@ static struct buffer read_text(const char *path, bool *is_stream) {
   return text;
 }
 
-/* Returns why a command is invalid, or NULL. */
-static const char *error_in(const char *command, size_t length) {
-  return length > MAX_LINE_BYTES ? "is longer than 131,071 bytes; put the command in a script" : command_error(command);
+struct list_check {
+  const char *path;
+  const struct list_shell *shell;
+  uint32_t errors;
+  uint32_t preparing_line; /* the first line since the last ordinary task that may be meant to set up the shell, or 0 */
+};
+
+static void report_line(struct list_check *list, uint32_t line, const char *error) {
+  if (++list->errors <= MAX_REPORTED_LINES) say("%s: line %u %s", name_of(list->path), line, error);
+}
+
+static void check_task(struct list_check *list, struct task *task) {
+  struct command_check check = {.error = "is longer than 131,071 bytes; put the command in a script"};
+  if (strlen(task->command) <= MAX_LINE_BYTES) check = command_check(list->shell, task->command);
+  task->needs_bash = check.needs_bash;
+  if (check.error != NULL) report_line(list, task->line, check.error);
+  else if (check.may_prepare) list->preparing_line = list->preparing_line != 0 ? list->preparing_line : task->line;
+  else if (list->preparing_line != 0) {
+    report_line(list, list->preparing_line,
+                "has no effect on later lines, because each has its own shell; join it to them with &&, or put it in ( ) if it is a task");
+    list->preparing_line = 0;
+  }
 }
 
 /* This is FNV-1a with 128 bits. */
@@ -91,13 +110,15 @@ static void number_equal_commands(struct tasks *tasks) {
   }
 }
 
-struct tasks tasks_read(const char *path) {
+struct tasks tasks_read(const char *path, const char *shell_option, struct list_shell *shell) {
   static const char byte_order_mark[] = "\xef\xbb\xbf";
   struct tasks tasks = {0};
   struct buffer all = {0};
   const struct buffer text = read_text(path, &tasks.is_stream);
   char *const limit = (char *)text.data + text.length;
-  uint32_t line = 1, errors = 0;
+  struct list_check check = {.path = path, .shell = shell};
+  uint32_t line = 1;
+  bool has_text = false;
   for (char *start = (char *)text.data, *next; start < limit; start = next, line++) {
     char *end = memchr(start, '\n', (size_t)(limit - start));
     next = end + 1;
@@ -106,16 +127,20 @@ struct tasks tasks_read(const char *path) {
     /* A list that is joined from several files can have the mark on any line. */
     if (strncmp(start, byte_order_mark, 3) == 0) start += 3;
     start += strspn(start, " \t");
-    const bool is_task = *start != '\0' && *start != '#';
+    if (*start == '\0') continue;
+    if (!has_text) shell_choose(shell, shell_option, start);
+    has_text = true;
     /* Comments are checked too, because a file with only CR between its lines can start with one. */
-    const char *error = strchr(start, '\r') != NULL ? "contains a carriage return; end the lines with LF or CRLF" : is_task ? error_in(start, (size_t)(end - start)) : NULL;
-    if (error != NULL && ++errors <= MAX_REPORTED_LINES) say("%s: line %u %s", name_of(path), line, error);
-    if (!is_task) continue;
+    const bool has_return = strchr(start, '\r') != NULL;
+    if (has_return) report_line(&check, line, "contains a carriage return; end the lines with LF or CRLF");
+    if (has_return || *start == '#') continue;
     if (++tasks.count > MAX_TASKS) reject(path, "it has more than 1,000,000 tasks");
-    buffer_add(&all, &(struct task){.id = id_of(start), .command = start, .line = line}, sizeof(struct task));
+    struct task task = {.id = id_of(start), .command = start, .line = line};
+    check_task(&check, &task);
+    buffer_add(&all, &task, sizeof task);
   }
-  if (errors > 0) {
-    say("%u %s invalid; no task was started", errors, errors == 1 ? "line is" : "lines are");
+  if (check.errors > 0) {
+    say("%u %s invalid; no task was started", check.errors, check.errors == 1 ? "line is" : "lines are");
     exit(STATUS_USAGE);
   }
   tasks.all = (struct task *)all.data;

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "shell.h"
+
 /* Linux passes no longer argument to a program (MAX_ARG_STRLEN, with pages of 4 KiB). */
 #define MAX_LINE_BYTES 131071
 
@@ -15,7 +17,7 @@ struct task_id {
 };
 
 /* Every result after RESULT_DONE is a failure. */
-enum task_result { RESULT_LEFT, RESULT_DONE, RESULT_STATUS, RESULT_SIGNAL, RESULT_LOST, RESULTS };
+enum task_result { RESULT_LEFT, RESULT_DONE, RESULT_STATUS, RESULT_SIGNAL, RESULT_LOST, RESULT_TIMEOUT, RESULTS };
 
 struct task {
   struct task_id id;
@@ -27,6 +29,10 @@ struct task {
   uint8_t result;    /* enum task_result */
   uint8_t value;     /* the exit status or the signal */
   uint8_t losses, refusals; /* counted within this run */
+  bool needs_bash;
+  bool is_due;      /* this run has yet to start it */
+  bool may_repeat;  /* it has failed in this run, and may run again if its machine is the cause */
+  bool is_repeated; /* it has been queued again for that reason */
 };
 
 struct tasks {
@@ -37,8 +43,8 @@ struct tasks {
 };
 
 /* Reads and checks a whole list; "-" is standard input. Exits with a message if it is unreadable or invalid. The lines and the tasks
- * are not mapped in child processes. */
-struct tasks tasks_read(const char *path);
+ * are not mapped in child processes. It also chooses the shell, with `shell_option` as for shell_choose. */
+struct tasks tasks_read(const char *path, const char *shell_option, struct list_shell *shell);
 
 /* Returns NULL if the list has no such task. */
 struct task *tasks_find(const struct tasks *tasks, struct task_id id);

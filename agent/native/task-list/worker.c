@@ -9,9 +9,13 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "../client/terminal.h"
 #include "../mexecd/process.h"
+#include "bash-features.h"
 #include "local-task.h"
-#include "tasks.h"
+
+/* The worker needs a copy of its command, because it does not inherit the list. */
+static char line[MAX_LINE_BYTES + 1];
 
 /* A node kills a remote task when the worker's connection closes. */
 static void kill_task(int number) {
@@ -55,7 +59,7 @@ static const char *program_of(const char *command) {
   return name[0] == '\0' ? NULL : name;
 }
 
-static _Noreturn void work(struct run_options *options, pid_t parent, const char *log, sigset_t mask) {
+static _Noreturn void work(struct run_options *options, const struct list_shell *shell, pid_t parent, const char *log, sigset_t mask) {
   setsid();
   signal(WORKER_KILL_SIGNAL, kill_task);
   prctl(PR_SET_PDEATHSIG, WORKER_KILL_SIGNAL);
@@ -72,24 +76,28 @@ static _Noreturn void work(struct run_options *options, pid_t parent, const char
   close(file);
   close(STDIN_FILENO);
   if (open("/dev/null", O_RDONLY) != STDIN_FILENO) worker_refuse(options->loss, "open /dev/null");
-  const int status = run_command(options);
+  int status = run_command(options);
+  const char *missed = status == 0 ? bash_command_missed(shell, line, log) : NULL;
+  if (missed != NULL) {
+    say("the task has failed, because %s needs bash; start the list with #!/bin/bash, or use --shell bash", missed);
+    status = 127;
+  }
   /* NFS reports a refused write only when the file is closed. */
   if (close(STDOUT_FILENO) != 0) options->loss->output_error = errno;
   _exit(options->loss->output_error == 0 ? status : STATUS_FAILED);
 }
 
-pid_t worker_start(struct run_options options, const char *command, const char *log, const sigset_t *mask) {
-  /* The child needs a copy, because it does not inherit the list. */
-  static char line[MAX_LINE_BYTES + 1];
-  strcpy(line, command);
-  options.arguments = (char *[]){"/bin/sh", "-c", line, NULL};
+pid_t worker_start(struct run_options options, const struct list_shell *shell, const struct task *task, const char *log, const sigset_t *mask) {
+  strcpy(line, task->command);
+  options.arguments = shell_arguments(shell, line, task->needs_bash, false);
   options.command = program_of(line);
   options.run_here = local_task_run;
   options.loss->lost = false;
   options.loss->output_error = 0;
-  options.loss->node[0] = options.loss->nodes[0] = options.loss->reason[0] = '\0';
+  options.loss->started_ms = 0;
+  options.loss->node[0] = options.loss->nodes[0] = options.loss->reason[0] = options.loss->warning[0] = '\0';
   const pid_t parent = getpid(), worker = fork();
-  if (worker == 0) work(&options, parent, log, *mask);
+  if (worker == 0) work(&options, shell, parent, log, *mask);
   return worker;
 }
 

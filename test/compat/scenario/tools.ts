@@ -95,6 +95,11 @@ export const tools: Step[] = [
   exec("mexec --list tasks.txt --dry-run", text),
   exec("mexec --list tasks.txt --fresh --dry-run", text),
   exec("mexec --list - -n head --output results --json", { input: "true\n" }),
+  fails(
+    exec("mexec --list - -n head --output limited --shell bash --timeout 1s --json", {
+      input: "sleep {60..61}\n",
+    }),
+  ),
   fails(exec("mexec --list -", { input: "cd /\n" })),
 
   // No controller listens at this address.
