@@ -83,11 +83,13 @@ export class NodeNics {
   boots(node: ClusterNode): void {
     const selections = this.#fetched.get(node.id) ?? this.#selectionsOf(node);
     this.#fetched.delete(node.id);
-    this.#set(node, selections.length === 0 ? undefined : forBoot(this.#recordOf(node), selections));
+    // An empty record is stored too, because a node without one counts as having booted under an earlier release.
+    this.#set(node, selections.length === 0 ? emptyRecord : forBoot(this.#recordOf(node), selections));
   }
 
   reported(node: ClusterNode, hardware: Hardware): void {
     const [record, nics] = [this.#records.get(node.id), pciNics(hardware.nics)];
+    if (record?.assignments.length === 0) return;
     this.#set(
       node,
       record ? afterReport(record, nics, node.macs) : assumedRecord(this.#selectionsOf(node), nics),

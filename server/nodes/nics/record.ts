@@ -70,8 +70,7 @@ export function afterReport(
     assumed === "until-report" && isDeepStrictEqual(new Set(known.map(wordsOf)), new Set(nics.map(wordsOf)));
   // An older image ignores the record, so the name alone does not prove that a NIC is the right one.
   const replaces = (now: Nic, old: Nic): boolean =>
-    !nics.some(({ mac }) => mac === old.mac) &&
-    !known.some(({ mac }) => mac === now.mac) &&
+    couldSucceed(now, old, { known, reported: nics }) &&
     (registered.includes(now.mac) || (placeText(now) === placeText(old) && now.model === old.model));
   const assignments = record.assignments.map(({ nic, ...selection }): Assignment => {
     const old = startsOver ? undefined : nic;
@@ -101,16 +100,19 @@ export function wrongNics({ assignments, reported }: NicRecord): NodeProblem[] {
   return assignments.flatMap(({ name, nic }) => {
     const now = reported.find((each) => each.name === name);
     if (!nic || now === undefined || now.mac === nic.mac) return [];
-    const message = `${placeText(now)} is used instead of the NIC ${nic.mac}, and its cable may lead to another network; rebuild the image and reboot the node`;
+    const message = `${placeText(now)} is used instead of the NIC ${nic.mac}, and its cable may lead to another network; if the image is from an earlier release, rebuild it and reboot the node`;
     return [{ kind: "nic", subject: name, message }];
   });
 }
 
-/** Returns the NICs that the initrd has left out and named in its problems, unless they have been accepted. */
-export function offersIn({ assignments, reported }: NicRecord, problems: readonly NodeProblem[]): Offer[] {
+/** Returns the NICs that wait to be accepted: those that the initrd names in its problems, and successors that are already in use. */
+export function offersIn(record: NicRecord, problems: readonly NodeProblem[]): Offer[] {
+  const { assignments, reported } = record;
   return assignments.flatMap(({ name, nic: own }) => {
     const problem = problems.find(({ kind, subject }) => kind === "nic" && subject === name);
-    const nic = reported.find((each) => problem?.message.startsWith(`${placeText(each)} `));
+    const nic =
+      reported.find((each) => problem?.message.startsWith(`${placeText(each)} `)) ??
+      reported.find((each) => each.name === name && own && couldSucceed(each, own, record));
     return nic === undefined || nic.mac === own?.mac ? [] : [{ name, nic }];
   });
 }
@@ -142,6 +144,15 @@ export function initrdText(
 
 export function placeText({ address, port }: Nic): string {
   return `port ${port} at ${address}`;
+}
+
+/** Returns true if the old NIC is gone, and the machine did not have the other one before. */
+function couldSucceed(
+  nic: Nic,
+  old: Nic,
+  { known, reported }: Pick<NicRecord, "known" | "reported">,
+): boolean {
+  return !reported.some(({ mac }) => mac === old.mac) && !known.some(({ mac }) => mac === nic.mac);
 }
 
 function wordsOf({ mac, address, port }: Nic): string {

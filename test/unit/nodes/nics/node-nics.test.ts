@@ -214,8 +214,26 @@ test("a shift under an older image is reported, and is not recorded", async (t) 
   await boot([chip("01", "01 02")]);
   const added = [chip("01", "a1 a2"), chip("02", "01 02")];
   await boot(added, { older: "image" });
-  assert.match(problems(), /nic lan1: .* instead of the NIC 52:54:00:00:00:02.*rebuild the image/);
+  assert.match(problems(), /nic lan1: .* instead of the NIC 52:54:00:00:00:02.*rebuild it/);
   assert.equal(await boot(added), "lan0=01 lan1=02");
+});
+
+test("under an older image, accept takes a new NIC but not one that has shifted", async (t) => {
+  const { boot, accept, problems } = await site(t, lans);
+  await boot([chip("01", "01"), chip("02", "02"), chip("03", "03")]);
+  await boot([chip("01", "01"), chip("03", "03")], { older: "image" });
+  assert.deepEqual(await accept(), []);
+  await boot([chip("01", "01"), chip("02", "a1", otherModel), chip("03", "03")], { older: "image" });
+  assert.match(problems(), /^nic lan1/);
+  await accept();
+  assert.equal(problems(), "");
+});
+
+test("a boot before the first selection by position does not count as one under an earlier release", async (t) => {
+  const { boot, set } = await site(t, [`interfaces.lan0.mac=${macOf("01")}`], "nicNumbering: firmware");
+  await boot(cardFirst);
+  await set(at("eth0", "onboard", 2));
+  assert.equal(await boot(cardFirst), "eth0=02 lan0=01");
 });
 
 test("the firmware's numbering protects a first boot, and keeps the PCI order among the mainboard's NICs", async (t) => {
