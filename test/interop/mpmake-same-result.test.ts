@@ -214,6 +214,7 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     for (const recipe of ["seq 2 && touch $@", "printf n 1<>$@", "sed -i s/ld/ew/ $@"])
       await assertRemote(recipe);
     assert.equal(read("out"), "new\n");
+    await assertRemote("", "touch x.gz; build --eval 'x.gz: ; @seq 2 >x && gzip -f x' x.gz");
     await assertStays("seq 1 >$@; cat alias", "cannot be repeated", "1", "ln out alias; build");
   });
 

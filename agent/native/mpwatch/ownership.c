@@ -11,6 +11,8 @@ static const char output_suffixes[] =
 
 /* A recipe writes its target under such a name, and then renames it. */
 static const char draft_endings[] = ".tmp .tmp.* .temp .new .part -t -tmp";
+/* A recipe writes its target without such an ending, and the compressor then replaces that file. */
+static const char compressed_endings[] = ".gz .bz2 .xz";
 
 static bool has_stem(const char *name, const char *stem, size_t length) {
   static const char *const prefixes[] = {"", ".", "lib", ".tmp_"};
@@ -36,10 +38,13 @@ static bool is_output(const struct watch *watch, const char *name) {
   return is_named_after(name, watch->target) || is_named_after(name, recipe->output) || is_named_after(name, recipe->source);
 }
 
+static bool extends(const char *path, const char *start, const char *endings) {
+  return start[0] != '\0' && strncmp(path, start, strlen(start)) == 0 && is_listed(endings, path + strlen(start));
+}
+
 enum ownership ownership_of(const struct watch *watch, const char *path) {
-  const size_t length = strlen(watch->target);
   if (strcmp(path, watch->target) == 0) return OWN_TARGET;
   if (watch->compiles && is_output(watch, last_part(path))) return OWN_OUTPUT;
   if (watch->compiles && is_listed("*.mod *.mod0 *.smod *.smod0", path)) return OWN_MODULE;
-  return length > 0 && strncmp(path, watch->target, length) == 0 && is_listed(draft_endings, path + length) ? OWN_TEMPORARY : OWN_NOT;
+  return extends(path, watch->target, draft_endings) || extends(watch->target, path, compressed_endings) ? OWN_TEMPORARY : OWN_NOT;
 }
