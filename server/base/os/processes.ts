@@ -125,10 +125,13 @@ export async function startDetached(
 }
 
 /** Runs a program for at most 30 s and returns its output. @throws AppError("environment") with its standard error */
-export async function run(argv: readonly string[]): Promise<string> {
+export async function run(argv: readonly string[], input?: string): Promise<string> {
   const [file = "", ...args] = argv;
   try {
-    const result = await execa(file, args, { timeout: 30_000, stdin: "ignore" });
+    const result = await execa(file, args, {
+      timeout: 30_000,
+      ...(input === undefined ? { stdin: "ignore" } : { input }),
+    });
     return result.stdout;
   } catch (error) {
     const stderr = error instanceof Error && "stderr" in error ? String(error.stderr).trim() : "";

@@ -4,8 +4,9 @@ import { checkBootPorts } from "./boot-loader.ts";
 import { findPort, type LabPort, type OnboardModel, portName } from "./hardware.ts";
 import { setCable } from "./machine.ts";
 import { findMachine, turn } from "./machines.ts";
+import { hasCarrier } from "./network.ts";
 import { labPaths } from "./paths.ts";
-import type { LabMachine } from "./state.ts";
+import { type LabMachine, openState } from "./state.ts";
 
 export type CableAction = "cut" | "reconnect";
 
@@ -21,8 +22,9 @@ export async function labCable(
   const at = findPort(machine.ports, word);
   const port = machine.ports[at];
   if (port === undefined) throw new AppError("internal", `no NIC at index ${at}`);
-  if (isRunning(machine.process)) await setCable(paths, machine, at, action === "reconnect");
   const changed = { ...port, cut: action === "cut" };
+  if (isRunning(machine.process))
+    await setCable(paths, machine, at, hasCarrier(changed, openState(paths).networkFaults));
   await turn(paths, () => Promise.resolve({ ...machine, ports: machine.ports.with(at, changed) }));
   return changed;
 }

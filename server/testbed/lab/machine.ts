@@ -6,6 +6,7 @@ import { bootScript, hidingRom, portsToBoot, portsToHide } from "./boot-loader.t
 import { controlMachine } from "./control.ts";
 import { writeFlash } from "./flash.ts";
 import { portId } from "./hardware.ts";
+import { hasCarrier } from "./network.ts";
 import { inNamespace } from "../../state/host/namespace.ts";
 import { diskFile, type LabPaths, machinePaths } from "./paths.ts";
 import { isRunning, lastLines, signalProcess, startDetached, waitForEnd } from "../../base/os/processes.ts";
@@ -41,7 +42,8 @@ export async function switchOn(paths: LabPaths, state: LabState, machine: LabMac
   const switched = { ...off, ...tpm, process, startedAtMs };
   await waitForControl(paths, switched);
   // Long before firmware looks at its cables.
-  for (const [at, { cut }] of machine.ports.entries()) if (cut) await setCable(paths, machine, at, false);
+  for (const [at, port] of machine.ports.entries())
+    if (!hasCarrier(port, state.networkFaults)) await setCable(paths, machine, at, false);
   return switched;
 }
 

@@ -60,9 +60,9 @@ export async function registerMachine(head: LabHead, { name, ports, ip }: NewMac
 /** Plugs a new machine in and switches it on. */
 export async function addMachine(paths: LabPaths, machine: NewMachine): Promise<LabMachine> {
   const off: LabMachine = { ...machine, startedAtMs: Date.now() };
-  changeState(paths.state, (state) => withMachine(state, off));
+  const { networkFaults } = changeState(paths.state, (state) => withMachine(state, off));
   makeDisks(paths, machine);
-  await makeCables(paths.namespace, machine);
+  await makeCables(paths.namespace, machine, networkFaults);
   if (machine.bmc) await startBmc(paths, machine);
   return turn(paths, (state) => switchOn(paths, state, off));
 }

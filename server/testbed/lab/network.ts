@@ -1,6 +1,7 @@
 import { labNetwork, tapName } from "./addresses.ts";
 import type { LabAddresses } from "./lab-subnet.ts";
 import type { LabPort, SwitchNumber } from "./hardware.ts";
+import type { NetworkFault } from "./state.ts";
 import { run } from "../../base/os/processes.ts";
 
 /** Makes the namespace with both switches and the cable between them. Command lines, in order. */
@@ -29,13 +30,34 @@ export function networkCommands(
   ];
 }
 
+/** Returns the bridge that stands for a switch while it has no uplink. */
+export function isolatedBridge(number: SwitchNumber): string {
+  return `isolated${number}`;
+}
+
+/** Returns the arguments of `ip link set` that plug a cable into a switch. The head is on the first bridge, so a fault moves cables away. */
+export function attachment(toSwitch: SwitchNumber, faults: readonly NetworkFault[]): string[] {
+  if (faults.includes(`switch-${toSwitch}-off`)) return ["nomaster"];
+  if (faults.includes(`uplink-${toSwitch}-cut`)) return ["master", isolatedBridge(toSwitch)];
+  const isWithHead = toSwitch === 1 && !faults.includes("head-link-cut");
+  return ["master", isWithHead ? labNetwork.bridge : labNetwork.secondBridge];
+}
+
+export function hasCarrier(port: LabPort, faults: readonly NetworkFault[] = []): boolean {
+  return !port.cut && !faults.includes(`switch-${port.switch}-off`);
+}
+
 /** Makes the end of a port's cable and plugs it into a switch. */
-export function tapCommands(namespace: string, tap: string, toSwitch: SwitchNumber): string[][] {
-  const { bridge, secondBridge } = labNetwork;
+export function tapCommands(
+  namespace: string,
+  tap: string,
+  toSwitch: SwitchNumber,
+  faults: readonly NetworkFault[] = [],
+): string[][] {
   const inside = ["ip", "-n", namespace];
   return [
     [...inside, "tuntap", "add", "dev", tap, "mode", "tap"],
-    [...inside, "link", "set", tap, "master", toSwitch === 1 ? bridge : secondBridge, "up"],
+    [...inside, "link", "set", tap, ...attachment(toSwitch, faults), "up"],
   ];
 }
 
@@ -47,8 +69,10 @@ export async function makeNetwork(namespace: string, addresses: LabAddresses): P
 export async function makeCables(
   namespace: string,
   machine: { index: number; ports: readonly LabPort[] },
+  faults?: readonly NetworkFault[],
 ): Promise<void> {
   for (const [at, port] of machine.ports.entries()) {
-    for (const argv of tapCommands(namespace, tapName(machine.index, at), port.switch)) await run(argv);
+    for (const argv of tapCommands(namespace, tapName(machine.index, at), port.switch, faults))
+      await run(argv);
   }
 }

@@ -37,6 +37,17 @@ const pair = z.strictObject({
   processes: z.partialRecord(z.enum(labMembers), processIdentity),
 });
 
+/** The faults of the lab's network. `lab status --json` shows these names. */
+const networkFault = z.enum([
+  "switch-1-off",
+  "switch-2-off",
+  "uplink-1-cut",
+  "uplink-2-cut",
+  "head-link-cut",
+]);
+
+export type NetworkFault = z.output<typeof networkFault>;
+
 const state = z.strictObject({
   version: z.literal(stateVersion),
   /** `provision lab up` while it runs. */
@@ -50,6 +61,7 @@ const state = z.strictObject({
   createdAtMs: z.number(),
   /** As `10.77.0.0/24`. */
   subnet: z.string(),
+  networkFaults: z.array(networkFault).exactOptional(),
   machines: z.array(machine),
 });
 

@@ -9,7 +9,7 @@ import { type LabDisk, type LabPort, portName } from "./hardware.ts";
 import type { ConnectHead } from "./head.ts";
 import { labMembers, type LabPaths, type MemberName } from "./paths.ts";
 import { isRunning } from "../../base/os/processes.ts";
-import { hasRunningHead, type LabMachine, type LabState } from "./state.ts";
+import { hasRunningHead, type LabMachine, type LabState, type NetworkFault } from "./state.ts";
 
 /**
  * `off`: its QEMU does not run; `unregistered`: in no node of the inventory; `unwatched`: the head cannot be asked;
@@ -51,6 +51,8 @@ export type LabStatus = {
   members?: Record<string, "running" | "stopped">;
   accelerator: string;
   acceleratorReason: string;
+  /** Absent if the network has no fault. */
+  networkFaults?: readonly NetworkFault[];
   nodes: readonly LabNode[];
 };
 
@@ -59,6 +61,7 @@ const eventsPerMachine = 100;
 
 export async function readStatus(paths: LabPaths, state: LabState, connect: ConnectHead): Promise<LabStatus> {
   const seen = await askHead(paths, state, connect);
+  const { networkFaults = [] } = state;
   const memberState = (name: MemberName) =>
     [name, isRunning(state.pair?.processes[name]) ? "running" : "stopped"] as const;
   return {
@@ -69,6 +72,7 @@ export async function readStatus(paths: LabPaths, state: LabState, connect: Conn
     ...(state.pair && { members: Object.fromEntries(labMembers.map(memberState)) }),
     accelerator: state.accelerator,
     acceleratorReason: state.acceleratorReason,
+    ...(networkFaults.length > 0 && { networkFaults }),
     nodes: state.machines.map((machine) => nodeOf(machine, seen)),
   };
 }

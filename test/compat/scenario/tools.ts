@@ -117,6 +117,8 @@ export const tools: Step[] = [
     ),
   ),
   fails(cli("lab status --name compat --json")),
+  fails(cli("lab switch cut 1 --name compat")),
+  fails(cli("lab head-link cut --name compat")),
 
   // Last, so that the agent has sampled its own load.
   shapeOnly(exec(`mon --once --json --interval 0.5 --socket ${root}/run/agent.sock`)),

@@ -163,6 +163,8 @@ describe("lab commands where there is no such lab", { concurrency: 2 }, () => {
     ["lab", "cut", ...name, "n001", "onboard/1"],
     ["lab", "reconnect", ...name, "n001", "onboard/1"],
     ["lab", "mend", ...name, "n001", "onboard/1"],
+    ["lab", "switch", ...name, "cut", "1"],
+    ["lab", "head-link", ...name, "cut"],
     ["lab", "replace-nic", ...name, "n001", "onboard/1", "e1000"],
     ["lab", "boot-port", ...name, "n001", "onboard/1", "onboard/2"],
     ["lab", "pull-disk", ...name, "n001", "disk1"],
@@ -177,6 +179,7 @@ describe("lab commands where there is no such lab", { concurrency: 2 }, () => {
 
   it("wrong values are told of before anything is made", async () => {
     for (const [words, message] of [
+      [["lab", "switch", "off", "3"], /1, 2/],
       [["lab", "up", "--firmware", "bios,vax"], /Expected bios or uefi/],
       [["lab", "up", "--nodes", "101"], /--nodes: 101: expected a whole number from 0 to 100/],
       [["lab", "up", "rack.yaml", "--znyx", "1"], /--znyx: cannot be used with a cluster file/],

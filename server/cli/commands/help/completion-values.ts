@@ -34,7 +34,8 @@ export function optionValues(option: Option): string | undefined {
 /** Returns the completions for the first argument of `command`, in the form of `valueKinds`. */
 export function argumentValues(program: Command, command: Command): string | undefined {
   const argument = command.registeredArguments[0]?.name() ?? "";
-  if (argument !== "words") return valueKinds[argument];
+  if (argument !== "words")
+    return command.registeredArguments[0]?.argChoices?.join(" ") ?? valueKinds[argument];
   return [...program.commands.map((each) => each.name()), ...helpTopics.keys()].join(" ");
 }
 

@@ -58,6 +58,9 @@ export function describeLab(status: LabStatus, terminal: Terminal): string {
     `head ${head}${members.length === 0 ? "" : ` (${members.join(", ")})`}, namespace ${status.namespace}, files in ${status.directory}; accelerator ${status.accelerator.toUpperCase()} (${status.acceleratorReason})`,
     renderTable(statusColumns, status.nodes, terminal),
     paint("dim", "times are seconds from power-on to each boot step"),
+    ...(status.networkFaults ?? []).map((fault) =>
+      paint("red", `network fault: ${fault.replaceAll("-", " ")}`),
+    ),
     ...status.nodes
       .filter((node) => hasHardware(node))
       .map((node) => `${node.name}: ${describeHardware(node)}`),

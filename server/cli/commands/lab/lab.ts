@@ -22,6 +22,7 @@ import { defineSubsystem } from "../../root-command.ts";
 import type { Run, CliContext } from "../../run.ts";
 import { isSiteDirectory, readSite, templatesBeside } from "../../site-directory.ts";
 import { addLabMachineCommands } from "./lab-machines.ts";
+import { addLabNetworkCommands } from "./lab-network.ts";
 import { addLabUserCommands } from "./lab-users.ts";
 
 export function addLab(program: Command, cli: CliContext): void {
@@ -36,6 +37,7 @@ If this machine has no configuration file, all other commands (list-nodes, why, 
   addUp(lab, cli);
   addStatus(lab, cli);
   addLabMachineCommands(lab, cli);
+  addLabNetworkCommands(lab, cli);
   addLabUserCommands(lab, cli);
   addDown(lab, cli);
 }

@@ -6,7 +6,12 @@ import { parseConfig } from "../../../../server/state/config/load.ts";
 import { renderConfigFile } from "../../../../server/state/config/template.ts";
 import { labNetwork } from "../../../../server/testbed/lab/addresses.ts";
 import { labKernelArguments } from "../../../../server/testbed/lab/kernel-arguments.ts";
-import { networkCommands, tapCommands } from "../../../../server/testbed/lab/network.ts";
+import {
+  attachment,
+  hasCarrier,
+  networkCommands,
+  tapCommands,
+} from "../../../../server/testbed/lab/network.ts";
 import { inNamespace } from "../../../../server/state/host/namespace.ts";
 
 test("everything is made inside the namespace, so that removing it removes all", () => {
@@ -85,4 +90,17 @@ test("the lab's values make a sound configuration, with either accelerator", () 
     assert.ok(config.kernelArguments.includes("console=ttyS0,115200"));
     assert.equal(config.kernelArguments.includes("provision.hide_libbpf"), accelerator === "tcg");
   }
+});
+
+test("faults of the switches and of the head's link combine", () => {
+  const places = (...faults) => [1, 2].map((number) => attachment(number, faults).at(-1));
+  assert.deepEqual(places("uplink-1-cut"), ["isolated1", "br1"]);
+  assert.deepEqual(places("head-link-cut"), ["br1", "br1"]);
+  assert.deepEqual(places("head-link-cut", "uplink-2-cut"), ["br1", "isolated2"]);
+  assert.deepEqual(places("uplink-1-cut", "switch-1-off"), ["nomaster", "br1"]);
+  const ports = [{ switch: 1 }, { switch: 2 }, { switch: 2, cut: true }];
+  assert.deepEqual(
+    ports.map((port) => hasCarrier(port, ["switch-1-off", "uplink-2-cut"])),
+    [false, true, false],
+  );
 });
