@@ -21,5 +21,9 @@ export function healthWarnings({ config: { health, file }, status }: Facts): Che
     const fix = `set health.drain to true in ${file}, then restart the head`;
     checks.push(warn("health checks", "a node that fails a built-in check still takes work", fix));
   }
+  if (health.drain && !health.allowDegradedBonds) {
+    const fix = `set health.allowDegradedBonds to true in ${file}, then restart the head`;
+    checks.push(warn("degraded bonds", "a node that loses a standby link of a bond is drained", fix));
+  }
   return checks;
 }

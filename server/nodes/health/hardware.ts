@@ -1,8 +1,9 @@
-import type { Hardware, NicReport, NodeProblem } from "../../../common/contract.ts";
+import type { BondReport, Hardware, NicReport, NodeProblem } from "../../../common/contract.ts";
 import { computeDrivers, gpuName, type GpuReport, usableGpus } from "../../../common/gpus.ts";
 import { type HealthChecks, isEnabled, limitOf } from "../../../common/health-checks.ts";
 import { formatBytes } from "../../../common/sizes.ts";
 import type { HardwareRecord, HardwareSummary } from "../../state/model/health.ts";
+import type { EffectiveSettings } from "../../state/model/settings/settings.ts";
 
 /** The reported memory differs between kernels by their own size, which is more than the default limit on a small machine. */
 const kernelSizeBytes = 64 * 2 ** 20;
@@ -42,6 +43,27 @@ export function nextExpected(
     cpus: choose("cpus", reported.cpus > expected.cpus).cpus,
     gpus: choose("gpus", usableGpus(reported.gpus).length >= usableGpus(expected.gpus).length).gpus,
     links: choose("links", isBooting && reported.links.length >= expected.links.length).links,
+  };
+}
+
+/**
+ * Stops expecting the lost members of each bond that still works. The members come from the settings, because `reports` is undefined
+ * after a restart of the head or the node.
+ */
+export function withoutRedundantLinks(
+  { expected, reported }: HardwareRecord,
+  { bonds = {} }: EffectiveSettings,
+  reports: readonly BondReport[] | undefined,
+): HardwareRecord {
+  const redundant = Object.entries(bonds).flatMap(([name, { ports, pairs = [] }]) => {
+    const members = ports ?? pairs.flat();
+    const lost = members.filter((member) => !reported.links.includes(member));
+    const isUp = reports?.some((bond) => bond.name === name && bond.up) ?? true;
+    return isUp && lost.length < members.length ? lost : [];
+  });
+  return {
+    expected: { ...expected, links: [...new Set(expected.links).difference(new Set(redundant))] },
+    reported,
   };
 }
 

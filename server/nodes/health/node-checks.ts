@@ -22,7 +22,7 @@ import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import type { NodeNics } from "../nics/node-nics.ts";
 import { Clocks } from "./clocks.ts";
 import { failedChecks, type Failure } from "./failures.ts";
-import { gpuProblems, hardwareProblems, nextExpected, summarize } from "./hardware.ts";
+import { gpuProblems, hardwareProblems, nextExpected, summarize, withoutRedundantLinks } from "./hardware.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { NodeValues } from "../../state/store/node-values-store.ts";
 import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
@@ -30,7 +30,7 @@ import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
 
 export type NodeChecksDeps = {
   directory: Directory;
-  config: { health: { drain: boolean }; exports: readonly HeadExport[] };
+  config: { health: { drain: boolean; allowDegradedBonds: boolean }; exports: readonly HeadExport[] };
   store: NodeValues<HardwareRecord>;
   tracker: Pick<Tracker, "reportOf" | "setFoundProblems">;
   storage: Pick<StorageWatch, "stateOf">;
@@ -143,7 +143,14 @@ export class NodeChecks {
   /** Returns what `accept` would accept for a node. */
   changesOf(node: ClusterNode): NodeProblem[] {
     const record = this.#records.get(node.id);
-    return record === undefined ? [] : hardwareProblems(record, this.#checksOf(node));
+    if (record === undefined) return [];
+    const { config, directory, tracker } = this.#deps;
+    const settings = effectiveSettings(node, directory);
+    const report = tracker.reportOf(node);
+    const compared = config.health.allowDegradedBonds
+      ? withoutRedundantLinks(record, settings, report && (report.bonds ?? []))
+      : record;
+    return hardwareProblems(compared, settings.healthChecks);
   }
 
   /** Expects the hardware that the nodes reported last. Resolves when that is on disk. */

@@ -103,6 +103,10 @@ export const nodeKeys = {
       false,
       "Whether a node that fails a built-in health check takes no new jobs or HTTP requests. If `false`, the failure is only reported. `provision init` writes `true`.",
     ),
+    allowDegradedBonds: toggle(
+      false,
+      "Whether a node passes the check `links` if it has only lost members of a bond that still works. The bond is reported either way. `provision init` writes `true`.",
+    ),
   }),
   notifications: section({
     command: optional(

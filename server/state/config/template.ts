@@ -66,7 +66,7 @@ function activeKeys(values: ConfigValues): Record<string, unknown> {
         ? undefined
         : sampleOf(configSchema.shape.cluster, { rootJobs, agent: headAgent, gossipSlowdown }),
     accounts: accounts === undefined ? undefined : { enabled: accounts, checkAccess: true },
-    health: { drain: true },
+    health: { drain: true, allowDegradedBonds: true },
     recovery: { limits: true, reboot: true, netconsole: true, powerCycle: true, drain: true },
     ports: ports && sampleOf(configSchema.shape.ports, ports),
   };

@@ -23,7 +23,7 @@ exports:
   /opt: { access: ro, mountPoint: /home, required: false, rootSquash: false }
 accounts: { enabled: true, extraUsers: [archiver], extraGroups: [physics], pollSeconds: 5 }
 liveUpdates: true
-health: { drain: false }
+health: { drain: false, allowDegradedBonds: true }
 requireTls: false
 timezone: UTC
 locale: C.UTF-8

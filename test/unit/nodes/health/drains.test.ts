@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import type { NodeProblem, StorageReport } from "../../../../common/contract.ts";
+import { linkTroubles } from "../../../../server/netboot/tracker/bond-changes.ts";
 import { healthWarnings } from "../../../../server/nodes/health/doctor.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
 import { alarmLimits } from "../../../../server/nodes/health/alarms.ts";
@@ -42,7 +43,7 @@ async function openHead(t: TestContext, state: string, config: string) {
 type Head = Awaited<ReturnType<typeof openHead>>;
 
 /** Returns a head whose five nodes are up, with two GPUs each and the site check `fans`. */
-async function rack(t: TestContext, config = "health: { drain: true }") {
+async function rack(t: TestContext, config = "health: { drain: true, allowDegradedBonds: true }") {
   const setClock = settableClock(t);
   const head = await openHead(t, temporaryDirectory(t), config);
   await inventoryCommands(head.core.useCases).addNodes({ range: "n[1-5]", macs: ["52:54:00:00:00:01+"] });
@@ -337,4 +338,40 @@ test("a step of the clock does not confirm a failure early", async (t) => {
     assert.deepEqual(await head.after(1), []);
   }
   assert.equal((await head.after()).length, 1);
+});
+
+const bonded = [
+  'interfaces.eth0={"card":"onboard","port":1}',
+  'interfaces.eth1={"card":"onboard","port":2}',
+  "bonds.bond0.ports=eth0,eth1",
+];
+
+function withLinks(links: number, up = links > 0) {
+  const ports = [0, 1].map((at) => ({ name: `eth${at}`, up: at < links, failures: 0 }));
+  const bonds = [{ name: "bond0", mode: "active-backup", up, ports, failovers: 0 }];
+  return { hardware: hardwareWith({ gpus: 2, links }), bonds };
+}
+
+test("a node that has lost only a standby link is reported and stays in service, also after a restart of the head", async (t) => {
+  let head: Head = await rack(t);
+  assert.deepEqual(healthWarnings(head.core), []);
+  await head.set("n1", ...bonded);
+  await head.report("n1", withLinks(1));
+  assert.deepEqual(await head.after(), []);
+  const status = head.core.tracker.statusOf(head.core.directory.byName("n1"));
+  assert.deepEqual(linkTroubles(status), ["bond bond0: no link on eth1"]);
+  head = await head.restart();
+  assert.deepEqual(head.core.nodeChecks.changesOf(head.core.directory.byName("n1")), []);
+  for (const broken of [withLinks(0), withLinks(1, false), { ...withLinks(1), bonds: [] }]) {
+    await head.report("n1", broken);
+    assert.deepEqual(await head.after(), ["n1:links"]);
+  }
+});
+
+test("an existing configuration still drains for a standby link, and doctor recommends the new key", async (t) => {
+  const head = await rack(t, "health: { drain: true }");
+  await head.set("n1", ...bonded);
+  await head.report("n1", withLinks(1));
+  assert.deepEqual(await head.after(), ["n1:links"]);
+  assert.match(healthWarnings(head.core)[0].hint, /^set health.allowDegradedBonds to true/);
 });

@@ -20,7 +20,7 @@ test("a new file sets only the given keys, and those in which a new cluster diff
     imageIpxe: true,
     nicNumbering: "firmware",
     smallInitrds: true,
-    health: { drain: true },
+    health: { drain: true, allowDegradedBonds: true },
     recovery: { limits: true, reboot: true, netconsole: true, powerCycle: true, drain: true },
     ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 80, nfs: 2049, logs: 8514 },
   });
