@@ -1,6 +1,7 @@
 /* A multi-call program. It runs as mexec, mps, mkill, mpmake and mpcc for users, as mexecd for the agent, and as sh for make. */
 #include <string.h>
 
+#include "bond-guard/bond-guard.h"
 #include "client/client.h"
 #include "kexec/kexec.h"
 #include "mexec-init/job-init.h"
@@ -18,6 +19,7 @@ int main(int argc, char **argv) {
   if (argc > 1 && strcmp(argv[1], "--owner-access") == 0) return owner_access_main(argc, argv);
   if (argc > 1 && strcmp(argv[1], "--kexec") == 0) return kexec_main(argc, argv);
   if (argc > 1 && strcmp(argv[1], "--watchdog") == 0) return watchdog_main(argc, argv);
+  if (argc > 1 && strcmp(argv[1], "--bond-guard") == 0) return bond_guard_main(argc, argv);
   if (argc > 1 && strcmp(argv[1], "--xsave-sizes") == 0) return xsave_main();
   const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
   const char *name = argc < 1 ? "mexec" : slash == NULL ? argv[0] : slash + 1;

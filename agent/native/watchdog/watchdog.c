@@ -9,9 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -27,24 +24,6 @@ struct directories directories;
 static struct slot { bool is_tried; char device[16]; struct feeder feeder; } slots[CLASS_DEVICES + 1];
 static int timeout_seconds;
 static bool uses_hardware, uses_softdog;
-
-char *read_small_file(int directory, const char *path, char *text, size_t size) {
-  const int file = openat(directory, path, O_RDONLY | O_CLOEXEC);
-  ssize_t length = file < 0 ? 0 : read(file, text, size - 1);
-  if (file >= 0) close(file);
-  if (length > 0 && text[length - 1] == '\n') length--;
-  text[length < 0 ? 0 : length] = '\0';
-  return text;
-}
-
-/* dprintf cannot be used, because glibc first asks for the file's position, and gives up when /dev/kmsg refuses that. */
-static void write_small_file(int directory, const char *path, const char *text) {
-  const int file = openat(directory, path, O_WRONLY | O_CLOEXEC);
-  if (file < 0) return;
-  char line[258];
-  (void)!write(file, line, (size_t)snprintf(line, sizeof line, "%.256s\n", text));
-  close(file);
-}
 
 void kernel_log(const char *format, ...) {
   char line[256] = "<29>provision-watchdog: ";
@@ -149,19 +128,6 @@ static void reap_feeders(void) {
     }
 }
 
-/* Leaves the caller's session and streams, and makes this process safe from memory pressure and from other processes' load. */
-static void detach(void) {
-  setsid();
-  prctl(PR_SET_NAME, "watchdog-daemon");
-  const int null = openat(directories.dev, "null", O_RDWR | O_CLOEXEC);
-  for (int stream = 0; stream <= 2; stream++) dup2(null, stream);
-  /* Without systemd, the daemon starts in the agent's control group, whose limits must not apply to it. */
-  if (access("/run/systemd/system", F_OK) != 0) write_small_file(directories.sys, "fs/cgroup/cgroup.procs", "0");
-  write_small_file(directories.proc, "self/oom_score_adj", "-1000");
-  setpriority(PRIO_PROCESS, 0, -20);
-  mlockall(MCL_CURRENT | MCL_FUTURE);
-}
-
 /* Runs until SIGTERM. The kernel then sends SIGTERM to the feeders, as it does if the daemon is killed. */
 static void run(bool is_on, int ready) {
   sigset_t all, awaited;
@@ -170,7 +136,7 @@ static void run(bool is_on, int ready) {
   sigemptyset(&awaited);
   sigaddset(&awaited, SIGTERM);
   sigaddset(&awaited, SIGCHLD);
-  detach();
+  become_resident("watchdog-daemon");
   if (is_on) find_watchdog();
   write_status();
   if (write(ready, "", 1) != 1) kernel_log("the program that started the daemon has not waited for it");

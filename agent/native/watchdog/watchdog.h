@@ -13,14 +13,13 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#include "../common/resident.h"
+
 int watchdog_main(int argc, char **argv);
 
 /* These directories are opened once, because the lookup of an absolute path can wait for the NFS root. */
 struct directories { int dev, sys, proc, state; };
 extern struct directories directories;
-
-/* Reads a small file as text without its last newline. The text is empty if the file cannot be read. */
-char *read_small_file(int directory, const char *path, char *text, size_t size);
 
 /* Writes a line to the kernel's log. */
 __attribute__((format(printf, 1, 2))) void kernel_log(const char *format, ...);
