@@ -120,6 +120,8 @@ export type BondReport = {
   ports: readonly BondPortReport[];
   /** Changes of the active port since the agent began. */
   failovers: number;
+  /** A problem of the whole bond. All reasons are sent as problems (common/bonds.ts). */
+  reason?: string;
 };
 
 export type BondPortReport = {
@@ -128,6 +130,8 @@ export type BondPortReport = {
   up: boolean;
   /** Times that its link has been lost since it joined the bond. */
   failures: number;
+  /** Why the member is not up, unless it has simply lost its link. */
+  reason?: string;
 };
 
 /** How often an agent looks at its bonds, between reports. */

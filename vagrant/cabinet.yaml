@@ -20,6 +20,7 @@ groups:
         zn3: { card: znyx, port: 4 }
       bonds:
         # Carries the root file system. The ZNYX NICs do not report a lost link, at least in QEMU, so the bond monitors the head with ARP.
+        # That also detects a switch without an uplink. Do not add nodes as targets, because they still reply on such a switch.
         bond0:
           pairs: [[lan0, lan1], [zn0, zn1], [zn2, zn3]]
           mode: active-backup

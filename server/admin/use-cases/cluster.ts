@@ -19,6 +19,7 @@ import { laneWarnings } from "../../state/inventory/port-ranges.ts";
 import { planTarget, type Target } from "../../state/inventory/target.ts";
 import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
 import { sizeErrors } from "../../state/inventory/validate/size.ts";
+import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { sshdWarnings } from "../../state/inventory/validate/sshd.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { ValidationError } from "../../base/lib/errors.ts";
@@ -134,6 +135,7 @@ export class ClusterUseCases {
       ...machineWarnings(target.updated, view.directory, isUp),
       ...laneWarnings([...target.added.map((after) => ({ after })), ...target.updated]),
       ...unused,
+      ...(await inSlices(bondWarnings(touched, target.directory, view.site))),
     ];
     if (allWarnings.length > 0) answer.warnings = allWarnings;
     await check(await newTemplateErrors(touched, target.directory));

@@ -3,12 +3,15 @@ import { groupText } from "../../state/inventory/change-text.ts";
 import type { InventoryView } from "../../state/inventory/change.ts";
 import { allFiles, diffGroup } from "../../state/inventory/diff.ts";
 import { editGroup } from "../../state/inventory/edit.ts";
+import { filterInSteps, inSlices } from "../../base/lib/steps.ts";
+import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { sshdWarnings } from "../../state/inventory/validate/sshd.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { GroupRequest, RemoveGroupRequest } from "../../state/model/change-requests.ts";
 import type { ChangeResult, PlannedChange } from "../../state/model/responses/changes.ts";
 import type { Directory } from "../../state/model/directory.ts";
+import { lineagesOf } from "../../state/model/lineage.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import { type Group, nameError } from "../../state/model/node.ts";
 import type { Author } from "../../state/store/history-store.ts";
@@ -73,12 +76,24 @@ export class GroupUseCases {
       `group ${after.name}: ${before === undefined ? "added" : "set"}${text === "" ? "" : `, ${text}`}`,
     ];
     if (!dryRun) await this.#inventory.commit(change, lines, author);
-    const warnings = sshdWarnings({ groups: [after], nodes: [] });
+    const warnings = [
+      ...sshdWarnings({ groups: [after], nodes: [] }),
+      ...(await bondWarningsOf(after, view)),
+    ];
     return {
       ...groupResult(diffGroup(before, after, allFiles), lines, dryRun),
       ...(warnings.length > 0 && { warnings }),
     };
   }
+}
+
+/** Returns the warnings about the bonds of a changed group's nodes. The change need not be stored. */
+async function bondWarningsOf(changed: Group, { directory, site }: InventoryView): Promise<string[]> {
+  const lineage = lineagesOf((name) => (name === changed.name ? changed : directory.group(name)));
+  const members = await inSlices(
+    filterInSteps(directory.nodes(), ({ groups }) => lineage(groups).some(({ group }) => group === changed)),
+  );
+  return inSlices(bondWarnings(members, { ...directory, lineage }, site));
 }
 
 /** Returns true if the cluster has nodes and none inherits from the group. A new cluster's groups are empty on purpose. */

@@ -1,4 +1,5 @@
 import { nodeText, updateLines } from "../../state/inventory/change-text.ts";
+import { asNode } from "../../state/inventory/change.ts";
 import { allFiles, diffNode, isEmptyDiff } from "../../state/inventory/diff.ts";
 import { editNodes, newNodes } from "../../state/inventory/edit.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
@@ -15,6 +16,7 @@ import type { ChangeResult } from "../../state/model/responses/changes.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { Author } from "../../state/store/history-store.ts";
 import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
+import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { sshdWarnings } from "../../state/inventory/validate/sshd.ts";
 
 /**
@@ -38,7 +40,10 @@ export class NodeUseCases {
       const lines = await mapInSlices(added, (node) => `${node.name}: added, ${nodeText(node)}`);
       if (!dryRun) await this.#inventory.commit({ added }, lines, author);
       const changes = await mapInSlices(added, (node) => diffNode(undefined, node, allFiles));
-      const warnings = laneWarnings(added.map((after) => ({ after })));
+      const warnings = [
+        ...laneWarnings(added.map((after) => ({ after }))),
+        ...(await inSlices(bondWarnings(await mapInSlices(added, asNode), view.directory, view.site))),
+      ];
       return {
         dryRun,
         changed: added.map(({ name }) => name),
@@ -75,6 +80,7 @@ export class NodeUseCases {
         ...(await inSlices(localBootWarnings(after, view.directory))),
         ...machineWarnings(updated, view.directory, this.#inventory.isUp),
         ...laneWarnings(updated),
+        ...(await inSlices(bondWarnings(after, view.directory, view.site))),
       ];
       if (!dryRun && updated.length > 0) await this.#inventory.commit({ updated }, lines, author);
       return {

@@ -12,6 +12,7 @@ import { hasTlsInitrd, type ImageVersion } from "../../state/model/image.ts";
 import { similarityKey } from "../../state/model/inventory-errors.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import { effectiveSettings, settingOrigins } from "../../state/model/settings/effective.ts";
+import { networkOf } from "../../state/model/network.ts";
 import type { ClusterNode, SshHostKey } from "../../state/model/node.ts";
 import { exportsOf, sharedMount } from "../../netboot/nfs/exports.ts";
 import { type Bundles, bundlePrograms, type NodePrograms } from "./files/agent-bundle.ts";
@@ -198,6 +199,7 @@ export class NodeFiles {
       settings: effectiveSettings(node, directory),
       ...(image && { image }),
       head: this.#head(),
+      network: networkOf(node.ip, this.#config.networks),
       tls: { bootId, authority: this.#authority() },
     });
   }
@@ -357,6 +359,7 @@ export class NodeFiles {
       hostKeyChanges: this.#hostKeyChanges(),
       directory,
       head: this.#head(),
+      network: networkOf(node.ip, this.#config.networks),
       authorizedKeys: this.#inputs.authorizedKeys(),
       accounts: accounts.enabled,
       recovery: this.#config.recovery,

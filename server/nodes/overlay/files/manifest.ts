@@ -40,6 +40,7 @@ const subjects: readonly (readonly [RegExp, string | undefined])[] = [
   [/^\/provision\/(?:root-disk|boot)\.env$|\/provision\/authority\.pem$/, undefined],
   [/^\/etc\/hostname$/, "name"],
   [/^\/provision\/network\/|^\/etc\/(?:network|NetworkManager)\//, "network"],
+  [/^\/etc\/provision\/bonds\.json$|\/provision-bond-guard-/, "network"],
   [/^\/etc\/fstab$/, "mounts"],
   [/^\/usr\/(?:lib\/provision|bin)\/|\/provision-agent\.service\.d\//, "agent"],
   [/^\/etc\/systemd\/system\//, "services"],

@@ -4,6 +4,7 @@ import { healthChecksFile } from "../../../../common/health-checks.ts";
 import { hostKeyFile, knownHostsFile } from "../../../../common/secrets.ts";
 import type { Rope } from "../../../base/lib/rope.ts";
 import type { Templates } from "../../../base/template/engine.ts";
+import { bondFiles } from "./bonds.ts";
 import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "../../../base/lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
@@ -117,6 +118,7 @@ export function overlayFiles(
     ...sshdFiles(templates, input, siteFiles),
     ...(tls === undefined ? [] : tlsFiles(templates, { ...input, tls })),
     ...nodeNetworkFiles(templates, input),
+    ...bondFiles(input),
     ...hostKeyFiles(input),
     publicFile("/usr/lib/provision/agent.mjs", input.programs.agent),
     publicFile("/usr/lib/provision/migration.mjs", input.programs.migration),

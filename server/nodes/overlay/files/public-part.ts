@@ -8,7 +8,7 @@ import type { OverlayInput } from "./view.ts";
 const authorityInInitrd = `/provision/${authorityFileName}`;
 const bootEnvironment = "/provision/boot.env";
 
-export type PublicInput = Pick<OverlayInput, "node" | "settings" | "image" | "head"> & {
+export type PublicInput = Pick<OverlayInput, "node" | "settings" | "image" | "head" | "network"> & {
   tls: NonNullable<OverlayInput["tls"]>;
 };
 
@@ -41,11 +41,11 @@ export function tlsFiles(templates: Templates, { node, head, settings, tls }: Pu
 /** Renders the network configuration. The image's own renderer is the default; without one, the initrd uses the files for systemd-networkd. */
 export function nodeNetworkFiles(
   templates: Templates,
-  { node, head, settings, image }: Omit<PublicInput, "tls">,
+  { node, head, network, settings, image }: Omit<PublicInput, "tls">,
 ): OverlayFile[] {
   const renderer = image?.system?.networkRenderer ?? "none";
   const chosen = renderer === "none" ? settings : { ...settings, network: { renderer, ...settings.network } };
-  return networkFiles(templates, chosen, { macs: node.macs, head: head.address }).map(
+  return networkFiles(templates, chosen, { macs: node.macs, head: head.address, network }).map(
     ({ text, ...file }) => ({
       ...file,
       content: Buffer.from(text),

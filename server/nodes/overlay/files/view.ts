@@ -16,6 +16,7 @@ import type { HeadServers } from "./head-servers.ts";
 import { ListedNode, traitsOf } from "./listed-node.ts";
 import { type SiteNames, siteNames } from "./site-names.ts";
 import { portNames } from "./network/resolve.ts";
+import type { NetworkInput } from "./network/resolved.ts";
 
 /** All that the files of one node depend on. */
 export type OverlayInput = {
@@ -39,6 +40,7 @@ export type OverlayInput = {
     /** Where nodes reach the head by HTTP, without a path: `http://10.0.1.1:8080`. */
     url: string;
   };
+  network?: NetworkInput["network"];
   /** One public key a line of authorized_keys(5). */
   authorizedKeys: readonly string[];
   /** This boot's token (common/contract.ts). */

@@ -8,7 +8,7 @@ import type { Bond, BondMode } from "./settings.ts";
 export const defaultBondMode: BondMode = "active-backup";
 
 /** The default link monitoring interval in milliseconds. It is needed because the driver by default never detects a failed link. */
-const defaultMiimon = "100";
+export const defaultMiimon = "100";
 
 /** An effective option of a bond, with the driver's name and value. The value is a list if the option takes several. */
 export type BondSetting = {
@@ -55,26 +55,23 @@ export function bondOptionFaults(
   return readBondOptions(bond, ports).faults;
 }
 
-/**
- * Adds defaults for unset bond options. If ARP monitoring is on, its default target is the head's address. If it is off, MII monitoring is
- * enabled. `primary` is the NIC that the bond prefers by default.
- */
+/** Returns the value of an option, with the items of a list separated by commas. */
+export function bondOption(settings: readonly BondSetting[], name: string): string | undefined {
+  return settings.find((setting) => setting.name === name)?.value.toString();
+}
+
+/** Adds those of `defaults` that are not set, and that the mode supports. */
 export function withDefaults(
   settings: readonly BondSetting[],
-  { mode, primary, head }: { mode: BondMode; primary: string | undefined; head: string },
+  mode: BondMode,
+  defaults: Readonly<Record<string, BondSetting["value"] | undefined>>,
 ): BondSetting[] {
-  const all = new Map(settings.map((setting) => [setting.name, setting]));
-  const value = (name: string): string | undefined => all.get(name)?.value.toString();
-  const add = (name: string, value: string | readonly string[]): void => {
-    const row = bondOptionRows.find((candidate) => candidate.name === name);
-    if (row !== undefined && !all.has(name) && row.modes?.includes(mode) !== false)
-      all.set(name, settingOf(row, value));
-  };
-  const byArp = (value("arp_interval") ?? "0") !== "0";
-  if (byArp) add("arp_ip_target", [head]);
-  else add("miimon", defaultMiimon);
-  if (primary !== undefined) add("primary", primary);
-  return bondOptionRows.flatMap(({ name }) => all.get(name) ?? []);
+  return bondOptionRows.flatMap((row) => {
+    const value = row.modes?.includes(mode) === false ? undefined : defaults[row.name];
+    return (
+      settings.find(({ name }) => name === row.name) ?? (value === undefined ? [] : settingOf(row, value))
+    );
+  });
 }
 
 function settingOf(
@@ -140,8 +137,7 @@ function listOf(
 
 /** Checks for conflicting options: ARP together with MII monitoring, and delays that the driver would round to a multiple of miimon. */
 function faultsBetween(settings: readonly BondSetting[]): ValidationError[] {
-  const given = (name: string): string | undefined =>
-    settings.find((setting) => setting.name === name)?.value.toString();
+  const given = (name: string): string | undefined => bondOption(settings, name);
   const number = (name: string): number => Number(given(name) ?? 0);
   const arpInterval = number("arp_interval");
   const miimon = Number(given("miimon") ?? (arpInterval > 0 ? 0 : defaultMiimon));

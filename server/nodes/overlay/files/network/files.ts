@@ -1,5 +1,4 @@
 import { assertNever } from "../../../../base/lib/assert.ts";
-import type { Ipv4 } from "../../../../base/lib/ipv4.ts";
 import type { Mac } from "../../../../base/lib/mac.ts";
 import type { EffectiveSettings } from "../../../../state/model/settings/settings.ts";
 import type { Templates } from "../../../../base/template/engine.ts";
@@ -8,7 +7,7 @@ import { infinibandFiles } from "./infiniband.ts";
 import { networkdFiles } from "./networkd.ts";
 import { networkManagerFiles } from "./networkmanager.ts";
 import { resolveNetwork } from "./resolve.ts";
-import type { Link, PlacedFile, PortWhere, ResolvedNetwork } from "./resolved.ts";
+import type { Link, NetworkInput, PlacedFile, PortWhere, ResolvedNetwork } from "./resolved.ts";
 import { rootStacks } from "./root-stack.ts";
 
 /** Where the initrd finds the description, before it is known which of it is needed there. */
@@ -21,7 +20,7 @@ const plan = "/provision/network";
 export function networkFiles(
   templates: Templates,
   settings: EffectiveSettings,
-  node: { macs: readonly Mac[]; head: Ipv4 },
+  node: NetworkInput & { macs: readonly Mac[] },
 ): readonly PlacedFile[] {
   const network = resolveNetwork(settings, node);
   const infiniband = infinibandFiles(templates, settings);

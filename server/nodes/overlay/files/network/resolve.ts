@@ -15,6 +15,7 @@ import type {
   Route,
   Vlan,
 } from "../../../../state/model/settings/settings.ts";
+import { withMonitoring } from "./bond-monitoring.ts";
 import type { Link, NetworkInput, PortWhere, ResolvedNetwork } from "./resolved.ts";
 
 /**
@@ -39,7 +40,7 @@ export function resolveNetwork(settings: EffectiveSettings, input: NetworkInput)
   const masters = mastersOf(described);
   const made = [
     ...Object.entries(described.interfaces).flatMap(([name, port]) => portOf(name, port)),
-    ...Object.entries(described.bonds).map(([name, bond]) => bondOf(name, bond, masters, input)),
+    ...Object.entries(described.bonds).map(([name, bond]) => bondOf(name, bond, masters)),
     ...Object.entries(described.bridges).map(([name, bridge]) => bridgeOf(name, bridge, masters)),
     ...Object.entries(described.vlans).flatMap(([name, vlan]) => vlanOf(name, vlan, described)),
   ];
@@ -53,7 +54,8 @@ export function resolveNetwork(settings: EffectiveSettings, input: NetworkInput)
       ? { ...link, master, vlans }
       : { ...link, master, vlans, addressing: "none", dhcp: false, addresses: [], routes: [] };
   });
-  return { renderer: settings.network?.renderer ?? "networkd", links: inOrderOfMaking(links) };
+  const renderer = settings.network?.renderer ?? "networkd";
+  return withMonitoring({ renderer, links: inOrderOfMaking(links) }, input);
 }
 
 /** What the described ports are called: those that the description says where to find. */
@@ -147,7 +149,7 @@ function whereOf({ mac, pci, card, port }: Interface): PortWhere | undefined {
   return undefined;
 }
 
-function bondOf(name: string, bond: Bond, masters: Masters, { head }: NetworkInput): Made {
+function bondOf(name: string, bond: Bond, masters: Masters): Made {
   const { mode = defaultBondMode } = bond;
   const ports = membersOf(name, portsOf(bond), masters);
   const { settings } = readBondOptions(bond, ports);
@@ -157,7 +159,7 @@ function bondOf(name: string, bond: Bond, masters: Masters, { head }: NetworkInp
     kind: "bond",
     mode,
     ports,
-    settings: withDefaults(settings, { mode, primary, head }),
+    settings: withDefaults(settings, mode, { primary }),
     ...addressingOf(bond),
     ...alone,
   };

@@ -1,5 +1,7 @@
+import type { ConfiguredBond } from "../../../../../common/bonds.ts";
 import type { Ipv4 } from "../../../../base/lib/ipv4.ts";
 import type { Mac } from "../../../../base/lib/mac.ts";
+import type { Network } from "../../../../state/model/network.ts";
 import type { BondSetting } from "../../../../state/model/settings/bond-options.ts";
 import type { BondMode, Route } from "../../../../state/model/settings/settings.ts";
 
@@ -26,7 +28,10 @@ export type Link = {
   vlans: readonly string[];
 } & (
   | { kind: "port"; where: PortWhere }
-  | { kind: "bond"; mode: BondMode; ports: readonly string[]; settings: readonly BondSetting[] }
+  | ({ kind: "bond"; mode: BondMode; ports: readonly string[]; settings: readonly BondSetting[] } & Pick<
+      ConfiguredBond,
+      "guard" | "lacksTarget"
+    >)
   | { kind: "bridge"; ports: readonly string[]; stp: boolean }
   | { kind: "vlan"; parent: string; id: number }
   | {
@@ -46,8 +51,9 @@ export type PortWhere =
   | { by: "card"; card: string; port: number };
 
 export type NetworkInput = {
-  /** Whom ARP monitoring asks where the description does not say. */
   head: Ipv4;
+  /** The network of the node's inventory address. If it is absent, the node counts as a neighbour of the head. */
+  network?: Pick<Network, "subnet" | "router"> | undefined;
 };
 
 /** One file of a node's network. */

@@ -1,0 +1,85 @@
+import { type Ipv4, parseIpv4, type Subnet, subnetContains, subnetOf } from "../../../../base/lib/ipv4.ts";
+import { bondOption, defaultMiimon, withDefaults } from "../../../../state/model/settings/bond-options.ts";
+import type { Link, NetworkInput, ResolvedNetwork } from "./resolved.ts";
+import { rootStacks } from "./root-stack.ts";
+
+type BondLink = Extract<Link, { kind: "bond" }>;
+
+/** A subnet that a bond reaches without a router. A `vlan` of 0 means untagged. */
+type Segment = { subnet: Subnet; vlan: number; byDhcp: boolean };
+
+/** With these values of `arp_validate`, the active member fails when no target replies. */
+const strictValidations: ReadonlySet<string> = new Set(["active", "all", "filter_active"]);
+
+/** Completes the link monitoring of each bond, which depends on the addresses of the links above it. */
+export function withMonitoring(resolved: ResolvedNetwork, input: NetworkInput): ResolvedNetwork {
+  const links = resolved.links.map((link) => {
+    if (link.kind !== "bond") return link;
+    const byArp = (bondOption(link.settings, "arp_interval") ?? "0") !== "0";
+    return byArp ? withArp(link, segmentsOf(link, resolved, input), input) : withMii(link);
+  });
+  return { ...resolved, links };
+}
+
+function withMii(bond: BondLink): BondLink {
+  return { ...bond, settings: withDefaults(bond.settings, bond.mode, { miimon: defaultMiimon }) };
+}
+
+function withArp(bond: BondLink, segments: readonly Segment[], { head, network }: NetworkInput): BondLink {
+  const segmentOf = (ip: Ipv4): Segment | undefined =>
+    segments.find(({ subnet }) => subnetContains(subnet, ip));
+  const given = bondOption(bond.settings, "arp_ip_target")
+    ?.split(",")
+    .flatMap((text) => parseIpv4(text) ?? []);
+  const hasNodeNetwork = network !== undefined && segmentOf(network.subnet.base) !== undefined;
+  const nextHop = hasNodeNetwork ? [network.router ?? head] : [];
+  const targets = given ?? (segmentOf(head) === undefined ? nextHop : [head]);
+  if (targets.length === 0) {
+    const settings = bond.settings.filter(({ name }) => !name.startsWith("arp_") && name !== "miimon");
+    return { ...withMii({ ...bond, settings }), lacksTarget: true };
+  }
+  // In the other modes, the switch sends all replies to one member, so validation would take the rest down.
+  if (bond.mode !== "active-backup")
+    return { ...bond, settings: withDefaults(bond.settings, bond.mode, { arp_ip_target: targets }) };
+
+  // Until the bond has an address, its probes are untagged and come from 0.0.0.0. Only the head is certain to answer those.
+  const untagged = targets.filter((ip) => segmentOf(ip)?.vlan === 0);
+  const atBoot = untagged.includes(head) ? "all" : untagged.length > 0 ? "active" : undefined;
+  const settings = withDefaults(bond.settings, bond.mode, { arp_ip_target: targets, arp_validate: atBoot });
+  const validation = bondOption(bond.settings, "arp_validate") ?? "all";
+  // With `arp_all_targets=all`, the driver counts only validated replies, so the guard could not keep the bond up.
+  if (!strictValidations.has(validation) || bondOption(settings, "arp_all_targets") === "all")
+    return { ...bond, settings };
+
+  // A target in none of the known subnets can only be in one that another DHCP server assigns.
+  const vlanOf = (ip: Ipv4): number =>
+    (segmentOf(ip) ?? segments.findLast(({ byDhcp }) => byDhcp))?.vlan ?? 0;
+  const guard = {
+    arguments: ["--bond-guard", bond.name, validation, ...targets.map((ip) => `${ip}/${vlanOf(ip)}`)],
+    monitorsHead: targets.includes(head) && segmentOf(head) !== undefined,
+  };
+  return { ...bond, settings, guard };
+}
+
+/** Lists the static subnets first, because DHCP is only assumed to assign the node's inventory address. */
+function segmentsOf(bond: BondLink, resolved: ResolvedNetwork, { head, network }: NetworkInput): Segment[] {
+  const roots = new Set(rootStacks(resolved).map(({ root }) => root));
+  const vlans = new Map<Link, number>([[bond, 0]]);
+  for (const [link, vlan] of vlans) {
+    const above = resolved.links.filter(
+      ({ name }) => name === link.master?.name || link.vlans.includes(name),
+    );
+    for (const each of above) vlans.set(each, each.kind === "vlan" ? each.id : vlan);
+  }
+  const fixed = [...vlans].flatMap(([{ addresses }, vlan]) =>
+    addresses.flatMap((text) => {
+      const [address = "", bits] = text.split("/");
+      const ip = parseIpv4(address);
+      return ip === undefined ? [] : { subnet: subnetOf(ip, Number(bits)), vlan, byDhcp: false };
+    }),
+  );
+  const leased = [...vlans]
+    .filter(([link]) => link.dhcp || (link.addressing === "unsaid" && roots.has(link)))
+    .map(([, vlan]) => ({ subnet: network?.subnet ?? subnetOf(head, 32), vlan, byDhcp: true }));
+  return [...fixed, ...leased];
+}
