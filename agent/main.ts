@@ -27,6 +27,7 @@ import {
   notMounted,
   supervisedMounts,
 } from "./probes/mounts.ts";
+import { bondGuardProblems } from "./problems/bond-guards.ts";
 import { DirectMounts } from "./problems/direct-mounts.ts";
 import { problemCheckMs, ProblemMonitor } from "./problems/monitor.ts";
 import { mountsAndUnits } from "./problems/mounts.ts";
@@ -363,6 +364,7 @@ function problemMonitor(
     () => recordedProblems(join(stateDirectory, "problems")),
     missingUnits(),
     checkWatchdog,
+    bondGuardProblems(root, nativeProgram, runBriefly),
     confinement.check,
     ...(readText("/proc/cmdline")?.includes(" provision.verity=") === true ? [rootDamage()] : []),
     () => updater.problems(),

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { agentCpusFile } from "../../common/agent-cpus.ts";
 import type { NodeProblem } from "../../common/contract.ts";
 import { listOrEmpty, readText } from "../lib/files.ts";
+import { configuredBonds, guardProcess } from "../probes/configured-bonds.ts";
 import { watchdogDaemon } from "../probes/watchdogs.ts";
 import type { ProblemSource } from "../problems/monitor.ts";
 import { affinityOf } from "./affinity.ts";
@@ -21,7 +22,7 @@ const logForwarders = ["sys/fs/cgroup", "sys/fs/cgroup/systemd"].map(
 );
 
 /**
- * Confines the agent, mexecd, the watchdog daemon and the log forwarder to the CPUs of the setting `agentCpus`. The programs that they
+ * Confines the agent, mexecd, the watchdog daemon, the bond guards and the log forwarder to the CPUs of the setting `agentCpus`. The programs that they
  * start inherit these CPUs. Call it before the agent starts any.
  */
 export function confineProcesses(root: string): Confinement {
@@ -63,6 +64,7 @@ function ownProcesses(root: string): number[] {
     process.pid,
     ...childrenOf(process.pid).filter(isMexecd),
     ...(watchdog === undefined ? [] : [watchdog, ...childrenOf(watchdog)]),
+    ...configuredBonds(root).flatMap(({ name }) => guardProcess(root, name) ?? []),
     ...logForwarders.flatMap((file) => numbersIn(join(root, file))),
   ];
 }

@@ -12,6 +12,11 @@ const modes: readonly (readonly [RegExp, string])[] = [
   [/^adaptive load balancing/, "balance-alb"],
 ];
 
+const noPartner = "00:00:00:00:00:00";
+
+/** These bits of an LACP port state mean collecting and distributing (IEEE 802.1AX). */
+const carriesTraffic = 0x30;
+
 /** What /proc/net/bonding/NAME says, but for how often it has failed over, which the driver does not count. */
 export type BondState = Omit<BondReport, "failovers">;
 
@@ -24,32 +29,57 @@ export function parseBond(name: string, text: string): BondState | undefined {
   const modeText = bond?.get("Bonding Mode");
   if (bond === undefined || modeText === undefined) return undefined;
   const active = bond.get("Currently Active Slave");
+  const aggregator = others.find((fields) => fields.has("Active Aggregator Info"));
+  const ports = others.flatMap((fields) => portOf(fields, aggregator));
+  const lacksPartner = aggregator?.get("Partner Mac Address") === noPartner && ports.some(({ up }) => up);
+  const isUnmonitored =
+    bond.get("MII Polling Interval (ms)") === "0" && !bond.has("ARP Polling Interval (ms)");
   return {
     name,
     mode: modes.find(([pattern]) => pattern.test(modeText))?.[1] ?? shortText(modeText) ?? "unknown",
     ...(active === undefined || active === "None" ? {} : { active }),
     up: bond.get("MII Status") === "up",
-    ports: others.flatMap(portOf),
+    ports,
+    ...(isUnmonitored && { reason: "cannot detect a lost link; set miimon or arp_interval" }),
+    ...(lacksPartner && { reason: "the switch does not answer LACP" }),
   };
 }
 
-function fieldsOf(paragraph: string): Map<string, string> {
+type Fields = ReadonlyMap<string, string>;
+
+function fieldsOf(paragraph: string): Fields {
   const fields = new Map<string, string>();
+  let prefix = "";
   for (const line of paragraph.split("\n")) {
     const [, name, value] = /^\s*([^:]+): ?(.*)$/.exec(line) ?? [];
-    // The first of a name: a port's 802.3ad details repeat some.
-    if (name !== undefined && value !== undefined && !fields.has(name)) fields.set(name, value.trim());
+    if (name === undefined || value === undefined) continue;
+    // A member's LACP details have the same names for both ends of the link.
+    if (name === "details partner lacp pdu") prefix = "partner ";
+    fields.set(prefix + name, value.trim());
   }
   return fields;
 }
 
-function portOf(fields: Map<string, string>): BondPortReport[] {
+function portOf(fields: Fields, aggregator: Fields | undefined): BondPortReport[] {
   const name = fields.get("Slave Interface");
   if (name === undefined) return [];
-  const failures = Number(fields.get("Link Failure Count") ?? 0);
-  return [
-    { name, up: fields.get("MII Status") === "up", failures: Number.isInteger(failures) ? failures : 0 },
-  ];
+  const count = Number(fields.get("Link Failure Count") ?? 0);
+  const failures = Number.isInteger(count) ? count : 0;
+  const up = fields.get("MII Status") === "up";
+  const reason = up && aggregator !== undefined ? lacpFault(fields, aggregator) : undefined;
+  return [reason === undefined ? { name, up, failures } : { name, up: false, failures, reason }];
+}
+
+/** Returns why a member with a link carries no traffic. */
+function lacpFault(member: Fields, aggregator: Fields): string | undefined {
+  if (member.get("Aggregator ID") !== aggregator.get("Aggregator ID"))
+    return "outside the active LACP aggregator";
+  // Without a partner, the driver uses one member as an ordinary link.
+  if (aggregator.get("Partner Mac Address") === noPartner) return undefined;
+  const states = ["port state", "partner port state"].map((name) =>
+    Number(member.get(name) ?? carriesTraffic),
+  );
+  return states.every((state) => (state & carriesTraffic) === carriesTraffic) ? undefined : "blocked by LACP";
 }
 
 /** Counts how often each bond has changed its active port since the agent began. */

@@ -5,6 +5,8 @@ import { orUndefined } from "../../common/errors.ts";
 import { hugePagesFile } from "../../common/limits.ts";
 import { listOrEmpty, readText } from "../lib/files.ts";
 import { FailoverCount, parseBond } from "./bonds.ts";
+import { compareBonds, configuredBonds } from "./configured-bonds.ts";
+import type { ConfiguredBond } from "../../common/bonds.ts";
 import type { BondReport, DiskReport, Hardware, Load } from "../../common/contract.ts";
 import { hardwareIdentifiers } from "./boot-hardware.ts";
 import { cpuSignatures, parseCpu, type ThreadPlace } from "./cpu.ts";
@@ -29,6 +31,7 @@ const outlinesPerInfinibandRead = 3;
 export class System {
   readonly #root: string;
   readonly #failovers = new FailoverCount();
+  #configuredBonds: readonly ConfiguredBond[] | undefined;
   readonly #gpus: GpuProbe;
   readonly #bmcVersion: BmcVersion;
   #before: CpuTimes = { busy: 0, total: 0 };
@@ -99,10 +102,13 @@ export class System {
 
   /** Empty, and cheap, on a node without bonds. */
   bonds(): readonly BondReport[] {
-    return this.#list("proc/net/bonding").flatMap((name) => {
-      const bond = parseBond(name, this.#text(`proc/net/bonding/${name}`) ?? "");
-      return bond === undefined ? [] : this.#failovers.counted(bond);
-    });
+    const found = this.#list("proc/net/bonding").flatMap(
+      (name) => parseBond(name, this.#text(`proc/net/bonding/${name}`) ?? "") ?? [],
+    );
+    this.#configuredBonds ??= configuredBonds(this.#root);
+    return compareBonds(this.#root, found, this.#configuredBonds).map((bond) =>
+      this.#failovers.counted(bond),
+    );
   }
 
   /** Changes when a card or a disk comes or goes, and with a card's link. Cheap enough for every report. */

@@ -109,7 +109,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Bond {{ $labels.bond }} of {{ $labels.node }} has a NIC without link"
+          summary: "Bond {{ $labels.bond }} of {{ $labels.node }} is degraded"
           description: "Run provision show-node {{ $labels.node }}, then check the cable and the switch port."
 
       - alert: ProvisionArrayDegraded

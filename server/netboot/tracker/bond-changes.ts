@@ -1,5 +1,6 @@
 import type { BondReport, NodeReport } from "../../../common/contract.ts";
 import type { BondChange } from "../../state/model/boot-event.ts";
+import type { KeyedProblem } from "../../state/model/node-condition.ts";
 
 /** A change of a bond that is recorded as an event. */
 export type BondNews = { bond: string; change: BondChange; message: string };
@@ -25,19 +26,19 @@ function failover(before: BondReport | undefined, { name, active, failovers }: B
 }
 
 function linkNews(before: BondReport | undefined, bond: BondReport): BondNews[] {
-  const wasDown = before === undefined ? [] : downPorts(before);
-  const down = downPorts(bond);
-  const news = down.filter((port) => !wasDown.includes(port));
-  if (news.length > 0) return [{ bond: bond.name, change: "degraded", message: bondTrouble(bond) ?? "" }];
-  if (wasDown.length > 0 && down.length === 0)
-    return [{ bond: bond.name, change: "recovered", message: "all member NICs have link again" }];
-  return [];
+  const known = before === undefined ? [] : faultsOf(before);
+  const faults = faultsOf(bond);
+  if (faults.some((fault) => !known.includes(fault)))
+    return [{ bond: bond.name, change: "degraded", message: bondTrouble(bond) ?? "" }];
+  if (known.length === 0 || faults.length > 0) return [];
+  const message = before?.reason === undefined ? "all member NICs have link again" : "works again";
+  return [{ bond: bond.name, change: "recovered", message }];
 }
 
 type Links = Pick<NodeReport, "bonds" | "missingPorts">;
 
-/** Returns one problem for each missing NIC and each degraded bond. A bond's key changes when other members are affected. */
-export function linkProblems({ bonds = [], missingPorts = [] }: Links): { key: string; text: string }[] {
+/** Returns one problem for each missing NIC and each degraded bond. A bond's severity rises with each further fault. */
+export function linkProblems({ bonds = [], missingPorts = [] }: Links): KeyedProblem[] {
   return [
     ...missingPorts.map((port) => ({
       key: `interface ${port}`,
@@ -45,8 +46,10 @@ export function linkProblems({ bonds = [], missingPorts = [] }: Links): { key: s
     })),
     ...bonds.flatMap((bond) => {
       const trouble = bondTrouble(bond);
-      const key = ["bond", bond.name, ...downPorts(bond).toSorted()].join(" ");
-      return trouble === undefined ? [] : { key, text: `bond ${bond.name}: ${trouble}` };
+      const key = `bond ${bond.name}`;
+      return trouble === undefined
+        ? []
+        : { key, text: `${key}: ${trouble}`, severity: faultsOf(bond).length };
     }),
   ];
 }
@@ -58,12 +61,24 @@ export function linkTroubles(links: Links): string[] {
 
 /** Describes what is wrong with a bond, or returns undefined if it is healthy. */
 export function bondTrouble(bond: BondReport): string | undefined {
-  const down = downPorts(bond);
-  if (down.length === 0) return bond.up ? undefined : "has no member NICs";
-  if (down.length === bond.ports.length) return "no member NIC has link";
-  return `no link on ${down.join(", ")}`;
+  const down = bond.ports.filter(({ up }) => !up);
+  const ofMembers = [...Map.groupBy(down, ({ reason }) => reason)].map(([reason, ports]) => {
+    const names = ports.map(({ name }) => name).join(", ");
+    if (reason !== undefined) return `${names} ${reason}`;
+    return ports.length === bond.ports.length ? "no member NIC has link" : `no link on ${names}`;
+  });
+  return [...wholeBondFaults(bond), ...ofMembers].join("; ") || undefined;
 }
 
-function downPorts({ ports }: BondReport): string[] {
-  return ports.filter(({ up }) => !up).map(({ name }) => name);
+function wholeBondFaults({ reason, up, ports }: BondReport): string[] {
+  if (reason !== undefined) return [reason];
+  if (up) return [];
+  if (ports.length === 0) return ["has no member NICs"];
+  // A bond with working members is down if it has fewer than `min_links`.
+  return ports.some((port) => port.up) ? ["is down"] : [];
+}
+
+/** Identifies what is wrong with a bond: its own fault, and the names of the members that are not up. */
+function faultsOf(bond: BondReport): string[] {
+  return [...wholeBondFaults(bond), ...bond.ports.flatMap(({ name, up }) => (up ? [] : name))];
 }

@@ -1,3 +1,4 @@
+import { unpackBondReasons } from "../../../common/bonds.ts";
 import type { NodeProblem, NodeReport } from "../../../common/contract.ts";
 import type { Clock } from "../../base/lib/clock.ts";
 import type { BootEvent } from "../../state/model/boot-event.ts";
@@ -24,7 +25,8 @@ export class ReportedState {
   }
 
   /** Processes a node's full report. */
-  heartbeat(node: ClusterNode, report: NodeReport): void {
+  heartbeat(node: ClusterNode, received: NodeReport): void {
+    const report = unpackBondReasons(received);
     const bootState = this.#hear(node, report.uptimeSeconds);
     if (report.hardware !== undefined) {
       this.#deps.journal.hardware(node.id, report.hardware);

@@ -71,7 +71,7 @@ export const totalFamilies: readonly Family<readonly NodeSnapshot[]>[] = [
   ...healthTotals,
   {
     name: "provision_degraded_bonds",
-    help: "Bonds of running nodes that have a NIC without link.",
+    help: "Bonds of running nodes that are degraded.",
     samples: (nodes) => sum(nodes, ({ bonds }) => bonds.filter(isDegradedBond).length),
   },
   {

@@ -251,7 +251,7 @@ function bondLine({ name, mode, active, ports, failovers, trouble }: BondRespons
   const shown = ports.map((port) => {
     const words = [
       port.name,
-      ...(port.up ? [] : ["no link"]),
+      ...(port.up ? [] : [port.reason ?? "no link"]),
       ...(port.failures > 0 ? [`(${plural(port.failures, "link failure")})`] : []),
     ];
     return words.join(" ");

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BondReport } from "../../../../common/contract.ts";
-import { bondChanges, bondTrouble, linkTroubles } from "../../../../server/netboot/tracker/bond-changes.ts";
+import {
+  bondChanges,
+  bondTrouble,
+  linkProblems,
+  linkTroubles,
+} from "../../../../server/netboot/tracker/bond-changes.ts";
 
 function bond(active: string | undefined, down: readonly string[] = [], failovers = 0): BondReport {
   const ports = ["zn1", "zn2", "zn3"].map((name) => ({ name, up: !down.includes(name), failures: 0 }));
@@ -64,4 +69,11 @@ test("link problems include missing NICs and degraded bonds", () => {
 test("a bond without member NICs is a problem, and a healthy bond is not", () => {
   assert.equal(bondTrouble(bond("zn1")), undefined);
   assert.equal(bondTrouble({ ...bond("zn1"), ports: [], up: false }), "has no member NICs");
+});
+
+test("a bond's problem keeps its key, and becomes more severe with each lost link", () => {
+  const [one, two] = [["zn2"], ["zn2", "zn3"]].flatMap((down) =>
+    linkProblems({ bonds: [bond("zn1", down)] }),
+  );
+  assert.deepEqual([one.key, one.severity, two.severity], [two.key, 1, 2]);
 });
