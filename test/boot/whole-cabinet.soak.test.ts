@@ -11,7 +11,7 @@ import { temporaryDirectory } from "../support/temporary.ts";
 import { timeLimit } from "../support/time-limit.ts";
 import { inTurns, setRunning } from "../support/time-slices.ts";
 
-// All sixteen nodes of vagrant/cabinet.yaml. They boot debian-13, because the busybox image cannot set up bonds or arrays.
+// All sixteen nodes of vagrant/cabinet.yaml. They boot debian-13, because the busybox image cannot set up arrays.
 const cluster = bootLab(`cabinet-${process.pid}`);
 const { lab, name, nodeOf, paths } = cluster;
 const on = consoleShells(paths);

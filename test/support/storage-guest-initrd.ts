@@ -18,12 +18,12 @@ const read = (path: string): Buffer => readFileSync(join(root, path));
 const file = (path: string, content: Uint8Array): CpioEntry => ({ kind: "file", path, mode: 0o755, content });
 
 /** Returns the modules in the order of loading, with the options that the image gives them, such as `start_ro=1` of md. */
-function modules(): { name: string; options: string; content: Buffer }[] {
+export function imageModules(names: string[]): { name: string; options: string; content: Buffer }[] {
   const [directory = ""] = globSync("usr/lib/modules/*", { cwd: root });
   const nameOf = (path: string): string => basename(path, ".ko.xz").replaceAll("-", "_");
   const lines = String(read(`${directory}/modules.dep`)).split("\n");
   const needs = new Map(lines.map((line) => line.split(/:? |:/)).map((paths) => [nameOf(paths[0]), paths]));
-  const paths = new Set(drivers.flatMap((name) => needs.get(name)?.filter(Boolean).toReversed() ?? []));
+  const paths = new Set(names.flatMap((name) => needs.get(name)?.filter(Boolean).toReversed() ?? []));
   const settings = globSync("{etc,usr/lib}/modprobe.d/*.conf", { cwd: root }).map(read).join("\n");
   return [...paths].map((path) => ({
     name: nameOf(path),
@@ -32,7 +32,7 @@ function modules(): { name: string; options: string; content: Buffer }[] {
   }));
 }
 
-function librariesOf(program: string): string[] {
+export function librariesOf(program: string): string[] {
   const [loader, flag, directory] = imageProgram("sh");
   const args = [flag, `${directory}:${directory}/systemd`, "--list", join(root, program)];
   const listed = execFileSync(loader, args, { encoding: "utf8" });
@@ -54,7 +54,7 @@ export function storageInitrd(driver: Uint8Array, udev: boolean): Uint8Array {
     "/etc/mke2fs.conf",
     "/etc/mdadm/mdadm.conf",
   ]);
-  const loaded = modules();
+  const loaded = imageModules(drivers);
   const init = [
     "#!/bin/sh",
     "export PATH=/usr/local/bin:/usr/sbin:/usr/bin",

@@ -237,10 +237,10 @@ for each in ${ports.join(" ")}; do cat /sys/class/net/$each/bonding_slave/perm_h
 cat /sys/class/net/bond0/address; cd /sys/class/net/bond0/bonding; cat mode arp_interval arp_ip_target primary
 ip -br -4 address | awk '$1 != "lo" { print $1, $3 }'
 ip -4 route get 10.77.0.1 | sed -n 's/.* dev \\([^ ]*\\) .*/\\1/p'
-hostname`;
+hostname; systemctl is-active provision-bond-guard-bond0`;
 
 async function assertNetwork({ name: node, macs, ip }: NodeResponse): Promise<void> {
-  const bond = ["active-backup 1", "500", "10.77.0.1", "lan0", `bond0 ${ip}/24`, "bond0", node];
+  const bond = ["active-backup 1", "500", "10.77.0.1", "lan0", `bond0 ${ip}/24`, "bond0", node, "active"];
   // The bond has the node's first MAC, whichever NIC booted.
   assert.deepEqual((await on(node, networkScript)).split("\n"), [...macs, macs[0], ...bond], node);
 }
