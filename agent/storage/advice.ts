@@ -1,6 +1,6 @@
 import type { StorageRefusal } from "../../common/contract.ts";
 import { diskLabel, disksSubject } from "../../common/storage-subjects.ts";
-import { holdsAllData } from "./levels.ts";
+import { hasParity, holdsAllData } from "./levels.ts";
 import {
   freshMembers,
   isUsable,
@@ -92,7 +92,10 @@ export function recoveryAdvice(state: UnitState, { observed }: Scene): string {
     .map(({ target }) => `umount ${shellWord(target)} && `);
   const stop =
     running === undefined ? "" : `${targets.toReversed().join("")}mdadm --stop /dev/${running.name} && `;
-  const command = `run: ${stop}${forceCommand(unit.name, chosen)}`;
+  // A forced start marks the array as clean, although the interrupted writes may have left wrong parity.
+  const canCheck = hasParity(newest.raid.level) && chosen.length === newest.raid.devices;
+  const check = canCheck ? ` && mdadm --misc --action=check /dev/md/${unit.name}` : "";
+  const command = `run: ${stop}${forceCommand(unit.name, chosen)}${check}`;
   const outOfDate = `${disksText(stale)} ${stale.length === 1 ? "is" : "are"} out of date`;
   if (!mayHaveRunWithout(oldest, members))
     return `${keep}. ${outOfDate}, but the array can be forced to start. Files that were being written when it failed may be corrupt, so check them and scrub the array afterwards. To start it, ${command}`;

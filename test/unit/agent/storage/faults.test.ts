@@ -78,6 +78,13 @@ describe("an array that has lost too many disks", () => {
     assert.match(bootWithout(), /mount \/data$/);
   });
 
+  test("members that left at the same moment are all forced in, and the parity is checked", () => {
+    const { world, bootWithout } = node(settings(5, 3));
+    const raid = world.disks[0]!.partitions[0]!.raid!;
+    Object.assign(raid, { events: raid.events + 6, view: "A.." });
+    assert.match(bootWithout(), /sda1 \/dev\/sdb1 \/dev\/sdc1 && mdadm --misc --action=check/);
+  });
+
   test("a partly rebuilt member does not count", () => {
     const { world, insert, bootWithout } = node(settings(5, 3));
     world.pull(world.disks[1]!);
