@@ -127,3 +127,11 @@ test("jobs and tasks avoid a node without their locale, and --why gives the reas
   const why = await atHome(`${busy}; LANG=en_NZ.UTF-8 mexec --why; mkill $jobs`);
   assert.match(why.stdout, /the locale en_NZ.UTF-8 is not installed on n003/);
 });
+
+test("mpmake accepts a node that stores the locale in other files", async () => {
+  writeFileSync(join(cluster.shared, "Makefile"), `all: a b c d\na b c d:\n\t@(${work}) >$@\n`);
+  const { stdout, stderr } = await atHome("mpmake --force-remote --summary; cat a b c d");
+  assert.equal(stdout, Array<string>(4).fill(right).join("\n"));
+  assert.match(stderr, /[1-4] on other nodes/);
+  assert.doesNotMatch(stderr, /discarded/);
+});
