@@ -91,7 +91,7 @@ async function assertBuilds(project: ToolProject, variables = project.variables)
     output(`${variables} mpmake --summary ${options} --run ${project.build}`);
   const log = await build();
   assert.deepEqual(takeCompilations(work), { sources: project.sources, machines: 2 }, log);
-  assert.doesNotMatch(log, /warning|failed on a node|cannot be repeated/);
+  assert.doesNotMatch(log, /warning|failed on a node|cannot be repeated(?!.*CMakeFiles\/Progress)/);
   assert.equal(await output(project.program), "42");
   await build();
   assert.deepEqual(takeCompilations(work).sources, []);

@@ -478,6 +478,12 @@ describe("the time of a build", timeLimit(300), () => {
     assert.equal((await running).exitCode, 0);
   });
 
+  it("is not spent waiting for the local CPU by a short line that has returned", async () => {
+    const rules = `all: holder a\nholder:\n\t@touch held; ${untilExists("progress")}\na:\n\t@${untilExists("held")}\n\t@seq 1 >progress\n`;
+    const { exitCode, stderr } = await make(rules, ["--force-remote", "-j4"], { MPMAKE_HOME: "holder" });
+    assert.equal(exitCode, 0, stderr);
+  });
+
   it("is not lost by a line that has returned only for a directory that now exists", async () => {
     const holder = `holder:\n\t@touch held; ${untilExists("d/a")}\n`;
     const rules = `all: holder d/a\n${holder}gate:\n\t@${untilExists("held")}\nd/a: gate\n\t@mkdir -p d && ${told}\n`;

@@ -46,6 +46,11 @@ static enum slots_choice choose_for_short(const struct slots *slots, const struc
   return is_trial ? CHOICE_TRIAL : CHOICE_BRIEF;
 }
 
+/* CMake's progress message changes a shared file before each compilation. If it waited for a local CPU, the nodes would get no work. */
+static bool may_run_beside(const struct slots *slots, const struct rule *rule) {
+  return rule->seconds < UTILITY_SECONDS && brief_count(slots) < slots->here;
+}
+
 /* Returns the earlier line whose return from a node explains why this one stays, or NULL. */
 static const struct question *precedent_for(struct slots *slots, const struct rule *rule, const struct question *question) {
   const struct known_command *command = command_named(slots, question->command);
@@ -74,14 +79,15 @@ enum slots_choice slots_choose(struct slots *slots, struct question *question, b
   /* An overdue line does not block the lines that must stay, because it may be waiting for one of them. */
   const bool has_cpu = busy[CHOICE_HERE] + (may_leave ? busy[CHOICE_OVERDUE] : 0) < slots->here;
   if (may_leave && (is_forced || !has_cpu)) return busy[CHOICE_AWAY] < away ? CHOICE_AWAY : CHOICE_WAIT;
-  if (!has_cpu && !is_urgent) return CHOICE_WAIT;
+  const bool is_returned = precedent == &rule->last_return || (question->returns > 0 && question->stay == STAY_IN_PLACE);
+  if (!has_cpu && !is_urgent && !(is_returned && may_run_beside(slots, rule))) return CHOICE_WAIT;
   /* The reason is set only now, because the successes of other lines can still let a waiting line leave. */
   if (precedent != NULL) {
     question->stay = precedent == &rule->last_return ? STAY_RETURNING : precedent->stay;
     strcpy(question->node, precedent == &rule->last_return ? "" : precedent->node);
     strcpy(question->detail, precedent->detail);
   }
-  return CHOICE_HERE;
+  return has_cpu || is_urgent ? CHOICE_HERE : CHOICE_BRIEF;
 }
 
 static void learn_outcome(struct slots *slots, const struct question *question, bool has_failed) {
