@@ -72,7 +72,7 @@ SYSCTL
 
 # The image keeps the dracut module and the script, so that a derived image can build the initrd with its own dracut configuration.
 install -D -m 0755 -t "$root/usr/lib/dracut/modules.d/96provision" "$COMMON_DIRECTORY"/dracut/96provision/*.sh
-install -m 0644 -t "$root/usr/lib/dracut/modules.d/96provision" "$COMMON_DIRECTORY"/dracut/96provision/*.conf
+install -m 0644 -t "$root/usr/lib/dracut/modules.d/96provision" "$COMMON_DIRECTORY"/dracut/96provision/*.conf "$COMMON_DIRECTORY"/dracut/96provision/*.awk
 install -D -m 0755 -t "$root/usr/lib/provision" "$COMMON_DIRECTORY/build-initrd"
 printf 'DRACUT_MODULES="%s"\n' "$DRACUT_MODULES" >"$root/usr/lib/provision/initrd.conf"
 chroot "$root" env TMPDIR=/tmp bash /usr/lib/provision/build-initrd
