@@ -436,3 +436,9 @@ test("udev's records outlast the initrd only if all configured links have one, a
     [7, 0, 0],
   );
 });
+
+test("the image build copies every file of the dracut module, because dracut skips a missing one silently", () => {
+  const build = readFileSync(join(scripts, "../../../debian-13/customize.sh"), "utf8");
+  const patterns = build.match(/(?<=COMMON_DIRECTORY"\/dracut\/96provision\/)\S+/g);
+  assert.deepEqual(globSync(patterns, { cwd: scripts }).sort(), readdirSync(scripts).sort());
+});
