@@ -41,8 +41,9 @@ export async function runSequence(guest: StorageGuest, seed: number, leastFaults
       await runStep(scene);
       await judge.expectWorking();
     }
-    // Wrong parity and stale copies show only when the data has to be read from them.
     await repair(scene);
+    await judge.expectSound();
+    // Stale copies show only when the data has to be read from them.
     await data.write(100);
     while (dispensable(scene).length > 0) {
       await pullDisk(scene);

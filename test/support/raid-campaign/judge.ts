@@ -62,6 +62,19 @@ export class Judge {
     assert.ok(report.filesystems[0].mounted, "the report says that /data is not mounted");
   }
 
+  /** Checks a repaired array: a scrub finds correct parity, RAID 5 has its log, and the report has no error about the array. */
+  async expectSound(): Promise<void> {
+    const { level } = this.#shape;
+    if (level === 5 || level === 6) {
+      await this.#node.scrub();
+      await this.#node.sync();
+      const { mismatches, policy } = await this.#node.array();
+      assert.equal(mismatches, 0, "the parity is wrong");
+      assert.equal(policy, level === 5 ? "ppl" : "bitmap", "the array is not protected against power cuts");
+    }
+    assert.equal(await this.#node.errors(), "", "a repaired array still has errors");
+  }
+
   /** Checks a node that has lost too many disks: no read gives wrong data, and the report shows the failure. */
   async expectFailed(): Promise<void> {
     await this.#unreadableBlocks();

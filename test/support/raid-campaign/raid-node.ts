@@ -82,7 +82,7 @@ export class RaidNode {
   async sync(fraction = Infinity): Promise<void> {
     await this.guest.setSyncSpeed(fraction < 1 ? 3000 : 1_000_000);
     const deadline = performance.now() + scaled(180_000);
-    for (let quiet = 0; quiet < 2; await sleep(200)) {
+    for (let quiet = 0; quiet < 2; await sleep(150)) {
       const { action = "idle", progress = 0 } = (await this.array()) ?? {};
       if (progress >= fraction) break;
       assert.ok(performance.now() < deadline, `the ${action} does not end`);
