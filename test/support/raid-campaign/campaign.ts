@@ -6,7 +6,7 @@ import { RaidNode, type Shape } from "./raid-node.ts";
 import { SyncedData } from "./synced-data.ts";
 
 /** md recomputes the parity of a narrow array at each write, so only the wide ones carry wrong parity forward. */
-export const shapes: Shape[] = [
+const shapes: Shape[] = [
   { level: 5, devices: 5 },
   { level: 1, devices: 2 },
   { level: 6, devices: 4 },
