@@ -15,6 +15,7 @@ import type { Scene } from "./plan.ts";
 import { placeText } from "./selection.ts";
 import { unitSubject } from "./sets.ts";
 import {
+  awaitsLog,
   dependents,
   entryOf,
   parityOf,
@@ -66,6 +67,8 @@ function formerAdvice(state: UnitState, place: Place, all: readonly UnitState[])
         others.length === 0
           ? ""
           : `, but save the data of ${others.join(" and ")} before you remove this one`;
+      if (awaitsLog(state))
+        return `Insert a blank disk to replace it${warning}. The rebuild starts after the current sync`;
       return `Insert a blank disk to replace it${warning}. If the disk is sound, run: mdadm /dev/md/${state.unit.name} --remove failed --add ${lastingPath(place)}`;
     }
   }
@@ -74,6 +77,14 @@ function formerAdvice(state: UnitState, place: Place, all: readonly UnitState[])
 export function splitAdvice(sides: readonly (readonly Member[])[]): string {
   const choices = sides.map((side) => `the copy on ${disksText(side)} with ${discardCommand(side)}`);
   return `its disks were used separately and may contain different data (split brain). Decide which copy to keep, discard the other, and reboot. Discard either ${choices.join(", or ")}`;
+}
+
+/** Explains why a mirror must not start from these members, if their records show that it ran on without them. */
+export function outdatedAdvice({ unit, record }: UnitState, members: readonly Member[]): string | undefined {
+  const old = members.filter(({ partition, raid }) => record?.outdated?.[partition.guid] === raid.events);
+  const current = members.filter((member) => !old.includes(member));
+  if (old.every(({ raid }) => holdsAllData(raid, slotsOf(current)))) return undefined;
+  return `not started: it was in use after it dropped ${disksText(old)}, so reconnect the missing disks. If they are dead, you can go back to the older data, which loses all later changes. To do so, run: ${forceCommand(unit.name, members)}`;
 }
 
 /** Says how to get back the data of an array that has too few current members. */
@@ -92,13 +103,10 @@ export function recoveryAdvice(state: UnitState, { observed }: Scene): string {
     .map(({ target }) => `umount ${shellWord(target)} && `);
   const stop =
     running === undefined ? "" : `${targets.toReversed().join("")}mdadm --stop /dev/${running.name} && `;
-  // A forced start marks the array as clean, although the interrupted writes may have left wrong parity.
-  const canCheck = hasParity(newest.raid.level) && chosen.length === newest.raid.devices;
-  const check = canCheck ? ` && mdadm --misc --action=check /dev/md/${unit.name}` : "";
-  const command = `run: ${stop}${forceCommand(unit.name, chosen)}${check}`;
+  const command = `run: ${stop}${forceCommand(unit.name, chosen)}`;
   const outOfDate = `${disksText(stale)} ${stale.length === 1 ? "is" : "are"} out of date`;
   if (!mayHaveRunWithout(oldest, members))
-    return `${keep}. ${outOfDate}, but the array can be forced to start. Files that were being written when it failed may be corrupt, so check them and scrub the array afterwards. To start it, ${command}`;
+    return `${keep}. ${outOfDate}, but the array can be forced to start. Files that were being written when it failed may be corrupt, so check them afterwards. To start it, ${command}`;
   const others = slotsSeen(newest.raid).filter((slot) => slot !== oldest.raid.role);
   if (holdsAllData(newest.raid, others) || entryOf(state, oldest.disk)?.lost !== undefined)
     return `${reconnect}. ${outOfDate}, and the array was in use afterwards, so a forced start would corrupt its files`;
@@ -142,7 +150,11 @@ export function forceCommand(array: string, members: readonly Member[]): string 
   const ordered = members
     .filter(({ raid }) => raid.role !== "spare")
     .sort((one, other) => Number(one.raid.role) - Number(other.raid.role));
-  return `mdadm --assemble --run --force /dev/md/${array} ${ordered.map(lastingPath).join(" ")}`;
+  // md declares a sync finished when the array fails, and a rejected write may have reached only a part of its stripe.
+  const resync = ordered.every(
+    ({ raid }) => hasParity(raid.level) && ordered.length === raid.devices && !raid.rebuilding,
+  );
+  return `mdadm --assemble --run --force${resync ? " --update=resync" : ""} /dev/md/${array} ${ordered.map(lastingPath).join(" ")}`;
 }
 
 function discardCommand(places: readonly Place[]): string {

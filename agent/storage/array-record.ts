@@ -11,6 +11,8 @@ export type ArrayRecord = {
   /** The largest number of members and spares that the array has had. */
   mostDisks: number;
   parity: Parity;
+  /** The event count of each attached member that a mirror has dropped, by partition GUID. Its own superblock still calls it current. */
+  outdated?: Readonly<Record<string, number>>;
 };
 
 /** `lost` is `late` if the disk was absent when the array started, and `failed` if it left the running array. */

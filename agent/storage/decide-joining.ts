@@ -9,7 +9,7 @@ import { emptyPlan, type Plan, type Scene } from "./plan.ts";
 import { diskText, unfit } from "./selection.ts";
 import { type NewPartition, type Step, stepKey } from "./steps.ts";
 import { isInUse } from "./unfinished.ts";
-import { droppedDisks, entryOf, isEmpty, reasonToKeep, type UnitState } from "./unit-state.ts";
+import { awaitsLog, droppedDisks, entryOf, isEmpty, reasonToKeep, type UnitState } from "./unit-state.ts";
 
 /** The plan for one array or file system. `hungry` is true if the array needs another disk. */
 export type UnitPlan = { plan: Plan; hungry: boolean };
@@ -65,7 +65,7 @@ function tableFor(
  */
 function addSteps(state: UnitState, disk: ObservedDisk, isNew: boolean): Step[] {
   const { unit, places, running, wanted } = state;
-  if (running === undefined || running.level === 0 || !isUsable(running)) return [];
+  if (running === undefined || running.level === 0 || !isUsable(running) || awaitsLog(state)) return [];
   const isLate = (place: Place): boolean =>
     entryOf(state, disk)?.lost === "late" &&
     place.partition.raid?.uuid === state.uuid &&
@@ -80,6 +80,16 @@ function addSteps(state: UnitState, disk: ObservedDisk, isNew: boolean): Step[] 
       device: running.name,
       partition: partition.name,
     }));
+}
+
+/** An array takes the largest sector size of its members. XFS, and ext4 with small blocks, no longer mount if that size grows. */
+function sectorFault({ sectorBytes = 512 }: ObservedDisk, units: readonly UnitState[]): string | undefined {
+  for (const { unit, running, active } of units) {
+    const largest = Math.max(512, ...active.map(({ disk }) => disk.sectorBytes ?? 512));
+    if (running !== undefined && sectorBytes > Math.max(largest, running.signature?.blockBytes ?? 0))
+      return `its sectors have ${sectorBytes} bytes, which can make the file system of array ${unit.name} unmountable; use a disk with ${largest}-byte sectors`;
+  }
+  return undefined;
 }
 
 function decideReplacement(
@@ -119,20 +129,22 @@ function decideReplacement(
       (disk) => disk.content !== "unreadable" || units.every((unit) => entryOf(unit, disk) === undefined),
     );
   const free = others.filter((disk) => unfit(disk) === undefined);
-  const fitting = new Set(free.filter((disk) => tableFor(disk, made, chosen, scene) !== undefined));
-  const small = free
-    .filter((disk) => !fitting.has(disk))
-    .map((disk) => ({
-      subject: `disk ${diskText(disk)}`,
-      reason: "it is too small to replace the missing disk",
-    }));
+  const faultOf = (disk: ObservedDisk): string | undefined =>
+    tableFor(disk, made, chosen, scene) === undefined
+      ? "it is too small to replace the missing disk"
+      : sectorFault(disk, units);
+  const fitting = new Set(free.filter((disk) => faultOf(disk) === undefined));
+  const unsuitable = free.flatMap((disk) => {
+    const reason = faultOf(disk);
+    return reason === undefined ? [] : [{ subject: `disk ${diskText(disk)}`, reason }];
+  });
   const taken = lacking
     .flatMap((each) => each.others.filter((disk) => fitting.has(disk)).slice(0, each.room))
     .slice(0, short)
     .map(refOf);
   return {
     steps: taken.length === 0 ? [] : [{ kind: "claim", disks: taken, generation: made.generation, count }],
-    refusals: [...others.flatMap((disk) => unfit(disk) ?? []), ...near, ...small],
+    refusals: [...others.flatMap((disk) => unfit(disk) ?? []), ...near, ...unsuitable],
     missing: [],
   };
 }

@@ -1,5 +1,5 @@
 import type { StorageRefusal } from "../../common/contract.ts";
-import { forceCommand, lostDisks, recoveryAdvice, splitAdvice } from "./advice.ts";
+import { forceCommand, lostDisks, outdatedAdvice, recoveryAdvice, splitAdvice } from "./advice.ts";
 import type { Chosen } from "./chosen.ts";
 import { decideAdded, settleSteps } from "./decide-added.ts";
 import { decideFiles, isEarly } from "./decide-files.ts";
@@ -115,6 +115,8 @@ function decideStart(
     case "complete": {
       if (scene.patient && found.kind === "degraded")
         return { plan: { ...emptyPlan(), missing: [`${subject}: a disk is missing`] }, hungry: false };
+      const outdated = outdatedAdvice(state, found.members);
+      if (outdated !== undefined) return { plan: refuse(subject, outdated), hungry: false };
       const plan = assemblePlan(unit, uuid, found);
       return { plan: { ...plan, refusals: writeHole(unit, found.members, plan, scene) }, hungry: false };
     }

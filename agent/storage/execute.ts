@@ -19,7 +19,7 @@ import {
   writeClaim,
   zero,
 } from "./device.ts";
-import { disableLog, enableLog, startScrub } from "./md-control.ts";
+import { addMember, disableLog, enableLog, startScrub } from "./md-control.ts";
 import { mount } from "./mount.ts";
 import type { ObservedDisk } from "./observed.ts";
 import type { DiskRef, Step } from "./steps.ts";
@@ -69,13 +69,7 @@ export async function execute(step: Step, tools: Tools): Promise<void> {
       return void (await must(["mdadm", "--stop", `/dev/${step.device}`]));
     }
     case "add": {
-      return void (await must([
-        "mdadm",
-        "--manage",
-        `/dev/${step.device}`,
-        "--add",
-        `/dev/${step.partition}`,
-      ]));
+      return addMember(step);
     }
     case "grow": {
       for (const argv of growArgvs(step)) await must(argv);

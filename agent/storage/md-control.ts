@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { readText } from "../lib/files.ts";
 import { must, runProgram } from "../lib/run-program.ts";
+import { readAt, withDevice, writeAt } from "./device.ts";
 import type { Step } from "./steps.ts";
 
 /** This sector lies beyond any disk, and is a multiple of every chunk size, as sync_max requires. */
@@ -19,8 +20,34 @@ export function startScrub(
   writeFileSync(`${at}/sync_action`, action);
 }
 
+export async function addMember({ device, partition }: Extract<Step, { kind: "add" }>): Promise<void> {
+  const argv = ["mdadm", "--manage", `/dev/${device}`, "--add", `/dev/${partition}`];
+  try {
+    await must(argv);
+  } catch (error) {
+    if (!withDevice(partition, "write", terminateBadBlockList)) throw error;
+    await must(argv);
+  }
+}
+
+/**
+ * mdadm up to 4.4 copies the flag "has bad blocks" from another member to a new one, but not the list. Linux then rejects the zeros in
+ * its place. This writes an empty list there, and returns false if the member has no such defect. The offsets are those of mdp_superblock_1.
+ */
+function terminateBadBlockList(descriptor: number): boolean {
+  const superblockAt = 4096;
+  const superblock = Buffer.from(readAt(descriptor, superblockAt, 256));
+  const hasFlag = superblock.readUInt32LE(0) === 0xa92b4efc && (superblock.readUInt32LE(8) & 8) !== 0;
+  const listAt = superblockAt + 512 * superblock.readInt32LE(188);
+  if (!hasFlag || listAt <= superblockAt || readAt(descriptor, listAt, 512).some((byte) => byte !== 0))
+    return false;
+  writeAt(descriptor, listAt, Buffer.alloc(512, 0xff));
+  return true;
+}
+
 export async function enableLog(device: string): Promise<void> {
-  // mdadm would try to write a log to failed members too.
+  // mdadm would try to write a log to failed and vanished members too.
+  await runProgram(["mdadm", "--manage", `/dev/${device}`, "--fail", "detached"]);
   await runProgram(["mdadm", "--manage", `/dev/${device}`, "--remove", "failed"]);
   await must(["mdadm", "--grow", `/dev/${device}`, "--consistency-policy=ppl"]);
 }

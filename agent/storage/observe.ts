@@ -104,6 +104,7 @@ async function observeDisk(
   return {
     ...(wwid === "" ? {} : { wwid }),
     sequence: diskSequence(at),
+    sectorBytes: Number(readText(join(at, "queue/logical_block_size")) ?? 512),
     paths: linksTo(name),
     bus: busOf(name, realPath(join(at, "device"))),
     readOnly: readText(join(at, "ro")) !== "0",

@@ -9,6 +9,8 @@ export type ObservedDisk = {
   /** The kernel's disk sequence number (diskseq). A replacement disk gets a new number, even if it has the same name. */
   sequence: number;
   bytes: number;
+  /** The size of a logical sector. The default is 512. */
+  sectorBytes?: number;
   /** The serial number, or the world-wide name if the disk has none. */
   serial?: string;
   /** The world-wide identifier, which is the same on every path to the disk. */
@@ -47,8 +49,8 @@ export type ObservedPartition = {
   blank: boolean;
 };
 
-/** `bytes` is the size that the file system records for itself. */
-export type Signature = { type: string; uuid: string; bytes?: number };
+/** `bytes` is the size that the file system records for itself, and `blockBytes` the smallest unit that it reads or writes. */
+export type Signature = { type: string; uuid: string; bytes?: number; blockBytes?: number };
 
 export type RaidMember = {
   uuid: string;

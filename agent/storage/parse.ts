@@ -28,6 +28,7 @@ export function signatureOf(values: ReadonlyMap<string, string> | undefined): Si
     type,
     uuid: (values?.get("UUID") ?? "").toLowerCase(),
     ...(Number.isFinite(bytes) && bytes > 0 ? { bytes } : {}),
+    ...(values?.has("BLOCK_SIZE") && { blockBytes: Number(values.get("BLOCK_SIZE")) }),
   };
 }
 

@@ -85,6 +85,16 @@ export function isEmpty({ raid, blank }: ObservedPartition): boolean {
   return raid === undefined && blank;
 }
 
+/**
+ * Returns true while a RAID 5 must take no new member, because mdadm would leave too little space on it for the disabled parity log.
+ * This delays no rebuild, since md finishes the running sync first.
+ */
+export function awaitsLog({ running }: UnitState): boolean {
+  return (
+    running?.level === 5 && running.policy === "resync" && ["resync", "reshape"].includes(running.action)
+  );
+}
+
 /** An array without a record was created by an earlier release. */
 export function parityOf({ record, running }: UnitState): Parity {
   return record?.parity ?? { mismatches: 0, ...(hasParity(running?.level ?? 0) && { due: "first-check" }) };

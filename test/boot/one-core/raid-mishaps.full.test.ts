@@ -85,26 +85,29 @@ test("mishaps of single arrays", timeLimit(2400), async (t) => {
   });
 
   // https://github.com/neilbrown/mdadm/issues/27 and https://github.com/neilbrown/mdadm/issues/25
-  await t.test("RAID 5 survives a failed disk in its first sync, and a power cut while it grows", async (t) => {
-    const { node, disks, expectIntact } = await installed(t, guest, { level: 5, devices: 3 });
-    await guest.sh(`mdadm /dev/md/safe --fail /dev/${await guest.nameOf(disks[0])}1`);
-    await node.addDisk();
-    await node.sync();
-    await expectIntact("clean");
-    assert.equal((await node.array()).policy, "ppl", await node.errors());
-    await guest.pull(disks[0]);
-    node.config.disks.all.count = 4;
-    node.isGrowing = true;
-    await node.addDisk();
-    await node.reboot();
-    await node.sync(0.2);
-    assert.equal((await node.array()).action, "reshape");
-    await guest.cutPower();
-    await node.boot();
-    await node.sync();
-    await expectIntact("clean");
-    assert.equal(await node.errors(), "");
-  });
+  await t.test(
+    "RAID 5 survives a failed disk in its first sync, and a power cut while it grows",
+    async (t) => {
+      const { node, disks, expectIntact } = await installed(t, guest, { level: 5, devices: 3 });
+      await guest.sh(`mdadm /dev/md/safe --fail /dev/${await guest.nameOf(disks[0])}1`);
+      await node.addDisk();
+      await node.sync();
+      await expectIntact("clean");
+      assert.equal((await node.array()).policy, "ppl", await node.errors());
+      await guest.pull(disks[0]);
+      node.config.disks.all.count = 4;
+      node.isGrowing = true;
+      await node.addDisk();
+      await node.reboot();
+      await node.sync(0.2);
+      assert.equal((await node.array()).action, "reshape");
+      await guest.cutPower();
+      await node.boot();
+      await node.sync();
+      await expectIntact("clean");
+      assert.equal(await node.errors(), "");
+    },
+  );
 });
 
 test("mishaps with udev and several arrays", timeLimit(2400), async (t) => {
@@ -121,14 +124,25 @@ test("mishaps with udev and several arrays", timeLimit(2400), async (t) => {
 
   // https://github.com/crowbar/crowbar-core/pull/15 and https://github.com/xcp-ng/xcp/issues/588
   await t.test("arrays are created on former members, beside a foreign md127", async () => {
-    const [one, two, other] = [await guest.nameOf(disks[0]), await guest.nameOf(disks[1]), await guest.nameOf(foreign)];
+    const [one, two, other] = [
+      await guest.nameOf(disks[0]),
+      await guest.nameOf(disks[1]),
+      await guest.nameOf(foreign),
+    ];
     const create = "mdadm --create --run --level=1 --raid-devices=2 --assume-clean --bitmap=none";
-    await guest.sh(`for disk in ${one} ${two}; do echo 2048,18M | sfdisk --lock -q /dev/$disk; done; udevadm settle`);
-    await guest.sh(`${create} --metadata=1.0 /dev/md5 /dev/${one}1 /dev/${two}1 && udevadm settle && mdadm --stop /dev/md5`);
+    await guest.sh(
+      `for disk in ${one} ${two}; do echo 2048,18M | sfdisk --lock -q /dev/$disk; done; udevadm settle`,
+    );
+    await guest.sh(
+      `${create} --metadata=1.0 /dev/md5 /dev/${one}1 /dev/${two}1 && udevadm settle && mdadm --stop /dev/md5`,
+    );
     await guest.sh(`${create} /dev/md127 /dev/${other} missing && echo foreign >/dev/md127`);
     await node.setup(disks);
     assert.equal(await node.errors(), "");
-    assert.equal(await guest.sh("dd if=/dev/md127 bs=7 count=1 status=none; mdadm -q --stop /dev/md127"), "foreign");
+    assert.equal(
+      await guest.sh("dd if=/dev/md127 bs=7 count=1 status=none; mdadm -q --stop /dev/md127"),
+      "foreign",
+    );
   });
   const expectIntact = await withData(node);
   const finishSyncs = async () => {

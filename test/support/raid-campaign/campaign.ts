@@ -71,5 +71,7 @@ async function evidence(node: RaidNode): Promise<string> {
     "sh",
     "cat /proc/mdstat; mdadm --examine /dev/sd*1 | grep -E '^/dev|State|Events|Role|Recovery|Reshape|present'; dmesg | grep -E 'md[:/0-9]' | grep -v I/O",
   );
-  return [await node.errors(), JSON.stringify(await node.guest.call("serials")), output.slice(0, 6000)].join("\n");
+  return [await node.errors(), JSON.stringify(await node.guest.call("serials")), output.slice(0, 6000)].join(
+    "\n",
+  );
 }

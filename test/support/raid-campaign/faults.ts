@@ -73,7 +73,10 @@ async function cutPower(scene: Scene): Promise<void> {
 /** A disk stays in its bay, but md drops it as it does after a write error. */
 async function failMember(scene: Scene): Promise<void> {
   const { guest, judge, random } = scene;
-  const disk = pick(random, dispensable(scene).filter(({ serial }) => judge.slots.has(serial)));
+  const disk = pick(
+    random,
+    dispensable(scene).filter(({ serial }) => judge.slots.has(serial)),
+  );
   scene.record("failed member", disk.serial);
   judge.slots.delete(disk.serial);
   await guest.sh(`mdadm /dev/md/safe --fail /dev/${await guest.nameOf(disk)}1`);
@@ -171,7 +174,8 @@ export async function repair({ node, judge }: Scene): Promise<void> {
   }
 }
 
-const canFail = (scene: Scene): boolean => dispensable(scene).some(({ serial }) => scene.judge.slots.has(serial));
+const canFail = (scene: Scene): boolean =>
+  dispensable(scene).some(({ serial }) => scene.judge.slots.has(serial));
 
 const canGrow = ({ shape, node, judge }: Scene): boolean =>
   shape.level !== 10 && !judge.isDegraded && node.config.disks.all.count === shape.devices;

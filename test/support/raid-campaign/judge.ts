@@ -44,12 +44,18 @@ export class Judge {
   /** Checks a node that has enough disks: all data is there, writes work, and the report agrees with the kernel. */
   async expectWorking(): Promise<void> {
     await this.#node.runAgent();
-    assert.equal(await this.#unreadableBlocks(), 0, "synced data is lost although the level allows for the faults");
+    assert.equal(
+      await this.#unreadableBlocks(),
+      0,
+      "synced data is lost although the level allows for the faults",
+    );
     assert.ok(await this.#data.write(8), "a write failed");
     await this.#node.runAgent();
     const { array, report } = await this.#steadyView();
     const members = inSync(array);
-    const dropped = [...this.slots.keys()].filter((serial) => !members.some((each) => each.serial === serial));
+    const dropped = [...this.slots.keys()].filter(
+      (serial) => !members.some((each) => each.serial === serial),
+    );
     assert.deepEqual(dropped, [], "sound disks have left the array");
     for (const { serial, slot } of members) this.slots.set(serial, Number(slot));
     this.#shape.devices = array.devices;

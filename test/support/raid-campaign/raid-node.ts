@@ -112,7 +112,9 @@ export class RaidNode {
   async followAdvice(): Promise<boolean> {
     const text = await this.errors();
     const serials = await this.guest.call("serials");
-    const named = [...text.matchAll(/wipe-disks NODE --disk (\w+)/g)].map(([, name]) => serials[name] ?? name);
+    const named = [...text.matchAll(/wipe-disks NODE --disk (\w+)/g)].map(
+      ([, name]) => serials[name] ?? name,
+    );
     const wiped = [...this.guest.attached].filter(({ serial }) => named.includes(serial));
     const commands = [...text.matchAll(/run: (.*)/g)].map(([, command]) => command);
     const reboots = wiped.length > 0 || text.includes("reboot the node");

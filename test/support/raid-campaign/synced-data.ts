@@ -37,7 +37,8 @@ export class SyncedData {
       const old = number % 2 === 0 ? undefined : indexes[Math.floor(this.#random() * indexes.length)];
       return [old ?? Math.floor(this.#random() * this.#fileBlocks), hash("md5", String(number)).slice(0, 16)];
     });
-    for (const [index, tag] of blocks) this.#tags.set(index, [...(this.#tags.get(index) ?? [unwritten]), tag]);
+    for (const [index, tag] of blocks)
+      this.#tags.set(index, [...(this.#tags.get(index) ?? [unwritten]), tag]);
     const synced = await this.#guest.call("writeBlocks", path, blocks);
     if (synced) for (const [index, tag] of blocks) this.#tags.set(index, [tag]);
     return synced;

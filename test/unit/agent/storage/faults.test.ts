@@ -78,11 +78,18 @@ describe("an array that has lost too many disks", () => {
     assert.match(bootWithout(), /mount \/data$/);
   });
 
-  test("members that left at the same moment are all forced in, and the parity is checked", () => {
+  test("members that left at the same moment are all forced in, and the parity is recomputed", () => {
     const { world, bootWithout } = node(settings(5, 3));
     const raid = world.disks[0]!.partitions[0]!.raid!;
     Object.assign(raid, { events: raid.events + 6, view: "A.." });
-    assert.match(bootWithout(), /sda1 \/dev\/sdb1 \/dev\/sdc1 && mdadm --misc --action=check/);
+    assert.match(bootWithout(), /--update=resync \S+ \/dev\/sda1 \/dev\/sdb1 \/dev\/sdc1$/);
+  });
+
+  test("a mirror does not go back to the data of a member that it dropped", () => {
+    const { glitch, bootWithout } = node(settings(1, 2));
+    glitch(0);
+    assert.match(bootWithout(1), /not started: it was in use after it dropped sda.*loses all later changes/);
+    assert.match(bootWithout(), /^assemble safe sdb1\nmount/);
   });
 
   test("a partly rebuilt member does not count", () => {
