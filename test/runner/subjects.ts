@@ -9,7 +9,7 @@ const subjects = {
   protocols:
     "{dhcp*,bootp,tftp-*,http-clients,proxy*,relay,ipv6,odd-packets,interface-changes,network-services,firewalls,targets}",
   nfs: "{nfs-*,kernel-nfs*,file-server,head-away}",
-  storage: "{cabinet,disk-notifications,storage-programs,disk-root,distributions}",
+  storage: "{cabinet,raid-*,disk-notifications,storage-programs,disk-root,distributions}",
   bonds: "{cabinet,bond-guard,switch-faults,debian-node,link-away,distributions}",
   images:
     "{images,image-*,import-*,{derived,foreign,overlay,time-from}-image,apt-kernel,container-base,distributions,dnf,local-mirror,mirrors,software}",
