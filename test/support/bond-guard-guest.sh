@@ -89,10 +89,9 @@ rejoined_member() {
 # Switch 2 delivers only frames for the bond's own MAC address.
 port_security() {
     build 0 ''
-    ip -n net link set a2 type bridge_slave learning off flood off
-    /usr/sbin/bridge -n net fdb flush dev switch2 dynamic
+    ip -n net link set a2 type bridge_slave learning off flood off fdb_flush
+    /usr/sbin/bridge -n net fdb replace "$(ip netns exec a cat /sys/class/net/a/address)" dev a2 master static sticky
     ip -n net link set uplink1 nomaster
-    /usr/sbin/bridge -n net fdb replace "$(ip netns exec a cat /sys/class/net/a/address)" dev a2 master static
     expect_failover
 }
 

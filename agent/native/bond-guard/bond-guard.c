@@ -35,15 +35,25 @@ static char *attribute(const char *interface, const char *name) {
   return read_small_file(interfaces, path, text, sizeof text);
 }
 
-/* Writes only a changed value, because each write takes the kernel's lock of all network devices. */
-static bool set_option(const char *name, const char *value) {
-  char path[80], *current = attribute(bond, name);
-  snprintf(path, sizeof path, "%.15s/%s", bond, name);
-  return strcmp(strsep(&current, " "), value) == 0 || write_small_file(interfaces, path, value);
+/* Returns an option of the bond, without the number that follows a keyword. */
+static const char *option(const char *name) {
+  char *text = attribute(bond, name);
+  return strsep(&text, " ");
 }
 
-static struct member *member_in(const char *option) {
-  const char *name = attribute(bond, option);
+static bool write_option(const char *name, const char *value) {
+  char path[80];
+  snprintf(path, sizeof path, "%.15s/%s", bond, name);
+  return write_small_file(interfaces, path, value);
+}
+
+/* Writes only a changed value, because each write takes the kernel's lock of all network devices. */
+static bool set_option(const char *name, const char *value) {
+  return strcmp(option(name), value) == 0 || write_option(name, value);
+}
+
+static struct member *member_in(const char *option_name) {
+  const char *name = option(option_name);
   for (int index = 0; index < member_count; index++)
     if (strcmp(members[index].port.name, name) == 0) return &members[index];
   return NULL;
@@ -180,12 +190,30 @@ static bool is_answered(long interval_ms) {
   return active_member() != before && await_valid_reply((SETTLE_INTERVALS - 1) * interval_ms);
 }
 
+/*
+ * The driver returns to its primary only when that comes up, but after a short fault it has never been down. This probes the primary, and
+ * then lets the driver choose again. Returns false while it waits for a reply.
+ */
+static bool restore_primary(void) {
+  const struct member *primary = member_in("bonding/primary");
+  if (primary == NULL || primary == active_member()) return true;
+  if (strcmp(attribute(primary->port.name, "bonding_slave/mii_status"), "up") != 0) return true;
+  if (primary->has_reply) return write_option("bonding/primary_reselect", option("bonding/primary_reselect"));
+  if (primary->port.has_alias) probe(primary, true, false);
+  return false;
+}
+
 static _Noreturn void guard(const char *validation) {
-  for (;;) {
+  for (bool is_restored = true;;) {
     const long interval_ms = refresh();
     if (interval_ms == 0) sleep(1);
-    else if (is_answered(interval_ms)) set_option("bonding/arp_validate", validation);
-    else search();
+    else if (is_answered(interval_ms)) {
+      set_option("bonding/arp_validate", validation);
+      is_restored = is_restored || restore_primary();
+    } else {
+      search();
+      is_restored = false;
+    }
   }
 }
 
