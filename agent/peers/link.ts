@@ -6,6 +6,7 @@ import type { Channel } from "./channel.ts";
 import { type Frame, frameType, PeerFrameError } from "./frames.ts";
 import { KeepAlive } from "./keep-alive.ts";
 import { Mux } from "./mux.ts";
+import { writeAhead } from "./write-ahead.ts";
 
 /** A connection without channels is given up by the side that dialled it after this long. */
 const idleLimitMs = 120_000;
@@ -129,8 +130,8 @@ export class Link {
         socket.uncork();
       });
     }
-    const more = socket.write(header);
-    return payload === undefined || payload.length === 0 ? more : socket.write(payload);
+    const more = writeAhead(socket, header);
+    return payload === undefined || payload.length === 0 ? more : writeAhead(socket, payload);
   }
 
   #received(chunk: Buffer): void {
