@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { orUndefined } from "../../../../common/errors.ts";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { slurmJobsText } from "../../../state/model/job-rules.ts";
@@ -7,6 +8,7 @@ import { pause } from "../../../base/os/timers.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
 import { wholeNumber } from "../../define.ts";
+import { agentSocketOf, stayingJobs } from "./staying-jobs.ts";
 
 /** Options shared by `drain` and `reboot`. */
 export type DrainOptions = { timeout?: number; now?: boolean; wait: boolean };
@@ -26,6 +28,9 @@ type Waiting = {
 
 /** The interval between polls. Nodes report every two seconds. */
 const pollMs = 500;
+
+/** The interval between queries for jobs that cannot move. Each one goes to the nodes. */
+const explainMs = 10_000;
 
 export function addDrainOptions(command: Command): void {
   command
@@ -71,6 +76,21 @@ export async function followJobStatus(
   const signal = run.context.interrupt();
   const endMs = performance.now() + timeout * 1000;
   let shown = "";
+  let explainAtMs = performance.now() + explainMs;
+  const explained = new Set<string>();
+  const explain = async (nodes: readonly JobStatus[]): Promise<void> => {
+    const names = nodes.flatMap(({ name, guests }) => (guests === undefined ? [] : [name]));
+    for (const line of await stayingJobs(
+      orUndefined(() => agentSocketOf(run)),
+      names,
+    )) {
+      if (explained.has(line)) continue;
+      explained.add(line);
+      terminal.progress?.show((shown = ""));
+      terminal.err(line);
+    }
+    explainAtMs = performance.now() + explainMs;
+  };
   try {
     const running = await isHeadRunning(head);
     for (;;) {
@@ -78,6 +98,9 @@ export async function followJobStatus(
       const left = nodes.filter(isLeft);
       const isOver =
         timeout === Infinity ? left.every(isHopeless) : left.length === 0 || performance.now() >= endMs;
+      // A job that was submitted on its node does not hold up the drain, so the last query covers all nodes.
+      if (running && isOver) await explain(nodes);
+      else if (performance.now() >= explainAtMs) await explain(left.filter(({ guests = 0 }) => guests > 0));
       if (!running || isOver) return { running, nodes };
       const line = leftText(left);
       if (line !== shown) {

@@ -1,10 +1,11 @@
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import type { Command } from "commander";
 import { AppError } from "../../../base/lib/errors.ts";
 import { commandDirectory } from "../../../paths.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { recordAction } from "../../local-action.ts";
 import type { CliContext } from "../../run.ts";
+import { agentSocketOf } from "./staying-jobs.ts";
 
 const text: CommandText = {
   summary: "move a running job to another node",
@@ -35,7 +36,7 @@ export function addMigrate(program: Command, context: CliContext): void {
   act(command, text, "changes", context, async (run, job = "", node?: string) => {
     const { json, dryRun } = run.options;
     const { execa } = await import("../../../base/os/execa.ts");
-    const socket = context.env["PROVISION_AGENT_SOCKET"] || join(dirname(run.config().socket), "agent.sock");
+    const socket = agentSocketOf(run);
     const flags = [...(json === true ? ["--json"] : []), ...(dryRun === true ? ["--dry-run"] : [])];
     const argv = ["--migrate", ...flags, "--", job, ...(node === undefined ? [] : [node])];
     const {
