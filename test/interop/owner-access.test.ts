@@ -49,3 +49,27 @@ test("CRIU gets the access of a job's owner where root has none, and creates not
   );
   assert.equal(existsSync(join(cwd, "home/new")), false);
 });
+
+const reader = `#define _GNU_SOURCE
+#define _FILE_OFFSET_BITS 64
+#include <stdio.h>
+#include <sys/uio.h>
+#include <unistd.h>
+static char memory[20 << 20];
+int main(void) {
+  const int file = fileno(tmpfile());
+  const struct iovec parts[] = {{memory, 1 << 20}, {memory + (1 << 20), 2 << 20}, {memory + (3 << 20), 16 << 20}};
+  if (ftruncate(file, 32 << 20) != 0 || pwrite(file, "ab", 2, 4096) != 2) return 1;
+  printf("%zd ", preadv(file, parts, 3, 4096) >> 20);
+  printf("%zd ", preadv(file, parts + 2, 1, 4097) >> 20);
+  printf("%s %s", memory, memory + (3 << 20));
+}
+`;
+
+test("CRIU reads at most 8 MiB of pages at once, so that it frees its images in small steps", async (t) => {
+  const cwd = temporaryDirectory(t);
+  await execa("cc", ["-x", "c", "-o", "reader", "-"], { cwd, input: reader });
+  const mexec = await cachedNativeProgram(join(cwd, "native"));
+  const { stdout } = await execa(mexec, ["--owner-access", "0", "0", "", "./reader"], { cwd });
+  assert.equal(stdout, "3 8 ab b");
+});

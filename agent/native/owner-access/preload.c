@@ -1,6 +1,7 @@
 /*
  * Preloaded into CRIU (../owner-access.h). An NFS server maps root to nobody, so CRIU cannot reach the files of a user's job. When a call
- * is denied, this library repeats it with the file system IDs of the job's owner. It never creates a file as the owner.
+ * is denied, this library repeats it with the file system IDs of the job's owner. It never creates a file as the owner. It also shortens
+ * the reads of a restore, to save memory.
  *
  * It is linked without the C library, so that it loads with any version of it.
  */
@@ -13,9 +14,12 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "owner-access.h"
+
+#define READ_BYTES_MOST (8u << 20)
 
 static long uid, gid;
 
@@ -58,3 +62,14 @@ int openat64(int directory, const char *path, int flags, ...) {
 int fstatat64(int directory, const char *path, struct stat64 *status, int flags) { return call(SYS_newfstatat, directory, (long)path, (long)status, flags); }
 
 int fchdir(int directory) { return call(SYS_fchdir, directory, 0, 0, 0); }
+
+/*
+ * After a pre-dump, CRIU reads up to 2 GiB of pages at once, and --auto-dedup frees them in the image only after the next read. The target
+ * would hold those pages twice. CRIU continues after a short read.
+ */
+ssize_t preadv64(int file, const struct iovec *parts, int count, off64_t offset) {
+  int taken = 0;
+  for (size_t left = READ_BYTES_MOST; taken < count && parts[taken].iov_len <= left; taken++) left -= parts[taken].iov_len;
+  if (taken == 0 && count > 0) return syscall(SYS_pread64, file, parts[0].iov_base, (size_t)READ_BYTES_MOST, offset);
+  return syscall(SYS_preadv, file, parts, (long)taken, offset, 0L);
+}
