@@ -1,4 +1,5 @@
 /** Decides from a job's open resources whether it can move. CRIU would move some of them, but the job would then misbehave. */
+import { treeOf } from "./local-files.ts";
 
 /** `path` is as /proc shows it: a file name, `socket:[7]`, `anon_inode:[eventfd]`, with ` (deleted)` where that applies. */
 export type OpenResource = {
@@ -8,6 +9,8 @@ export type OpenResource = {
   locked?: boolean;
   /** A Unix socket with descriptors in its queue, which /proc does not show. */
   passesDescriptors?: boolean;
+  /** What remains of a deleted temporary file. */
+  remains?: { links: number; bytes: number };
 };
 
 export type JobResources = {
@@ -40,7 +43,18 @@ const nodeLocal = /^\/(?:tmp|var\/tmp|run|dev|proc|sys)(?:\/|$)/;
 const copiedWhenDeleted =
   /^\/(?:memfd:[^/]*|(?:memfd:\/)?dev\/zero .*|\[aio\].*|(?:tmp|var\/tmp|dev\/shm)\/[^/]+|usr\/.*)$/;
 
-/** Returns why the job cannot move, or undefined. */
+export const deletedBytesMost = 64 << 20;
+
+export function withoutDeleted(path: string): string {
+  return path.replace(/ \(deleted\)$/, "");
+}
+
+/** Returns true for a deleted file that was directly in a temporary directory, such as a POSIX semaphore. */
+export function isDeletedTemporary(path: string): boolean {
+  return path.endsWith(" (deleted)") && treeOf(path) === path;
+}
+
+/** Returns why the job cannot move, or undefined. `isShared` is also true for the files that move with the job. */
 export function blockerOf(job: JobResources, isShared: (path: string) => boolean): string | undefined {
   for (const resource of job.open) {
     const blocker = resourceBlocker(resource, job.sockets, isShared);
@@ -50,7 +64,7 @@ export function blockerOf(job: JobResources, isShared: (path: string) => boolean
 }
 
 function resourceBlocker(
-  { kind, path, writable, locked, passesDescriptors }: OpenResource,
+  { kind, path, writable, locked, passesDescriptors, remains }: OpenResource,
   sockets: JobResources["sockets"],
   isShared: (path: string) => boolean,
 ): string | undefined {
@@ -76,11 +90,23 @@ function resourceBlocker(
   if (path.startsWith("/SYSV")) return "it uses System V shared memory";
   // The NFS client removes such a file when the last process on this node closes it.
   if (/\/\.nfs[0-9a-f]{24}$/.test(path)) return `it has a deleted file on NFS open (${path})`;
-  if (deleted)
-    return copiedWhenDeleted.test(path) ? undefined : `it has a deleted file open: ${path.slice(0, -10)}`;
+  if (deleted) return deletedFileBlocker(path, remains);
   if (isShared(path)) return undefined;
   if (/^\/dev\/(?!shm\/)/.test(path)) return `it uses the device ${path}`;
   return writable || nodeLocal.test(path)
     ? `it uses ${path}, which is not shared with other nodes`
+    : undefined;
+}
+
+function deletedFileBlocker(path: string, { links, bytes } = { links: 0, bytes: 0 }): string | undefined {
+  const name = withoutDeleted(path);
+  if (!copiedWhenDeleted.test(path)) return `it has a deleted file open: ${name}`;
+  // sem_open(3) maps a new file, links it to the semaphore's name and deletes the first name. CRIU cannot find the second.
+  if (links > 0)
+    return name.startsWith("/dev/shm/sem.")
+      ? "it uses a named semaphore"
+      : `it has a deleted file open that has another name: ${name}`;
+  return bytes > deletedBytesMost
+    ? `it has a deleted file of more than ${deletedBytesMost >> 20} MiB open: ${name}`
     : undefined;
 }

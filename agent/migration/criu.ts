@@ -6,6 +6,8 @@ import { basename, dirname, join } from "node:path";
 import { orUndefined } from "../../common/errors.ts";
 import type { Owner } from "../jobs/host.ts";
 import type { Channel } from "../peers/channel.ts";
+import { writeAhead } from "../peers/write-ahead.ts";
+import { deletedBytesMost, isDeletedTemporary, withoutDeleted } from "./blockers.ts";
 import type { ImageStore } from "./image-store.ts";
 import { moveMessage } from "./protocol.ts";
 
@@ -84,7 +86,15 @@ export class Criu {
     store: ImageStore,
     channel: Channel,
   ): PageTransfer {
-    const job = ["--tree", `${pid}`, "--freeze-cgroup", group, "--leave-running", "--ghost-limit", "64M"];
+    const job = [
+      "--tree",
+      `${pid}`,
+      "--freeze-cgroup",
+      group,
+      "--leave-running",
+      "--ghost-limit",
+      `${deletedBytesMost}`,
+    ];
     const memory = ["--page-server", ...(incremental ? ["--track-mem"] : [])];
     return this.#transfer(
       { action: "dump", options: [...job, ...memory, ...jobOptions], owner },
@@ -111,7 +121,15 @@ export class Criu {
     );
     const files = ["--no-default-config", "--images-dir", store.directory, "--log-file", restoreLogFile];
     const detached = ["--restore-detached", "--action-script", gate];
-    return [...this.#command(owner), "restore", ...files, ...detached, ...jobOptions, ...inherited];
+    return [
+      ...this.#command(owner),
+      "restore",
+      ...files,
+      "--auto-dedup",
+      ...detached,
+      ...jobOptions,
+      ...inherited,
+    ];
   }
 
   restoreError(store: ImageStore): string {
@@ -124,9 +142,9 @@ export class Criu {
     return program;
   }
 
-  /** Returns the words that start CRIU, with access to the files of `owner` where NFS denies it to root (agent/native/owner-access/owner-access.h). */
+  /** Returns the words that start CRIU, with the library agent/native/owner-access/preload.c if it works on a job of `owner`. */
   #command(owner: Owner | undefined): string[] {
-    if (owner === undefined || owner.uid === 0) return [this.#program()];
+    if (owner === undefined) return [this.#program()];
     const { uid, gid, groups } = owner;
     return [this.#mexec, "--owner-access", `${uid}`, `${gid}`, groups.join(), this.#program()];
   }
@@ -161,7 +179,7 @@ export class Criu {
         child.stdio[4]?.on("data", resolve).on("error", resolve).on("close", resolve),
       ),
       receive: (bytes) => {
-        if (socket.writable && !socket.write(bytes)) channel.pause();
+        if (socket.writable && !writeAhead(socket, bytes)) channel.pause();
       },
       abort: () => {
         aborted = true;
@@ -184,6 +202,17 @@ export function removeInitCopies(initFile: string): void {
   if (!/-init-\w{6}$/.test(initFile) || !existsSync(directory)) return;
   for (const name of readdirSync(directory))
     if (name.startsWith(basename(initFile))) rmSync(join(directory, name), { force: true });
+}
+
+/** Removes the copies of the job's deleted temporary files that a killed restore has left. `paths`: the job's open files. */
+export function removeGhostFiles(paths: readonly string[]): void {
+  const deleted = new Set(paths.filter(isDeletedTemporary).map(withoutDeleted));
+  for (const directory of new Set([...deleted].map((path) => dirname(path))))
+    for (const name of orUndefined(() => readdirSync(directory)) ?? []) {
+      const original = /^(.+)\.cr\.[0-9a-f]+\.ghost$/s.exec(name)?.[1];
+      if (original !== undefined && deleted.has(join(directory, original)))
+        orUndefined(() => rmSync(join(directory, name)));
+    }
 }
 
 /** Returns the first errors in a log of CRIU; the later ones are consequences. */

@@ -2,6 +2,7 @@ import { type HeldPlace, isForJob, jobFrameMost } from "../jobs/host.ts";
 import { frame } from "../local/frames.ts";
 import type { NativeJob } from "../local/native.ts";
 import type { Channel } from "../peers/channel.ts";
+import type { FileTracker } from "./file-tracker.ts";
 import { decodeFrames, FrameQueue } from "./frame-queue.ts";
 import { JobGroup } from "./job-group.ts";
 import { type JobDescription, type JobHistory, linkMessage, noBytes, textOf } from "./protocol.ts";
@@ -41,6 +42,8 @@ export class HostedJob {
   lastMoveMs: number | undefined;
   restsUntilMs = 0;
   group: JobGroup | undefined;
+  /** It must be ready before the job runs. A job on the head has none. */
+  tracker: FileTracker | undefined;
   pipes: readonly string[] = [];
   /** Of its init process; 0 until it runs. */
   pid = 0;
@@ -75,6 +78,18 @@ export class HostedJob {
   /** Creates the processes. */
   start(create: (listener: (type: number, payload: Buffer) => void) => NativeJob): void {
     this.#native = create((type, payload) => this.#fromNative(type, payload));
+  }
+
+  /** Creates the processes when the tracker is ready. Input and signals wait until then. */
+  async startTracked(tracker: FileTracker, create: Parameters<HostedJob["start"]>[0]): Promise<void> {
+    const queue = new FrameQueue();
+    this.#queue = queue;
+    this.tracker = tracker;
+    await tracker.ready;
+    if (this.#isOver) return;
+    this.#queue = undefined;
+    this.start(create);
+    queue.flush((type, payload) => this.send(type, payload));
   }
 
   /** Connects the job's streams to its home node. The job is killed if the channel closes. */
@@ -145,6 +160,7 @@ export class HostedJob {
       this.#cpuBefore = this.group.cpuSeconds();
     } else if (type === frame.running) {
       this.pid = payload.readUInt32LE(0);
+      this.tracker?.follow(this.pid);
       this.#running.resolve();
     } else if (type === frame.snapshot) this.#onSnapshot?.(Buffer.from(payload));
     else if (type === frame.restored) this.move?.restored?.();
@@ -172,6 +188,7 @@ export class HostedJob {
   #end(reason: string): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.tracker?.stop();
     this.place.end();
     this.#running.resolve();
     this.#ended.resolve();

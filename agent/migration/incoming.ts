@@ -8,15 +8,37 @@ import { refusalText } from "../placement/request.ts";
 import { costOnTarget, restMs } from "./balance.ts";
 import type { Context } from "./context.ts";
 import { cpuMismatch } from "./cpu-features.ts";
-import { criuMissing, type PageTransfer, removeInitCopies } from "./criu.ts";
+import { criuMissing, type PageTransfer, removeGhostFiles, removeInitCopies } from "./criu.ts";
 import { changedFile, type FileIdentity } from "./file-identities.ts";
+import { FileTracker } from "./file-tracker.ts";
 import { HostedJob } from "./hosted-job.ts";
 import { ImageStore } from "./image-store.ts";
 import { identitiesOf } from "./job-group.ts";
+import { type TemporaryTree, totalOf } from "./local-files.ts";
 import { directReader } from "./proc-reader.ts";
-import { linkMessage, moveMessage, noBytes, notBetter, type Offer, textOf } from "./protocol.ts";
+import {
+  linkMessage,
+  moveMessage,
+  noBytes,
+  notBetter,
+  type Offer,
+  takesTemporaryFiles,
+  textOf,
+} from "./protocol.ts";
 import { watchRestore } from "./restore-progress.ts";
 import { stepTarget, type TargetEffect, type TargetEvent, targetStart } from "./target-machine.ts";
+import { spaceRefusal, TreeReceiver } from "./temporary-files.ts";
+
+/** CRIU restores all processes at once. Each reads this much of its image before it frees that part. */
+const restoreStepMiB = 128;
+
+/** Returns the most memory that the job, its images and its temporary files take during the move. */
+function peakMemoryMiB({ needs, processes = Infinity, temporaryBytes = {} }: Offer): number {
+  const fileBytes = Object.values(temporaryBytes).reduce((sum, bytes) => sum + bytes, 0);
+  return (
+    needs.memoryMiB + Math.min(needs.memoryMiB, processes * restoreStepMiB) + Math.ceil(fileBytes / 2 ** 20)
+  );
+}
 
 /** Receives a job on this node: carries out the effects of target-machine.ts. */
 export class IncomingMove {
@@ -26,6 +48,8 @@ export class IncomingMove {
   readonly #offer: Offer;
   readonly #beganAtMs = performance.now();
   readonly #decided = Promise.withResolvers<void>();
+  readonly #files: TreeReceiver;
+  readonly #source: string;
   #state = targetStart;
   #channel: Channel;
   #job: HostedJob | undefined;
@@ -40,6 +64,8 @@ export class IncomingMove {
     this.#context = context;
     this.#offer = offer;
     this.#channel = channel;
+    this.#source = from.name;
+    this.#files = new TreeReceiver(offer.job.owner, channel);
     this.decided = this.#decided.promise;
     channel.onMessage = (type, payload) => this.#fromSource(type, payload);
     channel.onClose = (error) => this.#fail(error?.message ?? `${from.name} closed the connection`);
@@ -60,6 +86,9 @@ export class IncomingMove {
     else if (type === moveMessage.identities)
       this.#identities = JSON.parse(textOf(payload)) as FileIdentity[];
     else if (type === moveMessage.file) this.#images().append(payload);
+    else if (type === moveMessage.trees && this.#state.stage === "receiving")
+      this.#step(() => this.#files.unpack(JSON.parse(textOf(payload)) as TemporaryTree[]));
+    else if (type === moveMessage.archive) this.#files.receive(payload);
     else if (type === moveMessage.snapshot || type === moveMessage.commit) {
       this.#payload = payload;
       this.#dispatch({ kind: type === moveMessage.commit ? "commit" : "imagesComplete" });
@@ -85,7 +114,7 @@ export class IncomingMove {
     const state = this.#state;
     switch (effect) {
       case "accept":
-        return void this.#channel.send(moveMessage.accepted, noBytes);
+        return void this.#channel.send(moveMessage.accepted, Buffer.from(takesTemporaryFiles));
       case "restore":
         return this.#step(() => this.#restore());
       case "confirmHome":
@@ -98,6 +127,8 @@ export class IncomingMove {
       case "discard":
         this.#pageServer?.abort();
         this.#job?.kill("the move has ended");
+        void this.#files.discard();
+        removeGhostFiles(this.#identities.map(({ path }) => path));
         return this.#store?.close();
       case "reportOutcome":
         if (state.stage === "discarded") this.#channel.send(moveMessage.declined, Buffer.from(state.reason));
@@ -156,12 +187,12 @@ export class IncomingMove {
     const context = this.#context;
     const { job, history, needs, cause, cpu, maxCost = Infinity } = this.#offer;
     const { uid } = job.owner;
+    const noSpace = spaceRefusal(this.#offer.temporaryBytes ?? {});
     const ask = { uid, cores: Math.max(needs.cores, job.cores), memoryMiB: job.memoryMiB };
     const reply = context.reserve({ ...ask, memoryMiB: Math.max(ask.memoryMiB, needs.memoryMiB) }, from.id);
     if (reply === undefined) throw new Error("it has not measured its load yet");
     const { estimate } = reply;
-    // The images and the restored processes are in memory at the same time.
-    const memoryMiB = Math.max(job.memoryMiB, 2 * needs.memoryMiB);
+    const memoryMiB = Math.max(job.memoryMiB, peakMemoryMiB(this.#offer));
     const freeMiB = Math.max(0, Math.floor(estimate.memoryFreeMiB - headroomMiB(estimate.memoryTotalMiB)));
     const refusal = [
       context.refusal(uid) ?? groupRefusal(job.owner),
@@ -169,6 +200,7 @@ export class IncomingMove {
       cpuMismatch(cpu, context.cpu),
       !fits(estimate, { ...needs, memoryMiB }) &&
         `it has too little memory: the move needs ${memoryMiB} MiB, and ${freeMiB} MiB are free`,
+      noSpace,
       reply.kind === "refused" && `it ${refusalText[reply.refusal]}`,
       context.jobs.has(job.id) && "it has not finished the job's previous move",
       costOnTarget(estimate, needs) > maxCost && notBetter,
@@ -196,7 +228,8 @@ export class IncomingMove {
 
   async #restore(): Promise<void> {
     const snapshot = this.#payload;
-    await this.#pageServer?.done;
+    await Promise.all([this.#pageServer?.done, this.#files.finish()]);
+    removeGhostFiles(this.#identities.map(({ path }) => path));
     const { job, pipes } = this.#offer;
     const command = this.#context.criu.restoreCommand(this.#images(), pipes, withAllowedGroups(job.owner));
     const native = this.#context.native();
@@ -208,11 +241,23 @@ export class IncomingMove {
     copy.start((listener) => native.create(frame.restore, payload, listener));
   }
 
-  async #verify({ group }: HostedJob): Promise<void> {
+  async #verify(job: HostedJob): Promise<void> {
+    const { group } = job;
+    const { trees } = this.#files;
+    // The tracker starts only now, so that it does not take tar and CRIU for other users of the files.
+    job.tracker = new FileTracker(
+      this.#context.program,
+      trees.map(({ path }) => path),
+    );
     const restored =
       group && (await identitiesOf(await group.resources(directReader()), this.#context.isShared));
     const changed = changedFile(this.#identities, restored ?? []);
     if (changed !== undefined) throw new Error(`${changed} is not the file that the job had open`);
+    const report = await job.tracker.ready;
+    if ("problem" in report && trees.length > 0)
+      throw new Error(`cannot track the job's temporary files: ${report.problem}`);
+    if ("files" in report && report.files.length !== totalOf(trees, "entries"))
+      throw new Error("the copy of the job's temporary files is incomplete");
     this.#dispatch({ kind: "restored" });
   }
 
@@ -224,6 +269,11 @@ export class IncomingMove {
     job.restsUntilMs = nowMs + restMs(this.#offer.cause, job.lastMoveMs, job.history.balancingMoves);
     this.#context.register(job);
     job.resume(this.#payload);
+    if (this.#offer.temporaryBytes === undefined) {
+      const warning = `has moved from ${this.#source}, whose agent is too old to move temporary files; any that it had are still there`;
+      this.#context.say(`job ${job.description.id} ${warning}`);
+      job.sendHome(frame.note, Buffer.from(`mexec: warning: the job ${warning}\n`));
+    }
     // CRIU needs its action script until it exits.
     void job.running.then(() => this.#store?.close());
   }

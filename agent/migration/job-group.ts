@@ -2,7 +2,7 @@ import { constants, readFileSync, writeFileSync } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readText } from "../lib/files.ts";
-import type { JobResources, OpenResource, SocketKind } from "./blockers.ts";
+import { isDeletedTemporary, type JobResources, type OpenResource, type SocketKind } from "./blockers.ts";
 import type { FileIdentity } from "./file-identities.ts";
 import { backgroundReader, type ProcReader } from "./proc-reader.ts";
 
@@ -59,9 +59,13 @@ export class JobGroup {
     return sizes.reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0);
   }
 
-  /** Reads only /proc, so that a file server that is down does not delay it. */
+  /** Reads only /proc and temporary files, so that a file server that is down does not delay it. */
   async resources(proc = backgroundReader): Promise<Resources> {
     const all = (await Promise.all((await this.#pids(proc)).map((pid) => resourcesOf(proc, pid)))).flat();
+    for (const resource of all.filter(({ path }) => isDeletedTemporary(path))) {
+      const status = await stat(resource.handle).catch(() => undefined);
+      if (status !== undefined) resource.remains = { links: status.nlink, bytes: status.blocks * 512 };
+    }
     const hasSockets = all.some(({ path }) => path.startsWith("socket:"));
     return { open: all, sockets: hasSockets ? await socketKinds(proc) : new Map() };
   }
@@ -98,7 +102,9 @@ export function identitiesOf(
 ): Promise<FileIdentity[]> {
   const identify = async ({ kind, slot, path, handle }: Resource): Promise<FileIdentity> => {
     const { nlink, uid, gid, mode, ino } = await stat(handle, { bigint: true });
-    const identity = nlink === 0n ? "" : [uid, gid, mode, isShared(path) ? ino : 0].join(" ");
+    // CRIU keeps a link to its copy of a deleted file until the job runs.
+    const isCopy = isDeletedTemporary(path) || /^\/usr\/.* \(deleted\)$/.test(path);
+    const identity = nlink === 0n || isCopy ? "" : [uid, gid, mode, isShared(path) ? ino : 0].join(" ");
     return { slot, mapping: kind === "mapping", path, identity };
   };
   return Promise.all(resources.filter(({ path }) => path.startsWith("/")).map(identify));

@@ -8,7 +8,7 @@ import { Criu, usualCriuPaths } from "./criu.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import { IncomingMove } from "./incoming.ts";
 import { loopback } from "./loopback.ts";
-import { currentBlocker, Mover } from "./mover.ts";
+import { currentVerdict, Mover } from "./mover.ts";
 import { stallLimitMs } from "./outgoing.ts";
 import { readCpuFeatures } from "./own-cpu.ts";
 import { type Hello, moveMessage, noBytes, parseHello, protocolVersion } from "./protocol.ts";
@@ -87,8 +87,8 @@ async function recordOf(context: Context, job: HostedJob): Promise<JobRecord> {
   const { moves, cpuSeconds } = job.history;
   const moving = job.move !== undefined;
   // While CRIU works on the job, it has CRIU's sockets and files.
-  const blocker = moving || job.pid === 0 ? undefined : await currentBlocker(context, job);
-  const cannotMove = blocker ?? job.failure;
+  const verdict = moving || job.pid === 0 ? undefined : await currentVerdict(context, job);
+  const cannotMove = verdict !== undefined && "blocker" in verdict ? verdict.blocker : job.failure;
   return {
     id,
     node: context.own().name,

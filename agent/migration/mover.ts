@@ -3,11 +3,12 @@ import type { Member } from "../../common/membership.ts";
 import { serial } from "../lib/serial.ts";
 import { type Estimate, estimateOf } from "../placement/estimate.ts";
 import { costOnTarget } from "./balance.ts";
-import { blockerOf } from "./blockers.ts";
+import type { OpenResource } from "./blockers.ts";
 import type { Context } from "./context.ts";
 import { criuMissing } from "./criu.ts";
 import type { HostedJob } from "./hosted-job.ts";
-import type { JobGroup } from "./job-group.ts";
+import { inspectJob } from "./inspect.ts";
+import type { FileVerdict } from "./local-files.ts";
 import { OutgoingMove } from "./outgoing.ts";
 import { type MoveCause, notBetter } from "./protocol.ts";
 import { TargetHistory } from "./target-history.ts";
@@ -31,11 +32,13 @@ export type MoveReport =
   | { moved: true; to: string; downtimeMs: number; sentBytes: number }
   | { moved: false; reason: string; attempted: boolean };
 
-/** Returns why a job cannot move to any node, or undefined. */
-export async function currentBlocker(context: Context, job: HostedJob): Promise<string | undefined> {
-  if (context.own().role === "head") return "it runs on the head, whose programs differ from the nodes'";
-  if (!context.criu.installed) return `${context.own().name}: ${criuMissing}`;
-  return job.group && blockerOf(await job.group.resources(), context.isShared);
+/** Returns why a job cannot move to any node, or else the temporary files that would move with it. */
+export async function currentVerdict(context: Context, job: HostedJob): Promise<FileVerdict> {
+  if (context.own().role === "head")
+    return { blocker: "it runs on the head, whose programs differ from the nodes'" };
+  if (!context.criu.installed) return { blocker: `${context.own().name}: ${criuMissing}` };
+  if (job.group === undefined || job.isOver) return { trees: [] };
+  return await inspectJob(job, await job.group.resources(), context.isShared);
 }
 
 /** Returns some of the nodes that accept jobs and have this node's architecture. */
@@ -80,9 +83,11 @@ export class Mover {
     const { cause, dryRun = false, signal, maxCost } = request;
     await job.running;
     const { group } = job;
-    const blocker = await currentBlocker(this.#context, job);
-    if (blocker !== undefined || group === undefined)
-      return { moved: false, reason: blocker ?? "the job has ended", attempted: false };
+    const verdict = await currentVerdict(this.#context, job);
+    if (group === undefined || job.isOver)
+      return { moved: false, reason: "the job has ended", attempted: false };
+    if ("blocker" in verdict) return { moved: false, reason: verdict.blocker, attempted: false };
+    const { open } = await group.resources();
     const memoryMiB = Math.ceil((await group.memoryBytes()) / 2 ** 20);
     const needs = { cores: request.cores ?? job.description.cores, memoryMiB };
     const ranked =
@@ -98,13 +103,24 @@ export class Mover {
     for (const target of history.sorted(ranked)) {
       if (job.isOver || signal?.aborted === true || asked === askedMost) break;
       asked += 1;
-      const unshared = await this.#unshared(group, target);
+      const unshared = await this.#unshared(open, target);
       if (unshared !== undefined) {
         reasons.push(`${target.name}: it does not share ${unshared}`);
         continue;
       }
       // After a failure, a single full dump asks the least of CRIU and the kernel.
-      const plan = { job, group, target, cause, needs, dryRun, signal, precopy: !history.hasFailed };
+      const plan = {
+        job,
+        group,
+        open,
+        trees: verdict.trees,
+        target,
+        cause,
+        needs,
+        dryRun,
+        signal,
+        precopy: !history.hasFailed,
+      };
       const move = new OutgoingMove(this.#context, maxCost === undefined ? plan : { ...plan, maxCost });
       const { outcome, accepted, downtimeMs, sentBytes } = await move.run();
       if (outcome.kind === "moved" || (dryRun && accepted)) {
@@ -133,9 +149,8 @@ export class Mover {
   }
 
   /** Returns a shared path that the job uses and that is missing or another file on the target. */
-  async #unshared(group: JobGroup, target: Member): Promise<string | undefined> {
+  async #unshared(open: readonly OpenResource[], target: Member): Promise<string | undefined> {
     const { isShared, isSharedWith } = this.#context;
-    const { open } = await group.resources();
     for (const path of new Set(open.map((each) => each.path)))
       if (path.startsWith("/") && isShared(path) && !(await isSharedWith(target.id, path))) return path;
     return undefined;

@@ -4,14 +4,24 @@ import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import { serial } from "../lib/serial.ts";
 import type { Channel } from "../peers/channel.ts";
-import { blockerOf } from "./blockers.ts";
+import { isDeletedTemporary, type JobResources, type OpenResource } from "./blockers.ts";
 import type { Context } from "./context.ts";
 import { initFileOf, type PageTransfer } from "./criu.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import { ImageStore } from "./image-store.ts";
+import { inspectJob } from "./inspect.ts";
 import { flushFiles, identitiesOf, type JobGroup } from "./job-group.ts";
+import type { TemporaryTree } from "./local-files.ts";
 import { directReader } from "./proc-reader.ts";
-import { isTooOld, linkMessage, moveMessage, noBytes, type Offer, textOf } from "./protocol.ts";
+import {
+  isTooOld,
+  linkMessage,
+  moveMessage,
+  noBytes,
+  type Offer,
+  takesTemporaryFiles,
+  textOf,
+} from "./protocol.ts";
 import {
   mutesOriginal,
   type Outcome,
@@ -20,6 +30,7 @@ import {
   sourceStart,
   stepSource,
 } from "./source-machine.ts";
+import { bytesByDirectory, removeTrees, sendTrees } from "./temporary-files.ts";
 
 /** A move fails after this long without progress. After the commit, it is how long the frozen original waits for the outcome. */
 export const stallLimitMs = 120_000;
@@ -36,6 +47,9 @@ const precopyRoundsMost = 4;
 export type MovePlan = Pick<Offer, "cause" | "needs" | "maxCost"> & {
   job: HostedJob;
   group: JobGroup;
+  /** The job's open resources and temporary files before the move. Both are read again when it is frozen. */
+  open?: readonly OpenResource[];
+  trees?: readonly TemporaryTree[];
   target: Member;
   /** Whether memory may be sent while the job still runs. */
   precopy: boolean;
@@ -64,6 +78,9 @@ export class OutgoingMove {
   #listening = Promise.withResolvers<void>();
   #snapshot: Uint8Array = noBytes;
   #accepted = false;
+  #targetTakesFiles = false;
+  #sentTrees: readonly TemporaryTree[] = [];
+  readonly #hungUp = new AbortController();
   #incremental = false;
   #frozenAtMs: number | undefined;
   #sentBytes = 0;
@@ -76,7 +93,7 @@ export class OutgoingMove {
 
   /** Never rejects. */
   run(): Promise<MoveResult> {
-    const { job, target, cause, needs, maxCost, signal } = this.#plan;
+    const { job, target, cause, needs, maxCost, signal, open = [], trees = [] } = this.#plan;
     job.move = {
       mutes: () => mutesOriginal(this.#state),
       homeMessage: (type, payload) => this.#fromHome(type, payload),
@@ -97,6 +114,9 @@ export class OutgoingMove {
       cpu: this.#context.cpu,
       pipes,
       initFile,
+      temporaryBytes: bytesByDirectory(trees),
+      // Each process has one working directory.
+      processes: open.filter(({ kind }) => kind === "directory").length,
     };
     this.#context
       .open(target.id, { type: "offer", offer: maxCost === undefined ? offer : { ...offer, maxCost } })
@@ -128,20 +148,30 @@ export class OutgoingMove {
   }
 
   #fromTarget(type: number, payload: Uint8Array): void {
-    const { target, dryRun } = this.#plan;
+    const { target } = this.#plan;
     if (type === moveMessage.pages) this.#transfer?.receive(payload);
     else if (type === moveMessage.listening) this.#listening.resolve();
     else if (type === moveMessage.progress) this.#restartStallTimer();
-    else if (type === moveMessage.restored) this.#dispatch({ kind: "restored" });
+    else if (type === moveMessage.restored) this.#step(() => this.#confirmRestored());
     else if (type === moveMessage.started) this.#dispatch({ kind: "started" });
     else if (type === moveMessage.declined)
       this.#dispatch({ kind: "declined", reason: `${target.name}: ${textOf(payload)}` });
     else if (type === moveMessage.unknown)
       this.#dispatch({ kind: "unresolved", reason: `${target.name} restarted during the handover` });
-    else if (type === moveMessage.accepted) {
-      this.#accepted = true;
-      this.#dispatch(dryRun ? { kind: "failed", reason: "dry run" } : { kind: "accepted" });
-    }
+    else if (type === moveMessage.accepted) this.#onAccepted(textOf(payload));
+  }
+
+  #onAccepted(abilities: string): void {
+    const { dryRun, open = [], trees = [] } = this.#plan;
+    this.#targetTakesFiles = abilities.split(" ").includes(takesTemporaryFiles);
+    const hasFiles = trees.length > 0 || open.some(({ path }) => isDeletedTemporary(path));
+    if (hasFiles && !this.#targetTakesFiles) return this.#fail(this.#tooOldForFiles());
+    this.#accepted = true;
+    this.#dispatch(dryRun ? { kind: "failed", reason: "dry run" } : { kind: "accepted" });
+  }
+
+  #tooOldForFiles(): string {
+    return `${this.#plan.target.name}: its agent is too old to take the job's temporary files; reboot the node`;
   }
 
   #fromHome(type: number, payload: Uint8Array): void {
@@ -182,6 +212,7 @@ export class OutgoingMove {
         return void this.#query();
       case "hangUp":
         this.#transfer?.abort();
+        this.#hungUp.abort();
         this.#listening.resolve();
         return this.#channel?.destroy("the move has ended");
       case "resume":
@@ -209,6 +240,7 @@ export class OutgoingMove {
   async #precopy(): Promise<void> {
     const { criu } = this.#context;
     const { job, needs, precopy } = this.#plan;
+    job.tracker?.setMoving(true);
     this.#incremental = (await criu.tracksMemory()) && precopy && needs.memoryMiB >= precopyFromMiB;
     for (let round = 0, before = Infinity; this.#incremental && round < precopyRoundsMost; round += 1) {
       await this.#startPageServer();
@@ -261,14 +293,34 @@ export class OutgoingMove {
     // Only now: the job may have opened a file since the offer, and another process may have deleted one during the dump.
     const { isShared } = this.#context;
     const resources = await group.resources(directReader());
-    const blocker = blockerOf(resources, isShared);
-    if (blocker !== undefined) throw new Error(blocker);
+    await this.#sendTrees(await this.#movableTrees(resources), channel);
     const [identities] = await Promise.all([
       identitiesOf(resources, isShared),
       flushFiles(resources.open.filter(({ path, writable }) => writable && isShared(path))),
     ]);
     channel.send(moveMessage.identities, Buffer.from(JSON.stringify(identities)));
     channel.send(moveMessage.snapshot, this.#snapshot);
+  }
+
+  /** Throws the reason if the job cannot move. */
+  async #movableTrees(resources: JobResources): Promise<readonly TemporaryTree[]> {
+    const verdict = await inspectJob(this.#plan.job, resources, this.#context.isShared);
+    if ("blocker" in verdict) throw new Error(verdict.blocker);
+    return verdict.trees;
+  }
+
+  async #sendTrees(trees: readonly TemporaryTree[], channel: Channel): Promise<void> {
+    if (trees.length === 0) return;
+    if (!this.#targetTakesFiles) throw new Error(this.#tooOldForFiles());
+    const sending = { channel, signal: this.#hungUp.signal, onProgress: () => this.#restartStallTimer() };
+    await sendTrees(trees, this.#plan.job.description.owner, sending);
+    this.#sentTrees = trees;
+  }
+
+  async #confirmRestored(): Promise<void> {
+    // Another process may have written to the files since they were copied, and the handover removes them.
+    if (this.#sentTrees.length > 0) await this.#movableTrees({ open: [], sockets: new Map() });
+    this.#dispatch({ kind: "restored" });
   }
 
   async #query(): Promise<void> {
@@ -285,7 +337,11 @@ export class OutgoingMove {
     const downtimeMs = Math.round(performance.now() - (this.#frozenAtMs ?? performance.now()));
     await this.#serially(() => Promise.resolve());
     this.#store?.close();
-    this.#plan.job.move = undefined;
+    const { job } = this.#plan;
+    // The files of a lost job remain, because they may be the only copy.
+    if (outcome.kind === "moved") await removeTrees(this.#sentTrees, job.description.owner);
+    job.tracker?.setMoving(false);
+    job.move = undefined;
     this.#result.resolve({ outcome, accepted: this.#accepted, downtimeMs, sentBytes: this.#sentBytes });
   }
 }

@@ -34,6 +34,10 @@ export type Offer = {
   pipes: readonly string[];
   /** The deleted file from which the job's init runs (agent/native/mexecd/migratable.c). */
   initFile: string;
+  /** The size of the job's temporary files, by directory. An older agent, which does not track them, omits it. */
+  temporaryBytes?: Readonly<Record<string, number>>;
+  /** The number of the job's processes. An older agent omits it. */
+  processes?: number;
   /** The target declines if the job would cost more there (balance.ts). */
   maxCost?: number;
 };
@@ -59,6 +63,11 @@ export const moveMessage = {
   commit: 5,
   /** Source: the job's open files (file-identities.ts), as JSON. */
   identities: 6,
+  /** Source: the job's temporary files (`TemporaryTree` of local-files.ts), as JSON. */
+  trees: 7,
+  /** Source: a part of the tar archive of those files. */
+  archive: 8,
+  /** Target: `takesTemporaryFiles`, or nothing from an older agent, which would ignore such files. */
   accepted: 16,
   listening: 17,
   restored: 18,
@@ -70,6 +79,8 @@ export const moveMessage = {
   /** Target: the restore is still copying memory. Agents before release 0.5.0 do not send it, and ignore it. */
   progress: 22,
 } as const;
+
+export const takesTemporaryFiles = "temporary-files";
 
 /** Messages between the home node and a node that has the job, besides the job's own frames (local/frames.ts). */
 export const linkMessage = {

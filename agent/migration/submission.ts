@@ -19,6 +19,7 @@ import { refuse } from "../local/server.ts";
 import type { Channel } from "../peers/channel.ts";
 import type { Context } from "./context.ts";
 import { criuMissing } from "./criu.ts";
+import { FileTracker } from "./file-tracker.ts";
 import { HomeRelay } from "./home-relay.ts";
 import { HostedJob } from "./hosted-job.ts";
 import { loopback } from "./loopback.ts";
@@ -221,7 +222,15 @@ export class Submissions {
     if (description.detached) home.end();
     else job.attach(home);
     const payload = encodeSpawn(description.owner, process);
-    job.start((listener) => native.create(frame.spawnMigratable, payload, listener));
+    const create: Parameters<HostedJob["start"]>[0] = (listener) => {
+      if (this.#context.native() !== native) throw new Error("mexecd has exited");
+      return native.create(frame.spawnMigratable, payload, listener);
+    };
+    if (role === "head") job.start(create);
+    else
+      job
+        .startTracked(new FileTracker(this.#context.program), create)
+        .catch((error: unknown) => job.kill(messageOf(error)));
     register(job);
   }
 }

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { after, afterEach, before, describe, it } from "node:test";
 import { execa } from "execa";
+import { stayingJobs } from "../../server/cli/commands/jobs/staying-jobs.ts";
 import { command } from "../support/boot-lab.ts";
 import { jobUser, killMigratables } from "../support/migration-job.ts";
 import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
@@ -112,6 +113,38 @@ describe("a migratable job", timeLimit(180), () => {
       assert.equal((await rack.migrate(job.id)).stderr, `cannot move ${job.id}: ${reason}`);
       job.child.stdin.end("still here\n");
       assert.deepEqual([await job.ended, job.stdout()], [0, "up\nstill here\n"]);
+    }
+  });
+
+  it("stays for a closed local file that is not its own temporary file, until that is deleted", async (t) => {
+    const file = `/dev/shm/migration-test-${process.pid}`;
+    const remove = () => rmSync(file, { recursive: true, force: true });
+    t.after(remove);
+    const create = () => execa("install", ["-m", "600", "/dev/null", file], jobUser);
+    const written = `it has written ${file}, which is not shared with other nodes`;
+    const used = `its temporary file ${file} has been used by a process outside the job`;
+    for (const { earlier, script, later, reason } of [
+      { script: "echo x >$0", reason: written },
+      // The deleted files make the tracker prune its table.
+      { script: "mkdir $0; seq -f $0-%g 3000 | xargs touch; rm $0-*", reason: written },
+      { earlier: create, script: "echo x >>$0", reason: written },
+      { earlier: create, script: "sed -i s/a/b/ $0", reason: written },
+      { earlier: create, script: "cat $0", reason: written.replace("written", "read") },
+      { script: "umask 077; echo x >$0", later: () => readFileSync(file), reason: used },
+      { script: "mkdir -m 700 $0", later: () => writeFileSync(`${file}/other`, ""), reason: used },
+    ]) {
+      await earlier?.();
+      const job = await rack.start("-n", "n002", "sh", "-c", `umask 022; ${script}; echo up; read _`, file);
+      await job.printed("up");
+      if (later !== undefined) assert.equal((await rack.record(job.id))?.cannotMove, undefined, script);
+      later?.();
+      assert.equal((await rack.migrate(job.id)).stderr, `cannot move ${job.id}: ${reason}`, script);
+      const socket = rack.cluster.command(1, "mps").env["PROVISION_AGENT_SOCKET"];
+      assert.deepEqual(await stayingJobs(socket, ["n002"]), [`job ${job.id} cannot leave n002: ${reason}`]);
+      remove();
+      assert.equal((await rack.migrate("--dry-run", job.id, "n003")).stderr, "", script);
+      job.child.stdin.end("\n");
+      assert.equal(await job.ended, 0);
     }
   });
 

@@ -3,11 +3,11 @@ import type { JobRecord } from "../../agent/jobs/job-record.ts";
 import { createClusterRack } from "./cluster-rack.ts";
 import { type Mexec, startMigratable } from "./migration-job.ts";
 
-/** Three agents in network namespaces, and the commands of a user on n001. */
-export async function createMigrationRack(user: Mexec["user"]) {
+/** Three agents in network namespaces, and the commands of a user on n001. `mounts`: see `ClusterRack.start`. */
+export async function createMigrationRack(user: Mexec["user"], mounts?: string) {
   const cluster = await createClusterRack(3);
   const ids = [1, 2, 3];
-  for (const id of ids) cluster.start(id);
+  for (const id of ids) cluster.start(id, undefined, mounts);
   const settled = async (): Promise<void> => {
     for (const id of ids) await cluster.knows(id, "1:alive 2:alive 3:alive");
   };

@@ -82,6 +82,26 @@ export function migrationTests(cluster: BootLab): void {
     await finishWorker(job);
   });
 
+  test("a drain moves a user's temporary files with the job, and names a job that a local file keeps", async (t) => {
+    const script = `log=$(mktemp); work=$(mktemp -d); echo one >>$log; echo kept >$work/file
+      echo up; cat; echo two >>$log; cat $log $work/file; rm -r $log $work; hostname`;
+    const moving = await jobs.start("-n", "n001", "sh", "-ec", script);
+    const fixed = "umask 022; echo one >/var/tmp/fixed; echo up; cat - /var/tmp/fixed; rm /var/tmp/fixed";
+    const staying = await jobs.start("-n", "n001", "sh", "-ec", fixed);
+    for (const job of [moving, staying]) await job.printed("up\n");
+    t.after(() => provision("undrain", "n001"));
+
+    const { stderr } = await provision("drain", "n001", "--timeout", "5");
+    assert.match(stderr, new RegExp(`job ${staying.id} cannot leave n001: it has written /var/tmp/fixed,`));
+    staying.child.stdin.end();
+    assert.deepEqual([await staying.ended, staying.stdout()], [0, "up\none\n"]);
+
+    expectSuccess(await provision("drain", "n001", "--timeout", `${scaled(300)}`), ["drain"]);
+    moving.child.stdin.end();
+    assert.equal(await moving.ended, 0, moving.stderr());
+    assert.match(moving.stdout(), /^up\none\ntwo\nkept\nn00[23]\n$/);
+  });
+
   test("four jobs on one node spread by themselves, and their output is that of an unmoved run", async (t) => {
     const workers: Worker[] = [];
     for (let count = 0; count < 4; count += 1) workers.push(await startWorker("n001"));

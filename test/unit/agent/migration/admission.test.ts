@@ -68,6 +68,14 @@ test("a target declines a job for a missing CPU feature, too little memory or it
   assert.deepEqual(await offer({ maxCost: 2 }), ["it is not clearly less loaded", 0]);
 });
 
+test("a target needs the job's memory, 128 MiB for each process, and space for the temporary files", async () => {
+  const job = { needs: { cores: 1, memoryMiB: 872 }, processes: 1 };
+  assert.deepEqual(await offer(job), ["accepted", 1]);
+  assert.match((await offer({ ...job, processes: 2 }))[0], /needs 1128 MiB/);
+  assert.match((await offer({ ...job, processes: 50 }))[0], /needs 1744 MiB/);
+  assert.match((await offer({ ...job, temporaryBytes: { "/tmp": 4096 } }))[0], /needs 1001 MiB/);
+});
+
 const xsave = (enabledBytes: number, supportedBytes = enabledBytes) => ({
   xsave: { enabledBytes, supportedBytes },
 });

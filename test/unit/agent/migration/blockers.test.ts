@@ -46,6 +46,8 @@ test("everything else is named", () => {
     ["/shared/.nfs0000000000a1b2c300000001", {}, /deleted file on NFS/],
     ["/scratch/out", { writable: true }, /not shared/],
     ["/dev/shm/ring", {}, /not shared/],
+    ["/dev/shm/sem.x (deleted)", { remains: { links: 1, bytes: 32 } }, /named semaphore/],
+    ["/tmp/x (deleted)", { remains: { links: 0, bytes: 65 << 20 } }, /more than 64 MiB open: \/tmp\/x$/],
     ["/proc/12/stat", {}, /not shared/],
     ["/tmp/mine/ld.so.preload (deleted)", {}, /deleted file open: \/tmp\/mine\/ld.so.preload$/],
     ["/shared/gone (deleted)", { kind: "directory" }, /has been deleted/],

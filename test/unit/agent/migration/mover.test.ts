@@ -12,7 +12,7 @@ const newerCpu = { accepts: false, reason: "its CPU has an XSAVE size of 2696 by
 const full = { accepts: false, reason: "it has too little memory" };
 
 /** Returns a function that attempts one move and returns the nodes that got an offer. Node 1 is the least loaded, then node 2, and so on. */
-function drain(replies: readonly Reply[]): () => Promise<number[]> {
+function drain(replies: readonly Reply[], files = []): () => Promise<number[]> {
   const members = replies.map((_, index) => testMember(index + 1));
   const load = { state: "alive", ageMs: 0, cores: 32, speed: 100, jobsGuest: 0, servingLoad: 0 };
   const memory = { memoryTotalMiB: 65_536, memoryAvailableMiB: 60_000 };
@@ -22,6 +22,7 @@ function drain(replies: readonly Reply[]): () => Promise<number[]> {
     criu: { installed: true, tracksMemory: async () => false },
     allMembers: () => members,
     someLoads: () => members.map(({ id }) => ({ ...load, ...memory, id, runnable: 3200 + 100 * id })),
+    isShared: () => false,
     say: () => undefined,
     open: async (id: number) => {
       asked.push(id);
@@ -35,7 +36,13 @@ function drain(replies: readonly Reply[]): () => Promise<number[]> {
     },
   });
   const group = { resources: async () => ({ open: [], sockets: new Map() }), memoryBytes: async () => 1 };
-  const job = { group, description: { cores: 1, detached: true }, resume: () => undefined };
+  const tracker = { report: async () => ({ files }), setMoving: () => undefined };
+  const job = {
+    group,
+    tracker,
+    description: { cores: 1, detached: true, owner: { uid: 7, gid: 7 } },
+    resume: () => undefined,
+  };
   return async () => {
     await mover.move(job, { cause: "drain" });
     return asked.splice(0);
@@ -47,6 +54,11 @@ const upTo = (last: number): number[] => Array.from({ length: last }, (_, index)
 test("a failed target is tried again only after all others, in the order of their failures", async () => {
   const attempt = drain([fails, fails, fails]);
   for (const expected of [1, 2, 3, 1, 2, 3]) assert.deepEqual(await attempt(), [expected]);
+});
+
+test("a job with a temporary file passes over older agents, which accept it but would drop the file", async () => {
+  const file = { path: "/tmp/tmp.x", use: "created", mode: 0o100600, uid: 7, gid: 7, links: 1, bytes: 0 };
+  assert.deepEqual(await drain([fails, fails, fails], [file])(), [1, 2, 3]);
 });
 
 test("many idle nodes with another CPU do not hide a busier one with the same CPU", async () => {

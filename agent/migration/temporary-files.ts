@@ -1,0 +1,137 @@
+/** Copies a job's temporary files to the target of a move. tar and rm run as the job's owner, so that a link cannot lead them to other files. */
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import { once } from "node:events";
+import { lchownSync, mkdirSync, statfsSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { messageOf } from "../../common/errors.ts";
+import type { Owner } from "../jobs/host.ts";
+import { runProgram } from "../lib/run-program.ts";
+import type { Channel } from "../peers/channel.ts";
+import { type TemporaryTree, totalOf, treeOf } from "./local-files.ts";
+import { moveMessage } from "./protocol.ts";
+
+type Tar = { child: ChildProcessWithoutNullStreams; done: Promise<void> };
+
+function failCopy(reason: string): never {
+  throw new Error(`cannot copy the job's temporary files: ${reason}`);
+}
+
+function startTar(options: readonly string[], { uid, gid }: Owner): Tar {
+  const env = { PATH: "/usr/bin:/bin", LC_ALL: "C" };
+  const common = ["--file=-", "--xattrs", "--acls", "--numeric-owner", "--warning=no-timestamp"];
+  const child = spawn("tar", [...common, ...options], { uid, gid, env, cwd: "/" });
+  let errors = "";
+  child.stderr.setEncoding("utf8").on("data", (text: string) => (errors = (errors + text).slice(0, 400)));
+  // The exit status reports the failure.
+  child.stdin.on("error", () => undefined);
+  const done = once(child, "close").then(
+    ([status]) => (status === 0 ? undefined : failCopy(errors.split("\n")[0] || "tar was killed")),
+    (error: unknown) => failCopy(messageOf(error)),
+  );
+  return { child, done };
+}
+
+/** Returns the space that the trees need in each temporary directory. */
+export function bytesByDirectory(trees: readonly TemporaryTree[]): Record<string, number> {
+  const groups = [...Map.groupBy(trees, ({ path }) => dirname(path))];
+  return Object.fromEntries(groups.map(([directory, group]) => [directory, totalOf(group, "bytes")]));
+}
+
+/** Returns why this node has no space for such files, or undefined. */
+export function spaceRefusal(needed: Readonly<Record<string, number>>): string | undefined {
+  for (const [directory, bytes] of Object.entries(needed)) {
+    const { bavail, blocks, bsize } = statfsSync(directory);
+    // A tmpfs without a limit reports no blocks.
+    if (blocks > 0 && bavail * bsize < bytes)
+      return `its ${directory} has no space for the job's ${Math.ceil(bytes / 2 ** 20)} MiB of temporary files`;
+  }
+  return undefined;
+}
+
+type Sending = { channel: Channel; signal: AbortSignal; onProgress: () => void };
+
+/** Sends the files of a frozen job. */
+export async function sendTrees(
+  trees: readonly TemporaryTree[],
+  owner: Owner,
+  { channel, signal, onProgress }: Sending,
+): Promise<void> {
+  signal.throwIfAborted();
+  channel.send(moveMessage.trees, Buffer.from(JSON.stringify(trees)));
+  const { child, done } = startTar(
+    ["--create", "--format=posix", "--sparse", "--null", "--files-from=-"],
+    owner,
+  );
+  child.stdin.end(trees.map(({ path }) => `${path.slice(1)}\0`).join(""));
+  child.stdout.on("data", (chunk: Buffer) => {
+    onProgress();
+    if (!channel.send(moveMessage.archive, chunk)) child.stdout.pause();
+  });
+  channel.onDrain = () => void child.stdout.resume();
+  signal.addEventListener("abort", () => {
+    child.kill("SIGKILL");
+    child.stdout.destroy();
+  });
+  await done;
+}
+
+/** Never rejects. A file that remains only keeps this job from moving to this node. */
+export async function removeTrees(trees: readonly TemporaryTree[], { uid, gid }: Owner): Promise<void> {
+  if (trees.length === 0) return;
+  const script = 'rm -rf --one-file-system "$@" || { chmod -R u+rwX "$@"; rm -rf --one-file-system "$@"; }';
+  const argv = ["sh", "-c", script, "sh", ...trees.map(({ path }) => path)];
+  await Promise.try(() => runProgram(argv, { user: { uid, gid }, limitMs: 60_000 })).catch(() => undefined);
+}
+
+/** Creates the files on the target. */
+export class TreeReceiver {
+  /** The trees that this move has created. */
+  readonly trees: TemporaryTree[] = [];
+  readonly #owner: Owner;
+  readonly #channel: Channel;
+  #tar: Tar | undefined;
+
+  constructor(owner: Owner, channel: Channel) {
+    this.#owner = owner;
+    this.#channel = channel;
+  }
+
+  /** Prepares for `receive` at once, and resolves when the archive has been unpacked. */
+  async unpack(trees: readonly TemporaryTree[]): Promise<void> {
+    for (const tree of trees) this.#claim(tree);
+    this.#tar = startTar(["--extract", "--preserve-permissions", "--delay-directory-restore"], this.#owner);
+    for (const event of ["drain", "close"]) this.#tar.child.stdin.on(event, () => this.#channel.resume());
+    await this.#tar.done;
+  }
+
+  receive(bytes: Uint8Array): void {
+    const input = this.#tar?.child.stdin;
+    if (input?.writable === true && !input.write(bytes)) this.#channel.pause();
+  }
+
+  async finish(): Promise<void> {
+    this.#tar?.child.stdin.end();
+    await this.#tar?.done;
+  }
+
+  async discard(): Promise<void> {
+    this.#tar?.child.kill("SIGKILL");
+    await this.#tar?.done.catch(() => undefined);
+    await removeTrees(this.trees, this.#owner);
+  }
+
+  /** Takes the name exclusively, so that neither tar nor `discard` touches a file that was here before. */
+  #claim(tree: TemporaryTree): void {
+    const { path, isDirectory } = tree;
+    if (treeOf(path) !== path) throw new Error(`invalid temporary file ${JSON.stringify(path)}`);
+    try {
+      if (isDirectory) mkdirSync(path, 0o700);
+      else writeFileSync(path, "", { flag: "wx", mode: 0o600 });
+    } catch (error) {
+      const exists = (error as NodeJS.ErrnoException).code === "EEXIST";
+      failCopy(exists ? `${path} already exists` : messageOf(error));
+    }
+    lchownSync(path, this.#owner.uid, this.#owner.gid);
+    this.trees.push(tree);
+  }
+}
