@@ -11,7 +11,7 @@ import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "stop placing remote jobs on nodes and wait for running ones to finish",
-  description: `Stops placing remote jobs (jobs submitted on other nodes) on the given nodes, then waits for the running ones to finish and shows how many are left. Jobs started with mexec --migratable are moved to other nodes instead. Drain a node before you repair or remove it, so that no work is lost. provision reboot drains automatically. Other jobs submitted on a drained node stay on that node. A Slurm node is also drained in Slurm, and its Slurm jobs are waited for.
+  description: `Stops placing remote jobs (jobs submitted on other nodes) on the given nodes, then waits for the running ones to finish and shows how many are left. Jobs started with mexec --migratable are moved to other nodes instead; if one cannot move, the reason is printed. Drain a node before you repair or remove it, so that no work is lost. provision reboot drains automatically. Other jobs submitted on a drained node stay on that node. A Slurm node is also drained in Slurm, and its Slurm jobs are waited for.
 
 A drained node also receives no new requests of HTTP services, and the command waits for its open connections. --now closes them.
 

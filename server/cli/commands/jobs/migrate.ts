@@ -9,7 +9,7 @@ import { agentSocketOf } from "./staying-jobs.ts";
 
 const text: CommandText = {
   summary: "move a running job to another node",
-  description: `Moves a job that was started with mexec --migratable to the given node, or to the least loaded other node. The job pauses briefly and continues there. If it cannot move, it keeps running where it is and the reason is printed. Both nodes need the package criu.
+  description: `Moves a job that was started with mexec --migratable to the given node, or to the least loaded other node. The job pauses for one to five seconds per GiB of its memory, and continues there. If it cannot move, it keeps running where it is and the reason is printed. Both nodes need the package criu.
 
 mps --all lists the job IDs. Only root can move the jobs of other users. On a node, use mexec --migrate JOB [NODE]. Ctrl-C cancels the move, unless the job has already been handed over.`,
   examples: [
