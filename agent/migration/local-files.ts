@@ -1,5 +1,4 @@
 /** Decides which of the local files that a job has used move with it, and which keep it on its node. */
-import { constants } from "node:fs";
 import { escapeControls } from "../../common/escape-controls.ts";
 import type { Owner } from "../jobs/host.ts";
 
@@ -26,7 +25,8 @@ export type FileVerdict = { trees: readonly TemporaryTree[] } | { blocker: strin
 /** The job is frozen while its files are copied. */
 const movedMost = { entries: 10_000, bytes: 2 ** 30 };
 
-const { S_IFMT, S_IFDIR, S_IFREG, S_IFLNK } = constants;
+/** The file types in a mode, as in inode(7). */
+const [S_IFMT, S_IFDIR, S_IFREG, S_IFLNK] = [0o170000, 0o040000, 0o100000, 0o120000];
 
 const isDirectory = ({ mode }: LocalFile): boolean => (mode & S_IFMT) === S_IFDIR;
 

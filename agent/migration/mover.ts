@@ -9,7 +9,7 @@ import { criuMissing } from "./criu.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import { inspectJob } from "./inspect.ts";
 import type { FileVerdict } from "./local-files.ts";
-import { OutgoingMove } from "./outgoing.ts";
+import { OutgoingMove, stallLimitMs } from "./outgoing.ts";
 import { type MoveCause, notBetter } from "./protocol.ts";
 import { TargetHistory } from "./target-history.ts";
 
@@ -59,6 +59,15 @@ export function candidates(context: Context): { id: number; member: Member; esti
     });
 }
 
+/** Moves run one at a time, so a CRIU that hangs after the handover must not keep all other jobs on this node. */
+function startsInTime(job: HostedJob): Promise<boolean> {
+  const late = Promise.withResolvers<"late">();
+  const limit = setTimeout(() => late.resolve("late"), stallLimitMs);
+  return Promise.race([job.running, late.promise])
+    .then((result) => result !== "late")
+    .finally(() => clearTimeout(limit));
+}
+
 /** Moves jobs away from this node, one at a time. */
 export class Mover {
   readonly #context: Context;
@@ -81,7 +90,10 @@ export class Mover {
 
   async #move(job: HostedJob, request: MoveRequest): Promise<MoveReport> {
     const { cause, dryRun = false, signal, maxCost } = request;
-    await job.running;
+    if (!(await startsInTime(job))) {
+      job.failure = `its start or restore on ${this.#context.own().name} has not finished`;
+      return { moved: false, reason: job.failure, attempted: false };
+    }
     const { group } = job;
     const verdict = await currentVerdict(this.#context, job);
     if (group === undefined || job.isOver)

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { Mover } from "../../../../agent/migration/mover.ts";
 import { moveMessage } from "../../../../agent/migration/protocol.ts";
 import { TargetHistory } from "../../../../agent/migration/target-history.ts";
@@ -59,6 +60,16 @@ test("a failed target is tried again only after all others, in the order of thei
 test("a job with a temporary file passes over older agents, which accept it but would drop the file", async () => {
   const file = { path: "/tmp/tmp.x", use: "created", mode: 0o100600, uid: 7, gid: 7, links: 1, bytes: 0 };
   assert.deepEqual(await drain([fails, fails, fails], [file])(), [1, 2, 3]);
+});
+
+test("a job whose restore never finishes does not hold up the node's other moves for ever", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const mover = new Mover({ own: () => testMember(2) });
+  const report = mover.move({ running: Promise.withResolvers().promise }, { cause: "drain" });
+  await nextTurn();
+  t.mock.timers.tick(120_000);
+  assert.equal((await report).reason, "its start or restore on n002 has not finished");
+  assert.equal(mover.busy, false);
 });
 
 test("many idle nodes with another CPU do not hide a busier one with the same CPU", async () => {
