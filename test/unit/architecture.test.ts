@@ -227,6 +227,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "agent/jobs": ["deadlocks.ts", "everywhere.ts", "processes.ts", "user-names.ts"],
   "agent/migration": [
     "criu.ts",
+    "file-tracker.ts",
     "image-store.ts",
     "job-group.ts",
     "main.ts",
@@ -234,6 +235,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "own-cpu.ts",
     "proc-reader.ts",
     "requests.ts",
+    "temporary-files.ts",
   ],
   "agent/placement": [],
   "agent/peers": ["acknowledged.ts", "link.ts", "mesh.ts"],
