@@ -2,6 +2,7 @@ import { writeFileSync } from "node:fs";
 import { readText } from "../lib/files.ts";
 import { must, runProgram } from "../lib/run-program.ts";
 import { readAt, withDevice, writeAt } from "./device.ts";
+import { readMembers } from "./md-state.ts";
 import type { Step } from "./steps.ts";
 
 /** This sector lies beyond any disk, and is a multiple of every chunk size, as sync_max requires. */
@@ -25,23 +26,21 @@ export async function addMember({ device, partition }: Extract<Step, { kind: "ad
   try {
     await must(argv);
   } catch (error) {
-    if (!withDevice(partition, "write", terminateBadBlockList)) throw error;
+    const hasBadBlocks = readMembers(`/sys/block/${device}/md`).some((member) => member.hasBadBlocks);
+    if (!hasBadBlocks || !withDevice(partition, "exclusive", prepareBadBlockList)) throw error;
     await must(argv);
   }
 }
 
 /**
- * mdadm up to 4.4 copies the flag "has bad blocks" from another member to a new one, but not the list. Linux then rejects the zeros in
- * its place. This writes an empty list there, and returns false if the member has no such defect. The offsets are those of mdp_superblock_1.
+ * mdadm 4.4 copies the flag "has bad blocks" from another member to a new one, but not the list. Linux rejects the zeros in its place,
+ * and mdadm erases the new superblock. This writes end markers wherever the list can start, which is after at most 1 MiB of bitmap or log.
+ * Returns false without writing if the partition still has a superblock, because its data might then be reused.
  */
-function terminateBadBlockList(descriptor: number): boolean {
-  const superblockAt = 4096;
-  const superblock = Buffer.from(readAt(descriptor, superblockAt, 256));
-  const hasFlag = superblock.readUInt32LE(0) === 0xa92b4efc && (superblock.readUInt32LE(8) & 8) !== 0;
-  const listAt = superblockAt + 512 * superblock.readInt32LE(188);
-  if (!hasFlag || listAt <= superblockAt || readAt(descriptor, listAt, 512).some((byte) => byte !== 0))
-    return false;
-  writeAt(descriptor, listAt, Buffer.alloc(512, 0xff));
+function prepareBadBlockList(descriptor: number): boolean {
+  const superblock = { at: 4096, bytes: 4096, magic: 0xa92b4efc };
+  if (Buffer.from(readAt(descriptor, superblock.at, 4)).readUInt32LE() === superblock.magic) return false;
+  writeAt(descriptor, superblock.at + superblock.bytes, Buffer.alloc(2 ** 20 + 4096, 0xff));
   return true;
 }
 

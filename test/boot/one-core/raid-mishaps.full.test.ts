@@ -84,6 +84,30 @@ test("mishaps of single arrays", timeLimit(2400), async (t) => {
     await guest.sh("ls /data/blocks");
   });
 
+  await t.test("a spare survives a reboot, and takes over from a disk that goes offline", async (t) => {
+    const node = new RaidNode(guest, { level: 5, devices: 3 }, (line) => t.diagnostic(line));
+    node.config.disks = { all: { size: "24MiB", count: 3 }, spare: { size: "32MiB", count: 1 } };
+    node.config.arrays.safe.spares = ["spare"];
+    await guest.reset();
+    for (const size of [24, 24, 24, 32]) await node.addDisk({ bytes: size * mebibyte });
+    await node.boot();
+    const expectIntact = await withData(node);
+    await node.sync();
+    // md leaves a spare's superblock alone when the array changes between clean and active.
+    await guest.sh("for each in 1 2 3 4; do echo >>/data/log; sync; sleep 0.5; done; echo >>/data/log; sync");
+    await guest.cutPower();
+    await node.boot();
+    await node.sync();
+    assert.equal(await node.errors(), "");
+    const [first] = guest.attached;
+    await guest.sh(
+      `echo offline >/sys/block/${await guest.nameOf(first)}/device/state; echo >>/data/log; sync`,
+    );
+    await node.sync();
+    await expectIntact("clean");
+    assert.match(await node.errors(), /SN100/);
+  });
+
   // https://github.com/neilbrown/mdadm/issues/27 and https://github.com/neilbrown/mdadm/issues/25
   await t.test(
     "RAID 5 survives a failed disk in its first sync, and a power cut while it grows",

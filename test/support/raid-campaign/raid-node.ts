@@ -112,10 +112,10 @@ export class RaidNode {
   async followAdvice(): Promise<boolean> {
     const text = await this.errors();
     const serials = await this.guest.call("serials");
-    const named = [...text.matchAll(/wipe-disks NODE --disk (\w+)/g)].map(
-      ([, name]) => serials[name] ?? name,
+    const named = new Set(
+      [...text.matchAll(/wipe-disks NODE --disk (\w+)/g)].map(([, name]) => serials[name] ?? name),
     );
-    const wiped = [...this.guest.attached].filter(({ serial }) => named.includes(serial));
+    const wiped = [...this.guest.attached].filter(({ serial }) => named.has(serial));
     const commands = [...text.matchAll(/run: (.*)/g)].map(([, command]) => command);
     const reboots = wiped.length > 0 || text.includes("reboot the node");
     if (commands.length === 0 && !reboots) return false;
