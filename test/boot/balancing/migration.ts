@@ -48,6 +48,14 @@ export function migrationTests(cluster: BootLab): void {
 
   afterEach(killMigratables);
 
+  /** The agents learn of an undrain only after the command has returned. */
+  const acceptsJobs = (node: string) =>
+    eventually(
+      `${node} accepts jobs`,
+      120,
+      async () => (await jobs.run("mexec", ["-N", "-n", node, "true"])).exitCode === 0 || undefined,
+    );
+
   async function startWorker(node: string): Promise<Worker> {
     const log = join(jobs.directory, `log-${process.pid}-${(logs += 1)}`);
     const job = await jobs.start("-n", node, "--memory", "32M", program, ...size, "0", log);
@@ -83,13 +91,17 @@ export function migrationTests(cluster: BootLab): void {
   });
 
   test("a drain moves a user's temporary files with the job, and names a job that a local file keeps", async (t) => {
+    for (const node of nodes) await acceptsJobs(node);
     const script = `log=$(mktemp); work=$(mktemp -d); echo one >>$log; echo kept >$work/file
       echo up; cat; echo two >>$log; cat $log $work/file; rm -r $log $work; hostname`;
     const moving = await jobs.start("-n", "n001", "sh", "-ec", script);
     const fixed = "umask 022; echo one >/var/tmp/fixed; echo up; cat - /var/tmp/fixed; rm /var/tmp/fixed";
     const staying = await jobs.start("-n", "n001", "sh", "-ec", fixed);
     for (const job of [moving, staying]) await job.printed("up\n");
-    t.after(() => provision("undrain", "n001"));
+    t.after(async () => {
+      await provision("undrain", "n001");
+      await acceptsJobs("n001");
+    });
 
     const { stderr } = await provision("drain", "n001", "--timeout", "5");
     assert.match(stderr, new RegExp(`job ${staying.id} cannot leave n001: it has written /var/tmp/fixed,`));
