@@ -191,7 +191,7 @@ export class StorageGuest {
       stdio: ["pipe", "pipe", "inherit"],
     });
     child.stdin.on("error", () => {}); // The missing response reports that QEMU has exited.
-    const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+    const lines = createInterface({ input: child.stdout, crlfDelay: Infinity })[Symbol.asyncIterator]();
     this.#running = { child, lines, closed: once(child, "close") };
   }
 
