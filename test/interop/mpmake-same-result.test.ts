@@ -20,7 +20,7 @@ let ofNode: string;
 const localFiles = `
   umask 022
   script() { printf '#!/bin/sh\\n%s\\n' "$2" >"$1"; chmod +x "$1"; }
-  mkdir local; cd local; mkdir bin early include names; mkdir -m 1777 out tmp; mkdir -m 700 private; chown ${user.uid} private
+  mkdir local; cd local; mkdir bin early include names; mkdir -m 1777 out tmp small read-only; mkdir -m 700 private; chown ${user.uid} private
   echo home >data; echo equal >equal; echo 'int equal;' >include/equal.h; echo 'int home;' >include/site.h
   script bin/tool 'echo home'; script bin/equal-tool 'echo equal'; ln -s equal choice; ln -s bin current
   cp -a ../local ../node; cd ../node
@@ -35,7 +35,8 @@ before(async () => {
   nodes.start(1);
   // On the node, `tmp` is full.
   const full = `mount -t tmpfs -o size=4k none ${local}/tmp; echo >${local}/tmp/filler`;
-  nodes.start(2, undefined, `mount --bind ${ofNode} ${local}; ${full}`);
+  const limited = `mount -t tmpfs -o size=16k none ${local}/small; mount -t tmpfs -r none ${local}/read-only`;
+  nodes.start(2, undefined, `mount --bind ${ofNode} ${local}; ${full}; ${limited}`);
   for (const id of [1, 2]) await nodes.knows(id, "1:alive 2:alive");
 });
 
@@ -228,6 +229,7 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     for (const recipe of [...recipes, ...recipes]) await assertRemote(recipe);
     for (const name of ["a.db", "common.o"])
       await assertStays(`cc -c a.c; echo >${name}`, "cannot be repeated", "");
+    await assertStays("", "cannot be repeated", "", "build --eval 'a.o: ; @cc -c a.c; touch $@.db' a.o");
   });
 
   it("may use temporary files in a shared directory only if their names are random", async () => {
@@ -238,6 +240,8 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     await assertStays("mkdir $(L)/out/lock && rmdir $(L)/out/lock", "writes outside", "");
     const numbered = "perl -e '$$n++ until mkdir qq(run$$n); print qq(run$$n); rmdir qq(run$$n)'";
     await assertStays(numbered, "cannot be repeated", "run");
+    const claims = "perl -e 'for (q(a)..q(q)) { mkdir $$_ x 4 or next; print; rmdir $$_ x 4 }'";
+    await assertStays(claims, "cannot be repeated", "abcdefghijklmnopq");
   });
 
   it("does not take away what another process has added to its new file or directory", async () => {
@@ -286,15 +290,42 @@ print(*sorted(name for name, in db.execute("select * from results")))`,
     assert.match(stderr, /cannot remove \S+\/out after a discarded attempt on a node: Permission denied/);
   });
 
-  it("loses no large file without an error", async () => {
+  it("loses no large file or object without an error", async () => {
     const fallback = "test -e $(L)/names/only-home || seq 2 >";
     await bash("truncate -s 2M large out");
     await assertStays(`${fallback}large; wc -c <large`, "cannot be repeated", "2097152");
     await assertRemote("seq 2 >$@");
-    writeFileSync(join(work, "Makefile"), `out:\n\t@${fallback}$@\n`);
-    const { exitCode, stderr } = await bash("truncate -s 2M out; mpmake -B --force-remote");
+    writeFileSync(join(work, "Makefile"), "out.o:\n\t@test -e $(L)/names/only-home || cc -c out.c\n");
+    const { exitCode, stderr } = await bash("touch out.c out.o; mpmake -B --force-remote");
     assert.equal(exitCode, 2);
     assert.match(stderr, /a discarded attempt on a node overwrote out/);
+  });
+
+  it("restores a large target that the line removes after an error", async () => {
+    const { stdout: sum } = await bash("touch a.c; seq 400000 | tee out | cksum");
+    for (const start of ["", "cc -c a.c; "])
+      await assertStays(`${start}home-tool >&2 || { rm $@; exit 1; }; cksum <$@`, "home-tool differs", sum);
+    await assertRemote("seq 2 && touch $@");
+    await assertStays(
+      "home-tool >&2 || rm $@; wc -c <$@",
+      "too large",
+      "1073741824",
+      "truncate -s 1G out; build",
+    );
+  });
+
+  it("does not count if a pipeline or the shell hides a lack of temporary space", async () => {
+    const reason = "lack of temporary space";
+    await assertStays("seq 9000 | TMPDIR=$(L)/small tac | wc -l", reason, "9000");
+    await assertStays("cd $(L)/read-only; echo x >t; cat t; rm -f t", reason, "x");
+    await assertRemote("seq 9 | TMPDIR=$(L)/small tac | grep x; true");
+  });
+
+  it("may wait for other recipes that have returned to a single local CPU", async () => {
+    const meet =
+      "touch $@.ready; until ls a.ready b.ready c.ready d.ready >/dev/null 2>&1; do sleep 0.1; done";
+    writeFileSync(join(work, "Makefile"), `all: a b c d\na b c d:\n\t@${meet}\n`);
+    assert.equal((await bash("mpmake -j4")).exitCode, 0);
   });
 
   it("leaves no directory that would change the repeated line", async () => {

@@ -70,7 +70,7 @@ function writeMakefile(tree: string): void {
     .join(" ");
   writeFileSync(
     join(tree, "Makefile"),
-    `prog: ${objects}\n\t$(CC) -o $@ ${objects} -lm\n%.o: %.c\n\t$(CC) -O2 -c -o $@ $< && hostname >$@.host\n`,
+    `export MPMAKE_IGNORE += *.host\nprog: ${objects}\n\t$(CC) -o $@ ${objects} -lm\n%.o: %.c\n\t$(CC) -O2 -c -o $@ $< && hostname >$@.host\n`,
   );
 }
 

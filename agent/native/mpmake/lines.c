@@ -8,7 +8,14 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "../mpwatch/report.h"
+#include "activity.h"
 #include "mpmake.h"
+
+#define SAMPLE_SECONDS 0.5
+/* The copies of old targets may fill an eighth of the memory, and one copy must not delay its line much. */
+#define COPY_MEMORY_DIVISOR 8
+#define COPY_BYTES_MOST (256 << 20)
 
 #define TERMINATE(text) ((text)[sizeof(text) - 1] = '\0')
 
@@ -23,7 +30,7 @@ static bool read_question(int connection, struct question *question) {
   return question->stay < STAY_REASONS;
 }
 
-static struct running *line_of(struct driver *driver, pid_t pid) {
+struct running *line_of(struct driver *driver, pid_t pid) {
   for (struct running *line = driver->running; line < driver->running + driver->running_count; line++)
     if (line->pid == pid) return line;
   return NULL;
@@ -114,6 +121,29 @@ static void find_overdue(struct driver *driver) {
   }
 }
 
+static bool is_long_local(const struct running *line, double now) {
+  const bool is_local = line->choice == CHOICE_HERE || line->choice == CHOICE_OVERDUE || line->choice == CHOICE_ASLEEP;
+  return is_local && now - line->since >= SAMPLE_SECONDS;
+}
+
+/* make has started the waiting lines, so a running line may be waiting for one of them. It lends them its slot while it sleeps. */
+static void find_sleeping(struct driver *driver) {
+  const double now = now_seconds();
+  if (driver->slots.busy[CHOICE_WAIT] == 0 || now - driver->sampled < SAMPLE_SECONDS) return;
+  for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
+    if (!is_long_local(line, now)) continue;
+    if (driver->sampled < now) activity_sample(driver);
+    driver->sampled = now;
+    if (!line->is_active) set_choice(driver, line, CHOICE_ASLEEP);
+    else if (line->choice == CHOICE_ASLEEP) set_choice(driver, line, CHOICE_HERE);
+  }
+}
+
+static long copy_limit(const struct slots *slots) {
+  const long share = sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE) / COPY_MEMORY_DIVISOR / (slots_most(slots) + 1);
+  return share < SAVED_BYTES_MOST ? SAVED_BYTES_MOST : share < COPY_BYTES_MOST ? share : COPY_BYTES_MOST;
+}
+
 /* All of the first lines in a directory return for `mkdir -p $(@D)` or libtool's .libs, but only one of them has to create it here. */
 static void release_if_created(struct question *question) {
   if (!question->may_leave_again || access(question->detail, F_OK) != 0) return;
@@ -123,12 +153,13 @@ static void release_if_created(struct question *question) {
 
 void lines_answer(struct driver *driver) {
   find_overdue(driver);
+  find_sleeping(driver);
   for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
     if (line->connection < 0) continue;
     release_if_created(line->question);
     set_choice(driver, line, slots_choose(&driver->slots, line->question, may_be_awaited(driver, line)));
     if (line->choice == CHOICE_WAIT) continue;
-    struct answer answer = {.is_remote = line->choice == CHOICE_AWAY};
+    struct answer answer = {.is_remote = line->choice == CHOICE_AWAY, .copy_bytes_most = copy_limit(&driver->slots)};
     if (answer.is_remote) slots_excluded(&driver->slots, line->question->command, answer.excluded, sizeof answer.excluded);
     send(line->connection, &answer, offsetof(struct answer, excluded) + strlen(answer.excluded), MSG_NOSIGNAL | MSG_DONTWAIT);
     close(line->connection);

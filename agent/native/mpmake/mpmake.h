@@ -23,6 +23,7 @@ struct running {
   struct question *question;
   enum slots_choice choice;
   double since;
+  bool is_active; /* at the last sample */
 };
 
 struct driver {
@@ -35,6 +36,7 @@ struct driver {
   pid_t make;
   struct buffer view; /* incomplete message from the agent */
   struct summary summary;
+  double sampled; /* the time at which the activity of the local lines was last sampled */
   bool has_jobserver, has_used_nodes, warned_of_architecture;
 };
 
@@ -43,6 +45,8 @@ int view_begin(bool any_architecture, char **argv);
 /* Reads load reports and updates the number of remote slots. Sets it to 0 if the agent has disconnected. */
 void view_read(struct driver *driver);
 
+/* Returns the line whose first process has this PID, or NULL. */
+struct running *line_of(struct driver *driver, pid_t pid);
 /* Handles one message from the mpsh of a recipe line. Returns false if there is none. */
 bool line_accept(struct driver *driver);
 /* Assigns free slots to the waiting lines, oldest first. */

@@ -67,7 +67,8 @@ enum slots_choice slots_choose(struct slots *slots, struct question *question, b
   const struct rule *rule = rule_of(&slots->rules, question);
   const bool is_forced = slots->force_remote || question->runs_once;
   /* A makefile can give make a jobserver with more tokens than the user's -j allows. */
-  if (slots->limit > 0 && busy[CHOICE_HERE] + brief_count(slots) + busy[CHOICE_AWAY] >= slots->limit) return CHOICE_WAIT;
+  const unsigned started = busy[CHOICE_HERE] + brief_count(slots) + busy[CHOICE_ASLEEP] + busy[CHOICE_AWAY];
+  if (slots->limit > 0 && started >= slots->limit) return CHOICE_WAIT;
   if (question->runs_once && slots->awaits_view) return CHOICE_WAIT;
   const bool may_be_short = !is_forced && (question->stay == STAY_NONE || (question->command[0] == '\0' && question->stay != STAY_JOBSERVER));
   if (question->stay == STAY_SHORT || (may_be_short && rule_is_short(rule, question))) return choose_for_short(slots, rule, question);
@@ -76,8 +77,8 @@ enum slots_choice slots_choose(struct slots *slots, struct question *question, b
   if (question->stay == STAY_NONE && is_forced && away == 0) question->stay = STAY_NO_NODE;
   const struct question *precedent = precedent_for(slots, rule, question);
   const bool may_leave = question->stay == STAY_NONE && precedent == NULL && away > 0;
-  /* An overdue line does not block the lines that must stay, because it may be waiting for one of them. */
-  const bool has_cpu = busy[CHOICE_HERE] + (may_leave ? busy[CHOICE_OVERDUE] : 0) < slots->here;
+  /* An overdue or sleeping line does not block the lines that must stay, because it may be waiting for one of them. */
+  const bool has_cpu = busy[CHOICE_HERE] + (may_leave ? busy[CHOICE_OVERDUE] + busy[CHOICE_ASLEEP] : 0) < slots->here;
   if (may_leave && (is_forced || !has_cpu)) return busy[CHOICE_AWAY] < away ? CHOICE_AWAY : CHOICE_WAIT;
   const bool is_returned = precedent == &rule->last_return || (question->returns > 0 && question->stay == STAY_IN_PLACE);
   if (!has_cpu && !is_urgent && !(is_returned && may_run_beside(slots, rule))) return CHOICE_WAIT;

@@ -17,6 +17,7 @@ enum slots_choice {
   CHOICE_BRIEF, /* locally, beside the lines that occupy the CPUs, because the line needs almost no CPU time */
   CHOICE_TRIAL, /* the same, for a line of file utilities whose rule has not been timed */
   CHOICE_OVERDUE, /* the line has started as one of these two, and has turned out to be long */
+  CHOICE_ASLEEP,  /* the line runs locally, and currently needs no CPU */
   CHOICE_AWAY,
   CHOICE_NONE, /* the line runs make, and has given up its slot */
   CHOICES,

@@ -30,6 +30,8 @@ static const char *const reasons[STAY_REASONS] = {
     [STAY_NO_LAUNCHER] = "does not start with mpcc",
     [STAY_INCREMENTAL] = "uses rustc's incremental cache, which CARGO_INCREMENTAL=0 turns off",
     [STAY_DIRECTORY] = "creates a directory, which cannot be repeated",
+    [STAY_UNSAVED] = "its old target is too large to save, or belongs to another user",
+    [STAY_TEMPORARY] = "a program may have failed for lack of temporary space on a node",
     [STAY_LOCALE] = "needs a locale that differs on the nodes",
     [STAY_RETURNING] = "earlier lines of its rule kept returning from the nodes",
 };
@@ -101,8 +103,8 @@ void summary_show_progress(struct summary *summary, const struct slots *slots) {
   const double now = now_seconds();
   if (!summary->shows_progress || now - summary->shown < PROGRESS_SECONDS) return;
   summary->shown = now;
-  fprintf(stderr, "\r\033[K%u done, running: %u local, %u remote, average parallelism %.1f\r", local_count(summary) + summary->remote, slots->busy[CHOICE_HERE], slots->busy[CHOICE_AWAY],
-          summary->busy_seconds / (now - summary->began + 1e-9));
+  fprintf(stderr, "\r\033[K%u done, running: %u local, %u remote, average parallelism %.1f\r", local_count(summary) + summary->remote,
+          slots->busy[CHOICE_HERE] + slots->busy[CHOICE_ASLEEP], slots->busy[CHOICE_AWAY], summary->busy_seconds / (now - summary->began + 1e-9));
 }
 
 static void print_discarded(const struct summary *summary) {

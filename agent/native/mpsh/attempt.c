@@ -113,12 +113,13 @@ static int create_file(const char *name) {
   return moved;
 }
 
-struct attempt attempt_run(const struct line *line, const struct recipe *recipe, const char *inherited, struct run_loss *loss) {
+struct attempt attempt_run(const struct line *line, const struct recipe *recipe, const char *inherited, struct run_loss *loss,
+                           const struct target_state *target) {
   const bool is_merged = is_same_file(STDOUT_FILENO, STDERR_FILENO);
   struct job job = {.line = line, .recipe = recipe, .inherited = inherited, .loss = loss, .output = is_merged ? -1 : create_file("output"), .errors = create_file("errors")};
   struct attempt attempt = {.loss = loss, .output = job.output};
   job.is_cancelled = &attempt.is_cancelled;
-  attempt.target_before = target_state_read(line->target, !recipe->compiles);
+  attempt.target_before = *target;
   job.has_target_copy = attempt.target_before.content != NULL;
   /* The child clears this when it has reached the agent. */
   loss->declined = true;

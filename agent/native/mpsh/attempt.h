@@ -9,6 +9,8 @@
 #include "question.h"
 #include "recipe.h"
 
+#define NO_COPY (-1)
+
 struct target_state {
   bool exists;
   struct stat status;
@@ -30,7 +32,8 @@ struct attempt {
   for (const char *record = (const char *)(attempt)->records.data; record != NULL && record < (const char *)(attempt)->records.data + (attempt)->records.length; record += strlen(record) + 1)
 
 /* Runs the line as a job. `loss` is shared memory that lists the nodes to avoid. `inherited` lists the descriptors that the line could use at home. */
-struct attempt attempt_run(const struct line *line, const struct recipe *recipe, const char *inherited, struct run_loss *loss);
+struct attempt attempt_run(const struct line *line, const struct recipe *recipe, const char *inherited, struct run_loss *loss,
+                           const struct target_state *target);
 
 /* Writes the line's output. Returns false if that fails. */
 bool attempt_print(const struct attempt *attempt);
@@ -38,8 +41,8 @@ bool attempt_print(const struct attempt *attempt);
 /* Writes the line's output to a file that outlasts the build. Sets `path`, which is empty if that fails. */
 void attempt_keep_output(const struct line *line, const struct attempt *attempt, char *path, size_t size);
 
-/* Returns the state of the target. With `copies`, that includes the content of a small regular file. */
-struct target_state target_state_read(const char *target, bool copies);
+/* Returns the state of the target. That includes the content of a regular file up to this size, which may be NO_COPY. */
+struct target_state target_state_read(const char *target, long copy_bytes_most);
 
 /* Undoes what the attempt has changed in the shared directories, so that the line can run again. Exits if that fails. */
 void attempt_undo(const struct line *line, const struct attempt *attempt);

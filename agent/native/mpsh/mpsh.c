@@ -134,7 +134,8 @@ static enum stay run_once(const struct line *line, const struct recipe *recipe, 
 }
 
 /* Runs the line on a node, and exits if that gives a valid result. Otherwise returns why the line has to run here. */
-static enum stay run_remotely(const struct line *line, const struct recipe *recipe, struct question *question, const char *excluded) {
+static enum stay run_remotely(const struct line *line, const struct recipe *recipe, struct question *question, const char *excluded,
+                              const struct target_state *target) {
   char inherited[256];
   if (!list_inherited(inherited, sizeof inherited)) return STAY_DESCRIPTOR;
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -142,7 +143,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
   if (question->runs_once) return run_once(line, recipe, question, loss);
   strcpy(loss->nodes, excluded);
   for (int losses = 0, refusals = 0; losses < ATTEMPTS_ON_NODES;) {
-    const struct attempt attempt = attempt_run(line, recipe, inherited, loss);
+    const struct attempt attempt = attempt_run(line, recipe, inherited, loss, target);
     if (ending_signal(&attempt) != 0) {
       attempt_print(&attempt);
       /* make deletes an unfinished target itself, unless it is precious. */
@@ -180,7 +181,18 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
   return STAY_NO_NODE;
 }
 
-/* A large target is not saved before an attempt, so the line's result is right only if it writes the target here too. */
+/* A discarded attempt may have removed the target, as `update $@ || rm $@` does, and the second run needs the old content. */
+static enum stay save_and_run_remotely(const struct line *line, const struct recipe *recipe, struct question *question,
+                                       const struct answer *answer) {
+  const bool needs_copy = !question->runs_once && !(recipe->compiles && is_object_file(line->target));
+  const struct target_state target = target_state_read(line->target, needs_copy ? answer->copy_bytes_most : NO_COPY);
+  if (needs_copy && S_ISREG(target.status.st_mode) && target.content == NULL) return STAY_UNSAVED;
+  const enum stay stay = run_remotely(line, recipe, question, answer->excluded, &target);
+  free(target.content);
+  return stay;
+}
+
+/* An object file is not saved before an attempt, so the line's result is right only if it writes the target here too. */
 static int repeat_here(const struct line *line, struct question *question, bool has_lost_target) {
   const int status = child_run(line_become, NULL, line);
   if (status != 0) end_as(status);
@@ -217,7 +229,7 @@ int line_run(const struct line *line, const struct recipe *recipe, int holder) {
   bool has_lost_target;
   do {
     question.node[0] = question.detail[0] = '\0';
-    question.stay = run_remotely(line, recipe, &question, answer.excluded);
+    question.stay = save_and_run_remotely(line, recipe, &question, &answer);
     has_lost_target = had_target && !is_intact(line->target);
     question.may_leave_again = ++question.returns < ATTEMPTS_ON_NODES && question.stay == STAY_DIRECTORY && !has_lost_target;
     answer = wait_for_slot(line, &question);

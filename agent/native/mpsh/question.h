@@ -31,6 +31,7 @@ struct question {
 
 struct answer {
   bool is_remote;
+  long copy_bytes_most; /* the largest old target that the line may hold in memory during its attempt */
   char excluded[2048]; /* comma-separated names of the nodes on which this command has kept failing */
 };
 

@@ -44,6 +44,8 @@ bool matches_any(const char *text, const char *patterns) {
   return false;
 }
 
+bool is_object_file(const char *path) { return is_listed("*.o *.lo *.obj *.os *.gch *.pch", path); }
+
 size_t stem_length(const char *name) {
   const char *suffix = strrchr(name, '.');
   return suffix == NULL || suffix == name ? strlen(name) : (size_t)(suffix - name);

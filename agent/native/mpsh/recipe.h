@@ -24,6 +24,9 @@ struct recipe {
 /* `arguments` is the command that make starts, and `make` the name of that make. */
 struct recipe recipe_read(char **arguments, const char *make, const char *target);
 
+/* Returns true for a file that a compilation writes without regard to its old content. Saving those would slow down each rebuild. */
+bool is_object_file(const char *path);
+
 /* Returns the length of a file name without its last suffix. */
 size_t stem_length(const char *name);
 

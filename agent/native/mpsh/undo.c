@@ -102,14 +102,15 @@ static bool restore_recorded(const char *first, const char *record) {
   return is_restored;
 }
 
-struct target_state target_state_read(const char *target, bool copies) {
+struct target_state target_state_read(const char *target, long copy_bytes_most) {
   struct target_state state = {0};
   state.exists = lstat(target, &state.status) == 0;
-  const int file = copies && S_ISREG(state.status.st_mode) && state.status.st_uid == geteuid() ? open(target, O_RDONLY | O_CLOEXEC) : -1;
+  const bool copies = copy_bytes_most != NO_COPY && S_ISREG(state.status.st_mode) && state.status.st_uid == geteuid();
+  const int file = copies ? open(target, O_RDONLY | O_CLOEXEC) : -1;
   if (file < 0) return state;
-  if (fstat(file, &state.status) == 0 && state.status.st_size <= SAVED_BYTES_MOST) {
-    char *bytes = must(malloc((size_t)state.status.st_size + 1));
-    if (read(file, bytes, (size_t)state.status.st_size + 1) == state.status.st_size) state.content = bytes;
+  if (fstat(file, &state.status) == 0 && state.status.st_size <= copy_bytes_most) {
+    char *bytes = malloc((size_t)state.status.st_size + 1);
+    if (bytes != NULL && read(file, bytes, (size_t)state.status.st_size + 1) == state.status.st_size) state.content = bytes;
     else free(bytes);
   }
   close(file);
@@ -121,15 +122,20 @@ static bool is_unchanged(const struct stat *before, const struct stat *now) {
   return has_same_time && now->st_size == before->st_size && now->st_mode == before->st_mode;
 }
 
+static bool restore_copy(const char *target, const struct target_state *before) {
+  const struct stat *old = &before->status;
+  const struct saved saved = {old->st_mode, old->st_ino, {{.tv_nsec = UTIME_OMIT}, old->st_mtim}, target};
+  return restore(&saved, before->content, (size_t)old->st_size);
+}
+
 /* The records of a node that has failed may be missing. A target that an earlier line of the recipe has written must not be lost. */
 static bool undo_target(const char *target, const struct target_state *before) {
   /* Opening the file makes an NFS client fetch its current attributes. */
-  const struct target_state now = target_state_read(target, true);
+  const struct target_state now = target_state_read(target, 0);
   const struct stat *old = &before->status;
   free(now.content);
   if (S_ISDIR(now.status.st_mode) || is_unchanged(old, &now.status)) return true;
-  const struct saved saved = {old->st_mode, old->st_ino, {{.tv_nsec = UTIME_OMIT}, old->st_mtim}, target};
-  if (before->content != NULL) return restore(&saved, before->content, (size_t)old->st_size);
+  if (before->content != NULL) return restore_copy(target, before);
   return (before->exists && now.status.st_ino == old->st_ino && outdate(target)) || remove_created(target);
 }
 
@@ -143,6 +149,7 @@ void attempt_undo(const struct line *line, const struct attempt *attempt) {
     if (strcmp(record[0] == RECORD_SAVED ? read_saved(record).path : record + 1, unwritten) == 0) continue;
     if (record[0] == RECORD_CREATED) is_undone &= remove_created(record + 1);
     if (record[0] == RECORD_TRUNCATED) is_undone &= invalidate(record + 1);
+    if (record[0] == RECORD_COPIED) is_undone &= restore_copy(line->target, &attempt->target_before);
     if (record[0] == RECORD_SAVED) is_undone &= restore_recorded(first, record);
   }
   if (!attempt->is_complete && attempt->loss->node[0] != '\0') is_undone &= undo_target(line->target, &attempt->target_before);

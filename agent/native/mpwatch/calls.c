@@ -165,6 +165,7 @@ static bool read_path(struct watch *watch, pid_t pid, const unsigned long long *
 static void examine_open(struct watch *watch, pid_t pid, const char *path, int flags) {
   /* systemd's libraries resolve a path one name at a time in this way. The file at its end is opened by another call. */
   if ((flags & O_PATH) && (flags & O_NOFOLLOW)) return;
+  if ((flags & O_TMPFILE) == O_TMPFILE) change_temporary_space(watch, path);
   if ((flags & O_PATH) || (flags & O_TMPFILE) == O_TMPFILE) use_path(watch, pid, path, false);
   else if ((flags & O_ACCMODE) != O_RDONLY || (flags & (O_CREAT | O_TRUNC))) change_open(watch, pid, path, flags);
   /* The dynamic linker uses exactly these flags, and the static linker does not. */
@@ -246,6 +247,7 @@ void calls_examine(struct watch *watch, pid_t pid) {
     return;
   }
   const struct call *call = &calls[index];
+  watch->caller = pid;
   if (call->action == MACHINE) watch_stop(watch, STAY_MACHINE, call->name);
   else if (call->action == UNTRACED) watch_stop(watch, STAY_MACHINE, "a program that cannot be traced");
   else if (call->action == LOCK) change_lock(watch, pid, read_descriptor(pid, (int)arguments[0], path) > 0 ? path : "a lock");

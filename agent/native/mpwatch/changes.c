@@ -64,13 +64,26 @@ static void take(struct watch *watch, const struct change *change) {
   if (change->ownership == OWN_TEMPORARY) change->entry->flags |= is_local(change) ? PATH_LOCAL : PATH_SHARED_TEMPORARY;
 }
 
+void change_temporary_space(struct watch *watch, const char *directory) {
+  struct statvfs space;
+  process_entry(watch, watch->caller)->flags |= PROCESS_HAS_TEMPORARY;
+  /* A shell continues after a redirection has failed. */
+  if (statvfs(directory, &space) == 0 && ((space.f_flag & ST_RDONLY) || (space.f_files > 0 && space.f_favail == 0)))
+    watch_stop(watch, STAY_TEMPORARY, directory);
+}
+
 static void create(struct watch *watch, const struct change *change) {
   if (change->ownership == OWN_NOT) {
     refuse(watch, change);
     return;
   }
   take(watch, change);
-  if (is_local(change)) return;
+  if (is_local(change)) {
+    char parent[PATH_MAX];
+    parent_of(change->file.path, parent);
+    change_temporary_space(watch, parent);
+    return;
+  }
   report_add(watch, RECORD_CREATED, change->file.path);
   /* If this node fails, make's machine must already know what to undo. It knows the target, and a compiler overwrites its files anyway. */
   if (change->ownership == OWN_TEMPORARY) report_flush();
@@ -90,10 +103,18 @@ static bool has_other_names(const struct change *change) {
   return lstat(change->file.path, &status) == 0 && status.st_nlink > 1;
 }
 
+/* Returns false if undo could not restore the file. */
+static bool save(const struct watch *watch, const struct change *change) {
+  if (save_file(watch, change->file.path)) return true;
+  if (change->ownership != OWN_TARGET || !watch->has_target_copy) return false;
+  report_add(watch, RECORD_COPIED, change->file.path);
+  return true;
+}
+
 /* Handles a change that depends on the old content. The node's copy could be lost with the node, so make's machine needs one too. */
 static void edit(struct watch *watch, const struct change *change) {
   const bool may_edit = change->ownership == OWN_TARGET && watch->has_target_copy && !has_other_names(change);
-  if (may_edit && save_file(watch, change->file.path)) take(watch, change);
+  if (may_edit && save(watch, change)) take(watch, change);
   else refuse(watch, change);
 }
 
@@ -102,9 +123,9 @@ static void replace(struct watch *watch, const struct change *change, enum recor
   if (change->ownership == OWN_NOT || change->ownership == OWN_TEMPORARY || S_ISDIR(change->file.mode)) refuse(watch, change);
   else if ((change->entry->flags & PATH_READ) && change->ownership != OWN_MODULE) edit(watch, change);
   else {
-    /* Object files are never saved, because that would slow down each rebuild. */
-    const bool is_object = watch->compiles && (change->ownership == OWN_TARGET || is_listed("*.o", change->file.path));
-    if (is_object || !save_file(watch, change->file.path)) report_add(watch, record, change->file.path);
+    const bool is_object = watch->compiles && is_object_file(change->file.path), is_saved = !is_object && save(watch, change);
+    if (!is_saved && !is_object && change->ownership == OWN_TARGET) watch_stop(watch, STAY_UNSAVED, change->file.path);
+    else if (!is_saved) report_add(watch, record, change->file.path);
     take(watch, change);
   }
 }

@@ -10,6 +10,8 @@
 
 /* `flags` are those of open(2). */
 void change_open(struct watch *watch, pid_t pid, const char *path, int flags);
+/* A temporary file is created in this directory, which may fail only on this node. */
+void change_temporary_space(struct watch *watch, const char *directory);
 /* A symbolic link or a special file is created. */
 void change_create(struct watch *watch, const char *path);
 void change_link(struct watch *watch, const char *from, const char *to);

@@ -28,8 +28,6 @@
 #define TICK_MICROSECONDS 200000
 /* The processes that outlive the line's own get this many ticks to end, as `tee` in a process substitution does. */
 #define LINGER_TICKS 5
-/* The flags of an entry in `watch.processes`. */
-enum { PROCESS_SEEN = 1, PROCESS_ALIVE = 2 };
 
 static volatile sig_atomic_t has_ticked;
 
@@ -103,7 +101,7 @@ static pid_t start_line(struct watch *watch, int placeholder, char *descriptors,
   return is_traced ? child : -1;
 }
 
-static struct path_entry *process_entry(struct watch *watch, pid_t pid) {
+struct path_entry *process_entry(struct watch *watch, pid_t pid) {
   char name[16];
   snprintf(name, sizeof name, "%d", pid);
   return path_entry(&watch->processes, name);
@@ -147,12 +145,19 @@ static bool is_killed_by_node(const struct watch *watch, int status) {
   return number == SIGILL || number == SIGBUS || (number == SIGKILL && !watch->has_sent_signal);
 }
 
+static void update_process(struct watch *watch, pid_t pid, int status) {
+  struct path_entry *process = process_entry(watch, pid);
+  const bool has_failed = WIFEXITED(status) ? WEXITSTATUS(status) != 0 : WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT;
+  watch->has_temporary_failure |= has_failed && (process->flags & PROCESS_HAS_TEMPORARY);
+  process->flags = PROCESS_SEEN | (WIFSTOPPED(status) ? process->flags | PROCESS_ALIVE : 0);
+}
+
 /* Follows the line until all its processes have ended. Returns the wait status of the first one. */
 static int follow_line(struct watch *watch, pid_t first, int placeholder) {
   int result = 0, status, lingering = -1;
   process_entry(watch, first)->flags = PROCESS_SEEN | PROCESS_ALIVE;
   for (pid_t pid; (pid = waitpid(-1, &status, __WALL)) > 0 || errno == EINTR;) {
-    if (pid > 0) process_entry(watch, pid)->flags = PROCESS_SEEN | (WIFSTOPPED(status) ? PROCESS_ALIVE : 0);
+    if (pid > 0) update_process(watch, pid, status);
     if (pid > 0 && WIFSTOPPED(status)) continue_process(watch, pid, status);
     else if (pid == first) {
       result = status;
@@ -194,6 +199,8 @@ int mpwatch_main(int argc, char **argv) {
   use_pending(&watch);
   check_placeholder(&watch, placeholder);
   changes_finish(&watch);
+  /* The results of calls are not observed, and the space of a file without a name is free again when its process has ended. */
+  if (status == 0 && watch.has_temporary_failure) watch_stop(&watch, STAY_TEMPORARY, "");
   snprintf(text, sizeof text, "%c%s", 'A' + watch.stopped, watch.detail);
   if (watch.stopped != STAY_NONE) report_add(&watch, RECORD_STOPPED, text);
   report_add(&watch, RECORD_END, "");

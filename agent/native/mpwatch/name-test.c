@@ -17,6 +17,7 @@ struct name_test {
   pid_t pid;
   enum stay stay;
   unsigned names, calls_since_name;
+  bool has_risen, has_fallen;
   char first[PATH_MAX], last[PATH_MAX];
 };
 
@@ -43,10 +44,15 @@ bool name_test_offer(struct watch *watch, pid_t pid, const char *path, enum stay
   } else if (!is_fresh_sibling(path, test->last) || !is_fresh_sibling(path, test->first)) {
     name_test_end(watch, pid);
     return false;
-  }
+  } else *(strcmp(path, test->last) > 0 ? &test->has_risen : &test->has_fallen) = true;
   strcpy(test->last, path);
   test->calls_since_name = 0;
   if (++test->names <= REJECTED_NAMES) return false;
+  /* Sorted names come from a list, as when workers claim tasks and skip those that are taken. */
+  if (!test->has_risen || !test->has_fallen) {
+    name_test_end(watch, pid);
+    return false;
+  }
   *link = test->next;
   free(test);
   return true;

@@ -31,9 +31,6 @@ static bool is_output(const struct watch *watch, const char *name) {
   const char *suffix = strrchr(name, '.');
   /* rustc also links. */
   if (suffix == NULL || is_listed(".a .so .wasm", suffix)) return recipe->is_crate && is_named_after(name, recipe->output);
-  /* A name that extends an object's whole name belongs to that object. */
-  const char *object = last_part(watch->target);
-  if (is_listed("*.o *.lo *.obj", object) && has_stem(name, object, strlen(object))) return strcmp(suffix, ".lock") != 0;
   if (!is_listed(output_suffixes, suffix + 1)) return false;
   return is_named_after(name, watch->target) || is_named_after(name, recipe->output) || is_named_after(name, recipe->source);
 }

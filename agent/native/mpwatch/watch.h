@@ -12,6 +12,9 @@
 #include "path-table.h"
 #include "report.h"
 
+/* The flags of an entry in `watch.processes`. */
+enum { PROCESS_SEEN = 1, PROCESS_ALIVE = 2, PROCESS_HAS_TEMPORARY = 4 };
+
 struct watch {
   const char *marker, *ignored, *shared;
   bool compiles, any_architecture, has_target_copy;
@@ -19,6 +22,8 @@ struct watch {
   struct recipe recipe;
   struct name_test *name_tests;
   bool has_sent_signal;
+  pid_t caller; /* the thread whose system call is being examined */
+  bool has_temporary_failure; /* a process has failed after it created a temporary file on this node */
   char target[PATH_MAX]; /* resolved */
   struct stat placeholder; /* the file that stands in for the descriptors that the line inherits at home */
   struct path_table paths, processes;
@@ -27,6 +32,8 @@ struct watch {
   enum stay stopped;
   char detail[256];
 };
+
+struct path_entry *process_entry(struct watch *watch, pid_t pid);
 
 /* Queues a record for make's machine. */
 void report_add(const struct watch *watch, enum record_type type, const char *text);
