@@ -463,6 +463,7 @@ print(*sorted(name for name, in db.execute("select * from results")))`,
     const log = /^mpmake: its output on n002 is in (.+)$/m.exec(stderr)?.[1] ?? assert.fail(stderr);
     assert.match(readFileSync(log, "utf8"), /No space/);
     assert.ok(existsSync(join(work, "out")));
+    await assertStays("seq 9000 | TMPDIR=$(L)/small tac >$@.tmp && mv $@.tmp $@", "its output on n002", "");
   });
 
   it("is not attempted for ever on a node that keeps differing", async () => {

@@ -220,12 +220,12 @@ void change_attributes(struct watch *watch, const char *path) {
   if (takes_effect(watch, path, true, true, &change)) edit(watch, &change);
 }
 
-void changes_finish(struct watch *watch) {
+void changes_finish(struct watch *watch, bool has_succeeded) {
   struct stat status;
   /* A directory is older than its files, so it is empty when its turn comes. */
   for (const struct path_entry *entry = watch->paths.newest; entry != NULL; entry = entry->older) {
     if ((entry->flags & (PATH_LOCAL | PATH_SHARED_TEMPORARY)) == 0 || lstat(entry->path, &status) != 0) continue;
-    watch_stop(watch, entry->flags & PATH_LOCAL ? STAY_LOCAL_WRITE : STAY_IN_PLACE, entry->path);
+    if (has_succeeded) watch_stop(watch, entry->flags & PATH_LOCAL ? STAY_LOCAL_WRITE : STAY_IN_PLACE, entry->path);
     if (entry->flags & PATH_LOCAL) remove(entry->path);
   }
 }

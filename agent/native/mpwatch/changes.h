@@ -25,7 +25,7 @@ void change_rename(struct watch *watch, const char *from, const char *to, unsign
 /* The mode, owner or times of a file are set. */
 void change_attributes(struct watch *watch, const char *path);
 
-/* Stops the ended line if it has left a temporary file, which may be a result. Removes those that make's machine cannot reach. */
-void changes_finish(struct watch *watch);
+/* Stops a successful line if it has left a temporary file, which may be a result. Removes those that make's machine cannot reach. */
+void changes_finish(struct watch *watch, bool has_succeeded);
 
 #endif

@@ -198,7 +198,7 @@ int mpwatch_main(int argc, char **argv) {
   }
   use_pending(&watch);
   check_placeholder(&watch, placeholder);
-  changes_finish(&watch);
+  changes_finish(&watch, status == 0);
   /* The results of calls are not observed, and the space of a file without a name is free again when its process has ended. */
   if (status == 0 && watch.has_temporary_failure) watch_stop(&watch, STAY_TEMPORARY, "");
   snprintf(text, sizeof text, "%c%s", 'A' + watch.stopped, watch.detail);
