@@ -25,7 +25,7 @@ export type Parity = {
   from?: number;
   /** The number of sectors whose parity is known to be wrong. */
   mismatches: number;
-  /** The array lost a member while its parity was wrong. */
+  /** The array lost a member while its parity was wrong, or before its first check. */
   wasDegraded?: true;
 };
 

@@ -203,7 +203,7 @@ function decideRunning(
   const hungry = running.level !== 0 && running.members.length < Math.max(wanted, running.devices + spares);
   const step = running.sync?.isReadOnly
     ? undefined
-    : (logStep(unit, running) ?? growStep(unit, running, scene));
+    : (logStep(unit, running) ?? resyncStep(unit, running) ?? growStep(unit, running, scene));
   return { plan: { ...emptyPlan(), refusals, steps: step === undefined ? [] : [step] }, hungry };
 }
 
@@ -219,6 +219,18 @@ function logStep(
   if (sync?.needsResync)
     return policy === "ppl" && degraded === 0 ? { kind: "unlog", array, device } : undefined;
   return policy === "resync" && action === "idle" ? { kind: "log", array, device } : undefined;
+}
+
+/**
+ * When mdadm forces a RAID 6 to start without one disk, it marks the array as synchronised and starts a repair. Writes would then
+ * build on parity that the repair has not reached, and a reboot would end the repair for good.
+ */
+function resyncStep(
+  { name: array }: Unit,
+  { name: device, level, degraded, action, sync }: ObservedArray,
+): Step | undefined {
+  const wasForced = level === 6 && degraded === 1 && action === "repair" && !sync?.needsResync;
+  return wasForced ? { kind: "resync", array, device } : undefined;
 }
 
 /** Grows the array if the configuration has turned a spare into a member. */

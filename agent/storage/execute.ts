@@ -19,7 +19,7 @@ import {
   writeClaim,
   zero,
 } from "./device.ts";
-import { addMember, disableLog, enableLog, startScrub } from "./md-control.ts";
+import { addMember, disableLog, enableLog, restartSync, startScrub } from "./md-control.ts";
 import { mount } from "./mount.ts";
 import type { ObservedDisk } from "./observed.ts";
 import type { DiskRef, Step } from "./steps.ts";
@@ -80,6 +80,9 @@ export async function execute(step: Step, tools: Tools): Promise<void> {
     }
     case "unlog": {
       return disableLog(step.device);
+    }
+    case "resync": {
+      return restartSync(step.device);
     }
     case "scrub": {
       return startScrub(step);

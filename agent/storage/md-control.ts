@@ -53,10 +53,18 @@ export async function enableLog(device: string): Promise<void> {
 
 /** Disables the partial parity log. The sync is paused meanwhile, so that no stripe is in flight while the kernel frees the log. */
 export function disableLog(device: string): void {
+  setWhilePaused(device, "consistency_policy", "resync");
+}
+
+export function restartSync(device: string): void {
+  setWhilePaused(device, "resync_start", "0");
+}
+
+function setWhilePaused(device: string, file: string, value: string): void {
   const at = `/sys/block/${device}/md`;
   writeFileSync(`${at}/sync_action`, "frozen");
   try {
-    writeFileSync(`${at}/consistency_policy`, "resync");
+    writeFileSync(`${at}/${file}`, value);
   } finally {
     writeFileSync(`${at}/sync_action`, "idle");
   }

@@ -15,20 +15,27 @@ export function decideParity(
   const parity = isNews ? { ...before, mismatches: sync.mismatches } : before;
   const { due, from = 0, mismatches } = parity;
   // A rebuild makes wrong data match the parity. No further scrub is due then, because it would end the warning unseen.
-  if (Object.keys(sync.slots).length < devices)
-    return { parity: mismatches > 0 ? { mismatches, wasDegraded: true } : parity };
+  if (Object.keys(sync.slots).length < devices) {
+    if (mismatches > 0) return { parity: { mismatches, wasDegraded: true } };
+    return { parity: isDoubtful(parity, level) ? { ...parity, wasDegraded: true } : parity };
+  }
   const wanted = due === "repair" ? "repair" : "check";
   if (action !== "idle" || sync.needsResync)
     return { parity: due !== undefined && action === wanted ? withProgress(parity, sync) : parity };
   if (due === undefined) {
     // Somebody else's scrub may have been aborted, so only a check that starts here clears the mismatches.
     const mayBeRepaired =
-      mismatches > 0 && sync.mismatches === 0 && ["check", "repair"].includes(sync.lastAction);
+      mismatches > 0
+        ? sync.mismatches === 0 && ["check", "repair"].includes(sync.lastAction)
+        : parity.wasDegraded && sync.lastAction === "repair";
     return mayBeRepaired
       ? { parity: { ...parity, due: "recheck" }, start: { action: "check", from: 0 } }
       : { parity };
   }
   if (sync.lastAction !== wanted || sync.isUnfinished) return { parity, start: { action: wanted, from } };
+  // A first check after a rebuild says nothing about the rebuilt data.
+  if (due === "first-check" && parity.wasDegraded)
+    return { parity: { mismatches: sync.mismatches, wasDegraded: true } };
   // Only RAID 5 could skip its first sync. Its data is right in that case, so the parity can be computed from it.
   const repairs = due === "first-check" && level === 5 && sync.mismatches > 0;
   return { parity: { mismatches: sync.mismatches, ...(repairs && { due: "repair" }) } };
@@ -53,9 +60,13 @@ export function mismatchText(
   parity: Parity,
   isDegraded: boolean,
 ): string {
-  const found = `a scrub found ${parity.mismatches} mismatched sectors`;
+  const found =
+    parity.mismatches === 0
+      ? "an earlier release may have left wrong parity"
+      : `a scrub found ${parity.mismatches} mismatched sectors`;
   const damage = `${found}, and the array has lost a disk since, so files may be corrupt. Compare them with a backup`;
   if (isDegraded) return `${damage}, and do not repair the array while it is degraded`;
+  if (parity.wasDegraded && parity.due === "first-check") return damage;
   if (parity.due === "recheck") return `${found}; the array is being checked again`;
   if (parity.due === "repair" || (parity.due === "first-check" && level === 5))
     return `${found}; the node repairs the parity by itself. Do not remove a disk until it has finished`;

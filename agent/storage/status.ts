@@ -106,8 +106,8 @@ function withCurrentDisks(
 function parityRefusals(array: ArrayReport, sync: SyncState, recorded: Parity | undefined): StorageRefusal[] {
   // While a check runs, the recorded count is preferred, because the head logs an event for each new text.
   const counts = [sync.mismatches, recorded?.mismatches ?? 0].filter((count) => count > 0);
-  const mismatches = counts.at(sync.progress === undefined ? 0 : -1);
-  if (mismatches === undefined || !hasParity(array.level)) return [];
+  const mismatches = counts.at(sync.progress === undefined ? 0 : -1) ?? 0;
+  if ((mismatches === 0 && !recorded?.wasDegraded) || !hasParity(array.level)) return [];
   return [
     {
       subject: paritySubject(array.name),

@@ -39,6 +39,8 @@ export type Step =
   /** Enables the partial parity log, so that a degraded RAID 5 array can start after a power cut. */
   | { kind: "log"; array: string; device: string }
   | { kind: "unlog"; array: string; device: string }
+  /** Replaces a running repair by a sync, during which md does not trust the old parity. */
+  | { kind: "resync"; array: string; device: string }
   /** Starts a scrub at the sector `from` of each member, and does not wait for it. */
   | { kind: "scrub"; array: string; device: string; action: "check" | "repair"; from: number }
   | { kind: "record"; array: string; disks: readonly DiskRef[]; record: ArrayRecord }
@@ -90,6 +92,7 @@ export function stepKey(step: Step): string {
     case "create":
     case "grow":
     case "unlog":
+    case "resync":
     case "scrub":
     case "record":
     case "log": {
@@ -148,6 +151,9 @@ export function stepText(step: Step): string {
     }
     case "unlog": {
       return `disable the partial parity log of array ${step.array} until its sync ends`;
+    }
+    case "resync": {
+      return `restart the sync of array ${step.array}`;
     }
     case "scrub": {
       return `start to ${step.action} the parity of array ${step.array}`;

@@ -108,6 +108,20 @@ test("mishaps of single arrays", timeLimit(2400), async (t) => {
     assert.match(await node.errors(), /SN100/);
   });
 
+  await t.test("a RAID 6 that was forced to start in its first sync can lose a second disk", async (t) => {
+    const { node, disks, expectIntact } = await installed(t, guest, { level: 6, devices: 7 });
+    await guest.cutPower();
+    await guest.pull(disks[0]);
+    await node.boot();
+    await node.followAdvice();
+    for (let round = 0; round < 12; round++) await expectIntact("degraded");
+    assert.equal((await node.array()).action, "resync");
+    await node.sync();
+    for (let round = 0; round < 12; round++) await expectIntact("degraded");
+    await guest.pull(disks[3]);
+    await expectIntact("degraded");
+  });
+
   // https://github.com/neilbrown/mdadm/issues/27 and https://github.com/neilbrown/mdadm/issues/25
   await t.test(
     "RAID 5 survives a failed disk in its first sync, and a power cut while it grows",

@@ -92,6 +92,13 @@ describe("an array that has lost too many disks", () => {
     assert.match(bootWithout(), /^assemble safe sdb1\nmount/);
   });
 
+  test("a RAID 6 that mdadm has forced to start without one disk gets a sync instead of mdadm's repair", () => {
+    const { world, again, bootWithout } = node(settings(6, 4));
+    bootWithout(1);
+    world.startScrub(world.arrays[0]!, "repair");
+    assert.match(again(), /^resync safe\ndisks of/);
+  });
+
   test("a partly rebuilt member does not count", () => {
     const { world, insert, bootWithout } = node(settings(5, 3));
     world.pull(world.disks[1]!);
@@ -207,6 +214,19 @@ describe("the parity of RAID 5", () => {
     const { world, glitch } = ofEarlierRelease();
     assert.match(glitch(1), /not verified[^]*keep it unchanged/);
     assert.deepEqual(world.log, []);
+  });
+
+  test("from an earlier release stays suspect if it was rebuilt before its check, until a repair", () => {
+    const { world, glitch, insert, finish, recorded } = ofEarlierRelease();
+    glitch(1);
+    insert();
+    finish();
+    finish();
+    assert.deepEqual(recorded(), { mismatches: 0, wasDegraded: true });
+    world.startScrub(world.arrays[0]!, "repair");
+    finish();
+    finish();
+    assert.deepEqual(recorded(), { mismatches: 0 });
   });
 
   test("stays reported after a rebuild from wrong parity", () => {

@@ -106,6 +106,14 @@ test("the advice to overwrite a former member is withdrawn as soon as the array 
   assert.doesNotMatch(text, /--add/);
 });
 
+test("an array that was rebuilt before its first check is not ok", async () => {
+  const world = worldOf(3);
+  await setUp(world);
+  for (const disk of world.disks) disk.records[0]!.parity = { mismatches: 0, wasDegraded: true };
+  const report = reportOf(world, await setUp(world));
+  assert.match(storageFindings(report).join(), /earlier release.*backup.*--action=repair/);
+});
+
 test("an array is ok only with all its redundancy", async () => {
   const world = worldOf(3);
   world.disks.push(simDisk(3, { bus: "sata" }));

@@ -400,6 +400,12 @@ export class World {
         this.parityOf(this.#array(step.device)).policy = step.kind === "log" ? "ppl" : "resync";
         return;
       }
+      case "resync": {
+        const array = this.#array(step.device);
+        array.scrub = undefined;
+        this.parityOf(array).needsResync = true;
+        return;
+      }
       case "scrub": {
         const array = this.#array(step.device);
         if (Object.keys(this.#slots(array)).length < array.devices)
