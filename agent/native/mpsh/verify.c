@@ -83,6 +83,8 @@ static enum stay compare_absent(const char *path, struct question *question) {
 enum stay attempt_verify(const struct line *line, const struct attempt *attempt, struct question *question) {
   FOR_EACH_RECORD(record, attempt) {
     if (record[0] != RECORD_STOPPED) continue;
+    /* A file that differs explains a failure better than a suspicion does. */
+    if (record[1] == 'A' + STAY_TEMPORARY && attempt_compare(line, attempt, question) == STAY_DIFFERENT) return STAY_DIFFERENT;
     snprintf(question->detail, sizeof question->detail, "%.255s", record[1] == '\0' ? "" : record + 2);
     return record[1] > 'A' && record[1] < 'A' + STAY_REASONS ? (enum stay)(record[1] - 'A') : STAY_MACHINE;
   }

@@ -85,10 +85,14 @@ export function generateProject(seed: number): Project {
   const portable = rules.filter((rule) => !/LOCAL|NETWORK|mktemp|tac|cc -/.test(rule.text));
   const sent = seed % 5 === 0 && !theme.crashes ? portable.map((rule) => rule.target) : [];
   const remote = `export MPMAKE_REMOTE = ${sent.join(" ")}\n`;
+  // With .ONESHELL, a recipe would otherwise hide that it has failed because of the node's identity, which mpmake does not compare.
+  const texts = rules.map(({ text }) =>
+    special.includes("ONESHELL") ? text.replaceAll(/^\t.*/gm, "$& || exit") : text,
+  );
   const all = `all: ${rules.map((rule) => rule.target).join(" ")}\n`;
   const files: Files = {
     ...fixedFiles,
-    Makefile: [special, remote, all, ...rules.map((rule) => rule.text)].join(""),
+    Makefile: [special, remote, all, ...texts].join(""),
   };
   const edits: Files = {};
   for (const { name } of rules) {
