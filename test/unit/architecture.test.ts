@@ -239,7 +239,17 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   ],
   "agent/placement": [],
   "agent/peers": ["acknowledged.ts", "link.ts", "mesh.ts"],
-  "agent/storage": ["device.ts", "execute.ts", "main.ts", "observe.ts", "status.ts", "wipe-order.ts"],
+  "agent/storage": [
+    "device.ts",
+    "execute.ts",
+    "main.ts",
+    "md-control.ts",
+    "md-state.ts",
+    "mount.ts",
+    "observe.ts",
+    "status.ts",
+    "wipe-order.ts",
+  ],
   "agent/mon": ["source.ts", "terminal.ts"],
 };
 

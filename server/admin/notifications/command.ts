@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Socket } from "node:net";
+import { homedir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { escapeControls } from "../../../common/escape-controls.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
@@ -20,10 +21,10 @@ export async function deliver(
   message: Message,
   stop?: AbortSignal,
 ): Promise<void> {
-  const child = spawn("/bin/sh", ["-c", command], {
+  // systemd sets no HOME for a service, and mail clients and curl read their credentials from there.
+  const variables = [`HOME=${homedir()}`, `PROVISION_SUBJECT=${message.subject}`];
+  const child = spawn("/usr/bin/env", [...variables, "/bin/sh", "-c", command], {
     cwd: "/",
-    // systemd sets no HOME for a service, and mail clients and curl read their credentials from there.
-    env: { HOME: "/root", ...process.env, PROVISION_SUBJECT: message.subject },
     detached: true,
     stdio: ["pipe", "ignore", "pipe"],
   });

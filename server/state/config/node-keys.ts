@@ -114,7 +114,7 @@ export const nodeKeys = {
         .string()
         .max(4096)
         .regex(/^\s*[^\s\0][^\0]*$/, "expected a shell command"),
-      "The shell command that is told when problems start and end. It runs as root, with the message on standard input and a subject in PROVISION_SUBJECT. Try it with `provision health notify`.",
+      "The shell command that receives the start and the end of each problem. It runs as root, with the message on standard input and a subject in PROVISION_SUBJECT. Try it with `provision health notify`.",
       'mail -s "$PROVISION_SUBJECT" root',
     ),
     format: described(z.enum(["text", "json"]).default("text"), "The format of that message: text or json."),

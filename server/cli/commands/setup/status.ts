@@ -21,7 +21,8 @@ const text: CommandText = {
   ],
   exitStatus: [
     "0  the head and all its services are running",
-    "1  no head is running, or a service is degraded, stopped, failed or still starting; with --check, also if a node has a problem",
+    "1  no head is running, or a service is degraded, stopped, failed or still starting;",
+    "   with --check, also if a node has a problem",
     "2  usage error or invalid configuration",
   ],
 };
