@@ -78,6 +78,16 @@ vlan() { build 7 ''; lost_uplink; }
 mac_active() { build 0 'fail_over_mac active'; lost_uplink; }
 mac_follow() { build 0 'fail_over_mac follow'; lost_uplink; }
 
+# The bridge takes the active member's frames before a socket for ARP would receive them.
+bridged() {
+    build 0 ''
+    ip -n a address flush dev a
+    ip -n a link add name above up type bridge
+    ip -n a link set dev a master above
+    address a above 11
+    lost_uplink
+}
+
 rejoined_member() {
     build 0 ''
     ip -n a link set m2 nomaster
@@ -106,7 +116,7 @@ last_member() {
     expect_failover
 }
 
-for scenario in vlan mac_active mac_follow rejoined_member port_security last_member; do
+for scenario in vlan mac_active mac_follow bridged rejoined_member port_security last_member; do
     (
         set -e
         $scenario

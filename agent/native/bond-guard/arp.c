@@ -2,17 +2,19 @@
 #include "arp.h"
 
 #include <linux/filter.h>
+#include <linux/if_packet.h>
 #include <netinet/if_ether.h>
-#include <netpacket/packet.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
-/* The filter passes only replies, so that the requests of all other nodes do not wake the process. */
+/* The filter passes only ARP replies, so that other traffic and the requests of all other nodes do not wake the process. */
 static int open_socket(void) {
   static struct sock_filter replies[] = {
+      BPF_STMT(BPF_LD | BPF_H | BPF_ABS, offsetof(struct ether_header, ether_type)),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETH_P_ARP, 0, 3),
       BPF_STMT(BPF_LD | BPF_H | BPF_ABS, ETH_HLEN + offsetof(struct arphdr, ar_op)),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ARPOP_REPLY, 0, 1),
       BPF_STMT(BPF_RET | BPF_K, ETH_ZLEN),
@@ -20,7 +22,10 @@ static int open_socket(void) {
   };
   const struct sock_fprog filter = {sizeof replies / sizeof *replies, replies};
   const int opened = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (opened >= 0) setsockopt(opened, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter);
+  if (opened < 0) return opened;
+  setsockopt(opened, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter);
+  /* This saves the kernel a clone of each outgoing frame. Kernels before 4.20 refuse it, which costs only time. */
+  setsockopt(opened, SOL_PACKET, PACKET_IGNORE_OUTGOING, &(int){1}, sizeof(int));
   return opened;
 }
 
@@ -43,7 +48,8 @@ bool arp_attach(struct arp_port *port, const char *name) {
   memcpy(port->name, request.ifr_name, IFNAMSIZ);
   if (request.ifr_ifindex == port->index) return true;
   drop_alias(port);
-  const struct sockaddr_ll nic = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ARP), .sll_ifindex = request.ifr_ifindex};
+  /* A socket for ETH_P_ARP would miss the active member's frames if a bridge above the bond takes them. */
+  const struct sockaddr_ll nic = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL), .sll_ifindex = request.ifr_ifindex};
   port->index = bind(port->socket, (const struct sockaddr *)&nic, sizeof nic) == 0 ? nic.sll_ifindex : 0;
   return port->index != 0;
 }

@@ -16,6 +16,7 @@ const scenarios = {
   vlan: "a bond whose target is on a VLAN leaves an isolated switch, and returns",
   mac_active: "a bond with fail_over_mac=active does the same",
   mac_follow: "a bond with fail_over_mac=follow does the same",
+  bridged: "a bond in a bridge does the same",
   rejoined_member: "a bond fails over to a member that has left and joined again",
   port_security: "a bond fails over to a switch that allows only its own MAC address",
   last_member: "nodes reach one another over their last member while the head is down",
