@@ -4,6 +4,7 @@ import { messageOf } from "../../common/errors.ts";
 import { shorten } from "../../common/shorten.ts";
 import { type BondToTest, type CableResult, type CablesTask, taskErrorLimit } from "../../common/tasks.ts";
 import { readText, realPath } from "../lib/files.ts";
+import { pruningDrivers } from "../probes/configured-bonds.ts";
 import { exchangeProbes, ownSender, type SendersAt } from "./cable-probes.ts";
 
 type Verdict = Pick<CableResult, "state" | "detail">;
@@ -12,9 +13,6 @@ type Machine = { directory: string; probe: typeof exchangeProbes; hasAddress: (n
 
 /** In these modes the switch ports are independent, so a broadcast from the active NIC reaches the others. */
 const probedModes: ReadonlySet<string> = new Set(["active-backup", "balance-tlb", "balance-alb"]);
-
-/** These NICs have an internal switch, which may drop frames that come from the NIC's own MAC address. */
-const pruningDrivers = /^(?:i40e|ice|mlx4_\w+|.*vf)$/;
 
 /** These are the bits "collecting" and "distributing" of an LACP port state (IEEE 802.1AX). */
 const lacpInUse = 0x30;
@@ -105,10 +103,19 @@ class BondTest {
   /** A switch returns no broadcast to the port channel that sent it, but LACP itself proves where each cable ends. */
   #byLacp(nic: string): Verdict {
     if (/^[0:]*$/.test(this.#ofBond("ad_partner_mac"))) return wrong("no LACP partner");
-    if (this.#read(nic, "bonding_slave/ad_aggregator_id") !== this.#ofBond("ad_aggregator"))
-      return wrong("not in the active port channel");
-    const state = Number(this.#read(nic, "bonding_slave/ad_partner_oper_port_state"));
-    return (state & lacpInUse) === lacpInUse ? ok : wrong("the switch does not use this link");
+    const channelOf = (member: string): string => this.#read(member, "bonding_slave/ad_aggregator_id");
+    if (channelOf(nic) !== this.#ofBond("ad_aggregator")) {
+      const isStandby =
+        /^(?:bandwidth|count) /.test(this.#ofBond("ad_select")) &&
+        this.#bond.nics.some((other) => other !== nic && channelOf(other) === channelOf(nic));
+      return isStandby
+        ? unknown("a standby port channel cannot be tested")
+        : wrong("not in the active port channel");
+    }
+    const isUsedBy = (end: "actor" | "partner"): boolean =>
+      (Number(this.#read(nic, `bonding_slave/ad_${end}_oper_port_state`)) & lacpInUse) === lacpInUse;
+    if (!isUsedBy("partner")) return wrong("the switch does not use this link");
+    return isUsedBy("actor") ? ok : wrong("the bond does not use this link");
   }
 
   #ofBond(file: string): string {

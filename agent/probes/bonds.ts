@@ -30,8 +30,9 @@ export function parseBond(name: string, text: string): BondState | undefined {
   if (bond === undefined || modeText === undefined) return undefined;
   const active = bond.get("Currently Active Slave");
   const aggregator = others.find((fields) => fields.has("Active Aggregator Info"));
-  const ports = others.flatMap((fields) => portOf(fields, aggregator));
+  const ports = others.flatMap((fields) => portOf(fields, aggregator, others));
   const lacksPartner = aggregator?.get("Partner Mac Address") === noPartner && ports.some(({ up }) => up);
+  const lacksAggregator = text.includes(" has no active aggregator") && ports.some(({ up }) => up);
   const isUnmonitored =
     bond.get("MII Polling Interval (ms)") === "0" && !bond.has("ARP Polling Interval (ms)");
   return {
@@ -42,6 +43,7 @@ export function parseBond(name: string, text: string): BondState | undefined {
     ports,
     ...(isUnmonitored && { reason: "cannot detect a lost link; set miimon or arp_interval" }),
     ...(lacksPartner && { reason: "the switch does not answer LACP" }),
+    ...(lacksAggregator && { reason: "has no active LACP aggregator" }),
   };
 }
 
@@ -60,26 +62,36 @@ function fieldsOf(paragraph: string): Fields {
   return fields;
 }
 
-function portOf(fields: Fields, aggregator: Fields | undefined): BondPortReport[] {
+function portOf(fields: Fields, aggregator: Fields | undefined, all: readonly Fields[]): BondPortReport[] {
   const name = fields.get("Slave Interface");
   if (name === undefined) return [];
   const count = Number(fields.get("Link Failure Count") ?? 0);
   const failures = Number.isInteger(count) ? count : 0;
   const up = fields.get("MII Status") === "up";
-  const reason = up && aggregator !== undefined ? lacpFault(fields, aggregator) : undefined;
+  const reason = up && aggregator !== undefined ? lacpFault(fields, aggregator, all) : undefined;
   return [reason === undefined ? { name, up, failures } : { name, up: false, failures, reason }];
 }
 
 /** Returns why a member with a link carries no traffic. */
-function lacpFault(member: Fields, aggregator: Fields): string | undefined {
+function lacpFault(member: Fields, aggregator: Fields, all: readonly Fields[]): string | undefined {
   if (member.get("Aggregator ID") !== aggregator.get("Aggregator ID"))
-    return "outside the active LACP aggregator";
+    return isStandby(member, aggregator, all) ? undefined : "outside the active LACP aggregator";
   // Without a partner, the driver uses one member as an ordinary link.
   if (aggregator.get("Partner Mac Address") === noPartner) return undefined;
   const states = ["port state", "partner port state"].map((name) =>
     Number(member.get(name) ?? carriesTraffic),
   );
   return states.every((state) => (state & carriesTraffic) === carriesTraffic) ? undefined : "blocked by LACP";
+}
+
+/** A bond that sets `ad_select` may have a port channel to each of two independent switches, of which it uses one at a time. */
+function isStandby(member: Fields, aggregator: Fields, all: readonly Fields[]): boolean {
+  const partner = member.get("partner system mac address") ?? noPartner;
+  return (
+    aggregator.get("Aggregator selection policy (ad_select)") !== "stable" &&
+    ![noPartner, aggregator.get("Partner Mac Address")].includes(partner) &&
+    all.some((other) => other !== member && other.get("Aggregator ID") === member.get("Aggregator ID"))
+  );
 }
 
 /** Counts how often each bond has changed its active port since the agent began. */

@@ -6,6 +6,9 @@ import { parseJson } from "../../common/parse-json.ts";
 import { readText } from "../lib/files.ts";
 import type { BondState } from "./bonds.ts";
 
+/** These NICs have an internal switch, which may drop frames that come from the NIC's own MAC address. */
+export const pruningDrivers = /^(?:i40e|ice|mlx4_\w+|.*vf)$/;
+
 export function configuredBonds(root: string): readonly ConfiguredBond[] {
   const bonds = parseJson(readText(join(root, bondsFile)) ?? "[]");
   return Array.isArray(bonds) ? (bonds as ConfiguredBond[]) : [];
@@ -35,7 +38,10 @@ export function compareBonds(
       const wanted = configured.find(({ name }) => name === bond.name);
       if (wanted === undefined) return bond;
       const reason = bond.reason ?? bondFault(root, bond, wanted);
-      const ports = [...bond.ports, ...missingMembers(root, bond, wanted)];
+      const ports = [
+        ...bond.ports.map((port) => withPruningReason(root, bond.name, port)),
+        ...missingMembers(root, bond, wanted),
+      ];
       return { ...bond, ports, ...(reason !== undefined && { reason }) };
     }),
     ...absent.map(({ name, mode }) => ({
@@ -46,6 +52,15 @@ export function compareBonds(
       reason: "configured, but does not exist",
     })),
   ];
+}
+
+/** With `arp_validate=all`, a standby NIC that drops the bond's own frames counts as down even if its cable is sound. */
+function withPruningReason(root: string, bond: string, port: BondPortReport): BondPortReport {
+  if (port.up || readText(validationFile(root, bond))?.startsWith("all") !== true) return port;
+  const read = (file: string): string => readText(join(root, "sys/class/net", port.name, file)) ?? "";
+  const [, driver = ""] = /^DRIVER=(.*)$/m.exec(read("device/uevent")) ?? [];
+  if (read("carrier") !== "1" || !pruningDrivers.test(driver)) return port;
+  return { ...port, reason: `not receiving the bond's ARP requests, which the driver ${driver} may drop` };
 }
 
 function missingMembers(root: string, { ports }: BondState, wanted: ConfiguredBond): BondPortReport[] {
@@ -64,6 +79,8 @@ function bondFault(
 ): string | undefined {
   if (bond.mode !== mode) return `has the mode ${bond.mode} instead of ${mode}`;
   if (lacksTarget === true) return "uses miimon, because arp_interval needs an arp_ip_target in this network";
+  if (guard !== undefined && readText(join(root, "sys/class/net", name, "bonding/arp_interval")) === "0")
+    return "has no ARP monitoring, although arp_interval is set";
   // The guard turns validation off while no target replies.
   if (guard === undefined || readText(validationFile(root, name))?.startsWith("none") !== true)
     return undefined;

@@ -58,7 +58,8 @@ export function withoutRedundantLinks(
   const redundant = Object.entries(bonds).flatMap(([name, { ports, pairs = [] }]) => {
     const members = ports ?? pairs.flat();
     const lost = members.filter((member) => !reported.links.includes(member));
-    const isUp = reports?.some((bond) => bond.name === name && bond.up) ?? true;
+    const isUp =
+      reports?.some((bond) => bond.name === name && bond.up && bond.ports.some(({ up }) => up)) ?? true;
     return isUp && lost.length < members.length ? lost : [];
   });
   return {

@@ -54,7 +54,7 @@ test("a failover during the test and a static port channel give no result", asyn
 });
 
 test("an LACP member needs a partner that uses it in the active aggregator", async (t) => {
-  const lacp = (partner: string, aggregator: number, state: number) =>
+  const lacp = (partner: string, aggregator: number, state: number, more = {}) =>
     verdict(t, {
       files: {
         "x/bonding/mode": "802.3ad 4",
@@ -62,10 +62,17 @@ test("an LACP member needs a partner that uses it in the active aggregator", asy
         "x/bonding/ad_aggregator": 1,
         "b/bonding_slave/ad_aggregator_id": aggregator,
         "b/bonding_slave/ad_partner_oper_port_state": state,
+        "b/bonding_slave/ad_actor_oper_port_state": 61,
+        ...more,
       },
     });
   assert.equal(await lacp("01", 1, 61), "ok");
   assert.equal(await lacp("00", 1, 1), "wrong: no LACP partner");
   assert.equal(await lacp("01", 2, 61), "wrong: not in the active port channel");
   assert.equal(await lacp("01", 1, 5), "wrong: the switch does not use this link");
+  const unused = { "b/bonding_slave/ad_actor_oper_port_state": 15 };
+  assert.equal(await lacp("01", 1, 55, unused), "wrong: the bond does not use this link");
+  const byCount = { "x/bonding/ad_select": "count 2" };
+  assert.match(await lacp("01", 2, 61, byCount), /^wrong/);
+  assert.match(await lacp("01", 2, 61, { ...byCount, "a/bonding_slave/ad_aggregator_id": 2 }), /^unknown/);
 });

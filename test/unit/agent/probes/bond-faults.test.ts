@@ -38,6 +38,26 @@ function received(t: TestContext, files: Record<string, string>) {
 
 const relaxed = { [kernel]: good, [validation]: "none 0", "run/provision/root-stack": "g0 g1 b" };
 
+/** Adds a port channel of two more members, which ends at the switch with this MAC address. */
+function withSecondChannel(policy: string, partner = "02:00:00:00:00:02"): string {
+  const members = good
+    .slice(good.indexOf("Slave Interface"))
+    .replaceAll("Interface: g", "Interface: h")
+    .replaceAll(/Aggregator ID: \d+/g, "Aggregator ID: 9")
+    .replaceAll(/system mac address: .*/g, `system mac address: ${partner}`);
+  return `${good.replace("stable", policy)}\n${members}`;
+}
+const outside = "h0, h1 outside the active LACP aggregator";
+
+const silentStandby = (driver: string, carrier: number) => ({
+  [kernel]:
+    "Bonding Mode: fault-tolerance (active-backup)\nMII Status: up\n\nSlave Interface: g0\nMII Status: up\n\nSlave Interface: g1\nMII Status: down\n",
+  [validation]: "all 3",
+  "sys/class/net/g1/carrier": `${carrier}\n`,
+  "sys/class/net/g1/device/uevent": `DRIVER=${driver}\nPCI_CLASS=20000\n`,
+  ...configured({ mode: "active-backup" }),
+});
+
 for (const [files, expected] of [
   [{ [kernel]: split }, "p1 outside the active LACP aggregator"],
   [{ [kernel]: none }, "the switch does not answer LACP; n1 outside the active LACP aggregator"],
@@ -58,6 +78,24 @@ for (const [files, expected] of [
     "uses miimon, because arp_interval needs an arp_ip_target in this network",
   ],
   [{ ...relaxed, ...configured({ guard: { monitorsHead: false } }) }, "no ARP target replies"],
+  [
+    {
+      ...relaxed,
+      ...configured({ guard: { monitorsHead: true } }),
+      "sys/class/net/b/bonding/arp_interval": "0\n",
+    },
+    "has no ARP monitoring, although arp_interval is set",
+  ],
+  [
+    { [kernel]: good.replace(/Active Aggregator Info:(?:\n\t.*)+/, "bond b has no active aggregator") },
+    "has no active LACP aggregator",
+  ],
+  [{ [kernel]: withSecondChannel("stable") }, outside],
+  [{ [kernel]: withSecondChannel("count", /Partner Mac Address: (.*)/.exec(good)[1]) }, outside],
+  [{ [kernel]: split.replace("stable", "count") }, "p1 outside the active LACP aggregator"],
+  [silentStandby("ice", 1), "g1 not receiving the bond's ARP requests, which the driver ice may drop"],
+  [silentStandby("ice", 0), "no link on g1"],
+  [silentStandby("igb", 1), "no link on g1"],
 ] as const) {
   test(`a bond is reported once, and its recovery too: ${expected}`, (t) => {
     const [report, sound] = [received(t, files), received(t, { [kernel]: good })];
@@ -75,6 +113,10 @@ test("a complete bond has no problem, even just after the head's return", (t) =>
     linkProblems(received(t, { ...relaxed, ...configured({ guard: { monitorsHead: true } }) })),
     [],
   );
+});
+
+test("with ad_select, a port channel to a second switch is a standby", (t) => {
+  assert.deepEqual(linkProblems(received(t, { [kernel]: withSecondChannel("bandwidth") })), []);
 });
 
 test("a guard that cannot start is reported and tried again, and its bond no longer depends on the head", async (t) => {

@@ -362,7 +362,9 @@ test("a node that has lost only a standby link is reported and stays in service,
   assert.deepEqual(linkTroubles(status), ["bond bond0: no link on eth1"]);
   head = await head.restart();
   assert.deepEqual(head.core.nodeChecks.changesOf(head.core.directory.byName("n1")), []);
-  for (const broken of [withLinks(0), withLinks(1, false), { ...withLinks(1), bonds: [] }]) {
+  // The driver keeps an LACP bond up even if the switch blocks its last link.
+  const blocked = { ...withLinks(1), bonds: withLinks(0, true).bonds };
+  for (const broken of [blocked, withLinks(0), withLinks(1, false), { ...withLinks(1), bonds: [] }]) {
     await head.report("n1", broken);
     assert.deepEqual(await head.after(), ["n1:links"]);
   }
