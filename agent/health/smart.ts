@@ -13,6 +13,7 @@ type Output = {
   smart_status?: { passed?: boolean; scsi?: { ie_string?: string } };
   ata_smart_attributes?: { table?: Attribute[] };
   nvme_smart_health_information_log?: { critical_warning?: number; media_errors?: number };
+  [selfTest: `scsi_self_test_${number}`]: { code?: { value?: number }; result?: { value?: number } };
   scsi_grown_defect_list?: number;
   scsi_pending_defects?: { count?: number };
   scsi_error_counter_log?: Record<string, { total_uncorrected_errors?: number }>;
@@ -27,7 +28,7 @@ const nvmeWarnings = [
   "its power-loss protection has failed",
 ];
 
-/** smartctl sets this bit of its exit status if the log has a failed self-test that no later one has outdated. */
+/** smartctl sets this bit of its exit status if the log has a failed self-test. */
 const failedSelfTest = 0x80;
 
 /** Returns the command that reads a disk's SMART data. It changes nothing, and leaves a sleeping disk alone. */
@@ -82,8 +83,20 @@ function failuresOf(output: Output): string[] {
   ];
   if (status?.passed === false && causes.length === 0)
     causes.push(status.scsi?.ie_string ?? "the disk predicts its failure");
-  if (((output.smartctl?.exit_status ?? 0) & failedSelfTest) !== 0) causes.push("a self-test has failed");
+  if (hasFailedSelfTest(output)) causes.push("a self-test has failed");
   return causes;
+}
+
+/** A long test that passes outdates earlier failures. smartctl applies that rule only to ATA disks. */
+function hasFailedSelfTest(output: Output): boolean {
+  if (((output.smartctl?.exit_status ?? 0) & failedSelfTest) === 0) return false;
+  // SCSI logs 20 tests, the newest first. The codes 2 and 6 are long tests, and the results 3 to 7 are failures.
+  for (let index = 0; index < 20; index++) {
+    const { code, result } = output[`scsi_self_test_${index}`] ?? {};
+    if (result?.value === undefined || (result.value >= 3 && result.value <= 7)) break;
+    if (result.value === 0 && (code?.value === 2 || code?.value === 6)) return false;
+  }
+  return true;
 }
 
 /**
@@ -102,7 +115,7 @@ function countsOf(output: Output): { name: string; count: number; limit: number 
       name: "unreadable sectors",
       limit: 1,
       count: most(
-        ...ata(/^(?:Current_Pending_Sector|Offline_Uncorrectable)$/),
+        ...ata(/^(?:Current_Pending_Sector|Pending_Sector_Count|Offline_Uncorrectable)$/),
         output.scsi_pending_defects?.count,
       ),
     },
@@ -110,7 +123,7 @@ function countsOf(output: Output): { name: string; count: number; limit: number 
       name: "uncorrected errors",
       limit: 10,
       count: most(
-        ...ata(/^(?:Reported_Uncorrect|Uncorrectable_Error_Cnt)$/),
+        ...ata(/^(?:Reported_(?:Uncorrect|UE_Counts)|Uncorrectable_(?:Error_Cnt|ECC_Ct|Sector_Ct))$/),
         ...Object.values(output.scsi_error_counter_log ?? {}).map((log) => log.total_uncorrected_errors),
         output.nvme_smart_health_information_log?.media_errors,
       ),
@@ -118,7 +131,10 @@ function countsOf(output: Output): { name: string; count: number; limit: number 
     {
       name: "reallocated sectors",
       limit: 100,
-      count: most(...ata(/^Reallocated_Sector_Ct$/), output.scsi_grown_defect_list),
+      count: most(
+        ...ata(/^(?:Reallocated_Sector_Ct|Reallocate_NAND_Blk_Cnt|(?:Reallocated|Retired)_Block_Count)$/),
+        output.scsi_grown_defect_list,
+      ),
     },
   ];
 }

@@ -1,6 +1,6 @@
-import { constants, open } from "node:fs/promises";
+import { access, constants, open } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { StorageConfig, StorageReport } from "../../common/contract.ts";
+import type { ArrayReport, StorageConfig, StorageReport } from "../../common/contract.ts";
 import { realPath } from "../lib/files.ts";
 import { isSupervised, mountEntries, type MountEntry } from "../probes/mounts.ts";
 import { BackgroundProbes } from "../problems/background-probes.ts";
@@ -34,14 +34,20 @@ const diskTypes: ReadonlySet<string> = new Set(["ext2", "ext3", "ext4", "xfs", "
 
 export type LocalStorage = { config: StorageConfig | undefined; report: StorageReport | undefined };
 
+/** `fragileArray` is a RAID 5 or 6 that lacks a disk. A power cut during a write to it can damage other data. */
+type WritableMount = MountEntry & { fragileArray?: ArrayReport | undefined };
+
 /** Returns the mounted file systems on local disks that the settings `filesystems` and `mounts` make writable. */
-export function writableMounts({ config, report }: LocalStorage, fstab: string, table: string): MountEntry[] {
-  // A power cut during a write can damage other data of a RAID 5 or 6 that lacks a disk. Such an array is reported anyway.
-  const fragile = (report?.arrays ?? [])
-    .filter(({ level, working, devices }) => (level === 5 || level === 6) && working < devices)
-    .map(({ name }) => name);
+export function writableMounts(
+  { config, report }: LocalStorage,
+  fstab: string,
+  table: string,
+): WritableMount[] {
+  const fragile = (report?.arrays ?? []).filter(
+    ({ level, working, devices }) => (level === 5 || level === 6) && working < devices,
+  );
   const configured = Object.entries(config?.filesystems ?? {})
-    .filter(([, { on, type }]) => type !== "swap" && !("array" in on && fragile.includes(on.array)))
+    .filter(([, { type }]) => type !== "swap")
     .map(([target, { options }]) => ({ target, options }));
   // Resolving the path of a network mount could block the agent.
   const others = mountEntries(fstab).filter(
@@ -51,7 +57,11 @@ export function writableMounts({ config, report }: LocalStorage, fstab: string, 
   return [...configured, ...others].flatMap(({ target, options }) => {
     const entry = mounted.get(target) ?? mounted.get(realPath(target));
     const isReadOnly = options.findLast((option) => option === "ro" || option === "rw") === "ro";
-    return entry === undefined || isReadOnly || !diskTypes.has(entry.type) ? [] : [{ ...entry, target }];
+    const on = config?.filesystems[target]?.on;
+    const fragileArray = on && "array" in on ? fragile.find(({ name }) => name === on.array) : undefined;
+    return entry === undefined || isReadOnly || !diskTypes.has(entry.type)
+      ? []
+      : [{ ...entry, target, fragileArray }];
   });
 }
 
@@ -60,16 +70,21 @@ export function writableMounts({ config, report }: LocalStorage, fstab: string, 
  * `describe` names the disk of a device for a technician.
  */
 export function failingWrites(
-  mounts: () => readonly MountEntry[],
+  mounts: () => readonly WritableMount[],
   describe: (device: string) => string,
   write: (directory: string) => Promise<void> = writeBlock,
 ): ProblemSource {
-  const probes = new BackgroundProbes({
+  const probes: BackgroundProbes = new BackgroundProbes({
     kind: "filesystem",
     limitMs: limitSeconds * 1000,
     hangText: ({ source }) => `a write has not finished within ${limitSeconds} s, on ${describe(source)}`,
-    probe: ({ source, target }) =>
-      write(target).then(
+    probe: async ({ source, target, fragileArray }: WritableMount) => {
+      if (fragileArray?.state === "failed")
+        return `cannot be written: the array ${fragileArray.name} has failed`;
+      // Only a write shows that a failure has ended, so that is worth the risk to a fragile array.
+      const isSpared =
+        fragileArray !== undefined && !probes.problems().some(({ subject }) => subject === target);
+      return (isSpared ? access(target, constants.W_OK) : write(target)).then(
         () => undefined,
         (error: unknown) => {
           const { code, errno } = error as NodeJS.ErrnoException;
@@ -77,7 +92,8 @@ export function failingWrites(
           const cause = code === "EROFS" ? "it has become read-only" : code === "EIO" ? "I/O error" : code;
           return `cannot be written: ${cause}, on ${describe(source)}`;
         },
-      ),
+      );
+    },
   });
   let rechecks = 0;
   return async (recheck) => {

@@ -57,7 +57,7 @@ function scene(t) {
   const [runs, settings] = [[], {}];
   const run = async (argv) => {
     runs.push(argv);
-    return printed(await output);
+    return printed(await Promise.resolve(output));
   };
   const health = new DiskHealth({ root, settings: () => settings, run, nowMs: () => nowMs });
   health.watch([disk]);
@@ -110,4 +110,26 @@ test("a disk that the kernel has taken offline is named, also by its partition",
   const { health, after, set } = scene(t);
   set("state", "offline");
   assert.deepEqual(await after(0), [`${health.describe("/dev/sda1")}: the kernel has taken it offline`]);
+});
+
+test("damage counts under the names that SSD vendors give it", () => {
+  for (const name of ["Pending_Sector_Count", "Uncorrectable_ECC_Ct", "Retired_Block_Count"])
+    assert.equal(smartResult(printed(ata(name, "200"))).state, "failing", name);
+  // Sound Crucial disks set this count for a moment.
+  assert.equal(smartResult(printed(ata("Current_Pending_ECC_Cnt", "1"))).state, "passed");
+});
+
+test("only a later long self-test outdates a failed one of a SAS disk", () => {
+  const [short, long, failed] = [
+    [1, 0],
+    [2, 0],
+    [2, 7],
+  ].map(([code, result]) => ({ code: { value: code }, result: { value: result } }));
+  const stateOf = (scsi_self_test_0, scsi_self_test_1) =>
+    smartResult(printed({ ...good, smartctl: { exit_status: 128 }, scsi_self_test_0, scsi_self_test_1 }))
+      .state;
+  assert.deepEqual(
+    [stateOf(long, failed), stateOf(short, failed), stateOf(failed, long)],
+    ["passed", "failing", "failing"],
+  );
 });

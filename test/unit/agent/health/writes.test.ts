@@ -31,7 +31,7 @@ test("the settings decide which file systems are written, and not the kernel's o
     `${table.join("\n")}\npc1:/x /nfs nfs4 rw`,
   );
   assert.deepEqual(
-    found.map(({ target }) => target),
+    found.filter(({ fragileArray }) => !fragileArray).map(({ target }) => target),
     ["/remounted", "/mirror", "/old"],
   );
 });
@@ -73,4 +73,21 @@ test("a write that hangs is reported", async (t) => {
   void source(true);
   t.mock.timers.tick(120_000);
   assert.match((await source(false))[0].message, /^a write has not finished within 120 s/);
+});
+
+test("a RAID 5 that lacks disks is spared the writes, but its file system's failure is reported", async (t) => {
+  const target = temporaryDirectory(t);
+  const config = { filesystems: { [target]: { on: { array: "data" }, type: "ext4", options: [] } } };
+  const array = { name: "data", level: 5, devices: 3, working: 2, state: "degraded" };
+  const mounts = () =>
+    writableMounts({ config, report: { arrays: [array] } }, "", `/dev/md0 ${target} ext4 rw`);
+  const write = t.mock.fn(() => Promise.reject(Object.assign(new Error("EIO"), { code: "EIO" })));
+  const source = failingWrites(mounts, String, write);
+  const reports = (text) => until(text, async () => (await source(true))[0]?.message.includes(text) === true);
+  assert.deepEqual(await source(true), []);
+  Object.assign(array, { working: 1, state: "failed" });
+  await reports("the array data has failed");
+  assert.equal(write.mock.callCount(), 0);
+  Object.assign(array, { working: 2, state: "degraded" });
+  await reports("I/O error");
 });
