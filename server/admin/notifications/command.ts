@@ -22,7 +22,8 @@ export async function deliver(
   stop?: AbortSignal,
 ): Promise<void> {
   // systemd sets no HOME for a service, and mail clients and curl read their credentials from there.
-  const variables = [`HOME=${homedir()}`, `PROVISION_SUBJECT=${message.subject}`];
+  // In an ASCII locale, s-nail rejects a message with any other character, which would block all later messages too.
+  const variables = [`HOME=${homedir()}`, "LC_ALL=C.UTF-8", `PROVISION_SUBJECT=${message.subject}`];
   const child = spawn("/usr/bin/env", [...variables, "/bin/sh", "-c", command], {
     cwd: "/",
     detached: true,

@@ -19,7 +19,8 @@ export const ledgerLimits = {
   memoryMs: 3_600_000,
 } as const;
 
-type Entry = { record: ProblemRecord; seenMs: number; presentMs: number; holdMs: number };
+/** `worstMs` is the last time at which the problem had the severity of its record. */
+type Entry = { record: ProblemRecord; seenMs: number; worstMs: number; presentMs: number; holdMs: number };
 
 /**
  * Decides when problems start and end, and which of those changes have not been sent. It holds one entry for each problem instead of
@@ -39,7 +40,7 @@ export class ProblemLedger {
   ) {
     const { confirmMs: presentMs, holdMs } = ledgerLimits;
     for (const record of stored)
-      this.#entries.set(record.key, { record, seenMs: elapsedMs, presentMs, holdMs });
+      this.#entries.set(record.key, { record, seenMs: elapsedMs, worstMs: elapsedMs, presentMs, holdMs });
     this.#updatedMs = elapsedMs;
     this.#log = log;
     this.#onChange = onChange;
@@ -99,13 +100,21 @@ export class ProblemLedger {
     // If the start of this problem was never sent, the end of an earlier one must not count as its own.
     const sent = before?.record.sent === "ended" ? undefined : before?.record.sent;
     const absentMs = this.#updatedMs - (before?.seenMs ?? this.#updatedMs);
+    const { severity = 0 } = sighting;
+    const hasImproved = keepsText && severity < (open.severity ?? 0);
     const entry: Entry = {
       record: keepsText ? open : { ...sighting, startedAtMs: open?.startedAtMs ?? wallMs, sent },
       seenMs: elapsedMs,
+      worstMs: before && hasImproved ? before.worstMs : elapsedMs,
       presentMs: before === undefined ? 0 : before.presentMs + elapsedMs - this.#updatedMs,
       holdMs: Math.min(memoryMs, Math.max(before?.holdMs ?? holdMs, holdFactor * absentMs)),
     };
     this.#entries.set(sighting.key, entry);
+    // After a lasting improvement, the next loss is a new fault and must be sent.
+    if (elapsedMs - entry.worstMs >= memoryMs) {
+      entry.record = { ...entry.record, severity, sent: severity };
+      this.#onChange(sighting.key);
+    }
     if (isNews) this.#log.warn(logFields(entry.record), open ? "problem got worse" : "problem started");
     if (isNews || (before && isConfirmed(before)) !== isConfirmed(entry)) this.#onChange(sighting.key);
   }

@@ -62,3 +62,7 @@ test("a delivery in the background continues after the command has succeeded", a
   writeFileSync(`${at}/go`, "");
   await until("the delivery", () => existsSync(`${at}/done`));
 });
+
+test("the command's locale has the encoding of the message", async () => {
+  await run('[ "$(locale charmap)" = UTF-8 ] && [ "$LC_ALL" = C.UTF-8 ]');
+});

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { test } from "node:test";
+import { systemClock } from "../../../../server/base/lib/clock.ts";
+import { storageProblems } from "../../../../server/state/model/storage-word.ts";
 import { NotificationUseCases } from "../../../../server/admin/notifications/use-cases.ts";
 import { problemFinder } from "../../../../server/admin/use-cases/problems.ts";
 import { withoutQuotations } from "../../../../server/admin/use-cases/redaction.ts";
 import { readOrEmpty } from "../../../../server/base/os/files.ts";
 import { ProblemStore } from "../../../../server/state/store/problem-store.ts";
-import { healthScene } from "../../../support/health-scene.ts";
+import { hardwareWith, healthScene } from "../../../support/health-scene.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 import { until } from "../../../support/until.ts";
 import { provision } from "../../cli/in-process.ts";
@@ -93,4 +95,58 @@ test("a failing command shows in the status, and the message arrives once it wor
   await run("health", "notify", "--dry-run");
   assert.match(await run("health", "notify"), /^sent: /);
   assert.equal(readOrEmpty(`${mailbox}/new`).match(/test message/g).length, 1);
+});
+
+test("a problem of an array does not end because the array gets worse", async (t) => {
+  const { core } = await serveDashboard(t);
+  await healthScene(core).report("n1");
+  let found;
+  const finder = problemFinder(core, {
+    problems: async () => [{ node: core.directory.byName("n1"), problems: found }],
+  });
+  const see = async (state, working) => {
+    found = storageProblems({
+      arrays: [{ name: "data", level: 5, devices: 3, state, working }],
+      refusals: [],
+    });
+    return (await finder.all())[0];
+  };
+  const degraded = await see("degraded", 2);
+  const failed = await see("failed", 1);
+  assert.equal(finder.isUnknown(degraded), true);
+  await see("rebuilding", 2);
+  assert.equal(finder.isUnknown(failed), false);
+  await see("clean", 3);
+  assert.equal(finder.isUnknown(degraded), false);
+});
+
+test("a service's problem does not end while the service is starting", async () => {
+  let state = "failed";
+  const running = () => ({ components: () => [{ name: "nfs", state, detail: "" }] });
+  const finder = problemFinder({ running }, { problems: async () => [] });
+  const [found] = await finder.all();
+  for (state of ["starting", "running"])
+    assert.deepEqual([await finder.all(), finder.isUnknown(found)], [[], state === "starting"]);
+});
+
+test("a failing disk that a new agent cannot read has not recovered", async (t) => {
+  const { core } = await serveDashboard(t);
+  const { report } = healthScene(core);
+  const finder = problemFinder(core, core.useCases.rack);
+  await report("n1", {
+    problems: [{ kind: "disk", subject: "Z1", message: "sda: SMART: failing (worn out)" }],
+  });
+  const [found] = await finder.all();
+  t.mock.method(systemClock, "nowMs", () => Date.now() + 200_000);
+  for (const [serial, smart, isUnknown] of [
+    ["Z1", "passed", false],
+    ["Z1", "not read: Device is in STANDBY mode", true],
+    ["Z1", "not read: the check is disabled", false],
+    ["Z1", "not read yet", true],
+    ["Z2", "not read yet", false],
+  ]) {
+    const disks = [{ name: "sda", bytes: 1, rotational: true, serial, smart }];
+    await report("n1", { problems: [], hardware: { ...hardwareWith(), disks } });
+    await until(`the verdict on ${serial}, ${smart}`, () => finder.isUnknown(found) === isUnknown);
+  }
 });

@@ -131,3 +131,11 @@ test("after any history, the last message about a problem is true", async () => 
   });
   await fc.assert(property, { numRuns: 40 });
 });
+
+test("a relapse is sent after an hour of improvement, but a flapping severity is not", async () => {
+  const { pass } = scene();
+  const lost = (severity) => problem("n1", `${severity} lost`, { severity });
+  for (let round = 0; round < 10; round++) for (const severity of [2, 1]) await pass(600, lost(severity));
+  assert.deepEqual(await pass(3600, lost(1)), [started]);
+  assert.deepEqual(await pass(600, lost(2)), [started, started]);
+});
