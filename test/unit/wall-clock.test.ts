@@ -59,6 +59,8 @@ const allowed = {
     "server/wiring/recovery.ts",
     "server/admin/use-cases/diagnose.ts",
     "server/admin/use-cases/findings.ts",
+    "server/admin/use-cases/problems.ts",
+    "server/admin/use-cases/rack.ts",
     "server/nodes/discovery/use-cases.ts",
     "server/nodes/image/uses.ts",
     "server/admin/use-cases/metrics/head-metrics.ts",
