@@ -12,7 +12,7 @@ let criu: string;
 
 before(async () => {
   criu = `exec ${await criuCommand()} "$@"`;
-  const mounts = "for each in /var/tmp /dev/shm /srv; do mount -t tmpfs -o size=32M local $each; done";
+  const mounts = "for each in /var/tmp /dev/shm /srv; do mount -t tmpfs -o size=32M agent-files $each; done";
   rack = await createMigrationRack({ uid: 0, gid: 0 }, mounts);
   rack.installCriu(criu);
 }, timeLimit(900));
@@ -20,7 +20,10 @@ before(async () => {
 afterEach(async () => {
   killMigratables();
   rack.installCriu(criu);
-  for (const node of ["n001", "n002", "n003"]) await on(node, "rm -rf /var/tmp/* /dev/shm/* /srv/* go made");
+  // Only the test's own mounts are emptied. A job on n001, the home node, would see the directories of the machine.
+  const empty =
+    'for each in $(findmnt -rno TARGET --source agent-files); do find "$each" -mindepth 1 -delete; done';
+  for (const node of ["n002", "n003"]) await on(node, `${empty}; rm -rf go made`);
 });
 after(() => rack.cluster.dispose());
 
