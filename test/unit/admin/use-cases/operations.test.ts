@@ -9,7 +9,10 @@ import { commandOf } from "../../../../server/cli/command-table.ts";
 
 test("the list has the operations of every feature, and no route twice", async () => {
   const server = join(import.meta.dirname, "../../../../server");
-  const files = globSync("{netboot,site,nodes,workload}/*/operations.ts", { cwd: server });
+  const files = globSync(
+    ["{netboot,site,nodes,workload}/*/operations.ts", "admin/notifications/operations.ts"],
+    { cwd: server },
+  );
   const modules = await Promise.all(files.map((file) => import(join(server, file))));
   const routes = modules.flatMap((module) =>
     Object.values<object>(module).flatMap((table) => Object.keys(table)),
