@@ -83,7 +83,7 @@ export function decideFiles(target: string, made: Made, scene: Scene): Plan {
   const used =
     scene.observed.swaps.includes(device.name) ||
     scene.observed.mounts.some((mount) => mount.device === device.name && mount.target === target);
-  if (used) return resized(target, content);
+  if (used || scene.mountedBefore?.includes(target)) return resized(target, content);
   const mounts = scene.observed.mounts.filter((mount) => mount.device === device.name);
   const holdsRoot = mounts.some((mount) => mount.target === rootDiskMount);
   const elsewhere = mounts.find((mount) => mount.target !== rootDiskMount);

@@ -48,6 +48,7 @@ async function run(): Promise<void> {
   const outcome = await withOrderOnce(described, (config) =>
     runStorage({
       config,
+      earlier: readStatus(),
       generation: randomBytes(8).toString("hex"),
       observe: () => observe(config.mark, () => new System().disks()),
       execute: (step, { disks }) => execute(step, { mark: config.mark, disks, spend }),

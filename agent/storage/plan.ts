@@ -16,6 +16,8 @@ export type Scene = {
   damaged?: ReadonlySet<string>;
   /** The arrays that this run has started and not yet recorded, with the step that started them. */
   started?: ReadonlyMap<string, "create" | "assemble">;
+  /** An earlier run has mounted these file systems, so one that is not mounted now was unmounted by the administrator. */
+  mountedBefore?: readonly string[] | undefined;
 };
 
 /** The runner executes `steps`, then scans and plans again. A plan without steps means that nothing more can be done now. */

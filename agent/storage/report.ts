@@ -50,6 +50,11 @@ export function statusOf({ scene: scanned, refusals, done, created }: Outcome): 
   const made = madeSets(scene);
   const running = runningArrays(made, scene);
   const states = made.flatMap((set) => unitStates(set, scene));
+  const isMounted = (target: string): boolean => observed.mounts.some((mount) => mount.target === target);
+  // These count as mounted, because the agent then watches them, and reports one for as long as it is unmounted.
+  const mountedBefore = Object.keys(config.filesystems)
+    .filter((target) => isMounted(target) || scene.mountedBefore?.includes(target))
+    .filter((target) => made.some((set) => wantedContent(target, set, scene)?.device !== undefined));
   const report: StorageReport = {
     arrays: Object.entries(config.arrays).map(([name, { level }]): ArrayReport => {
       const array = running.get(name);
@@ -75,7 +80,7 @@ export function statusOf({ scene: scanned, refusals, done, created }: Outcome): 
         mounted:
           type === "swap"
             ? devices.some(({ name }) => observed.swaps.includes(name))
-            : observed.mounts.some((mount) => mount.target === target),
+            : isMounted(target) || mountedBefore.includes(target),
         ...(bytes === undefined ? {} : { bytes }),
       };
     }),
@@ -94,6 +99,7 @@ export function statusOf({ scene: scanned, refusals, done, created }: Outcome): 
     report,
     devices,
     outline: diskOutline(scanned.observed.disks),
+    mountedBefore,
     arrayOutlines: observed.arrayOutlines ?? [],
     watched: Object.fromEntries(
       states.flatMap((state) =>

@@ -5,11 +5,14 @@ import { DamagedFileSystem } from "./mount.ts";
 import type { Observed } from "./observed.ts";
 import type { Scene } from "./plan.ts";
 import type { Outcome } from "./report.ts";
+import { diskOutline, type StorageStatus } from "./status.ts";
 import { type Step, stepKey, stepSubject, stepText } from "./steps.ts";
 
 export type RunnerDeps = {
   config: Scene["config"];
   generation: string;
+  /** The status that the last run of this boot has left. */
+  earlier?: StorageStatus | undefined;
   observe: () => Promise<Observed>;
   /** Executes one step, and throws if it fails. */
   execute: (step: Step, observed: Observed) => Promise<void>;
@@ -48,6 +51,8 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
       failed: new Set(failed.keys()),
       damaged,
       started,
+      // After a change of the disks, a file system may be on another one.
+      mountedBefore: deps.earlier?.outline === diskOutline(observed.disks) ? deps.earlier.mountedBefore : [],
     };
     const plan = decide(scene);
     waiting = plan.steps.length === 0 && patient && plan.missing.length > 0;

@@ -17,6 +17,8 @@ export type StorageStatus = {
   /** The fingerprint of the scanned disks (diskOutline). */
   outline: string;
   arrayOutlines?: readonly string[];
+  /** The file systems that this boot has mounted, and whose devices have worked ever since. */
+  mountedBefore?: readonly string[];
   /** The running arrays by name. */
   watched?: Readonly<Record<string, WatchedArray>>;
 };

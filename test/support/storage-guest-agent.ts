@@ -19,6 +19,7 @@ export const agentCalls = {
     await runProgram(["udevadm", "settle"]);
     const outcome = await runStorage({
       config,
+      earlier: readStatus(),
       // Node's own generator would repeat itself after each restored snapshot.
       generation: readFileSync("/proc/sys/kernel/random/uuid", "utf8").replaceAll("-", "").slice(0, 16),
       observe: () => observe(config.mark, () => system.disks()),

@@ -37,7 +37,7 @@ test("a blank or missing device does not hide the devices after it", async (t) =
   await format(swap, "swap");
   const probed = await probeDevices([blank, files, "no-such-disk", swap], run);
   assert.deepEqual(probed.get(blank), { guid: "" });
-  assert.deepEqual(probed.get(files)?.signature, { type: "ext4", uuid, bytes: 32 << 20 });
+  assert.deepEqual(probed.get(files)?.signature, { type: "ext4", uuid, bytes: 32 << 20, blockBytes: 1024 });
   assert.match(probed.get("no-such-disk")?.error ?? "", /No such file/);
   assert.equal(probed.get(swap)?.signature?.type, "swap");
 });

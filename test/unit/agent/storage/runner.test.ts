@@ -252,3 +252,20 @@ test("a scratch array that cannot be probed is not formatted", async () => {
   assert.deepEqual(done, ["assemble array safe from sda1, sdb1, sdc1"]);
   assert.match(refusals[0]?.reason ?? "", /could not be determined \(blkid: killed\)/);
 });
+
+test("a file system that the administrator has unmounted stays so, until its array has failed and is back", async () => {
+  const world = three();
+  let earlier;
+  const again = async (fail?: () => boolean) => {
+    earlier = statusOf(await runStorage({ ...parts(world, config, fail).runner, earlier }));
+    return world.mounts.length;
+  };
+  assert.equal(await again(), 1);
+  world.mounts = [];
+  world.finishSyncs();
+  assert.deepEqual([await again(), await again()], [0, 0]);
+  world.arrays = [];
+  await again(() => true);
+  assert.equal(earlier.report.filesystems[0].mounted, false);
+  assert.equal(await again(), 1);
+});
