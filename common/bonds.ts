@@ -49,3 +49,6 @@ export function unpackBondReasons(report: NodeReport): NodeReport {
   }));
   return { ...report, bonds, problems };
 }
+
+/** These NICs have an internal switch, which may drop frames that come from the NIC's own MAC address. */
+export const pruningDrivers = /^(?:i40e|ice|mlx4_\w+|.*vf)$/;

@@ -1,10 +1,10 @@
 import { networkInterfaces } from "node:os";
 import { basename, join } from "node:path";
+import { pruningDrivers } from "../../common/bonds.ts";
 import { messageOf } from "../../common/errors.ts";
 import { shorten } from "../../common/shorten.ts";
 import { type BondToTest, type CableResult, type CablesTask, taskErrorLimit } from "../../common/tasks.ts";
 import { readText, realPath } from "../lib/files.ts";
-import { pruningDrivers } from "../probes/configured-bonds.ts";
 import { exchangeProbes, ownSender, type SendersAt } from "./cable-probes.ts";
 
 type Verdict = Pick<CableResult, "state" | "detail">;

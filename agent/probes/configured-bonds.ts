@@ -1,13 +1,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { bondsFile, type ConfiguredBond } from "../../common/bonds.ts";
+import { bondsFile, type ConfiguredBond, pruningDrivers } from "../../common/bonds.ts";
 import type { BondPortReport } from "../../common/contract.ts";
 import { parseJson } from "../../common/parse-json.ts";
 import { readText } from "../lib/files.ts";
 import type { BondState } from "./bonds.ts";
-
-/** These NICs have an internal switch, which may drop frames that come from the NIC's own MAC address. */
-export const pruningDrivers = /^(?:i40e|ice|mlx4_\w+|.*vf)$/;
 
 export function configuredBonds(root: string): readonly ConfiguredBond[] {
   const bonds = parseJson(readText(join(root, bondsFile)) ?? "[]");
