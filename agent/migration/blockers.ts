@@ -9,7 +9,7 @@ export type OpenResource = {
   locked?: boolean;
   /** A Unix socket with descriptors in its queue, which /proc does not show. */
   passesDescriptors?: boolean;
-  /** What remains of a deleted temporary file. */
+  /** A deleted temporary file still has this many links and bytes. */
   remains?: { links: number; bytes: number };
 };
 

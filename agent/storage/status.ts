@@ -23,7 +23,7 @@ export type StorageStatus = {
   watched?: Readonly<Record<string, WatchedArray>>;
 };
 
-/** What the last run knew of an array. With it, the agent describes a change at once, before the next run has finished. */
+/** This is the state of an array at the last run. With it, the agent describes a change at once, before the next run has finished. */
 export type WatchedArray = {
   /** Describes the disk of each member and spare, by partition name. */
   members: Readonly<Record<string, string>>;

@@ -9,7 +9,7 @@ export type ProblemRecord = KeyedProblem & {
   nodeId?: number;
   startedAtMs: number;
   endedAtMs?: number | undefined;
-  /** What the administrator was sent last: the severity of the open problem, or its end. */
+  /** The last message reported the problem with this severity, or as ended. */
   sent?: number | "ended" | undefined;
 };
 
