@@ -1,7 +1,8 @@
 // Builds the bundle of an npm installation. scripts/entry.sh runs this before the first command.
 import { existsSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
+import { rename } from "node:fs/promises";
 import { join } from "node:path";
+import { removeTree } from "../common/remove-tree.ts";
 import { installationRoot } from "../server/paths.ts";
 import { writeBundle } from "./bundle.ts";
 
@@ -15,5 +16,5 @@ try {
   // Two first commands can run at once; the slower one uses the other's bundle.
   if (!existsSync(bundle)) throw error;
 } finally {
-  await rm(unfinished, { recursive: true, force: true });
+  await removeTree(unfinished);
 }

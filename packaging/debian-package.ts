@@ -5,11 +5,11 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
-  rmSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
+import { removeTreeSync } from "../common/remove-tree.ts";
 import { hostArchitecture as architecture } from "../server/state/model/image-architecture.ts";
 import { nodeImagePackage } from "../server/state/model/arch.ts";
 import { installationRoot } from "../server/paths.ts";
@@ -90,7 +90,7 @@ async function build(release: Release, directory: string, wanted: DebianPackage)
     renameSync(`${file}.new`, file);
     return file;
   } finally {
-    for (const path of [join(tree, "DEBIAN"), `${file}.new`]) rmSync(path, { recursive: true, force: true });
+    for (const path of [join(tree, "DEBIAN"), `${file}.new`]) removeTreeSync(path);
   }
 }
 

@@ -1,8 +1,9 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { execa } from "execa";
+import { removeTreeSync } from "../common/remove-tree.ts";
 import { AppError } from "../server/base/lib/errors.ts";
 import { requireProgram } from "../server/base/os/processes.ts";
 import { describeError } from "../server/cli/output/problem.ts";
@@ -115,5 +116,5 @@ try {
   process.stderr.write(`${describeError(error)}\n`);
   process.exitCode = 1;
 } finally {
-  rmSync(work, { recursive: true, force: true });
+  removeTreeSync(work);
 }

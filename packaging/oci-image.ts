@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, statSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { execa } from "execa";
+import { removeTreeSync } from "../common/remove-tree.ts";
 import type { ImageDefinition } from "../server/nodes/image/definition.ts";
 import { fileDigest } from "../server/nodes/image/inputs.ts";
 import { runMmdebstrap } from "../server/nodes/image/mmdebstrap.ts";
@@ -94,7 +95,7 @@ export async function buildOciImage(
     renameSync(`${file}.new`, file);
     return file;
   } finally {
-    for (const path of [work, `${file}.new`]) rmSync(path, { recursive: true, force: true });
+    for (const path of [work, `${file}.new`]) removeTreeSync(path);
   }
 }
 

@@ -6,12 +6,12 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
-  rmSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
+import { removeTreeSync } from "../common/remove-tree.ts";
 import { installationRoot } from "../server/paths.ts";
 import { nodeImagePackage } from "../server/state/model/arch.ts";
 import { architectureNames, hostArchitecture } from "../server/state/model/image-architecture.ts";
@@ -112,12 +112,12 @@ async function wrap(
     renameSync(`${file}.new`, file);
     return file;
   } finally {
-    for (const path of [top, `${file}.new`]) rmSync(path, { recursive: true, force: true });
+    for (const path of [top, `${file}.new`]) removeTreeSync(path);
   }
 }
 
 function useLayoutOfEl(files: string): void {
-  rmSync(join(files, "usr/share/lintian"), { recursive: true, force: true });
+  removeTreeSync(join(files, "usr/share/lintian"));
   const completions = join(files, "usr/share/zsh/vendor-completions");
   if (lstatSync(completions, { throwIfNoEntry: false }) !== undefined)
     renameSync(completions, join(files, "usr/share/zsh/site-functions"));

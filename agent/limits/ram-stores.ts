@@ -1,5 +1,6 @@
 import { constants, type Stats, type StatsFs, statfsSync } from "node:fs";
 import { lstat, open, readdir } from "node:fs/promises";
+import { removeTree } from "../../common/remove-tree.ts";
 import { orUndefined } from "../../common/errors.ts";
 import { sum } from "../../common/sum.ts";
 import { runProgram } from "../lib/run-program.ts";
@@ -17,11 +18,8 @@ export type RamStore = {
 
 const tmpfsMagic = 0x0102_1994;
 
-/** The removal runs without the user's groups, which it does not need. */
-const noGroup = 65_534;
-
 /** The paths are bytes, because a file name need not be UTF-8. */
-type Tree = { uid: number; path: Buffer; isDirectory: boolean };
+type Tree = { uid: number; path: Buffer };
 
 /** `trees` are the largest files and directories that contain nothing of another user. */
 type Owned = { bytes: number; inodes: number; trees: Tree[]; hasMount: boolean };
@@ -51,7 +49,7 @@ export function tmpfsStore(directory: string): RamStore {
         uid,
         bytes: owned.bytes,
         share: Math.max(owned.bytes / (now.blocks * now.bsize), owned.inodes / now.files),
-        remove: () => removeAs(uid, owned),
+        remove: () => removeOwned(directory, uid, owned),
       }));
     },
   };
@@ -88,8 +86,8 @@ async function ownersIn(directory: string): Promise<Map<number, Owned>> {
       owned.bytes += (stats.blocks * 512) / (isDirectory ? 1 : stats.nlink);
       owned.inodes += 1;
       const isTree = !isDirectory || (await visit(path, uid, (stats.mode & 0o022) !== 0, held));
-      // A path that begins with a descriptor means nothing to another process.
-      if (isTree && uid !== 0 && held === 0) trees.push({ uid, path, isDirectory });
+      // A path that begins with a descriptor is invalid after the walk.
+      if (isTree && uid !== 0 && held === 0) trees.push({ uid, path });
       isWhole &&= isTree && uid === holder;
     }
     if (!isWhole) for (const tree of trees) ownedBy(tree.uid).trees.push(tree);
@@ -112,16 +110,12 @@ async function* entriesOf(directory: Buffer): AsyncGenerator<{ path: Buffer; sta
     );
 }
 
-/** The programs run as the owner, so that a link that is swapped in meanwhile cannot lead them to another user's files. */
-async function removeAs(uid: number, { trees }: Owned): Promise<void> {
-  const each = (list: readonly Tree[], ...command: string[]): Promise<unknown> =>
-    runProgram(["xargs", "-0", "-r", ...command], {
-      input: Buffer.concat(list.flatMap(({ path }) => [path, Buffer.alloc(1)])),
-      user: { uid, gid: noGroup },
-    });
-  const directories = trees.filter(({ isDirectory }) => isDirectory);
-  await each(directories, "chmod", "-R", "u+rwX");
-  await each(trees, "rm", "-rf");
+/** What cannot be removed stays, and counts again at the next check. */
+async function removeOwned(within: string, owner: number, { trees }: Owned): Promise<void> {
+  for (let start = 0; start < trees.length; start += entriesAtOnce) {
+    const batch = trees.slice(start, start + entriesAtOnce);
+    await Promise.allSettled(batch.map(({ path }) => removeTree(path, { within, owner })));
+  }
 }
 
 type Row = (column: string) => number;

@@ -1,11 +1,11 @@
-/** Copies a job's temporary files to the target of a move. tar and rm run as the job's owner, so that a link cannot lead them to other files. */
+/** Copies a job's temporary files to the target of a move. tar runs as the job's owner, so that a link cannot lead it to other files. */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import { lchownSync, mkdirSync, statfsSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { removeTree } from "../../common/remove-tree.ts";
 import { messageOf } from "../../common/errors.ts";
 import type { Owner } from "../jobs/host.ts";
-import { runProgram } from "../lib/run-program.ts";
 import type { Channel } from "../peers/channel.ts";
 import { type TemporaryTree, totalOf, treeOf } from "./local-files.ts";
 import { moveMessage } from "./protocol.ts";
@@ -76,11 +76,8 @@ export async function sendTrees(
 }
 
 /** Never rejects. A file that remains only keeps this job from moving to this node. */
-export async function removeTrees(trees: readonly TemporaryTree[], { uid, gid }: Owner): Promise<void> {
-  if (trees.length === 0) return;
-  const script = 'rm -rf --one-file-system "$@" || { chmod -R u+rwX "$@"; rm -rf --one-file-system "$@"; }';
-  const argv = ["sh", "-c", script, "sh", ...trees.map(({ path }) => path)];
-  await Promise.try(() => runProgram(argv, { user: { uid, gid }, limitMs: 60_000 })).catch(() => undefined);
+export async function removeTrees(trees: readonly TemporaryTree[], { uid }: Owner): Promise<void> {
+  for (const { path } of trees) await removeTree(path, { owner: uid }).catch(() => undefined);
 }
 
 /** Creates the files on the target. */

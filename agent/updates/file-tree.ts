@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { constants, existsSync, promises as fs, renameSync, rmdirSync, rmSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
+import { removeTree } from "../../common/remove-tree.ts";
 import { errnoOf, messageOf } from "../../common/errors.ts";
 import { failureText, type Run } from "../lib/run-program.ts";
 
@@ -67,7 +68,7 @@ export class FileTree implements AsyncDisposable {
         throw new Error(`cannot read the image's file: ${failureText("unshare", result)}`);
       return await this.#entryAt(`${scratch}/file`);
     } finally {
-      await fs.rm(scratch, { recursive: true, force: true });
+      await removeTree(scratch);
     }
   }
 

@@ -1,9 +1,10 @@
 import { once } from "node:events";
 import { accessSync, constants } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp } from "node:fs/promises";
 import http from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { removeTree } from "../../common/remove-tree.ts";
 import { createApi } from "../admin/api/server.ts";
 import { openCore } from "../wiring/core.ts";
 import type { Config } from "../state/config/config.ts";
@@ -45,7 +46,7 @@ export async function openOffline(config: Config, log: Log): Promise<Offline> {
     server.listen(socket);
     await once(server, "listening");
   } catch (error) {
-    await Promise.all([core.close(), rm(directory, { recursive: true, force: true })]);
+    await Promise.all([core.close(), removeTree(directory)]);
     throw error;
   }
   return {
@@ -54,7 +55,7 @@ export async function openOffline(config: Config, log: Log): Promise<Offline> {
       server.close();
       server.closeAllConnections();
       await core.close();
-      await rm(directory, { recursive: true, force: true });
+      await removeTree(directory);
     },
   };
 }

@@ -1,6 +1,6 @@
-import { rmSync } from "node:fs";
 import { Agent } from "node:https";
 import { join } from "node:path";
+import { removeTreeSync } from "../../common/remove-tree.ts";
 import type { Config } from "../state/config/config.ts";
 import { messageOf } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
@@ -242,7 +242,6 @@ export class MemberMachine {
 export function removeEtcdData(stateDirectory: string, keptSeatId?: string): void {
   const { directory } = memberFiles(stateDirectory);
   for (const name of listOrEmpty(directory)) {
-    if (name.startsWith("etcd-") && name !== `etcd-${keptSeatId}`)
-      rmSync(join(directory, name), { recursive: true, force: true });
+    if (name.startsWith("etcd-") && name !== `etcd-${keptSeatId}`) removeTreeSync(join(directory, name));
   }
 }

@@ -1,6 +1,7 @@
 // The changes between a single head, a member and a removed member. Each writes the files while `provision serve` is
 // between two runs. The membership file is the point of no return, so an interruption leaves one state or the other.
 import { rmSync } from "node:fs";
+import { removeTreeSync } from "../../common/remove-tree.ts";
 import type { Config } from "../state/config/config.ts";
 import { run } from "../base/os/processes.ts";
 import { generateIssuer, issueCredentials, publicKeyOf, writeCredentials } from "./certificates.ts";
@@ -53,7 +54,7 @@ export function continueAlone(stateDirectory: string, membership: Membership): v
 export async function dissolve(config: Config): Promise<void> {
   const files = memberFiles(config.stateDirectory);
   rmSync(files.membership);
-  rmSync(files.directory, { recursive: true });
+  removeTreeSync(files.directory);
   removeSourceMarker(config.stateDirectory);
   for (const address of movingAddresses(config))
     await run(["ip", "address", "replace", address, "dev", config.interface]);

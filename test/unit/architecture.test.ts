@@ -175,7 +175,7 @@ const ioPackages =
 
 /** Folders of pure logic, each with the only files in it that may import an I/O module. */
 const ioFiles: Readonly<Record<string, readonly string[]>> = {
-  common: ["head-tls.ts", "locale-data.ts"],
+  common: ["head-tls.ts", "locale-data.ts", "remove-tree.ts"],
   "server/base/lib": [],
   "server/state/model": [],
   "server/state/config": ["export-directory.ts", "head-name.ts", "load.ts", "machine.ts"],
@@ -356,7 +356,11 @@ test("in folders of pure logic, only the listed files do I/O", () => {
     const allowed = ioFiles[folder]?.map((name) => `${folder}/${name}`);
     if (allowed === undefined || isIn(file, allowed)) return [];
     return [...packages, ...imports]
-      .filter((name) => ioPackages.test(name) || isIn(name, ["server/base/os", "agent/lib/files.ts"]))
+      .filter(
+        (name) =>
+          ioPackages.test(name) ||
+          isIn(name, ["server/base/os", "agent/lib/files.ts", "common/remove-tree.ts"]),
+      )
       .map((name) => `${file} imports ${name}`);
   });
   assert.deepEqual(violations, []);
@@ -456,6 +460,47 @@ test("the shared mechanisms that CONTRIBUTING.md lists are not written again", (
       .map(({ use }) => `${file}: use ${use}`),
   );
   assert.deepEqual(violations, []);
+});
+
+/** Node's own recursive removals, and those of programs in a script or an argument list. */
+const recursiveRemovals = [
+  /\brm(?:dir)?(?:Sync)?\([^;]*\brecursive\b/,
+  /\brm(?:dir)?(?:Sync)?\((?:[^;(),]|\([^;()]*\))+,\s*(?:\w|\{[^}]*\.\.\.)/,
+  /\brm(?:Sync)? as \w|\bmkdtempDisposable/,
+  /\brm["',\s[]+(?:[^\s;&|]+[ ,]+["']?|"[^"]*",\s*")*?(?:-[a-zA-Z]*[rR][a-zA-Z]*|--recursive)\b/,
+  /[\s"']-delete\b|-exec(?:dir)?["',\s]+rm\b/,
+  /\brsync\b[^;]*--(?:del|remove-source-files)|--recursive-unlink/,
+];
+
+const removesTrees = (code: string): boolean => recursiveRemovals.some((pattern) => pattern.test(code));
+
+test("the search for recursive removals finds each form, and accepts the removal of one file", () => {
+  const forms = [
+    "fs.rmSync(join(a, b), {\n force: true,\n recursive: isCopy });",
+    "await rm(join(a, b), options);",
+    "mkdtempDisposableSync(a)",
+    'execa("rm", ["-f", "-R", a])',
+    "`cd a && /bin/rm -fr b`",
+    "`rm a --recursive`",
+    '["find", a, "-delete"]',
+    "`find a -exec rm {} +`",
+    '["rsync", "-a", "--delete-after"]',
+  ];
+  assert.deepEqual(forms.filter(removesTrees), forms);
+  assert.ok(
+    !removesTrees(
+      "rmSync(join(a, b), { force: true }); mkdirSync(a, { recursive: true }); `rm -f a; cp -r b c`",
+    ),
+  );
+});
+
+test("only removeTree removes recursively", () => {
+  const packaging = globSync("{packaging,scripts}/**/*.ts", { cwd: root }).map(readSource);
+  assert.deepEqual(
+    [...sources, ...packaging].filter(({ code }) => removesTrees(code)).map(({ file }) => file),
+    // This file prints advice for a rack cache, on which Provision is not installed.
+    ["server/state/model/rack-cache.ts"],
+  );
 });
 
 test("there are no barrel files, catch-all files or deeply nested folders", () => {

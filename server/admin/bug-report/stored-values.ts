@@ -1,7 +1,8 @@
-import { copyFileSync, existsSync, mkdtempDisposableSync, statSync } from "node:fs";
+import { copyFileSync, existsSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { removeTreeSync, scratchDirectory } from "../../../common/remove-tree.ts";
 import { orUndefined } from "../../base/lib/errors.ts";
 import { freeBytes, memoryDirectory } from "../../base/os/files.ts";
 import { databaseFile } from "../../state/store/state-files.ts";
@@ -22,11 +23,11 @@ export function visitStoredValues(
   const bytes = statSync(file).size + (statSync(`${file}-wal`, { throwIfNoEntry: false })?.size ?? 0);
   // Memory is preferred, because the copy has secrets and the disk may be full.
   const parent = (freeBytes(memoryDirectory) ?? 0) > 2 * bytes ? memoryDirectory : tmpdir();
-  using directory = mkdtempDisposableSync(join(parent, "provision-report-"));
+  using directory = scratchDirectory(join(parent, "provision-report-"));
   using database = new DatabaseSync(copyDatabase(file, directory.path));
   const tables = database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all();
   // SQLite now has the files open. Without their names, they disappear even if this process is killed.
-  directory.remove();
+  removeTreeSync(directory.path);
   if (tables.length === 0) throw new Error(`${file} is empty`);
   for (const table of tables.map(({ name }) => String(name))) {
     if (isPublicRecord(table) || table.startsWith("sqlite_")) continue;

@@ -1,4 +1,4 @@
-import { rm } from "node:fs/promises";
+import { removeTree } from "../../../common/remove-tree.ts";
 import type { Data } from "./data.ts";
 import { removeEmptyDirectory } from "./directory-changes.ts";
 import { fileState, removeFile, writeState } from "./files.ts";
@@ -14,7 +14,7 @@ export async function purgeData(session: Session, { trees, directories }: Data):
   const { root } = session;
   for (const path of trees) {
     session.signal.throwIfAborted();
-    if (!session.dryRun) await rm(root.locate(path), { recursive: true, force: true });
+    if (!session.dryRun) await removeTree(root.locate(path));
     session.removed.add(root.locate(path));
     session.report({ action: "remove", type: "data", name: path });
   }

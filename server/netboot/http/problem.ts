@@ -1,4 +1,5 @@
 import type { ErrorRequestHandler, Response } from "express";
+import { TreeRemovalError } from "../../../common/remove-tree.ts";
 import { AppError, httpStatusOf, messageOf, toErrorDetail } from "../../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
@@ -46,6 +47,7 @@ function withoutQuotedJson(error: unknown): string {
 /** Converts the refusals of express and its body parser. Any other error that is not an AppError is a defect. */
 function asAppError(error: unknown): AppError | undefined {
   if (error instanceof AppError) return error;
+  if (error instanceof TreeRemovalError) return new AppError("environment", error.message);
   const { type, limit } = Object(error) as { type?: unknown; limit?: unknown };
   if (type === "entity.too.large" && typeof limit === "number")
     return new AppError("invalid", `the request body ${exceedsLimit(limit, "bytes")}`);

@@ -1,5 +1,6 @@
 import { chmodSync, existsSync, mkdirSync, readlinkSync, realpathSync, rmSync, statSync } from "node:fs";
 import path from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import type { Config } from "../../state/config/config.ts";
 import { exportObstacle } from "../../state/config/export-directory.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
@@ -114,7 +115,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       if (omitted !== undefined) log.error({ problem: omitted }, "some directories are not exported");
       prepareDirectories(exports);
       // Ganesha would otherwise refuse to open files until the clients of this head's last term are back.
-      if (isMember) rmSync(recoveryDirectory(directory), { recursive: true, force: true });
+      if (isMember) removeTreeSync(recoveryDirectory(directory));
       // The mounts come first, because a server without them would tell the nodes that their root no longer exists.
       const mountsRoots = roots !== undefined && needsRootMounts(roots.mounts, nodes, directory);
       if (mountsRoots) await roots.mounts.start({ wanted: roots.wanted, exports, run, log });

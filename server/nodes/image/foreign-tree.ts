@@ -12,12 +12,12 @@ import {
   readFileSync,
   readlinkSync,
   readSync,
-  rmSync,
   type Stats,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { escapeControls } from "../../../common/escape-controls.ts";
 import { AppError, orUndefined } from "../../base/lib/errors.ts";
 import { entriesBelow } from "./walk.ts";
@@ -72,7 +72,7 @@ export function removeInvalidNames(root: string): string[] {
     for (const entry of readdirSync(parent, { withFileTypes: true, encoding: "buffer" })) {
       const place = path.join(directory, entry.name.toString());
       if (!isUtf8(entry.name)) {
-        rmSync(Buffer.concat([Buffer.from(parent), entry.name]), { recursive: true });
+        removeTreeSync(Buffer.concat([Buffer.from(parent), entry.name]));
         removed.push(place);
       } else if (entry.isDirectory()) directories.push(place);
     }
@@ -191,7 +191,7 @@ export class Tree {
   /** Removes a file, a symbolic link, or a directory with its contents. */
   remove(place: string): void {
     const entry = this.#entry(place);
-    if (entry !== undefined) rmSync(entry, { recursive: true, force: true });
+    if (entry !== undefined) removeTreeSync(entry);
   }
 
   /** Creates a directory and its parents, and returns its path on the head. Existing directories keep their modes. */
@@ -222,7 +222,7 @@ export class Tree {
     this.makeDirectory(path.dirname(place));
     const entry = this.#entry(place);
     if (entry === undefined) throw new AppError("invalid", `${place} is not a valid path in the image`);
-    rmSync(entry, { recursive: true, force: true });
+    removeTreeSync(entry);
     return entry;
   }
 }

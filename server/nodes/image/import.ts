@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
-import { chmodSync, rmSync } from "node:fs";
+import { chmodSync } from "node:fs";
 import path from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { ImageArchitecture } from "../../state/model/image-architecture.ts";
@@ -180,7 +181,7 @@ async function customize(
     { all: true, stdin: "ignore", cancelSignal: signal },
   );
   signal.throwIfAborted();
-  rmSync(shared, { recursive: true });
+  removeTreeSync(shared);
   if (result.failed) {
     const words = lastWords(result.all.split("\n")).map((line) => `  ${line}`);
     throw new AppError(

@@ -1,5 +1,7 @@
-import { type WriteStream, createWriteStream, rmSync } from "node:fs";
+import { type WriteStream, createWriteStream } from "node:fs";
 import path from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
+import { Tree } from "./foreign-tree.ts";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { shellQuoted } from "../../base/lib/shell-quote.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
@@ -48,8 +50,10 @@ export async function runMmdebstrap(run: MmdebstrapRun): Promise<void> {
   try {
     const mirrors = writeHostMirrors(directory, run.mirrors);
     await runWith(run, mirrors, mirrors.length === 0 ? undefined : directory);
+    const tree = new Tree(run.root);
+    for (const place of ["/var/cache/apt", "/var/lib/apt/lists"]) tree.remove(place);
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    removeTreeSync(directory);
   }
 }
 
@@ -142,7 +146,6 @@ export function mmdebstrapArguments(
     // mmdebstrap cleans up with this machine's apt-get and a configuration file in the tree's /tmp. If customize.sh has
     // emptied /tmp, that would delete this machine's package lists, or fail while apt is running here.
     "--skip=cleanup/apt",
-    `${hook}=rm -rf "$1/var/cache/apt" "$1/var/lib/apt/lists"`,
     definition.suite,
     run.root,
   ];

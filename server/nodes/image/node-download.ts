@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
-import { chmod, mkdir, mkdtempDisposable, rename } from "node:fs/promises";
+import { chmod, mkdir, rename } from "node:fs/promises";
 import path from "node:path";
+import { scratchDirectory } from "../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { pinnedNode } from "../../paths.ts";
@@ -44,7 +45,7 @@ export async function downloadNode(file: string, wanted: NodePackage, context: C
   context.onStart?.();
   try {
     await mkdir(path.dirname(file), { recursive: true });
-    await using scratch = await mkdtempDisposable(path.join(path.dirname(file), ".download-"));
+    await using scratch = scratchDirectory(path.join(path.dirname(file), ".download-"));
     const archive = await fetchArchive(scratch.path, wanted, context);
     const binary = path.join(scratch.path, "node");
     // The archive is not verified yet, so tar writes no file under a name from it.

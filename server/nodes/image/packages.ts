@@ -1,6 +1,7 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { distributionOf } from "./distribution.ts";
 import { lastWords } from "./failure.ts";
@@ -62,7 +63,7 @@ export async function packagesOf(
     },
     { stdin: "ignore", cancelSignal: signal, killSignal: "SIGKILL" },
   );
-  rmSync(shared, { recursive: true });
+  removeTreeSync(shared);
   signal.throwIfAborted();
   if (result.failed) {
     const reason = lastWords(result.stderr.split("\n")).map((line) => `  ${line}`);

@@ -1,6 +1,6 @@
 import { readdirSync, renameSync } from "node:fs";
-import { rm } from "node:fs/promises";
 import path from "node:path";
+import { removeTree } from "../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 
@@ -12,7 +12,7 @@ const prefix = ".removing-";
 /** From one moment to the next all of them are gone, so that nobody can begin to use one; then, off the event loop, their files. */
 export async function removeVersions(store: string, versions: readonly VersionName[]): Promise<void> {
   const doomed = versions.map((version) => takeAway(store, version));
-  for (const directory of doomed) await rm(directory, { recursive: true, force: true });
+  for (const directory of doomed) await removeTree(directory);
 }
 
 function takeAway(store: string, { name, version }: VersionName): string {
@@ -32,7 +32,7 @@ function takeAway(store: string, { name, version }: VersionName): string {
 export async function sweepRemovals(store: string, names: readonly string[]): Promise<void> {
   for (const directory of names.map((name) => path.join(store, name))) {
     for (const entry of readdirSync(directory).filter((each) => each.startsWith(prefix))) {
-      await rm(path.join(directory, entry), { recursive: true, force: true });
+      await removeTree(path.join(directory, entry));
     }
   }
 }

@@ -1,5 +1,6 @@
-import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import path from "node:path";
+import { scratchDirectory } from "../../../common/remove-tree.ts";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { notInstalled } from "../../base/os/system-packages.ts";
@@ -34,7 +35,7 @@ const highestPriority = 32_767;
 /** Packs the tree into a squashfs (mksquashfs(1)). */
 export async function packSquashfs(job: SquashfsJob): Promise<void> {
   const { PATH } = job.environment;
-  using scratch = mkdtempDisposableSync(`${job.file}.`);
+  using scratch = scratchDirectory(`${job.file}.`);
   const sortFile = path.join(scratch.path, "order");
   const order = job.first
     .slice(0, highestPriority)

@@ -9,6 +9,7 @@ import {
   statSync,
 } from "node:fs";
 import path from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import type { ImageArchitecture } from "../../state/model/image-architecture.ts";
 import { execa } from "../../base/os/execa.ts";
@@ -105,7 +106,7 @@ export async function unpack(job: Unpacking): Promise<string[]> {
       break;
     }
   }
-  rmSync(scratch, { recursive: true });
+  removeTreeSync(scratch);
   if (!lstatSync(root).isDirectory()) throw new AppError("invalid", "the unpacked source is not a directory");
   const invalidNames = removeInvalidNames(root);
   const mounts = copied === undefined ? [] : otherFileSystems(copied, root);
@@ -210,7 +211,7 @@ async function unpackOci(layout: string, image: SavedImage, job: Unpacking): Pro
     await copyImage(["--dest-decompress", "oci:selected", "dir:plain"], job);
     name = "converted";
     await copyImage(["--dest-oci-accept-uncompressed-layers", "dir:plain", `oci:${name}:import`], job);
-    rmSync(path.join(workspace, "plain"), { recursive: true });
+    removeTreeSync(path.join(workspace, "plain"));
   }
   await runProgram("umoci", ["unpack", "--image", `${name}:import`, "bundle"], "umoci", job);
   renameSync(path.join(workspace, "bundle/rootfs"), root);

@@ -1,5 +1,6 @@
-import { mkdirSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import path from "node:path";
+import { removeTree } from "../../../common/remove-tree.ts";
 import { AppError, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { execa } from "../../base/os/execa.ts";
@@ -76,10 +77,10 @@ export async function removeWorkspace(directory: string): Promise<void> {
   const left = mountsBelow(directory);
   if (left.length > 0) {
     throw new AppError("environment", `cannot remove ${directory}: failed to unmount ${left.join(", ")}`, {
-      hint: `stop the processes that use it ("fuser -vm ${left[0]}"), then: umount -R ${directory}; rm -r ${directory}`,
+      hint: `stop the processes that use it ("fuser -vm ${left[0]}"), and unmount it; the next build removes the directory`,
     });
   }
-  rmSync(directory, { recursive: true, force: true });
+  await removeTree(directory);
 }
 
 /** Anybody may look into the store, the NFS server must; only its owner may write. */
@@ -121,6 +122,8 @@ function startTicksOf(pid: number): number | undefined {
 }
 
 export function mountsBelow(directory: string): string[] {
+  // The kernel lists real paths. The last part is not resolved, because what a link points to is not below the link.
+  const parent = orUndefined(() => realpathSync(path.dirname(directory))) ?? path.dirname(directory);
   return readFileSync("/proc/self/mountinfo", "utf8")
     .split("\n")
     .map((line) =>
@@ -128,5 +131,5 @@ export function mountsBelow(directory: string): string[] {
         return String.fromCharCode(Number.parseInt(octal, 8));
       }),
     )
-    .filter((mount) => mount.startsWith(`${directory}/`));
+    .filter((mount) => mount.startsWith(path.join(parent, path.basename(directory), "/")));
 }

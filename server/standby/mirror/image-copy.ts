@@ -1,8 +1,8 @@
 // Copies an image version between the heads as a tar stream.
 import { existsSync, mkdirSync, readFileSync, renameSync, statfsSync } from "node:fs";
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
+import { removeTree } from "../../../common/remove-tree.ts";
 import { formatBytes } from "../../../common/sizes.ts";
 import { type Manifest, versionFiles } from "../../nodes/image/manifest.ts";
 import { removeVersions } from "../../nodes/image/removal.ts";
@@ -46,7 +46,7 @@ export async function receiveVersion(
 ): Promise<void> {
   const { name, version, bytes, squashfsBytes = 0 } = JSON.parse(manifest.toString()) as Manifest;
   const [draft, directory] = [join(store, draftName), join(store, name, version)];
-  await rm(draft, { recursive: true, force: true });
+  await removeTree(draft);
   mkdirSync(join(store, name), { recursive: true, mode: 0o755 });
   checkSpace(store, storedBytes({ bytes, squashfsBytes }) + reservedBytes);
   try {
@@ -62,7 +62,7 @@ export async function receiveVersion(
     renameSync(draft, directory);
     await flush(join(store, name));
   } finally {
-    await rm(draft, { recursive: true, force: true });
+    await removeTree(draft);
   }
 }
 

@@ -44,5 +44,5 @@ export const defaultCacheDirectory = "/var/cache/provision-rack";
 
 /** Returns the remedy for a damaged file in a cache. nginx downloads a missing file again and needs no restart. */
 export function emptyCacheFix(name: string): string {
-  return `empty the cache ${name}; on that machine: find ${defaultCacheDirectory} -type f -delete`;
+  return `empty the cache ${name}; on that machine: find ${defaultCacheDirectory} -xdev -type f -delete`;
 }

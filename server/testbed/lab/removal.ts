@@ -1,4 +1,5 @@
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { namespaceExists, processesIn, removeNamespace } from "../../state/host/namespace.ts";
 import { maxMachines } from "./addresses.ts";
 import { bmcNamespace, labMembers, type LabPaths, memberPaths } from "./paths.ts";
@@ -37,7 +38,7 @@ export async function removeLab(paths: LabPaths): Promise<boolean> {
   // The members get no time: each would only wait for the others.
   for (const namespace of members) await endNamespace(namespace, 0);
   await endNamespace(paths.namespace, patienceMs);
-  for (const directory of directories) rmSync(directory, { recursive: true, force: true });
+  for (const directory of directories) removeTreeSync(directory);
   return found;
 }
 

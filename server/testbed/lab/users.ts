@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { removeTree } from "../../../common/remove-tree.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { isRunning } from "../../base/os/processes.ts";
@@ -43,7 +44,7 @@ const addScript = `useradd -l --create-home --home-dir "/home/$1" --shell /bin/b
 install -d -m 0700 -o "$1" -g "$1" "/home/$1/.ssh" && install -m 0600 -o "$1" -g "$1" "$2" "/home/$1/.ssh/authorized_keys"`;
 
 /** `userdel --remove` would also delete a mailbox of this name on the host. */
-const removeScript = `userdel --force -- "$1" && rm -rf --one-file-system -- "/home/$1"`;
+const removeScript = `userdel --force -- "$1"`;
 
 /** Adds a user with a home directory that accepts the lab's SSH key, and waits until the running nodes have the account. */
 export async function labAddUser(name: string, user: string, context: Context): Promise<LabUserChange> {
@@ -66,6 +67,7 @@ export async function labRemoveUser(name: string, user: string, context: Context
   if (row?.[5] !== `/home/${user}`)
     throw new AppError("not-found", `the lab has no user ${user} with a home directory`);
   const behind = await change(paths, [removeScript, "sh", user], context);
+  await removeTree(`${paths.home}/${user}`);
   return { user, uid: Number(row[2]), home: `${paths.home}/${user}`, behind };
 }
 

@@ -8,6 +8,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import type { Config } from "../../state/config/config.ts";
 import { parseConfig } from "../../state/config/load.ts";
 import { AppError } from "../../base/lib/errors.ts";
@@ -209,7 +210,7 @@ async function remove(paths: Paths): Promise<void> {
     await endProcesses(await processesIn(namespace), patienceMs);
     await removeNamespace(namespace);
   }
-  rmSync(paths.directory, { recursive: true, force: true });
+  removeTreeSync(paths.directory);
 }
 
 /** Removes sandboxes that were left behind by simulations that were killed. */

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, renameSync } from "node:fs";
 import path from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { customizeScript, type ImageDefinition, systemdInit } from "../../nodes/image/definition.ts";
 import { runMmdebstrap } from "../../nodes/image/mmdebstrap.ts";
 import { type BuildProgress, createProgressReader } from "../../nodes/image/progress.ts";
@@ -75,7 +76,7 @@ export async function withBaseRoot(
       const outdated = path.join(workspace, "outdated");
       if (existsSync(root)) renameSync(root, outdated);
       renameSync(built, root);
-      rmSync(outdated, { recursive: true, force: true });
+      removeTreeSync(outdated);
     }
     await use(root, workspace);
   } finally {

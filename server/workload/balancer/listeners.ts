@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "../../../common/remove-tree.ts";
 import { messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import { endpointsOverlap, type HttpService, parseListen } from "../../state/model/http-service.ts";
 import { readJson, readOrEmpty, replaceFile } from "../../base/os/files.ts";
@@ -113,7 +113,7 @@ async function tlsErrors(
   listener: Listener & { pemFile: string },
   pem: string,
 ): Promise<ValidationError[]> {
-  await using directory = await mkdtempDisposable(join(tmpdir(), "provision-frontend-"));
+  await using directory = scratchDirectory(join(tmpdir(), "provision-frontend-"));
   writeFileSync(join(directory.path, listener.pemFile), pem, { mode: 0o600 });
   return await checkConfig(
     program,

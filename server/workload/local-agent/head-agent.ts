@@ -2,6 +2,7 @@ import { createHash, generateKeyPairSync } from "node:crypto";
 import { existsSync, mkdirSync, realpathSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
 import { dirname, join } from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import type { HeadLine } from "../../../agent/membership/head-role.ts";
 import { authoritiesVersion } from "../../../common/secrets.ts";
 import type { Config } from "../../state/config/config.ts";
@@ -104,7 +105,8 @@ function linkBesideSocket(directory: string, { config, log }: HeadAgentDeps): vo
     mkdirSync(dirname(link), { recursive: true, mode: 0o755 });
     // Earlier releases followed the link in backups and for the standby, which left a copy of the programs in its place.
     const isCopy = existsSync(join(link, agentBundle));
-    rmSync(link, { force: true, recursive: isCopy });
+    if (isCopy) removeTreeSync(link);
+    else rmSync(link, { force: true });
     symlinkSync(directory, link);
   }
   if ((statSync(config.stateDirectory).mode & 0o001) === 0)

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "../../../common/remove-tree.ts";
 import { resolveInside } from "../../nodes/image/foreign-tree.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { shellQuoted } from "../../base/lib/shell-quote.ts";
@@ -134,7 +134,7 @@ export async function syntaxError(
   image: SlurmImageRoot,
   conf: string,
 ): Promise<string | undefined> {
-  await using directory = await mkdtempDisposable(join(tmpdir(), "provision-slurm-"));
+  await using directory = scratchDirectory(join(tmpdir(), "provision-slurm-"));
   const file = join(directory.path, "slurm.conf");
   writeFileSync(file, clientConf(layout, image, conf));
   const [loader = "", ...options] = loaderCommand(image).words;

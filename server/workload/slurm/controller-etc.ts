@@ -1,5 +1,6 @@
-import { lstatSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { lstatSync, readdirSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { listOrEmpty, replaceFile } from "../../base/os/files.ts";
 import { makeDirectory } from "./files.ts";
 import { contentOf, generatedInEtc, type SiteFile } from "./site.ts";
@@ -13,7 +14,7 @@ export const imagePlace = "/run/image";
  */
 export function fillEtc(etc: string, root: string, files: readonly SiteFile[]): void {
   for (const name of readdirSync(etc).filter((each) => !generatedInEtc.includes(each)))
-    rmSync(join(etc, name), { recursive: true });
+    removeTreeSync(join(etc, name));
   for (const file of files) {
     makeDirectory(dirname(join(etc, file.name)), 0o755);
     replaceFile(join(etc, file.name), contentOf(file), { mode: file.mode });

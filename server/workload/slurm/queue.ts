@@ -1,7 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
-import { cp, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { cp, readFile, rename, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { removeTree } from "../../../common/remove-tree.ts";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { flush, readIfExists, replaceFile } from "../../base/os/files.ts";
 import { run } from "../../base/os/processes.ts";
@@ -67,12 +68,12 @@ async function moveToExternal({ path, localPath }: Place, expected: string | und
   if ((await exists(path)) || !(await exists(localPath))) return;
   if (expected !== undefined && (await idOf(localPath)) !== expected) return;
   const draft = `${path}.new`;
-  await rm(draft, { recursive: true, force: true });
+  await removeTree(draft);
   await cp(localPath, draft, { recursive: true });
   await run(["sync", "-f", draft]);
   await rename(draft, path);
   await flush(dirname(path));
-  await rm(localPath, { recursive: true });
+  await removeTree(localPath);
 }
 
 async function mark({ path, id }: Place, value: string): Promise<void> {

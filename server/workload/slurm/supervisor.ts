@@ -1,7 +1,6 @@
-import { rmSync } from "node:fs";
-import { rm } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
 import pLimit from "p-limit";
+import { removeTree, removeTreeSync } from "../../../common/remove-tree.ts";
 import { type Accounts, noAccounts } from "../../../common/accounts.ts";
 import { monotonicClock } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
@@ -156,7 +155,7 @@ export class SlurmSupervisor {
     await (await this.#loop)?.stop();
     await this.#stopController("the head has stopped");
     await this.#external.stop();
-    rmSync(this.#deps.cluster.layout.runtime, { recursive: true, force: true });
+    removeTreeSync(this.#deps.cluster.layout.runtime);
   }
 
   status(): { running: boolean; detail: string } {
@@ -361,10 +360,9 @@ export class SlurmSupervisor {
     if (!this.#hasFiles) return;
     const { layout } = this.#deps.cluster;
     await this.#stopController(disabled);
-    for (const directory of [layout.runtime, layout.state])
-      rmSync(directory, { recursive: true, force: true });
+    for (const directory of [layout.runtime, layout.state]) removeTreeSync(directory);
     // The queue can be on a file server that does not respond.
-    await rm(layout.queue, { recursive: true, force: true });
+    await removeTree(layout.queue);
     this.#writeAccounts.invalidate();
     this.#lacksImage = false;
     this.#imageProblem = undefined;

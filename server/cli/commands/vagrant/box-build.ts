@@ -1,5 +1,6 @@
-import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdtempSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { buildImage } from "../../../nodes/image/build.ts";
 import type { BuildProgress } from "../../../nodes/image/progress.ts";
 import { createImageCatalog } from "../../../nodes/image/versions.ts";
@@ -90,7 +91,7 @@ export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
   } finally {
     clearInterval(timer);
     report.end();
-    rmSync(directory, { recursive: true, force: true });
+    removeTreeSync(directory);
   }
 }
 

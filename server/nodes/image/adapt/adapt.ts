@@ -1,6 +1,6 @@
-import { mkdtempDisposableSync } from "node:fs";
 import path from "node:path";
 import { gunzipSync } from "node:zlib";
+import { scratchDirectory } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { ImageVersion } from "../../../state/model/image.ts";
 import { imageDefinitions } from "../../../paths.ts";
@@ -125,7 +125,7 @@ async function indexModules(
     tree.remove(file);
   }
   if (isIndexCurrent(tree, kernel)) return;
-  using shared = mkdtempDisposableSync(path.join(path.dirname(tree.root), ".shared-"));
+  using shared = scratchDirectory(path.join(path.dirname(tree.root), ".shared-"));
   const result = await runInside(
     {
       root: tree.root,

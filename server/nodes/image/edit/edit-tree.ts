@@ -1,5 +1,6 @@
-import { createWriteStream, rmSync } from "node:fs";
+import { createWriteStream } from "node:fs";
 import path from "node:path";
+import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { BuildOptions } from "../build.ts";
 import { sharedDefinition, writeDeriveInputs } from "./derive-inputs.ts";
@@ -84,7 +85,7 @@ export async function editTree(
   const result = await child;
   await new Promise((resolve) => output.end(resolve));
   signal.throwIfAborted();
-  rmSync(shared, { recursive: true });
+  removeTreeSync(shared);
   if (!result.failed) return;
   const last = lastWords(lines);
   const mirror = mirrorFailure(last, mirrors.used);

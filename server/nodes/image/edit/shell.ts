@@ -1,5 +1,6 @@
-import { cpSync, rmSync } from "node:fs";
+import { cpSync } from "node:fs";
 import path from "node:path";
+import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { ImageVersion } from "../../../state/model/image.ts";
 import { copyEditScripts } from "./derive-inputs.ts";
@@ -84,7 +85,7 @@ export async function shellImage(given: ShellOptions): Promise<ImageVersion | un
             },
           );
           signal.throwIfAborted();
-          rmSync(shared, { recursive: true });
+          removeTreeSync(shared);
           if (ended.exitCode !== 0) {
             const dkms = dkmsFailure(root, path.join(options.store, image.name), startedAtMs);
             const discarded = `the shell exited with status ${ended.exitCode ?? "unknown"}; changes discarded`;

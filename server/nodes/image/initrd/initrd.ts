@@ -1,6 +1,7 @@
-import { mkdirSync, mkdtempDisposableSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
+import { scratchDirectory } from "../../../../common/remove-tree.ts";
 import { type CpioEntry, newcArchive } from "../../../base/lib/cpio.ts";
 import { AppError, errnoOf } from "../../../base/lib/errors.ts";
 import type { Log } from "../../../base/lib/log.ts";
@@ -71,7 +72,7 @@ export function alignedArchives(parts: readonly Uint8Array[]): Buffer {
 
 /** Copies the modules to a directory of their own, where the head's kmod can read and index them without following the tree's links. */
 async function kernelEntries(tree: Tree, kernel: Kernel, options: InitrdOptions): Promise<CpioEntry[]> {
-  using scratch = mkdtempDisposableSync(path.join(path.dirname(tree.root), ".initrd-"));
+  using scratch = scratchDirectory(path.join(path.dirname(tree.root), ".initrd-"));
   const stage = new Tree(path.join(scratch.path, "root"));
   mkdirSync(stage.root);
   stage.link("/lib", "usr/lib");

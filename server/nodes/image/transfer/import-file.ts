@@ -1,8 +1,9 @@
-import { chmodSync, lstatSync, readdirSync, rmSync } from "node:fs";
+import { chmodSync, lstatSync, readdirSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import path from "node:path";
 import { pipeline } from "node:stream";
 import { createZstdDecompress } from "node:zlib";
+import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { requireProgram } from "../../../base/os/processes.ts";
@@ -110,7 +111,7 @@ async function addVersion(
     });
     checkEntries(workspace, manifest, file);
     onProgress({ phase: "flushing to disk", percent: 99 });
-    rmSync(path.join(workspace, versionFiles.manifest), { recursive: true, force: true });
+    removeTreeSync(path.join(workspace, versionFiles.manifest));
     await flushTree(workspace);
     signal.throwIfAborted();
     chmodSync(workspace, 0o755);

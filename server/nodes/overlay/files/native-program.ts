@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
-import { copyFile, mkdir, mkdtempDisposable, readdir, readFile, rm, symlink } from "node:fs/promises";
+import { copyFile, mkdir, readdir, readFile, rm, symlink } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
+import { scratchDirectory } from "../../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../../state/model/image-architecture.ts";
 import { execa } from "../../../base/os/execa.ts";
@@ -88,7 +89,7 @@ export async function compileNativeProgram(
     );
   }
   const compiler = architecture === hostArchitecture ? "cc" : crossCompiler(architecture);
-  await using scratch = await mkdtempDisposable(join(tmpdir(), "provision-native-"));
+  await using scratch = scratchDirectory(join(tmpdir(), "provision-native-"));
   try {
     for (const name of libraries) {
       const library = ["-o", join(scratch.path, `${name}.so`), join(name, librarySource)];

@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, lstatSync } from "node:fs";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { removeTree } from "../../../../common/remove-tree.ts";
 import { freeBytes, listOrEmpty, memoryDirectory } from "../../../base/os/files.ts";
 import { backupDirectory } from "../state-files.ts";
 import { namesIn } from "./directory.ts";
@@ -30,7 +31,7 @@ export async function removeStaleMemoryDirectories(): Promise<void> {
   for (const name of listOrEmpty(memoryDirectory).filter((each) => each.startsWith(memoryPrefix))) {
     const path = join(memoryDirectory, name);
     const isOwn = lstatSync(path, { throwIfNoEntry: false })?.uid === process.geteuid?.();
-    if (isOwn && isStale(path)) await rm(path, { recursive: true, force: true });
+    if (isOwn && isStale(path)) await removeTree(path);
   }
 }
 
@@ -49,7 +50,7 @@ export async function placeForTemporary(stateDirectory: string, bytes: number): 
 /** Deletes a temporary backup after it has been copied. */
 export async function removeTemporary(file: string): Promise<void> {
   const isInMemory = dirname(file).startsWith(join(memoryDirectory, memoryPrefix));
-  await rm(isInMemory ? dirname(file) : file, { recursive: isInMemory, force: true });
+  await (isInMemory ? removeTree(dirname(file)) : rm(file, { force: true }));
 }
 
 /** Returns the name under which this process writes a backup to `target`. */

@@ -1,7 +1,8 @@
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync } from "node:fs";
 import { copyFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { newerFormatError } from "../../../base/lib/newer-format.ts";
 import { flush } from "../../../base/os/files.ts";
@@ -63,7 +64,7 @@ export async function restoreBackup(
     const directory = dryRunIn ?? stateDirectory;
     throw writeFailure(`the restored database to ${directory}`, directory, error);
   } finally {
-    if (staging !== undefined) rmSync(staging, { recursive: true, force: true });
+    if (staging !== undefined) removeTreeSync(staging);
   }
 }
 
@@ -144,6 +145,6 @@ async function install(staged: string, stateDirectory: string, nowMs: number): P
 function removeAbandoned(stateDirectory: string): void {
   for (const name of namesIn(stateDirectory).filter((each) => each.startsWith(stagingPrefix))) {
     const pid = Number.parseInt(name.slice(stagingPrefix.length), 10);
-    if (!existsSync(`/proc/${pid}`)) rmSync(join(stateDirectory, name), { recursive: true, force: true });
+    if (!existsSync(`/proc/${pid}`)) removeTreeSync(join(stateDirectory, name));
   }
 }

@@ -3,6 +3,7 @@ import { mkdirSync, renameSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { removeTree } from "../../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { inSlices } from "../../../base/lib/steps.ts";
 import { flush, memoryDirectory } from "../../../base/os/files.ts";
@@ -61,7 +62,7 @@ async function writeToMemory(source: Source, nowMs: number, options: BackupOptio
     directory = await mkdtemp(join(memoryDirectory, memoryPrefix));
     return await writeInto(directory, source, nowMs, options);
   } catch (error) {
-    if (directory !== undefined) await rm(directory, { recursive: true, force: true });
+    if (directory !== undefined) await removeTree(directory);
     if (error instanceof AppError) throw error;
     const places = `${source.stateDirectory} or ${memoryDirectory}`;
     throw writeFailure(`a temporary backup to ${places}`, places, error);

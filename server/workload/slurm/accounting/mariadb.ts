@@ -6,6 +6,7 @@ import { totalmem } from "node:os";
 import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { removeTree } from "../../../../common/remove-tree.ts";
 import type { Log } from "../../../base/lib/log.ts";
 import { execa } from "../../../base/os/execa.ts";
 import { replaceWithAsync } from "../../../base/os/files.ts";
@@ -76,7 +77,6 @@ fill() {
 }
 upgrade() { mariadb-upgrade --no-defaults --socket=/tmp/setup.sock --silent; }
 if [ ! -d data ]; then
-  rm -rf draft
   mariadb-install-db --no-defaults --user=root --datadir="$PWD/draft" --skip-test-db --skip-name-resolve --force >/dev/null
   with_server draft fill
   sync -f draft
@@ -97,6 +97,7 @@ export function mariadbProgram(deps: MariadbDeps): Program<string> {
       await mkdir(dumps, { recursive: true, mode: 0o700 });
       await prepareDatabase(layout, hasTwoHeads);
       await mkdir(database, { recursive: true, mode: 0o700 });
+      await removeTree(`${database}/draft`);
       makeDirectory(layout.runtime, 0o755);
       makeDirectory(sockets, 0o700);
       const mounts = { "/run/database": database, "/run/dumps": dumps, [socketDirectory]: sockets };

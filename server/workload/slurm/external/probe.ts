@@ -1,8 +1,8 @@
 import { once } from "node:events";
-import { mkdtempDisposable } from "node:fs/promises";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "../../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { silentLog } from "../../../base/lib/log.ts";
 import { Supervisor } from "../../../base/os/supervisor.ts";
@@ -50,7 +50,7 @@ export async function probeController(
   link: Link,
   deps: Pick<LinkDeps, "address" | "searchPath">,
 ): Promise<ControllerFacts> {
-  await using directory = await mkdtempDisposable(join(tmpdir(), "provision-slurm-"));
+  await using directory = scratchDirectory(join(tmpdir(), "provision-slurm-"));
   const file = join(directory.path, "unused");
   const layout = slurmLayout({ file, socket: file, stateDirectory: directory.path });
   const munged = new Supervisor(linkProgram({ ...deps, layout, log: silentLog }), silentLog);

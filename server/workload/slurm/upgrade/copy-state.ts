@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
-import { mkdir, rename, rm } from "node:fs/promises";
+import { mkdir, rename } from "node:fs/promises";
 import { join } from "node:path";
+import { removeTree } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { execa } from "../../../base/os/execa.ts";
 import { flush } from "../../../base/os/files.ts";
@@ -36,7 +37,7 @@ export async function copyState(
   await mkdir(backups, { recursive: true, mode: 0o700 });
   // A head that is killed meanwhile must leave nothing that looks like a complete copy.
   const copy = join(backups, "slurm-incomplete");
-  await rm(copy, { recursive: true, force: true });
+  await removeTree(copy);
   await mkdir(copy, { mode: 0o700 });
   const commands = [
     ...[...directories].map(([name, path]) => [
@@ -51,7 +52,7 @@ export async function copyState(
   for (const [file = "", ...args] of commands) {
     const result = await execa(file, args, { reject: false, stdin: "ignore", cancelSignal: signal });
     if (!result.failed) continue;
-    await rm(copy, { recursive: true, force: true });
+    await removeTree(copy);
     const reason = result.stderr.split("\n")[0] || result.shortMessage;
     throw new AppError(
       "environment",
