@@ -9,6 +9,7 @@ import { naturalOrder } from "../../../common/natural-order.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 import type { Serial } from "../model/serial-number.ts";
 import { bmcReservation } from "../model/settings/bmc.ts";
+import type { SiteFiles } from "../model/site-files.ts";
 
 /** A larger change builds a new index instead. */
 const appliedAtOnce = 2000;
@@ -25,6 +26,7 @@ export class LiveDirectory implements Directory {
   readonly #groups = new Map<string, Group>();
   #sorted: readonly ClusterNode[] = [];
   #services: readonly HttpService[] = [];
+  #siteFiles: SiteFiles = new Map();
   #revision = 0;
 
   byMac = (mac: Mac): ClusterNode | undefined => this.#byMac.get(mac);
@@ -42,6 +44,7 @@ export class LiveDirectory implements Directory {
 
   service = (name: string): HttpService | undefined => this.#services.find((each) => each.name === name);
   services = (): readonly HttpService[] => this.#services;
+  siteFiles = (): SiteFiles => this.#siteFiles;
 
   nodes = (): readonly ClusterNode[] => this.#sorted;
   /** Another number after every change of anything. */
@@ -92,6 +95,11 @@ export class LiveDirectory implements Directory {
     const replaced = new Set([...removed, ...saved.map(({ name }) => name)]);
     const kept = this.#services.filter(({ name }) => !replaced.has(name));
     this.#services = [...kept, ...saved].sort((a, b) => naturalOrder(a.name, b.name));
+  }
+
+  applySiteFiles(files: SiteFiles): void {
+    this.#revision += 1;
+    this.#siteFiles = files;
   }
 
   #index(node: ClusterNode): void {

@@ -5,6 +5,7 @@ import type { Lineage } from "./lineage.ts";
 import type { Identifier } from "./machine-identity.ts";
 import type { ClusterNode, Group } from "./node.ts";
 import type { Serial } from "./serial-number.ts";
+import type { SiteFiles } from "./site-files.ts";
 
 /** A read-only, in-memory index of the current inventory. All lookups are synchronous. */
 export type Directory = {
@@ -25,6 +26,8 @@ export type Directory = {
   service: (name: string) => HttpService | undefined;
   /** Returns all services, sorted by name. */
   services: () => readonly HttpService[];
+  /** Returns the templates, Slurm's files and the image definitions that have been applied. */
+  siteFiles: () => SiteFiles;
   /** Returns these groups and all groups that they inherit from. The result is the same object until a group changes. */
   lineage: (groups: readonly string[]) => Lineage;
 };

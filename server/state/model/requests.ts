@@ -4,6 +4,7 @@ import { priorityNames } from "./node-log.ts";
 import { powerChanges } from "./power.ts";
 import { dryRun, flag, optionalText, text } from "./request-fields.ts";
 import { sourceFileSchema } from "./source-file.ts";
+import { siteEntrySchema } from "./site-files.ts";
 
 // The requests that change nodes and groups are in change-requests.ts.
 
@@ -42,12 +43,22 @@ export const planRequestSchema = z.strictObject({
     .max(limits.sourceFiles)
     .exactOptional()
     .describe("The files that the `from` fields name. The head reads no file of its own for them."),
+  siteFiles: z
+    .array(siteEntrySchema)
+    .max(limits.sourceFiles)
+    .exactOptional()
+    .describe(
+      "All templates, Slurm files and image definitions of the site. If absent, the stored ones are kept.",
+    ),
 });
 export type PlanRequest = z.output<typeof planRequestSchema>;
 
 const confirmed = {
   plan: optionalText.describe("The hash of a plan. The request is rejected if that plan is out of date."),
   force: flag.describe("Also remove nodes that are up, or give their machines to other nodes."),
+  overrideEdits: flag.describe(
+    "Let the site's files take precedence over files that were edited on the head.",
+  ),
 };
 
 export const applySchema = planRequestSchema.extend(confirmed);

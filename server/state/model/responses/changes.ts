@@ -50,11 +50,42 @@ export type ChangeResult = z.output<typeof changeResultSchema>;
 
 export const clusterSchema = z.strictObject({ text: text.describe("The inventory as a cluster file.") });
 
+const siteFileChanges = rows({
+  path: text.describe("The path in the site's directory."),
+  change: z.enum(["added", "removed", "changed"]),
+  before: optionalText.describe("The text that is in effect now. Absent if there is none, or it is hidden."),
+  after: optionalText.describe("The new text. Absent if there is none, or it is hidden."),
+  hidden: z.enum(["secret", "binary"]).exactOptional().describe("Why the texts are not shown."),
+  mode: z
+    .strictObject({ before: text, after: text })
+    .exactOptional()
+    .describe("The permissions in octal, if they change."),
+});
+export type SiteFileChange = z.output<typeof siteFileChanges>[number];
+
+const remainingSteps = rows({
+  action: z.enum(["build", "slurm-upgrade", "reboot"]),
+  command: text.describe("The command that performs the step."),
+  reason: text,
+});
+export type RemainingStep = z.output<typeof remainingSteps>[number];
+
 export const planSchema = named("Plan", "The changes that lead to a cluster file or an earlier state.", {
   hash: text.describe("Identifies this plan. Pass it as `plan` to apply exactly these changes."),
   groups: plannedChanges.describe("The changes to groups."),
   nodes: plannedChanges.describe("The changes to nodes."),
   services: plannedChanges.exactOptional().describe("The changes to HTTP services. Absent if none changes."),
+  siteFiles: siteFileChanges
+    .exactOptional()
+    .describe("The changes to templates, Slurm's files and image definitions. Absent if none changes."),
+  overriddenEdits: texts
+    .exactOptional()
+    .describe(
+      "The files on the head that would no longer be used, which requires `overrideEdits`. Absent if there are none.",
+    ),
+  remaining: remainingSteps
+    .exactOptional()
+    .describe("What remains to do after the change, in order. Absent if nothing does."),
   reboots: rows({ node: text, up: flag, because: texts }).describe(
     "The nodes with changes, including inherited ones, that take effect only at the next boot.",
   ),
