@@ -1,9 +1,12 @@
 import { readIpv4 } from "../../base/lib/read-address.ts";
 import { parseIpv6 } from "../../base/lib/ipv6.ts";
-import type { ServiceResponse } from "./responses/services.ts";
+import type { CertificateStatus, ServiceResponse } from "./responses/services.ts";
 
 /** An HTTP service of the front end: HAProxy on the head accepts its requests and distributes them over nodes. */
-export type HttpService = Omit<ServiceResponse, "state" | "problem" | "requestsPerSecond" | "backends">;
+export type HttpService = Omit<
+  ServiceResponse,
+  "state" | "problem" | "requestsPerSecond" | "backends" | keyof CertificateStatus
+>;
 
 /** A service as specified in a request or a cluster file, before validation. */
 export type DescribedService = Pick<HttpService, "name"> & Partial<HttpService>;

@@ -65,15 +65,25 @@ const fileErrors: ReadonlyMap<string, string> = new Map([
   ["EACCES", "permission denied"],
 ]);
 
-function parseChain(text: string, file: string): X509Certificate[] {
-  const blocks = text
+/** Returns the certificates in a PEM text. @throws if one is damaged */
+export function certificatesIn(text: string): X509Certificate[] {
+  return text
     .split(/(?=-----BEGIN )/)
-    .filter((block) => block.startsWith("-----BEGIN CERTIFICATE-----"));
-  if (blocks.length === 0) throw new InvalidFile("certificate", `${file} has no certificate in PEM format`);
+    .filter((block) => block.startsWith("-----BEGIN CERTIFICATE-----"))
+    .map((block) => new X509Certificate(block));
+}
+
+function parseChain(text: string, file: string): X509Certificate[] {
+  if (!text.includes("-----BEGIN CERTIFICATE-----"))
+    throw new InvalidFile("certificate", `${file} has no certificate in PEM format`);
+  const damaged = new InvalidFile("certificate", `${file} has a damaged or incomplete certificate`);
+  // A file that is being written can end within the first line of its next certificate.
+  const lastLine = text.slice(text.lastIndexOf("\n") + 1);
+  if (lastLine !== "" && "-----BEGIN CERTIFICATE-----".startsWith(lastLine)) throw damaged;
   try {
-    return blocks.map((block) => new X509Certificate(block));
+    return certificatesIn(text);
   } catch {
-    throw new InvalidFile("certificate", `${file} has a damaged or incomplete certificate`);
+    throw damaged;
   }
 }
 

@@ -208,10 +208,14 @@ export class Frontend {
   #describe(): ServiceResponse[] {
     const observed = this.#observed;
     return this.#deps.directory.services().map((service) =>
-      describeService(service, this.#backendsOf(service.name, observed?.servers ?? []), {
-        observed,
-        problem: this.#failure ?? this.#haproxy.problemOf(service.name),
-      }),
+      describeService(
+        { ...service, ...this.#haproxy.certificateOf(service.name) },
+        this.#backendsOf(service.name, observed?.servers ?? []),
+        {
+          observed,
+          problem: this.#failure ?? this.#haproxy.problemOf(service.name),
+        },
+      ),
     );
   }
 

@@ -3,6 +3,7 @@ import type { Config } from "../../state/config/config.ts";
 import { messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { HttpService } from "../../state/model/http-service.ts";
+import type { CertificateStatus } from "../../state/model/responses/services.ts";
 import { findProgram } from "../../base/os/processes.ts";
 import { Supervisor } from "../../base/os/supervisor.ts";
 import {
@@ -61,6 +62,7 @@ export class Haproxy {
   readonly #listeners: Listeners;
   /** By service. */
   #problems: ReadonlyMap<string, string> = new Map();
+  #certificateProblems: ReadonlyMap<string, string> = new Map();
   #loaded: { worker: number; config: LoadedConfig } | undefined;
   #reviewed: { services: readonly HttpService[]; untilMs: number } | undefined;
 
@@ -93,6 +95,15 @@ export class Haproxy {
 
   problemOf(service: string): string | undefined {
     return this.supervisor.status().message ?? this.#problems.get(service);
+  }
+
+  certificateOf(service: string): CertificateStatus {
+    const certificateExpiresAtMs = this.#listeners.expiryOf(service);
+    const certificateProblem = this.#certificateProblems.get(service);
+    return {
+      ...(certificateExpiresAtMs === undefined ? {} : { certificateExpiresAtMs }),
+      ...(certificateProblem === undefined ? {} : { certificateProblem }),
+    };
   }
 
   /** Returns why these services could not be served now. Error paths start with `service` and the name. */
@@ -151,6 +162,7 @@ export class Haproxy {
       // The ports of a process that has started meanwhile were mistaken for those of another program.
       if (this.supervisor.status().state === "starting" || this.pid !== observed?.master) return observed;
       problems = resolved.problems;
+      this.#certificateProblems = resolved.certificateProblems;
       if (observed === undefined && resolved.listeners.length === 0) await this.supervisor.stop();
       else await this.#load(resolved.listeners, (name) => serversOf(name, observed?.servers ?? []));
     } catch (error) {

@@ -6,7 +6,9 @@ import { scratchDirectory } from "../../../common/remove-tree.ts";
 import { messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import { endpointsOverlap, type HttpService, parseListen } from "../../state/model/http-service.ts";
 import { readJson, readOrEmpty, replaceFile } from "../../base/os/files.ts";
-import { readCertificate } from "./certificate.ts";
+import { systemClock } from "../../base/lib/clock.ts";
+import { type Chain, dateError, missingIssuerError, validityOf } from "./certificate-validity.ts";
+import { certificatesIn, readCertificate } from "./certificate.ts";
 import { type Listener, renderConfig } from "./haproxy-config.ts";
 import { checkConfig } from "./haproxy-process.ts";
 import { type HeadPorts, listenError } from "./ports.ts";
@@ -17,12 +19,27 @@ const lastGoodFile = "listeners.json";
 /** `heldPorts` are those of the running HAProxy. */
 export type HeadState = { program: string; heldPorts: readonly number[] };
 
-type Prepared = { listener: Listener; pem?: string; errors: ValidationError[] };
+/** `outOfDate` is set for a certificate that is not valid now, but has no other to replace. Serving it is better than closing the port. */
+type Prepared = {
+  listener: Listener;
+  pem?: string;
+  errors: ValidationError[];
+  outOfDate?: string | undefined;
+};
+
+/** Both maps are by service. `certificateProblems` repeats the problems that concern a certificate or its key. */
+type Resolved = {
+  listeners: Listener[];
+  problems: Map<string, string>;
+  certificateProblems: Map<string, string>;
+};
 
 /** Turns services into listeners that HAProxy can load. A service with a problem keeps its last good listener, and never affects the others. */
 export class Listeners {
   readonly #directory: string;
   readonly #head: HeadPorts;
+  /** Caches the chains that HAProxy last loaded, by service. */
+  readonly #chains = new Map<string, Chain>();
 
   constructor(directory: string, head: HeadPorts) {
     this.#directory = directory;
@@ -31,19 +48,22 @@ export class Listeners {
 
   /** Returns why HAProxy could not serve a service. Error paths are fields of the service. */
   async check(service: HttpService, state: HeadState): Promise<ValidationError[]> {
-    return (await this.#prepare(service, state)).errors;
+    const { errors, outOfDate } = await this.#prepare(service, state);
+    // A certificate that has expired in use must not block other changes.
+    if (outOfDate === undefined || this.#servedChain(service.name).length > 0) return errors;
+    return [...errors, { path: ["certificate"], message: outOfDate }];
   }
 
   /** Returns the listeners to load, and the problem of each service that cannot be served as described. */
-  async resolve(
-    services: readonly HttpService[],
-    state: HeadState,
-  ): Promise<{ listeners: Listener[]; problems: Map<string, string> }> {
+  async resolve(services: readonly HttpService[], state: HeadState): Promise<Resolved> {
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     const listeners: Listener[] = [];
     const problems = new Map<string, string>();
+    const certificateProblems = new Map<string, string>();
     for (const service of services) {
-      const { listener, pem, errors } = await this.#prepare(service, state);
+      const { listener, pem, errors, outOfDate } = await this.#prepare(service, state);
+      const certificateProblem = errors.find(({ path }) => path[0] !== "listen")?.message ?? outOfDate;
+      if (certificateProblem !== undefined) certificateProblems.set(service.name, certificateProblem);
       if (errors.length > 0) problems.set(service.name, errors.map(({ message }) => message).join("; "));
       else listeners.push(listener);
       if (errors.length === 0 && listener.pemFile !== undefined) this.#write(listener.pemFile, pem ?? "");
@@ -54,13 +74,40 @@ export class Listeners {
       listeners.push(former);
       problems.set(former.name, `${problem}; the last good configuration is in use`);
     }
-    return { listeners: listeners.toSorted((a, b) => (a.name < b.name ? -1 : 1)), problems };
+    return {
+      listeners: listeners.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
+      problems: new Map([...certificateProblems, ...problems]),
+      certificateProblems,
+    };
+  }
+
+  /** Returns when the certificate that HAProxy last loaded for a service expires. */
+  expiryOf(service: string): number | undefined {
+    const chain = this.#servedChain(service);
+    return chain.length === 0 ? undefined : validityOf(chain).untilMs;
+  }
+
+  #servedChain(service: string): Chain {
+    const chain = this.#chains.get(service) ?? this.#readCopy(service);
+    this.#chains.set(service, chain);
+    return chain;
+  }
+
+  #readCopy(service: string): Chain {
+    const pemFile = this.lastGood().find(({ name }) => name === service)?.pemFile;
+    try {
+      return pemFile === undefined ? [] : certificatesIn(readOrEmpty(join(this.#directory, pemFile)));
+    } catch {
+      // A damaged copy is written again from the site's files.
+      return [];
+    }
   }
 
   /** Records what HAProxy has loaded, and deletes the copies of other certificates. */
   loaded(listeners: readonly Listener[]): void {
     if (!existsSync(this.#directory)) return;
     this.#write(lastGoodFile, JSON.stringify(listeners));
+    this.#chains.clear();
     for (const name of readdirSync(this.#directory)) {
       if (name.endsWith(".pem") && !listeners.some(({ pemFile }) => pemFile === name))
         rmSync(join(this.#directory, name));
@@ -81,10 +128,19 @@ export class Listeners {
     // A renewed certificate gets a new name, which changes the configuration and causes a reload.
     const pemFile = `${createHash("sha256").update(pem).digest("hex").slice(0, 32)}.pem`;
     const listener = { ...plain, pemFile };
+    const [chain, served] = [certificatesIn(pem), this.#servedChain(service.name)];
+    const outOfDate = dateError(chain, certificate, systemClock.nowMs());
+    const isReplacement = served.length > 0 && served.map(String).join() !== chain.map(String).join();
+    const rejection = isReplacement
+      ? (outOfDate ?? missingIssuerError(chain, certificate, served))
+      : undefined;
+    if (rejection !== undefined)
+      return { listener, errors: [...errors, { path: ["certificate"], message: rejection }] };
     const isKnown = existsSync(join(this.#directory, pemFile));
     return {
       listener,
       pem,
+      outOfDate,
       errors: [...errors, ...(isKnown ? [] : await tlsErrors(program, listener, pem))],
     };
   }

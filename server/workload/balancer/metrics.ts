@@ -25,4 +25,12 @@ export const serviceFamilies: readonly Family<readonly ServiceResponse[]>[] = [
     samples: (services) =>
       services.map(({ name, requestsPerSecond }) => [requestsPerSecond, { service: name }]),
   },
+  {
+    name: "provision_service_certificate_expiry_time_seconds",
+    help: "Unix time at which the certificate that the HTTP service serves expires.",
+    samples: (services) =>
+      services.flatMap(({ name, certificateExpiresAtMs: atMs }): Sample[] =>
+        atMs === undefined ? [] : [[atMs / 1000, { service: name }]],
+      ),
+  },
 ];

@@ -1,5 +1,9 @@
 import { type HttpService, parseListen } from "../../state/model/http-service.ts";
-import type { BackendResponse, ServiceResponse } from "../../state/model/responses/services.ts";
+import type {
+  BackendResponse,
+  CertificateStatus,
+  ServiceResponse,
+} from "../../state/model/responses/services.ts";
 import { describeBackend, type WeightedBackend } from "./backends.ts";
 import { nodeIdOfServer } from "./haproxy-config.ts";
 import type { ServerStatus } from "./runtime-api.ts";
@@ -36,7 +40,7 @@ export function openConnections(
 }
 
 export function describeService(
-  service: HttpService,
+  service: HttpService & CertificateStatus,
   backends: readonly WeightedBackend[],
   { observed, problem }: { observed: Observation | undefined; problem: string | undefined },
 ): ServiceResponse {

@@ -70,8 +70,12 @@ export function addListServices(program: Command, context: CliContext): void {
 function serviceText(service: ServiceResponse, terminal: Terminal): string {
   const { name, state, listen, nodes, port, certificate, requestsPerSecond, problem, backends } = service;
   const route = `${certificate === undefined ? "HTTP" : "HTTPS"} on ${listen} -> port ${port} of ${escapeControls(nodes)}`;
+  const expiry = service.certificateExpiresAtMs;
   return [
     `${name}: ${state}, ${route}, ${requestsPerSecond} requests/s`,
+    ...(expiry === undefined
+      ? []
+      : [`certificate: valid until ${new Date(expiry).toISOString().slice(0, 10)}`]),
     ...(problem === undefined ? [] : [terminal.paint("red", `problem: ${escapeControls(problem)}`)]),
     backends.length === 0 ? "the range selects no node" : renderTable(columns, backends, terminal),
   ].join("\n");

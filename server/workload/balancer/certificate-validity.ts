@@ -1,0 +1,41 @@
+import type { X509Certificate } from "node:crypto";
+
+/** The server's own certificate comes first. */
+export type Chain = readonly X509Certificate[];
+
+/** Returns when clients accept a chain. Only the first certificate and its issuer count, because clients ignore an expired cross-signature. */
+export function validityOf([own, ...others]: Chain): { fromMs: number; untilMs: number } {
+  if (own === undefined) return { fromMs: 0, untilMs: 0 };
+  const issuerEnds = others
+    .filter((each) => own.checkIssued(each) && !isRoot(each))
+    .map(({ validToDate }) => validToDate.getTime());
+  return {
+    fromMs: own.validFromDate.getTime(),
+    untilMs: Math.min(
+      own.validToDate.getTime(),
+      issuerEnds.length === 0 ? Infinity : Math.max(...issuerEnds),
+    ),
+  };
+}
+
+/** Returns why clients reject the chain in `file` at this time. */
+export function dateError(chain: Chain, file: string, nowMs: number): string | undefined {
+  const { fromMs, untilMs } = validityOf(chain);
+  if (nowMs > untilMs) return `a certificate in ${file} expired at ${timeText(untilMs)}`;
+  if (nowMs < fromMs) return `the certificate in ${file} is not valid before ${timeText(fromMs)}`;
+  return undefined;
+}
+
+/** Detects a file that ends after its first certificate. Such a file is well-formed, so only the served chain shows that more is needed. */
+export function missingIssuerError(chain: Chain, file: string, served: Chain): string | undefined {
+  if (chain.length > 1 || chain.every(isRoot) || served.slice(1).every(isRoot)) return undefined;
+  return `${file} has no intermediate certificate, unlike the chain in use; append the issuer's certificate`;
+}
+
+function isRoot({ subject, issuer }: X509Certificate): boolean {
+  return subject === issuer;
+}
+
+function timeText(atMs: number): string {
+  return new Date(atMs).toISOString().replace(".000", "");
+}
