@@ -16,6 +16,7 @@ import { hasTlsInitrd, type ImageVersion } from "../state/model/image.ts";
 import { accountSource } from "../nodes/overlay/account-source.ts";
 import { LiveUpdates } from "../nodes/overlay/live-updates.ts";
 import { netconsoleSource } from "../nodes/overlay/netconsole-source.ts";
+import { NextBoots } from "../nodes/overlay/next-boots.ts";
 import { NodeFiles } from "../nodes/overlay/node-files.ts";
 import { rootDiskSource } from "../nodes/overlay/root-disk-source.ts";
 import { templateDirectory } from "../paths.ts";
@@ -149,6 +150,7 @@ export function createBootFiles(deps: Deps) {
     crossPrograms,
     caches,
     liveUpdates,
+    nextBoots: new NextBoots({ ...deps, ...booting, nodeFiles }),
     overlay,
     templateView,
   };

@@ -281,6 +281,7 @@ export async function openBootRack(
       addresses,
       registry,
       liveUpdates: { reported: async () => undefined },
+      nextBoots: { obstacles: async () => new Map() },
       frontend: { connectionsOf: () => undefined },
       slurm: { jobsOn: () => undefined },
       nodeChecks: { reported: () => [], heard: () => undefined },

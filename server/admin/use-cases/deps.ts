@@ -25,6 +25,7 @@ import type { LeaseLog } from "../../state/store/leases/lease-log.ts";
 import type { Identities } from "../../nodes/tpm/identities.ts";
 import type { CrossPrograms } from "../../nodes/overlay/cross-programs.ts";
 import type { LiveUpdates } from "../../nodes/overlay/live-updates.ts";
+import type { NextBoots } from "../../nodes/overlay/next-boots.ts";
 import type { Registry } from "../../nodes/trust/registry.ts";
 import type { Stores } from "../../state/store/stores.ts";
 import type { Tracking } from "../../netboot/tracker/create.ts";
@@ -80,6 +81,7 @@ type OtherDeps = {
   tasks: NodeTasks;
   slurm: SlurmCluster;
   liveUpdates: LiveUpdates;
+  nextBoots: NextBoots;
   identities: Identities;
   registry: Registry;
   frontend: Frontend;

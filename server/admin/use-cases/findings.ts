@@ -8,6 +8,7 @@ import { bmcFindings } from "../../nodes/bmc/findings.ts";
 import { bootOnceFindings } from "../../nodes/boot-once/findings.ts";
 import { discoveryFindings } from "../../nodes/discovery/findings.ts";
 import { healthFindings } from "../../nodes/health/findings.ts";
+import { obstacleText } from "../../nodes/overlay/next-boots.ts";
 import { powerFindings } from "../../nodes/power/findings.ts";
 import { recoveryFindings } from "../../nodes/recovery/findings.ts";
 import { rebootFindings } from "../../nodes/rollouts/findings.ts";
@@ -41,6 +42,15 @@ const jobFindings: Findings = {
   },
 };
 
+const nextBootFindings: Findings = {
+  why: async (why, { node }, { nextBoots }) => {
+    const obstacle = (await nextBoots.obstacles([node])).get(node.id);
+    if (obstacle === undefined || why.findings.some((finding) => finding.includes(obstacle.detail)))
+      return why;
+    return withFindings(why, [obstacleText(obstacle)]);
+  },
+};
+
 function waitingNodes({ directory, tracker }: UseCaseDeps): Pick<StatusResponse, "waiting"> {
   const nowMs = systemClock.nowMs();
   const byCause = Map.groupBy(directory.nodes(), (node) => waitOf(tracker, node, nowMs));
@@ -70,6 +80,7 @@ export const featureFindings: readonly Findings[] = [
     why: async (why, { node }, { liveUpdates, bootPlans }) =>
       withUpdateFindings(why, await liveUpdates.stateOf(node, bootPlans.planOf(node))),
   },
+  nextBootFindings,
   {
     why: (why, { node, nowMs }, { tracker }) =>
       withNodeFindings(why, { ...tracker.statusOf(node), ip: node.ip, nowMs }),

@@ -34,6 +34,7 @@ type Deps = Pick<
   nodeChecks: Pick<UseCaseDeps["nodeChecks"], "reported" | "heard">;
   healthDrains: Pick<UseCaseDeps["healthDrains"], "failed">;
   liveUpdates: Pick<UseCaseDeps["liveUpdates"], "reported">;
+  nextBoots: Pick<UseCaseDeps["nextBoots"], "obstacles">;
   frontend: Pick<UseCaseDeps["frontend"], "connectionsOf">;
   slurm: Pick<UseCaseDeps["slurm"], "jobsOn">;
 };
@@ -118,6 +119,9 @@ export class NodeReportUseCases {
     const versions = await this.#versionsFor(node, address, updates);
     const orders = this.#ordersOf(node);
     last.hadOrders = hasAny(orders);
+    // A reboot can wait hours for jobs, and a template can break meanwhile. An agent reboots only right after such a response.
+    if (orders.reboot !== undefined && (await this.#deps.nextBoots.obstacles([node])).size > 0)
+      orders.reboot = undefined;
     return { ...versions, ...orders };
   }
 

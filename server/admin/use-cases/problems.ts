@@ -2,7 +2,7 @@ import { smartCheck } from "../../../common/health-checks.ts";
 import { systemClock } from "../../base/lib/clock.ts";
 import { notificationsName, type ProblemFinder } from "../notifications/use-cases.ts";
 import type { UseCaseDeps } from "./deps.ts";
-import type { RackUseCases } from "./rack.ts";
+import { nextBootKey, type RackUseCases } from "./rack.ts";
 
 /** An agent has read the SMART data of all its disks within this time. */
 const smartReadMs = 180_000;
@@ -35,7 +35,7 @@ export function problemFinder(deps: UseCaseDeps, rack: RackUseCases): ProblemFin
     isUnknown: ({ key, text, nodeId, check }) => {
       if (hidden.has(key)) return true;
       const node = nodeId === undefined ? undefined : directory.byId(nodeId);
-      if (node === undefined) return false;
+      if (node === undefined || key === `${node.id} ${nextBootKey}`) return false;
       const { phase, phaseSinceMs } = tracker.stateOf(node);
       if (phase === "local") return false;
       const report = phase === "up" ? tracker.reportOf(node) : undefined;

@@ -16,6 +16,8 @@ import { type Progress, progressAfter } from "../../netboot/tracker/boot-progres
 import { waitValidMs } from "../../netboot/tracker/node-findings.ts";
 import { waitOf } from "../../netboot/tracker/readiness.ts";
 import { patienceMs } from "../../netboot/tracker/stalls.ts";
+import { type BootObstacles, obstacleText } from "../../nodes/overlay/next-boots.ts";
+import type { NodeUpdates } from "../../state/model/node-updates.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { LoadHistory, type LoadSample } from "./load-history.ts";
 import { UpdateSurvey } from "./update-survey.ts";
@@ -54,6 +56,8 @@ const longWaitMs = 300_000;
 /** Without an open dashboard, the survey of updates advances at this interval. */
 const surveyIntervalMs = 15_000;
 
+export const nextBootKey = "next-boot";
+
 /** Provides the live state of all nodes cheaply enough to be read every few seconds. */
 export class RackUseCases {
   readonly #deps: UseCaseDeps;
@@ -62,6 +66,7 @@ export class RackUseCases {
   // Both are keyed by node ID.
   readonly #progress = new Map<number, Progress | undefined>();
   readonly #capacities = new Map<number, { bootId: number | undefined; capacity: Capacity | undefined }>();
+  #obstacles: BootObstacles = new Map();
   #stop: (() => void) | undefined;
   /** The time at which the shared snapshot expires. It does not expire while it is being taken. */
   #sharedUntilMs = Infinity;
@@ -121,18 +126,19 @@ export class RackUseCases {
   /** Returns the nodes that have problems. A drain, a shutdown or a pending reboot is not one. */
   async problems(): Promise<{ node: ClusterNode; problems: KeyedProblem[] }[]> {
     const { directory, tracker } = this.#deps;
+    await this.#findObstacles();
     const nowMs = systemClock.nowMs();
     const all = await mapInSlices([...directory.nodes()], (node) => {
       const { phase, phaseSinceMs } = tracker.stateOf(node);
       const waitingFor = nowMs - phaseSinceMs < longWaitMs ? undefined : waitOf(tracker, node, nowMs);
       const waits = waitingFor === undefined ? [] : [{ key: "wait", text: `waiting for ${waitingFor}` }];
       if (phase === "up") {
-        const errors = (this.#updates.of(node)?.errors ?? []).map((text) => ({ key: "updates", text }));
+        const errors = (this.#updatesOf(node)?.errors ?? []).map((text) => ({ key: "updates", text }));
         return { node, problems: [...this.#problemsOf(node), ...errors, ...waits] };
       }
       // A lost node whose next boots fail in various ways has one problem until it is up.
       const failures = this.#conditionOf(node, nowMs).issues.map((text) => ({ key: "down", text }));
-      return { node, problems: [...failures, ...waits] };
+      return { node, problems: [...failures, ...this.#nextBootProblems(node), ...waits] };
     });
     return all.filter(({ problems }) => problems.length > 0);
   }
@@ -164,6 +170,27 @@ export class RackUseCases {
     }
     this.#advanceSurvey();
     return { atMs, revision, nodes, parts: running()?.components() ?? [] };
+  }
+
+  async #findObstacles(): Promise<void> {
+    const { directory, nextBoots } = this.#deps;
+    // An unreadable image store must not hide the other problems.
+    const found = await nextBoots.obstacles([...directory.nodes()]).catch(() => this.#obstacles);
+    // The survey is slower, so it would report a corrected template as a new problem.
+    for (const id of this.#obstacles.keys()) if (!found.has(id)) this.#updates.forget(id);
+    this.#obstacles = found;
+  }
+
+  #nextBootProblems(node: ClusterNode): KeyedProblem[] {
+    const obstacle = this.#obstacles.get(node.id);
+    return obstacle === undefined ? [] : [{ key: nextBootKey, text: obstacleText(obstacle) }];
+  }
+
+  /** Leaves out an error that is already reported for the node's next boot. */
+  #updatesOf(node: ClusterNode): NodeUpdates | undefined {
+    const [updates, obstacle] = [this.#updates.of(node), this.#obstacles.get(node.id)];
+    if (updates === undefined || obstacle === undefined) return updates;
+    return { ...updates, errors: updates.errors.filter((error) => !error.includes(obstacle.detail)) };
   }
 
   /** A failure, such as an unreadable image store, leaves the earlier results in place. */
@@ -200,7 +227,7 @@ export class RackUseCases {
     return conditionOf({
       phase,
       problems: phase === "up" ? this.#problemsOf(node).map(({ text }) => text) : [],
-      updates: this.#updates.of(node),
+      updates: this.#updatesOf(node),
       restriction: (["rebooting", "unhealthy", "drained"] as const).find((rule) => rules[rule] !== undefined),
       refusal: progress?.refusal?.message ?? this.#refusalOf(node),
       stalledAfterMs: this.#exceededPatience(node, nodeState, progress, nowMs),
@@ -246,6 +273,7 @@ export class RackUseCases {
     return [
       ...(disks === undefined ? [] : storageProblems(disks)),
       ...linkProblems(status),
+      ...this.#nextBootProblems(node),
       ...status.problems.map((problem) => ({
         key: `${problem.kind} ${problem.subject}`,
         text: problemText(problem),

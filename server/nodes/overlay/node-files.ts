@@ -288,6 +288,31 @@ export class NodeFiles {
     }));
   }
 
+  /** Returns a number that changes when a template in use has changed. */
+  templateRevision({ isUrgent = false } = {}): number {
+    this.#inputs.refresh(isUrgent);
+    return this.#inputs.revision();
+  }
+
+  /** Returns a function that throws what the rendering of a node's overlay would throw. It is valid until the inventory or a template changes. */
+  async trialRenderer(directory: Directory): Promise<(node: ClusterNode) => void> {
+    const [templates, ownTemplates] = [this.#templates.sampled(), this.#own?.sampled()];
+    const common = new ClusterFiles();
+    const rendered = new Set<object>();
+    await inSlices(listedNodes(directory.nodes(), this.#headName, directory));
+    return (node) => {
+      const { files } = effectiveSettings(node, directory);
+      // All other parts of the overlay depend only on values that were validated before they were stored.
+      if (files === undefined) return;
+      for (const { template } of Object.values(files)) if (template !== undefined) this.#inputs.use(template);
+      const input = this.#input(node, directory, withoutSecrets(node, noPrograms));
+      renderOwnTemplates(input.settings, nodeView(input, []), ownTemplates);
+      if (!rendered.has(files))
+        overlayFiles(templates, { ...input, ...(ownTemplates && { ownTemplates }) }, common);
+      rendered.add(files);
+    };
+  }
+
   /** Returns nodes whose templates may fail in a proposed inventory, although their own settings are unchanged. */
   async dependentNodes(stored: Directory, proposed: Directory): Promise<readonly ClusterNode[]> {
     return this.#own === undefined ? [] : inSlices(dependentNodes(this.#own, stored, proposed));

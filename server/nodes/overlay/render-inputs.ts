@@ -30,9 +30,9 @@ export class RenderInputs {
     return this.#revision;
   }
 
-  /** Checks the files, unless that was done a moment ago. */
-  refresh(): void {
-    if (performance.now() - this.#checkedAtMs < checkIntervalMs) return;
+  /** Checks the files, unless that was done a moment ago and the caller can wait for the next check. */
+  refresh(isUrgent = false): void {
+    if (!isUrgent && performance.now() - this.#checkedAtMs < checkIntervalMs) return;
     this.#checkedAtMs = performance.now();
     if (this.#config.liveUpdates) this.#checkConfig();
     if ([...this.#used].some(([name, state]) => this.#stateOf(name) !== state)) {

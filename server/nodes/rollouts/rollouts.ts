@@ -1,6 +1,5 @@
 import pLimit from "p-limit";
 import { foldNames } from "../../../common/fold-names.ts";
-import { lacking } from "../../netboot/boot/boot-plan.ts";
 import type { Clock } from "../../base/lib/clock.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
@@ -12,14 +11,13 @@ import type { WhyResponse } from "../../state/model/responses/boots.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import type { RolloutResponse, RolloutStartResponse } from "../../state/model/responses/rollouts.ts";
 import { type Rollout, type WaveNode, waveSizeOf } from "../../state/model/rollout.ts";
-import { bootsLocally } from "../../state/model/settings/local-boot.ts";
 import type { Author } from "../../state/store/history-store.ts";
 import type { RolloutStore } from "../../state/store/rollout-store.ts";
-import type { BootPlans } from "../../netboot/boot/boot-plans.ts";
+import { type NextBoots, obstacleText } from "../overlay/next-boots.ts";
 import { type HealthDeps, NodeHealth } from "./node-health.ts";
 import { rollbackAdvice, type RollbackDeps } from "./rollback-advice.ts";
 
-type Deps = HealthDeps & RollbackDeps & { bootPlans: BootPlans; rolloutStore: RolloutStore };
+type Deps = HealthDeps & RollbackDeps & { nextBoots: NextBoots; rolloutStore: RolloutStore };
 
 type Others = {
   jobRules: { change: (request: JobRulesRequest, by: string) => Promise<ChangeResponse> };
@@ -139,7 +137,6 @@ export class RolloutUseCases {
   }
 
   #checkNodes(nodes: readonly ClusterNode[]): void {
-    const { bootPlans, directory } = this.#deps;
     for (const rollout of this.#running()) {
       const busy = new Set(unfinishedIds(rollout));
       const names = nodes.filter(({ id }) => busy.has(id)).map(({ name }) => name);
@@ -152,12 +149,26 @@ export class RolloutUseCases {
         },
       );
     }
-    const planOf = bootPlans.planner();
-    const lost = nodes.find((node) => planOf(node).image === undefined && !bootsLocally(node, directory));
-    if (lost !== undefined)
-      throw new AppError("conflict", `${lost.name} could not boot: ${lacking(planOf(lost))}`, {
-        hint: "provision list-images",
-      });
+  }
+
+  /** Ends the rollout and returns true if a node of its wave has not rebooted yet and would not come back. */
+  async #stopsAtObstacle(rollout: Rollout): Promise<boolean> {
+    const { tracker, nextBoots } = this.#deps;
+    const bootIds = new Map(rollout.wave.map(({ id, bootId }) => [id, bootId]));
+    const waiting = this.#nodesOf([...bootIds.keys()]).filter(
+      (node) => tracker.stateOf(node).bootId === bootIds.get(node.id),
+    );
+    const obstacles = await nextBoots.freshObstacles(waiting);
+    for (const node of waiting) {
+      const obstacle = obstacles.get(node.id);
+      if (obstacle === undefined) continue;
+      await this.#changeRules(rollout, { kind: "cancel-reboot" });
+      const why = await this.#others.diagnose.why(node.name);
+      const failure = { node: node.name, reason: obstacleText(obstacle), why, rollback: [] };
+      await this.#end({ ...rollout, state: "failed", failure: { ...failure, cannotBoot: true } });
+      return true;
+    }
+    return false;
   }
 
   /** The wave is stored before its orders, so that a head that stops in between knows which boots they were meant to end. */
@@ -173,6 +184,7 @@ export class RolloutUseCases {
   }
 
   async #orderWave(rollout: Rollout): Promise<void> {
+    if (await this.#stopsAtObstacle(rollout)) return;
     const { wave, now, fast } = rollout;
     const away = new Set(await this.#changeRules(rollout, { kind: "reboot", now, fast }));
     await this.#deps.rolloutStore.save({
@@ -184,6 +196,7 @@ export class RolloutUseCases {
   }
 
   async #checkWave(rollout: Rollout): Promise<void> {
+    if (await this.#stopsAtObstacle(rollout)) return;
     const { directory, jobRules, rolloutStore } = this.#deps;
     // A node that was removed from the inventory drops out of its wave.
     const checks = rollout.wave.flatMap((before) => {
@@ -220,7 +233,8 @@ export class RolloutUseCases {
     await this.#deps.rolloutStore.save({ ...rollout, endedAtMs: atMs });
     if (state === "cancelled") return;
     // The reason can quote a node's journal, which not every reader of the history may see.
-    const error = failure && { error: `${failure.node} did not come up healthy` };
+    const outcome = failure?.cannotBoot === true ? "could not boot" : "did not come up healthy";
+    const error = failure && { error: `${failure.node} ${outcome}` };
     await this.#deps.history.addAction({
       atMs,
       user: by,

@@ -2,6 +2,7 @@ import { systemClock } from "../../base/lib/clock.ts";
 import { pacer, mapInSlices } from "../../base/lib/steps.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { HealthDrains } from "../../nodes/health/drains.ts";
+import type { NextBoots } from "../../nodes/overlay/next-boots.ts";
 import type { RecoveryHistory } from "../../nodes/recovery/history.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { JobRulesRequest } from "../../state/model/job-rule-request.ts";
@@ -35,6 +36,7 @@ type Deps = {
   running: () => object | undefined;
   recoveryHistory: RecoveryHistory;
   healthDrains: HealthDrains;
+  nextBoots: NextBoots;
 };
 
 /** Controls which nodes accept remote jobs, and orders reboots. */
@@ -63,6 +65,8 @@ export class JobRuleUseCases {
         unlimitedWaitOf(tracker.statusOf(node).wait, systemClock.nowMs()) !== undefined;
       return change.kind !== "reboot" || isOrdered || isReachable ? "nodes" : "away";
     });
+    // The nodes that are away are checked too, because the caller may power-cycle them next.
+    if (change.kind === "reboot") await this.#deps.nextBoots.requireBootable(selected);
     const said = { atMs: systemClock.nowMs(), by };
     const ids = nodes.map(({ id }) => id);
     await pause();
@@ -99,11 +103,14 @@ export class JobRuleUseCases {
       nodes: nodes.map((node) => {
         const { phase, bootId } = deps.tracker.stateOf(node);
         const fallback = deps.jobRules.fallbackOf(node.id);
+        const isWaiting = phase === "up" && deps.jobRules.of(node.id).rebooting !== undefined;
+        const obstacle = isWaiting ? deps.nextBoots.lastObstacle(node)?.summary : undefined;
         return {
           name: node.name,
           phase,
           ...(bootId === undefined ? {} : { bootId }),
           ...(fallback === undefined ? {} : { fallback }),
+          ...(obstacle === undefined ? {} : { obstacle }),
           ...jobsOfNode(deps, node),
         };
       }),

@@ -33,6 +33,8 @@ const text: CommandText = {
 
 Without --timeout, the wait ends for a node that sends no boot request within 20 minutes of its shutdown. Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. A node that is not up cannot receive the request; --power-cycle restarts such nodes through their BMCs.
 
+If the next boot of a node would fail, for example because of an error in a template, no node is rebooted.
+
 With --fast, a node loads its next kernel with kexec and skips the firmware. A node that cannot do so reboots normally, and the command prints why.
 
 With --batch, the head reboots the nodes in waves. A wave starts when all nodes of the previous one are up and report no new problem. The rollout stops at the first node that does not come up healthy, and the command prints its diagnosis and how to roll back. The rollout continues after Ctrl-C and after a restart of the head. provision rollout status shows it, and --cancel on any of its remaining nodes stops it.`,
@@ -54,7 +56,8 @@ With --batch, the head reboots the nodes in waves. A wave starts when all nodes 
   ],
   exitStatus: [
     "0  all nodes have rebooted and are up",
-    "1  a node was not up or did not come back healthy, --timeout expired, a reboot was cancelled, or no head runs",
+    "1  a node was not up, could not boot or did not come back healthy, --timeout expired,",
+    "   a reboot was cancelled, or no head runs",
     "2  usage error or invalid value; nothing was changed",
   ],
 };
@@ -140,7 +143,7 @@ async function waitUntilUp(
   const statuses = await followJobStatus(run, head, {
     range,
     isLeft,
-    isHopeless: ({ overdue = false }) => overdue,
+    isHopeless: ({ overdue = false, obstacle }) => overdue || obstacle !== undefined,
     leftText,
     interrupted,
   });

@@ -11,9 +11,11 @@ import type { JobStatus } from "../jobs/drain-wait.ts";
 
 /** Describes what rebooting nodes wait for, such as `n001 (3 jobs left), n[002-003] (phase kernel)`. */
 export function leftText(left: readonly JobStatus[]): string {
-  const steps = Map.groupBy(left, ({ phase, overdue, rebooting, reboot, connections = 0, slurmJobs }) => {
+  const steps = Map.groupBy(left, (node) => {
+    const { phase, overdue, obstacle, rebooting, reboot, connections = 0, slurmJobs } = node;
     const usesKexec = rebooting?.kexec !== undefined && rebooting.fallback === undefined;
     if (overdue) return "has not come back";
+    if (obstacle !== undefined) return `waits until it can boot: ${obstacle}`;
     if (phase === "down") return usesKexec ? "starting the next kernel" : "no boot request yet";
     if (phase !== "up") return `phase ${phase}`;
     if (rebooting === undefined) return "health check";
@@ -87,9 +89,10 @@ export function reportRollout(terminal: Terminal, rollout: RolloutResponse): voi
 }
 
 function rollbackText(
-  { node, why, rollback }: RolloutFailure,
+  { node, why, rollback, cannotBoot }: RolloutFailure,
   { healthy, current }: RolloutResponse,
 ): string {
+  if (cannotBoot === true) return "Correct the cause, and then reboot the remaining nodes.";
   if (rollback.length === 0)
     return `There is nothing to roll back: the image and the inventory of ${node} are those of its previous boot.`;
   const isUp = why.phase === "up";

@@ -55,6 +55,9 @@ export const nodeJobRulesSchema = nodeJobs.extend({
   phase,
   bootId: optionalNumber.describe("Identifies the node's last recorded boot."),
   fallback: optionalText.describe("Why the pending or last reboot did not use kexec, if it was a fast one."),
+  obstacle: optionalText.describe(
+    "Why the next boot would fail. The pending reboot waits until that is fixed.",
+  ),
 });
 
 const jobRulesSchema = z.strictObject({

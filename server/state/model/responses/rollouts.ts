@@ -10,6 +10,12 @@ const failure = z.strictObject({
   rollback: rows({ command: text, effect: text }).describe(
     "The commands that restore what the node booted before. Empty if neither its image nor the inventory has changed.",
   ),
+  cannotBoot: z
+    .literal(true)
+    .exactOptional()
+    .describe(
+      "Set if the node was not rebooted, because its next boot would fail. `rollback` is then empty.",
+    ),
 });
 export type RolloutFailure = z.output<typeof failure>;
 
@@ -21,7 +27,7 @@ export const rolloutSchema = named("Rollout", "A reboot in waves.", {
   endedAtMs: optionalNumber.describe("When it ended."),
   state: z
     .enum(["running", "done", "failed", "cancelled"])
-    .describe("`failed`: a node did not come up healthy."),
+    .describe("`failed`: a node did not come up healthy, or could not boot."),
   waveSize: number.describe("The number of nodes that reboot at the same time."),
   fast: flag.describe("True if the nodes use kexec where that is possible."),
   healthy: texts.describe("The nodes that have rebooted and passed the health check."),
