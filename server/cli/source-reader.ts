@@ -6,9 +6,8 @@ import { exceedsLimit } from "../base/lib/limits.ts";
 import { sourceLimitError } from "../state/inventory/file/file-references.ts";
 import { maxContentLength } from "../state/model/settings/file-content.ts";
 import type { SourceFile } from "../state/model/source-file.ts";
-
-/** These names belong to the repository and not to the nodes. */
-const skippedNames: ReadonlySet<string> = new Set([".git", ".gitkeep"]);
+import { withoutLeftovers } from "./leftover-files.ts";
+import { PrivateFiles } from "./private-files.ts";
 
 const reasons: Readonly<Record<string, string>> = {
   ENOENT: "no such file or directory",
@@ -27,11 +26,13 @@ export class SourceReader {
   isFull = false;
   readonly #directory: string | undefined;
   readonly #known = new Set<string>();
+  readonly #private: PrivateFiles | undefined;
   #bytes = 0;
 
   /** `directory` is a real path. It is undefined if the cluster file comes from a pipe. */
   constructor(directory: string | undefined) {
     this.#directory = directory;
+    this.#private = directory === undefined ? undefined : new PrivateFiles(directory);
   }
 
   /** Reads a file or a whole directory, unless that has been done. @throws Error with a message for the user */
@@ -56,8 +57,7 @@ export class SourceReader {
     const stats = reading(name, () => lstatSync(place));
     if (stats.isDirectory()) {
       const names = reading(name, () => readdirSync(place, "buffer")).map((bytes) => textOf(bytes, name));
-      for (const inside of names.sort())
-        if (!skippedNames.has(inside)) this.#visit(from, top, join(path, inside));
+      for (const inside of withoutLeftovers(names).sort()) this.#visit(from, top, join(path, inside));
     } else if (stats.isSymbolicLink()) {
       this.#count(0);
       this.files.push({
@@ -73,7 +73,13 @@ export class SourceReader {
         throw new Error(`${name} ${exceedsLimit(maxContentLength, "bytes")}`);
       this.#count(stats.size);
       const base64 = reading(name, () => readFileSync(place, "base64"));
-      this.files.push({ from, path, base64, ...((stats.mode & 0o100) !== 0 && { executable: true }) });
+      this.files.push({
+        from,
+        path,
+        base64,
+        ...((stats.mode & 0o100) !== 0 && { executable: true }),
+        ...(this.#private?.has(place, stats.mode) === true && { private: true }),
+      });
     } else throw new Error(`${name} is not a regular file, a directory or a symbolic link`);
   }
 

@@ -16,6 +16,7 @@ import {
   withLiveUpdates,
 } from "../../state/inventory/plan-response.ts";
 import { laneWarnings } from "../../state/inventory/port-ranges.ts";
+import { secretChanges } from "../../state/inventory/secret-changes.ts";
 import { planTarget, type Target } from "../../state/inventory/target.ts";
 import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
 import { sizeErrors } from "../../state/inventory/validate/size.ts";
@@ -126,6 +127,10 @@ export class ClusterUseCases {
     await check([...faults, ...(await this.#frontend.check(target.checkedServices))]);
     const answer = await inSlices(
       planResponse(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
+    );
+    Object.assign(
+      answer,
+      await inSlices(secretChanges(target, view.directory, description.isFormer === true)),
     );
     const touched = touchedNodes(target, answer);
     const unused = await inSlices(localBootWarnings(touched, target.directory));

@@ -5,7 +5,7 @@ import { eachInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
-import { secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
+import { hiddenPathsOf, secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
 import { asNode, type Change, type InventoryView, noChange } from "./change.ts";
 import { freeIps, saidIps } from "./free-addresses.ts";
 import { LiveDirectory } from "./live-directory.ts";
@@ -37,13 +37,9 @@ export function* planTarget(
   view: InventoryView,
 ): Steps<{ target: Target; faults: readonly ValidationError[] }> {
   const { directory } = view;
-  const secret = secretPathsOf([
-    ...described.groups,
-    ...described.nodes,
-    ...directory.groups(),
-    ...directory.nodes(),
-  ]);
-  const leftOut = described.hasSecrets === true ? new Set<string>() : secret;
+  const owners = [...described.groups, ...described.nodes, ...directory.groups(), ...directory.nodes()];
+  const secret = yield* hiddenPathsOf(owners);
+  const leftOut = described.hasSecrets === true ? new Set<string>() : secretPathsOf(owners);
   const errors = new ErrorList();
   const given = {
     groups: described.groups,

@@ -6,6 +6,12 @@ export const sourceFileSchema = z.strictObject({
   path: text.describe("The path within that directory, or an empty string if `from` names a file."),
   base64: z.base64().exactOptional().describe("The content of a regular file."),
   executable: z.boolean().exactOptional().describe("Whether the file is a program or script."),
+  private: z
+    .boolean()
+    .exactOptional()
+    .describe(
+      "Whether fewer users can read the file than the site's other files. Its entry must then set `secret`.",
+    ),
   link: text.exactOptional().describe("The target of a symbolic link."),
 });
 

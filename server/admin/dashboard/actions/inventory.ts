@@ -9,6 +9,7 @@ import { linesOf } from "../../../state/inventory/plan-response.ts";
 import { ErrorList, type Report } from "../../../state/inventory/validate/report.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { namesText } from "../../../state/model/names-text.ts";
+import { secretWarnings } from "../../../state/model/secret-change-text.ts";
 import type { Field } from "../../../state/model/operation.ts";
 import type { UseCases } from "../../use-cases/use-cases.ts";
 import { countText, type Values } from "../text.ts";
@@ -226,6 +227,7 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
         failed: request.force ? [] : running,
         notes: [
           ...(reboots.length === 0 ? [] : [`Reboot required: ${namesText(reboots)}.`]),
+          ...secretWarnings(plan),
           ...(plan.warnings ?? []),
         ],
       };

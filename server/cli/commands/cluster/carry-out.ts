@@ -34,14 +34,22 @@ export async function carryOut(
 
 async function confirm(
   run: Run<CarryOutFlags>,
-  { nodes, groups, services = [] }: PlanResponse,
+  { nodes, groups, services = [], secrets = [] }: PlanResponse,
 ): Promise<void> {
   const removed = [
     ...removedText([...nodes, ...groups], "node or group", "nodes or groups"),
     ...removedText(services, "service", "services"),
   ];
-  if (removed.length === 0 || run.options.yes === true) return;
-  const what = `this change removes ${removed.join(" and ")}`;
+  const verbs = { removed: "removes", replaced: "replaces", published: "publishes" };
+  const effects = [
+    ...(removed.length === 0 ? [] : [`removes ${removed.join(" and ")}`]),
+    ...[...Map.groupBy(secrets, ({ change }) => change)].map(
+      ([change, some]) =>
+        `${verbs[change]} ${some.length === 1 ? `the secret ${some[0]?.path}` : `${some.length} secrets`}`,
+    ),
+  ];
+  if (effects.length === 0 || run.options.yes === true) return;
+  const what = `this change ${effects.join(", and ")}`;
   // After `apply -` has read the file from the terminal, no answer can be read from it.
   if (run.terminal.interactive && run.options.json !== true && !process.stdin.readableEnded) {
     if (await ask(`Warning: ${what}. Continue? [y/N] `, run.context.interrupt())) return;

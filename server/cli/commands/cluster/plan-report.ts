@@ -1,5 +1,6 @@
 import { foldNames, namesOf } from "../../../../common/fold-names.ts";
 import type { PlanResponse, PlannedChange, ValueChange } from "../../../state/model/responses/changes.ts";
+import { secretWarnings } from "../../../state/model/secret-change-text.ts";
 import type { Run } from "../../run.ts";
 import type { Style } from "../../output/terminal.ts";
 import { foldChanges } from "./plan-sequences.ts";
@@ -31,7 +32,8 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
   if (groups.length + nodes.length + services.length === 0) terminal.out("no changes");
   else terminal.out(countsText(answer));
   for (const line of rebootLines(reboots)) terminal.out(line);
-  for (const warning of answer.warnings ?? []) terminal.err(`provision: warning: ${warning}`);
+  for (const warning of [...(answer.warnings ?? []), ...secretWarnings(answer)])
+    terminal.err(`provision: warning: ${warning}`);
   if (answer.protected.length > 0 && !answer.applied)
     terminal.out(
       terminal.paint("red", `removing nodes that are up requires --force: ${foldNames(answer.protected)}`),

@@ -109,5 +109,17 @@ const fileTypes = fileSchema.extend({
 
 /** Parses the YAML of a cluster file without validating it. */
 export function parseClusterYaml(source: string, file: string): PlacedYaml {
-  return parsePlacedYaml(source, file, { schema: fileTypes });
+  const yaml = parsePlacedYaml(source, file, { schema: fileTypes });
+  if (yaml.faults.length === 0) return yaml;
+  // The parser quotes what it cannot read, such as a password that starts with * or |.
+  const lines = source.split("\n");
+  const message =
+    "invalid YAML in a line with a secret; check the indentation, and put the value in single quotes";
+  const faults = yaml.faults.map((fault) => {
+    const line = lines[Number(fault.source?.split(":").at(-1)) - 1] ?? "";
+    return /\b(?:password|kgKey)["']?:|\bsecret: *true/.test(line) && /\*|: \S|\\|".{3,}"/.test(fault.message)
+      ? { ...fault, message }
+      : fault;
+  });
+  return { ...yaml, faults };
 }

@@ -1,40 +1,66 @@
+import { normalize } from "node:path";
 import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
+import type { Description } from "../../model/description.ts";
+import { bmcSecrets } from "../../model/settings/hidden.ts";
 import { contentOf, type FileContent } from "../../model/settings/file-content.ts";
 import { octal } from "../../model/settings/field-types.ts";
 import type { SourceFile } from "../../model/source-file.ts";
 import { below, type Report } from "../validate/report.ts";
+import { contentFault, contentUnavailable, contentWarning } from "./source-content.ts";
+import { reportUnmarkedSecrets, type UnmarkedFile } from "./unmarked-secrets.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
 /** A `from` field. `path` leads to it from the top of the cluster file. */
-type FileReference = { path: readonly string[]; from: string };
+type FileReference = { path: readonly string[]; from: string; isSecret: boolean };
 
 /** A file of a node or group. `fields` is what the cluster file sets for it, and `source` supplies the content. */
 type Entry = { fields: unknown; source?: SourceFile; hasOwnMode?: boolean };
 
+const notSent =
+  "the file was not sent with the cluster file; only provision plan, apply and lab up read references";
 const contentFields = ["template", "content", "link"];
 /** The fields that have no meaning for a link. */
 const linkless = ["mode", "owner", "secret"];
-const privateKeyLine = /^-----BEGIN [A-Z ]*PRIVATE KEY-----/m;
+/** This takes the place of content that has been reported as unusable, so that it causes no further errors. */
+const noContent: FileContent = { base64: "" };
 
 /** Returns the `from` fields of a parsed cluster file, which need not be valid. */
 export function fileReferences(document: unknown): FileReference[] {
-  return ["groups", "nodes"].flatMap((kind) =>
-    Object.entries(fieldsOf(fieldsOf(document)[kind])).flatMap(([name, owner]) =>
-      Object.entries(filesOf(fieldsOf(owner)["settings"])).flatMap(([target, file]) => {
-        const { from } = fieldsOf(file);
-        return typeof from === "string"
-          ? [{ path: [kind, name, "settings", "files", target, "from"], from }]
-          : [];
-      }),
+  const owners = ["groups", "nodes"].flatMap((kind) =>
+    Object.entries(fieldsOf(fieldsOf(document)[kind])).map(([name, owner]) => ({
+      place: [kind, name, "settings"],
+      settings: fieldsOf(fieldsOf(owner)["settings"]),
+    })),
+  );
+  // A group may mark a file as secret whose content its nodes set.
+  const secretTargets = new Set(
+    owners.flatMap(({ settings }) =>
+      Object.entries(filesOf(settings)).flatMap(([target, file]) =>
+        fieldsOf(file)["secret"] === true ? target : [],
+      ),
     ),
   );
+  return owners.flatMap(({ place, settings }) => {
+    const reference = (section: string, key: string, isSecret: boolean): FileReference[] => {
+      const { from } = fieldsOf(fieldsOf(settings[section])[key]);
+      return typeof from === "string" ? [{ path: [...place, section, key, "from"], from, isSecret }] : [];
+    };
+    return [
+      ...Object.keys(filesOf(settings)).flatMap((target) =>
+        reference("files", target, secretTargets.has(target)),
+      ),
+      ...bmcSecrets.flatMap((field) => reference("bmc", field, true)),
+    ];
+  });
 }
 
 /** Replaces the `from` fields of one cluster file with the files that the client has sent. It reads nothing itself. */
 export class FileReferences {
   readonly warnings = new Set<string>();
   readonly #sources: ReadonlyMap<string, readonly SourceFile[]>;
+  readonly #unmarked: UnmarkedFile[] = [];
+  readonly #secretNames = new Set<string>();
   #files = 0;
   #bytes = 0;
 
@@ -44,6 +70,40 @@ export class FileReferences {
 
   /** Returns the unvalidated settings of a node or group without references. Error paths are relative to the settings. */
   resolve(settings: unknown, report: Report): unknown {
+    return this.#withFiles(this.#withBmcSecrets(settings, report), report);
+  }
+
+  /** Reports the resolved files that may be secrets and are not marked. Call it when the whole cluster file has been read. */
+  checkSecrets(description: Description): void {
+    reportUnmarkedSecrets(this.#unmarked, this.#secretNames, description);
+  }
+
+  #withBmcSecrets(settings: unknown, report: Report): unknown {
+    const given = fieldsOf(fieldsOf(settings)["bmc"]);
+    const referring = bmcSecrets.filter((field) => hasReference(given[field]));
+    if (referring.length === 0) return settings;
+    const values = referring.flatMap((field) => {
+      const value = this.#lineOf(fieldsOf(given[field]), below(report, ["bmc", field]));
+      return value === undefined ? [] : [[field, value] as const];
+    });
+    return { ...fieldsOf(settings), bmc: { ...without(given, referring), ...Object.fromEntries(values) } };
+  }
+
+  /** Returns the content of a file that holds one secret value, without what an editor adds. */
+  #lineOf({ from, ...others }: Fields, report: Report): FileContent | undefined {
+    for (const key of Object.keys(others)) report([key], "cannot be combined with from");
+    const [source] = this.#sourcesOf(from, {}, report);
+    if (source === undefined) return undefined;
+    if (source.path !== "") {
+      report(["from"], `expected a file, but ${source.from} is a directory`);
+      return undefined;
+    }
+    this.#secretNames.add(normalize(source.from));
+    const content = usableContent(source, false, report);
+    return typeof content === "string" ? content.replaceAll(/^\uFEFF|\r?\n$/g, "") : content;
+  }
+
+  #withFiles(settings: unknown, report: Report): unknown {
     const entries = Object.entries(filesOf(settings));
     if (!entries.some(([, file]) => hasReference(file))) return settings;
     const files = new Map<string, Entry>();
@@ -57,7 +117,7 @@ export class FileReferences {
       for (const source of this.#sourcesOf(from, fields, below(report, ["files", target]))) {
         const path = joined(target, source.path);
         const hasOwnMode = source.path === "" && Object.hasOwn(fields, "mode");
-        files.set(path, { source, hasOwnMode, fields: { ...fieldsOf(files.get(path)?.fields), ...fields } });
+        files.set(path, { source, hasOwnMode, fields: combined(fieldsOf(files.get(path)?.fields), fields) });
       }
     }
     const resolved = [...files].map(([path, entry]) => [
@@ -70,7 +130,7 @@ export class FileReferences {
   #sourcesOf(from: unknown, fields: Fields, report: Report): readonly SourceFile[] {
     const sources = typeof from === "string" ? (this.#sources.get(from) ?? []) : [];
     const error = referenceError(from, fields, sources) ?? this.#count(sources);
-    if (error !== undefined) report(["from"], error);
+    if (error !== undefined) report(["from"], error, error === notSent ? contentUnavailable : undefined);
     return error === undefined && this.#limitError() === undefined ? sources : [];
   }
 
@@ -78,13 +138,20 @@ export class FileReferences {
     if (source === undefined) return fields;
     const given = fieldsOf(fields);
     if (source.link !== undefined) return { ...without(given, linkless), link: source.link };
-    const content = contentOf(Buffer.from(source.base64 ?? "", "base64"));
+    const content = usableContent(source, given["secret"] === false, report);
+    if (content === undefined) return { ...given, content: noContent };
     const name = joined(source.from, source.path);
-    const warning = contentWarning(path, content);
+    const warning = contentWarning(name, path, content);
     if (warning !== undefined) this.warnings.add(`${name}: ${warning}`);
-    // Git does not record that a file is private, so the default mode would publish the key to all users of a node.
-    if (given["secret"] === undefined && typeof content === "string" && privateKeyLine.test(content))
-      report([], `${name} holds a private key; set secret to true, or to false if all users may read it`);
+    if (given["secret"] === true) this.#secretNames.add(normalize(name));
+    if (given["secret"] === undefined)
+      this.#unmarked.push({
+        name: normalize(name),
+        path,
+        content,
+        isPrivate: source.private === true,
+        report,
+      });
     return { ...given, ...(source.executable === true && !hasOwnMode && executableMode(given)), content };
   }
 
@@ -114,9 +181,7 @@ function referenceError(from: unknown, fields: Fields, sources: readonly SourceF
   if (typeof from !== "string") return "expected the path of a file or directory";
   const other = contentFields.find((field) => Object.hasOwn(fields, field));
   if (other !== undefined) return `cannot be combined with ${other}`;
-  return sources.length === 0
-    ? "the file was not sent with the cluster file; only provision plan, apply and lab up read references"
-    : undefined;
+  return sources.length === 0 ? notSent : undefined;
 }
 
 /** Git records only whether a file is executable. The other bits depend on the umask of a checkout, so they are ignored. */
@@ -129,21 +194,18 @@ function executableMode({ mode, secret }: Fields): { mode?: string } {
   return { mode: (bits | ((bits & 0o444) >> 2)).toString(8).padStart(4, "0") };
 }
 
-function contentWarning(path: string, content: FileContent): string | undefined {
-  if (typeof content !== "string") return undefined;
-  if (content.startsWith("\uFEFF#!"))
-    return "a node cannot run this script, because it starts with a byte order mark";
-  if (/^#![^\n]*\r\n/.test(content)) return "a node cannot run this script, because its lines end in CRLF";
-  // PAM, for one, refuses all logins then. Files elsewhere are often data, in which both are harmless.
-  if (path.startsWith("/etc/") && /^\uFEFF|\r\n/.test(content)) {
-    const flaw = content.startsWith("\uFEFF")
-      ? "starts with a byte order mark"
-      : "has lines that end in CRLF";
-    return `this file ${flaw}, which many programs do not accept in their configuration`;
-  }
-  return content.startsWith("version https://git-lfs.github.com/spec/")
-    ? "this is a Git LFS pointer and not the file itself; run git lfs pull"
-    : undefined;
+function usableContent(source: SourceFile, mayBeEncrypted: boolean, report: Report): FileContent | undefined {
+  const bytes = Buffer.from(source.base64 ?? "", "base64");
+  const fault = contentFault(joined(source.from, source.path), bytes, mayBeEncrypted);
+  if (fault === undefined) return contentOf(bytes);
+  report([], fault.message, fault.isUnavailable ? contentUnavailable : undefined);
+  return undefined;
+}
+
+/** Adds a file's own fields to those of its directory. A secret does not take over a mode that lets all users read it. */
+function combined(directory: Fields, own: Fields): Fields {
+  const isPublic = /[4-7]$/.test(octal.safeParse(directory["mode"]).data ?? "");
+  return { ...(own["secret"] === true && isPublic ? without(directory, ["mode"]) : directory), ...own };
 }
 
 /** Combines a directory's file with the entry that names it. An entry without content of its own changes only the attributes. */
@@ -151,7 +213,7 @@ function overridden(earlier: Entry | undefined, file: unknown): Entry {
   if (earlier === undefined || !isMap(file)) return { fields: file };
   const inherited = fieldsOf(earlier.fields);
   if (Object.hasOwn(file, "link")) return { fields: { ...without(inherited, linkless), ...file } };
-  const fields = { ...inherited, ...file };
+  const fields = combined(inherited, file);
   if (contentFields.some((field) => Object.hasOwn(file, field))) return { fields };
   return { ...earlier, fields, hasOwnMode: Object.hasOwn(file, "mode") };
 }

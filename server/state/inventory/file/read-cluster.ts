@@ -47,8 +47,8 @@ export type ReadCluster = {
 export function readCluster(text: string, file: string, sources: readonly SourceFile[] = []): ReadCluster {
   const yaml = parseClusterYaml(text, file);
   const faults: ValidationError[] = [...yaml.faults];
-  const add = (path: readonly string[], message: string): void =>
-    void faults.push(placedAt(yaml, file, path, message));
+  const add: Report = (path, message, reason) =>
+    void faults.push({ ...placedAt(yaml, file, path, message), ...(reason && { reason }) });
   const references = new FileReferences(sources);
   const resolved = (entry: unknown, report: Report): unknown => {
     const { settings } = Object(entry) as { settings?: unknown };
@@ -74,8 +74,7 @@ export function readCluster(text: string, file: string, sources: readonly Source
       if (faults.length === known) services.push({ name, ...entry });
     }
     for (const [range, value] of entriesWithinLimits(given.nodes, add)) {
-      const report = (path: readonly string[], message: string): void =>
-        add(["nodes", range, ...path], message);
+      const report = below(add, ["nodes", range]);
       const names = namesOf(range, report);
       for (const node of nodesOfEntry(names, resolved(value, report), report)) {
         const other = entryOf.get(node.name);
@@ -93,6 +92,7 @@ export function readCluster(text: string, file: string, sources: readonly Source
     return placedAt(yaml, file, [...entry, ...path], detail);
   };
   const description = { groups, nodes, ...(services.length === 0 ? {} : { services }) };
+  references.checkSecrets(description);
   const warnings = [...firstFaults(yaml.unclear).map(formatError), ...references.warnings];
   return { description, faults, warnings: warnings.slice(0, limits.errors), placed };
 }

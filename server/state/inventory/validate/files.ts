@@ -1,5 +1,6 @@
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
 import { parentsOf } from "../../model/settings/words.ts";
+import { contentUnavailable } from "../file/source-content.ts";
 import { entriesOf, type Report } from "./report.ts";
 import { reservedFile } from "./system-places.ts";
 
@@ -26,7 +27,12 @@ export function checkFiles(
     const [first, second] = (["template", "content", "link"] as const).filter(
       (key) => file[key] !== undefined,
     );
-    if (first === undefined) report(path, "needs one of template, content and link");
+    if (first === undefined)
+      report(
+        path,
+        "needs one of template, content and link",
+        file.secret === true ? contentUnavailable : undefined,
+      );
     if (second !== undefined) report(path, `sets both ${first} and ${second}; use only one`);
     if (file.link !== undefined && accountFiles.has(name))
       report([...path, "link"], "cannot be set: Provision reads this file to add the head's accounts");

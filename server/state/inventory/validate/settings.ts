@@ -37,7 +37,8 @@ export function checkSettings(settings: EffectiveSettings, site: CheckedSite): r
 
 function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationError[] {
   const findings: ValidationError[] = [];
-  const report: Report = (path, message) => findings.push({ path, message });
+  const report: Report = (path, message, reason) =>
+    findings.push({ path, message, ...(reason && { reason }) });
   checkLinks(settings, report);
   checkInfiniband(settings, report);
   checkAddresses(settings, report);

@@ -90,6 +90,11 @@ export const planSchema = named("Plan", "The changes that lead to a cluster file
     "The nodes with changes, including inherited ones, that take effect only at the next boot.",
   ),
   protected: texts.describe("The nodes that are up and would be removed, which requires `force`."),
+  secrets: rows({ path: text, change: z.enum(["removed", "replaced", "published"]), owners: texts })
+    .exactOptional()
+    .describe(
+      "The secrets that would be removed, get an earlier value or lose their mark, with their nodes and `@groups`. A client should ask before it applies such a plan. Absent if there are none.",
+    ),
   reassigned: texts
     .exactOptional()
     .describe(

@@ -1,4 +1,7 @@
+import { eachInSteps, type Steps } from "../../../base/lib/steps.ts";
+import type { FileContent } from "./file-content.ts";
 import { bmcSecrets } from "./hidden.ts";
+import { copyKeyOf, secretKindOf } from "./secret-kinds.ts";
 import type { Settings } from "./settings.ts";
 
 type Owner = { settings?: Settings };
@@ -12,6 +15,41 @@ export function secretPathsOf(owners: Iterable<Owner>): ReadonlySet<string> {
       if (file?.secret === true) paths.add(path);
   }
   return paths;
+}
+
+/** Returns the values of the secrets that a node or group sets itself, by their paths in `secretPaths`. */
+export function secretsOf(
+  settings: Settings | undefined,
+  secretPaths: ReadonlySet<string>,
+): Map<string, FileContent> {
+  const secrets = new Map<string, FileContent>();
+  for (const field of bmcSecrets) {
+    const value = settings?.bmc?.[field];
+    if (value !== undefined) secrets.set(`bmc.${field}`, value);
+  }
+  for (const [path, file] of Object.entries(settings?.files ?? {}))
+    if (file?.content !== undefined && secretPaths.has(path)) secrets.set(path, file.content);
+  return secrets;
+}
+
+/** Returns the paths whose content no diff shows: the marked secrets, their copies, and well-known secrets without a mark. */
+export function* hiddenPathsOf(owners: readonly Owner[]): Steps<ReadonlySet<string>> {
+  const marked = secretPathsOf(owners);
+  const all = new Set(owners.map(({ settings }) => settings));
+  const contents = new Set<string | undefined>();
+  yield* eachInSteps(all, (settings) => {
+    for (const content of secretsOf(settings, marked).values()) contents.add(copyKeyOf(content));
+  });
+  contents.delete(undefined);
+  const hidden = new Set(marked);
+  yield* eachInSteps(all, (settings) => {
+    for (const [path, file] of Object.entries(settings?.files ?? {})) {
+      if (file?.content === undefined || file.secret === false || hidden.has(path)) continue;
+      if (contents.has(copyKeyOf(file.content)) || secretKindOf(path, file.content) !== undefined)
+        hidden.add(path);
+    }
+  });
+  return hidden;
 }
 
 /** Returns the settings without the secrets in `secretPaths`. */
@@ -36,7 +74,7 @@ function withoutSecretFiles(settings: Settings, secretPaths: ReadonlySet<string>
   return { ...settings, files: Object.fromEntries(shown) };
 }
 
-/** Copies secrets from `before` into `settings` where they are missing, so that importing an export without secrets does not erase them. */
+/** Copies secrets from `before` into `settings` where they are missing, so that a cluster file without secrets does not erase them. */
 export function withKeptSecrets(
   settings: Settings | undefined,
   before: Settings | undefined,
@@ -45,8 +83,8 @@ export function withKeptSecrets(
   let kept = withKeptFiles(settings, before, secretPaths);
   for (const field of bmcSecrets) {
     const secret = secretPaths.has(`bmc.${field}`) ? before?.bmc?.[field] : undefined;
-    if (secret === undefined || kept?.bmc === undefined || kept.bmc[field] !== undefined) continue;
-    kept = { ...kept, bmc: { ...kept.bmc, [field]: secret } };
+    if (secret === undefined || kept?.bmc?.[field] !== undefined) continue;
+    kept = { ...kept, bmc: { ...kept?.bmc, [field]: secret } };
   }
   return kept;
 }

@@ -1,0 +1,87 @@
+import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
+import type { Directory } from "../model/directory.ts";
+import type { ClusterNode } from "../model/node.ts";
+import type { PlanResponse } from "../model/responses/changes.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
+import { secretPathsOf, secretsOf } from "../model/settings/secret-files.ts";
+import { copyKeyOf } from "../model/settings/secret-kinds.ts";
+import type { Settings } from "../model/settings/settings.ts";
+import type { Target } from "./target.ts";
+
+type SecretChange = NonNullable<PlanResponse["secrets"]>[number];
+type Note = (change: SecretChange["change"], path: string, owner: string) => void;
+type Owner = { name: string; settings?: Settings };
+
+/** Returns the secrets that a change would lose or publish. A diff cannot show that, so the administrator has to confirm it. */
+export function* secretChanges(
+  target: Target,
+  stored: Directory,
+  isRollback: boolean,
+): Steps<Pick<PlanResponse, "secrets">> {
+  const paths = secretPathsOf([...stored.groups(), ...stored.nodes()]);
+  if (paths.size === 0) return {};
+  const found = new Map<string, SecretChange & { owners: string[] }>();
+  const note: Note = (change, path, owner) => {
+    // A cluster file that has another value states it on purpose.
+    if (change !== "replaced" || isRollback)
+      found.getOrInsert(`${change} ${path}`, { path, change, owners: [] }).owners.push(owner);
+  };
+  yield* noteLost(target, paths, note);
+  yield* notePublished(target, stored, paths, note);
+  return found.size === 0 ? {} : { secrets: [...found.values()] };
+}
+
+function* noteLost(target: Target, paths: ReadonlySet<string>, note: Note): Steps<void> {
+  const changes: { before?: Owner | undefined; after?: Owner; prefix?: string }[] = [
+    ...target.savedGroups.map((group) => ({ ...group, prefix: "@" })),
+    ...target.removedGroups.map((before) => ({ before, prefix: "@" })),
+    ...target.added.map((after) => ({ after })),
+    ...target.updated,
+    ...target.removed.map((before) => ({ before })),
+  ];
+  const valuesOf = (owner: Owner | undefined, among: ReadonlySet<string>): Map<string, string> =>
+    new Map([...secretsOf(owner?.settings, among)].map(([path, value]) => [path, JSON.stringify(value)]));
+  // A secret that moves to another path, or from nodes to their group, is not lost.
+  const moved = new Set<string>();
+  yield* eachInSteps(changes, ({ before, after }) => {
+    const old = valuesOf(before, target.secret);
+    for (const [path, value] of valuesOf(after, target.secret)) if (old.get(path) !== value) moved.add(value);
+  });
+  yield* eachInSteps(changes, ({ before, after, prefix = "" }) => {
+    const now = valuesOf(after, paths);
+    for (const [path, value] of valuesOf(before, paths)) {
+      if (now.get(path) === value || moved.has(value)) continue;
+      note(now.has(path) ? "replaced" : "removed", path, `${prefix}${(after ?? before)?.name}`);
+    }
+  });
+}
+
+/** Notes the files that nodes would get without the field `secret`, although their path or their content is secret now. */
+function* notePublished(
+  target: Target,
+  stored: Directory,
+  paths: ReadonlySet<string>,
+  note: Note,
+): Steps<void> {
+  const contents = new Set<string | undefined>();
+  const filesOf = (node: ClusterNode | undefined, directory: Directory) =>
+    (node && effectiveSettings(node, directory).files) ?? {};
+  yield* eachInSteps(stored.nodes(), (node) => {
+    const files = filesOf(node, stored);
+    for (const path of paths) {
+      const { secret, content } = files[path] ?? {};
+      if (secret === true && content !== undefined) contents.add(copyKeyOf(content));
+    }
+  });
+  contents.delete(undefined);
+  yield* eachInSteps(target.directory.nodes(), (node) => {
+    const [before, after] = [filesOf(stored.byId(node.id), stored), filesOf(node, target.directory)];
+    for (const path of target.secret) {
+      const [old, file] = [before[path], after[path]];
+      if (file === undefined || file.secret !== undefined || file.link !== undefined) continue;
+      const key = copyKeyOf(file.content ?? "");
+      if (old?.secret === true || (contents.has(key) && key !== copyKeyOf(old?.content ?? "")))
+        note("published", path, node.name);
+    }
+  });
+}

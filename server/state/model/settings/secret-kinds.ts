@@ -1,0 +1,35 @@
+import type { FileContent } from "./file-content.ts";
+
+/** A file is of a kind if one of the patterns matches. `base64` applies to binary files. */
+const kinds: readonly { kind: string; path?: RegExp; text?: RegExp; base64?: RegExp }[] = [
+  {
+    kind: "a private key",
+    text: /^(?:\uFEFF?-----BEGIN [A-Z ]*PRIVATE KEY(?: BLOCK)?-----|AGE-SECRET-KEY-1|PrivateKey *= *[\w+/]{43}=)/m,
+  },
+  // A keytab starts with the bytes 5 and 2, and the 32-bit length of its first entry.
+  { kind: "Kerberos keys", path: /\.keytab$/, base64: /^BQIAA/ },
+  { kind: "a key of MUNGE or Slurm", path: /(?:^|\/)(?:munge\.key|slurm\.key|slurm\.jwks|jwt_hs256\.key)$/ },
+  { kind: "a key of Ceph", text: /^[ \t]*key *= *AQ[\w+/]{36}==/m },
+  { kind: "password hashes", text: /^[\w.-]+:!?\$(?:[156y]|2[aby]|apr1)\$[^\s:]{16}/m },
+  {
+    kind: "a password",
+    path: /ldap\.secret$/,
+    text: /^[ \t]*(?:ldap_default_authtok *=|bindpw[ \t]|StoragePass *=)[ \t]*[^\s$]/m,
+  },
+];
+
+/** Returns what a file holds if its path or content is that of a well-known secret, such as "a private key". */
+export function secretKindOf(file: string, content: FileContent): string | undefined {
+  if (content === "") return undefined;
+  return kinds.find(
+    ({ path, text, base64 }) =>
+      path?.test(file) === true ||
+      (typeof content === "string" ? text?.test(content) : base64?.test(content.base64)) === true,
+  )?.kind;
+}
+
+/** Returns a text that is equal for two copies of a secret. It is undefined for content so short that it could be equal by chance. */
+export function copyKeyOf(content: FileContent): string | undefined {
+  const text = (typeof content === "string" ? content : content.base64).trim();
+  return text.length < 6 ? undefined : text;
+}

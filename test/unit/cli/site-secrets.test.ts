@@ -1,0 +1,161 @@
+import assert from "node:assert/strict";
+import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { readSite } from "../../../server/cli/site-directory.ts";
+import { readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
+import { offlineHead } from "../../support/offline-head.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
+
+const password = "Plum-4471";
+const withFiles = (files = "") => `nodes: {n1: {settings: {files: {/etc: {from: etc}, ${files}}}}}`;
+
+/** Writes a checkout, and reads it as the client and then the head do. */
+async function read(
+  t: TestContext,
+  cluster: string,
+  files: Record<string, string>,
+  modes = {},
+  umask = 0o022,
+) {
+  const site = temporaryDirectory(t);
+  for (const [name, text] of Object.entries({ ...files, "cluster.yaml": `version: 1\n${cluster}\n` })) {
+    mkdirSync(dirname(join(site, name)), { recursive: true });
+    writeFileSync(join(site, name), text);
+    chmodSync(join(site, name), 0o666 & ~umask);
+    chmodSync(dirname(join(site, name)), 0o777 & ~umask);
+  }
+  for (const [name, mode] of Object.entries<number>(modes)) chmodSync(join(site, name), mode);
+  const { text, file, sources } = await readSite(site);
+  const { description, faults, warnings } = readCluster(text, file, sources);
+  const errors = faults.map(({ message }) => message).join("\n");
+  assert.ok(!errors.includes(password), errors);
+  return { settings: description.nodes[0]?.settings, errors, faults, warnings };
+}
+
+test("the leftovers of editors and merges are not installed", async (t) => {
+  const leftovers =
+    "a.conf~ a.conf.~2~ #a.conf# .#a.conf .a.conf.swp .a.conf.swo a.conf.orig a.conf.rej a.conf.bak a.conf.save.1 a_LOCAL_412.conf";
+  const names = [...leftovers.split(" "), "a.conf", "data.bak"];
+  const { settings } = await read(
+    t,
+    withFiles(),
+    Object.fromEntries(names.map((name) => [`etc/${name}`, "x"])),
+  );
+  assert.deepEqual(Object.keys(settings.files), ["/etc/a.conf", "/etc/data.bak"]);
+});
+
+test("a copy of a secret or a well-known secret needs an explicit mark", async (t) => {
+  const marked = "/etc/db.conf: {secret: true}";
+  for (const [name, text, message] of [
+    ["notes", `${password}\n`, /has the content of the secret \/etc\/db.conf/],
+    ...["db.conf.2026", "db copy.conf", "db (2).conf", "old-db.conf"].map((copy) => [
+      copy,
+      "old",
+      /may be a copy/,
+    ]),
+    ["host.kt", "\u0005\u0002\0\0\0G", /holds Kerberos keys/],
+    ["munge.key", "k", /holds a key of MUNGE/],
+    ["sssd.conf", "[domain/a]\nldap_default_authtok = x", /holds a password/],
+  ]) {
+    const files = { "etc/db.conf": password, [`etc/${name}`]: text };
+    assert.match((await read(t, withFiles(marked), files)).errors, message);
+    assert.equal((await read(t, withFiles(`${marked}, "/etc/${name}": {secret: false}`), files)).errors, "");
+  }
+  const unrelated = {
+    "etc/db.conf": password,
+    "etc/db.conf.pub": "a",
+    "etc/db.crt": "b",
+    "etc/mariadb.conf": "c",
+  };
+  assert.equal((await read(t, withFiles(marked), unrelated)).errors, "");
+});
+
+test("a file counts as private only in comparison with the others", async (t) => {
+  const files = { "etc/a": "a", "etc/b": "b", "etc/own/c": "c" };
+  const errors = async (modes, umask?) => (await read(t, withFiles(), files, modes, umask)).errors;
+  for (const umask of [0o002, 0o027, 0o077]) assert.equal(await errors({}, umask), "");
+  assert.match(await errors({ "etc/own/c": 0o640 }), /^etc\/own\/c has stricter permissions.*$/);
+  assert.match(await errors({ "etc/own": 0o700 }), /^etc\/own\/c has stricter permissions.*$/);
+  assert.match(
+    await errors({ "etc/a": 0o600, "cluster.yaml": 0o600 }),
+    /^etc\/a has stricter permissions.*$/,
+  );
+});
+
+test("a mark protects only the nodes that inherit it", async (t) => {
+  const cluster = (
+    groups: string,
+  ) => `groups: {a: {settings: {files: {/etc/db: {secret: true}}}}, b: {settings: {files: {/etc: {from: etc}}}}}
+nodes: {n1: {groups: [a, b]}, n2: {groups: [${groups}]}}`;
+  assert.equal((await read(t, cluster("a, b"), { "etc/db": password }, { "etc/db": 0o600 })).errors, "");
+  assert.match((await read(t, cluster("b"), { "etc/db": password })).errors, /is secret for other nodes/);
+});
+
+test("a secret does not take over the public mode of its directory", async (t) => {
+  const cluster =
+    "nodes: {n1: {settings: {files: {/etc: {from: etc, mode: 0644}, /etc/db: {secret: true}}}}}";
+  const { settings } = await read(t, cluster, { "etc/db": password });
+  assert.deepEqual(settings.files["/etc/db"], { content: password, secret: true });
+});
+
+test("a file that is locked, not fetched or in conflict is refused", async (t) => {
+  const unavailable = "content-unavailable";
+  for (const [text, message, code] of [
+    ["\0GITCRYPT\0abc", /encrypted by git-crypt/, unavailable],
+    ["$ANSIBLE_VAULT;1.1;AES256\n6162", /ansible-vault/, unavailable],
+    ['{"sops": {"mac": "ENC[AES256_GCM,data:YQ==,type:str]"}}', /sops/, unavailable],
+    ["version https://git-lfs.github.com/spec/v1\n", /LFS pointer/, unavailable],
+    [`a\n<<<<<<< HEAD\n${password}\n=======\nb\n>>>>>>> topic\n`, /etc\/a:2 has the markers/],
+  ]) {
+    const { errors, faults } = await read(t, withFiles("/etc/a: {secret: true}"), { "etc/a": text });
+    assert.match(errors, message);
+    assert.deepEqual(
+      faults.map(({ reason }) => reason?.code),
+      [code],
+    );
+  }
+  const files = { "etc/a": "$ANSIBLE_VAULT;1.1;AES256\n", "etc/motd.hbs": "Title\n=======\n{{node.name}}" };
+  const { errors, warnings } = await read(t, withFiles("/etc/a: {secret: false}"), files);
+  assert.equal(errors, "");
+  assert.match(String(warnings), /motd.hbs: from installs this file without rendering/);
+});
+
+test("a BMC password can come from a file, and is in no error", async (t) => {
+  const bmc = (value: string) => `nodes:\n n1:\n  settings:\n   bmc:\n    password: ${value}`;
+  for (const text of [password, `${password}\n`, `\uFEFF${password}\r\n`])
+    assert.deepEqual((await read(t, bmc("{from: pw}"), { pw: text })).settings, { bmc: { password } });
+  assert.match((await read(t, bmc("{from: pw}"), { pw: `${password}\nb\n` })).errors, /on one line/);
+  assert.match((await read(t, bmc("{from: d}"), { "d/pw": password })).errors, /is a directory/);
+  for (const start of ["*", "|", ">", "@", "!a!", "]"])
+    assert.notEqual((await read(t, bmc(start + password), {})).errors, "");
+});
+
+test("apply keeps BMC secrets, and asks before it loses or publishes another secret", async (t) => {
+  const head = offlineHead(t);
+  const file = (files = "") =>
+    head.write(
+      "c.yaml",
+      `version: 1\ngroups: {a: {}}\nnodes: {n2: {macs: ["52:54:00:00:00:01"], groups: [a], settings: {files: {${files}}}}}`,
+    );
+  const stored = async () => (await head.run("export", "--secrets")).stdout;
+  await head.run("add-group", "a", "--setting", `bmc.kgKey=@${head.write("kg", "Fig-key")}`);
+  await head.run("add-node", "n1", "--mac", "52:54:00:00:00:01");
+  await head.run("set-node", "n1", "--setting", `bmc.password=@${head.write("pw", "Pear-1")}`);
+  await head.run("apply", file(`/k: {content: ${password}, secret: true}`), "--yes");
+  assert.match(await stored(), /Fig-key.*n2.*Pear-1/s);
+
+  assert.match(await head.failure("apply", file()), /removes the secret \/k/);
+  assert.match(await head.failure("apply", file("/k: {owner: adm}"), "--merge"), /publishes the secret \/k/);
+  const { stdout, stderr } = await head.run("plan", file(`/moved: {content: ${password}}`));
+  assert.match(stderr, /\/moved of n2 would no longer be secret/);
+  assert.ok(!stdout.includes(password), stdout);
+  assert.match(await head.failure("rollback", "2"), /removes 2 secrets/);
+  await head.run("set-node", "n2", "--setting", `bmc.password=@${head.write("pw", "Pear-2")}`);
+  assert.match(await head.failure("rollback", "4"), /replaces the secret bmc.password/);
+  assert.ok((await stored()).includes(password));
+
+  await head.run("set-node", "n2", "--unset", "bmc.password");
+  await head.run("apply", file(), "--yes");
+  assert.doesNotMatch((await stored()) + (await head.run("history", "--json")).stdout, /Pear-|Plum-/);
+});
