@@ -28,7 +28,10 @@ function createSandbox(): void {
     mount --rbind "$1" ${checkout}
     touch ${routesFile}
     echo head >/proc/sys/kernel/hostname
+    # The kernel would send these at random times, and the head would count them in its metrics.
+    echo 0 >/proc/sys/net/ipv6/conf/default/router_solicitations
     ip netns add head
+    ip netns exec head sh -c "echo 0 >/proc/sys/net/ipv6/conf/default/router_solicitations"
     ip link add eth0 type veth peer name eth0 netns head
     for host in 2 3 11 12 13 16 18 19 200 210; do ip address add 10.77.0.$host/24 dev eth0; done
     ip address add ${relayAddress}/24 dev eth0
