@@ -13,6 +13,7 @@ import type { ImageVersion } from "../../state/model/image.ts";
 import type { ComponentStatus, StatusResponse } from "../../state/model/responses/head.ts";
 import type { IdentitySummary } from "../../state/model/responses/identities.ts";
 import type { PlainNodeResponse } from "../../state/model/responses/plain-nodes.ts";
+import { serviceChecks } from "../../workload/balancer/doctor.ts";
 import { slurmChecks } from "../../workload/slurm/doctor.ts";
 import { accountChecks } from "./account-checks.ts";
 import { apiChecks } from "./api-checks.ts";
@@ -42,6 +43,7 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   ({ config, searchPath }) => firewallChecks(config, searchPath),
   () => selinuxChecks(),
   slurmChecks,
+  serviceChecks,
   standbyChecks,
   ({ images = [], searchPath }) => architectureChecks(images, searchPath),
   ({ config, status }) => (status ? heartbeatChecks(config.ports.http, status, Date.now()) : []),

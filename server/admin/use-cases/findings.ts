@@ -18,6 +18,7 @@ import { type FeatureFindings, withFindings } from "../../state/model/findings.t
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
 import { rootNotes, storageFindings } from "../../state/model/storage-word.ts";
+import { serviceFindings } from "../../workload/balancer/findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Findings = FeatureFindings<UseCaseDeps>;
@@ -89,4 +90,5 @@ export const featureFindings: readonly Findings[] = [
   { why: async (why, boot, { incidents }) => withIncidentFindings(why, await incidents.of(boot.node), boot) },
   recoveryFindings,
   healthFindings,
+  serviceFindings,
 ];

@@ -15,7 +15,10 @@ export function problemFinder(deps: UseCaseDeps, rack: RackUseCases): ProblemFin
   let hidden = new Set<string>();
   return {
     all: async () => {
-      const services = (deps.running()?.components() ?? []).filter(({ name }) => name !== notificationsName);
+      // The front end lists its problems one by one, because a second service that fails does not change its state.
+      const services = (deps.running()?.components() ?? []).filter(
+        ({ name }) => name !== notificationsName && name !== "frontend",
+      );
       const ofNodes = (await rack.problems()).flatMap(({ node: { id, name }, problems }) =>
         problems.map((each) => ({ ...each, key: `${id} ${each.key}`, node: name, nodeId: id })),
       );
@@ -30,7 +33,7 @@ export function problemFinder(deps: UseCaseDeps, rack: RackUseCases): ProblemFin
           text: `service ${name} ${state}: ${detail}`,
           severity: state === "degraded" ? 0 : 1,
         }));
-      return [...ofHead, ...ofNodes];
+      return [...ofHead, ...deps.frontend.problems(), ...ofNodes];
     },
     isUnknown: ({ key, text, nodeId, check }) => {
       if (hidden.has(key)) return true;

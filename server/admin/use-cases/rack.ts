@@ -42,6 +42,7 @@ export type RackSnapshot = {
   revision: number;
   nodes: readonly RackNode[];
   parts: readonly ComponentStatus[];
+  serviceProblems: readonly KeyedProblem[];
 };
 
 /** Callers within this time share one snapshot. */
@@ -169,7 +170,13 @@ export class RackUseCases {
       await pollSockets();
     }
     this.#advanceSurvey();
-    return { atMs, revision, nodes, parts: running()?.components() ?? [] };
+    return {
+      atMs,
+      revision,
+      nodes,
+      parts: running()?.components() ?? [],
+      serviceProblems: this.#deps.frontend.problems(),
+    };
   }
 
   async #findObstacles(): Promise<void> {

@@ -82,7 +82,10 @@ export class StatusUseCases {
       problems.map(({ text }) => ({ text, name: node.name })),
     );
     const byText = Map.groupBy(all, ({ text }) => text);
-    return [...byText].map(([text, some]) => ({ text, nodes: [...new Set(some.map(({ name }) => name))] }));
+    return [
+      ...this.#deps.frontend.problems().map(({ text }) => ({ text, nodes: [] })),
+      ...[...byText].map(([text, some]) => ({ text, nodes: [...new Set(some.map(({ name }) => name))] })),
+    ];
   }
 }
 

@@ -11,6 +11,7 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import { type Phase, stepIndex } from "../../state/model/phase.ts";
 import { crashCheck } from "../../state/model/recovery.ts";
 import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../state/model/rollout.ts";
+import type { ServiceNodes } from "../../state/model/service-availability.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import { storageProblems } from "../../state/model/storage-word.ts";
 import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
@@ -90,8 +91,9 @@ export class NodeHealth {
   }
 
   /** Returns the state of a node that is about to receive its reboot order. */
-  baselineOf(node: ClusterNode): WaveNode {
+  baselineOf(node: ClusterNode, services: readonly ServiceNodes[]): WaveNode {
     const { tracker } = this.#deps;
+    const passed = services.filter(({ nodes }) => nodes.get(node.id)?.check === "passes");
     this.#watched.set(node.id, newWatched());
     return {
       id: node.id,
@@ -99,6 +101,7 @@ export class NodeHealth {
       image: tracker.bootFactsOf(node).image,
       problems: [...this.#problemsOf(node).keys()],
       ...(tracker.reportOf(node)?.pendingChecks !== undefined && { hadChecks: true }),
+      ...(passed.length > 0 && { services: passed.map(({ name }) => name) }),
     };
   }
 
@@ -106,7 +109,7 @@ export class NodeHealth {
     if (event.kind === "overlay" && nodeId !== undefined) this.#watched.get(nodeId)?.boots.add(bootId);
   }
 
-  verdictOn(node: ClusterNode, before: WaveNode): Verdict {
+  verdictOn(node: ClusterNode, before: WaveNode, services: readonly ServiceNodes[]): Verdict {
     const { tracker, jobRules, bootQueue, running } = this.#deps;
     const nowMs = this.#clock.nowMs();
     const watched = this.#watched.get(node.id) ?? newWatched();
@@ -125,6 +128,7 @@ export class NodeHealth {
           ? []
           : text,
       ),
+      serviceFailure: serviceFailure(before, services),
       boots: watched.boots.size,
       tryingMs: trying.spentMs,
       isUnknown: this.#isUnknown(node) || (state.bootId !== before.bootId && this.#awaitsChecks(node)),
@@ -165,4 +169,13 @@ export class NodeHealth {
       ...problems.map((problem) => [`${problem.kind} ${problem.subject}`, problemText(problem)] as const),
     ]);
   }
+}
+
+function serviceFailure(before: WaveNode, services: readonly ServiceNodes[]): string | undefined {
+  for (const { name, nodes } of services) {
+    const node = before.services?.includes(name) === true ? nodes.get(before.id) : undefined;
+    if (node !== undefined && node.check !== "passes")
+      return `it no longer passes the health check of the service ${name}: ${node.detail}`;
+  }
+  return undefined;
 }

@@ -1,6 +1,6 @@
 import pLimit from "p-limit";
 import { foldNames } from "../../../common/fold-names.ts";
-import type { Clock } from "../../base/lib/clock.ts";
+import { type Clock, onClockStep } from "../../base/lib/clock.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
 import type { RolloutRequest, JobRulesChange, JobRulesRequest } from "../../state/model/job-rule-request.ts";
@@ -9,15 +9,26 @@ import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
 import type { ChangeResponse } from "../../state/model/responses/changes.ts";
-import type { RolloutResponse, RolloutStartResponse } from "../../state/model/responses/rollouts.ts";
-import { type Rollout, type WaveNode, waveSizeOf } from "../../state/model/rollout.ts";
+import type {
+  RolloutFailure,
+  RolloutResponse,
+  RolloutStartResponse,
+} from "../../state/model/responses/rollouts.ts";
+import { type Rollout, rolloutLimits, type WaveNode, waveSizeOf } from "../../state/model/rollout.ts";
+import { type ServiceNodes, waveSelector } from "../../state/model/service-availability.ts";
 import type { Author } from "../../state/store/history-store.ts";
 import type { RolloutStore } from "../../state/store/rollout-store.ts";
 import { type NextBoots, obstacleText } from "../overlay/next-boots.ts";
 import { type HealthDeps, NodeHealth } from "./node-health.ts";
 import { rollbackAdvice, type RollbackDeps } from "./rollback-advice.ts";
+import { describeWaves, serviceThatNeeds } from "./waves.ts";
 
-type Deps = HealthDeps & RollbackDeps & { nextBoots: NextBoots; rolloutStore: RolloutStore };
+type Deps = HealthDeps &
+  RollbackDeps & {
+    nextBoots: NextBoots;
+    rolloutStore: RolloutStore;
+    frontend: { serviceNodes: () => ServiceNodes[] };
+  };
 
 type Others = {
   jobRules: { change: (request: JobRulesRequest, by: string) => Promise<ChangeResponse> };
@@ -31,12 +42,17 @@ export class RolloutUseCases {
   readonly #clock: Clock;
   readonly #health: NodeHealth;
   readonly #serially = pLimit(1);
+  /** The time since which a rollout has been waiting for an HTTP service, by its number. */
+  readonly #heldSinceMs = new Map<number, number>();
 
   constructor(deps: Deps, others: Others, clock: Clock) {
     this.#deps = deps;
     this.#others = others;
     this.#clock = clock;
     this.#health = new NodeHealth(deps, clock);
+    onClockStep(({ move }) => {
+      for (const [number, sinceMs] of this.#heldSinceMs) this.#heldSinceMs.set(number, move(sinceMs));
+    });
   }
 
   /** Starts a rollout on the nodes of the range that are up. @throws AppError, and nothing is changed */
@@ -51,7 +67,8 @@ export class RolloutUseCases {
       const waveSize = waveSizeOf(request.batch, nodes.length);
       this.#checkNodes(nodes);
       const changed = nodes.map(({ name }) => name);
-      const plan = { dryRun, changed, unchanged: [], failed, lines: waveLines(changed, waveSize, fast) };
+      const waves = describeWaves(nodes, this.#deps.frontend.serviceNodes(), { waveSize, fast });
+      const plan = { dryRun, changed, unchanged: [], failed, ...waves };
       if (dryRun || nodes.length === 0) return plan;
       const rollout: Rollout = {
         number: (rolloutStore.all()[0]?.number ?? 0) + 1,
@@ -175,12 +192,67 @@ export class RolloutUseCases {
   async #beginWave(rollout: Rollout): Promise<void> {
     const { nodeIds, next, waveSize } = rollout;
     if (next >= nodeIds.length) return await this.#end({ ...rollout, state: "done" });
-    const nodes = this.#nodesOf(nodeIds.slice(next, next + waveSize));
+    const services = this.#deps.frontend.serviceNodes();
+    const ids = waveSelector(services, waveSize)(nodeIds.slice(next));
+    const nodes = this.#nodesOf(ids);
     if (nodes.some((node) => this.#health.awaitsReport(node))) return;
-    const wave = nodes.map((node) => this.#health.baselineOf(node));
-    const begun = { ...rollout, next: next + waveSize, wave, isOrdered: false };
+    const isUnchecked = services.some((each) => ids.some((id) => each.nodes.get(id)?.check === "unknown"));
+    if ((ids.length === 0 || isUnchecked) && this.#mayWait(rollout, services)) return;
+    if (ids.length === 0) return void (await this.#stopIfNeeded(rollout, nodeIds.slice(next), services));
+    this.#heldSinceMs.delete(rollout.number);
+    const wave = nodes.map((node) => this.#health.baselineOf(node, services));
+    const begun = {
+      ...rollout,
+      nodeIds: withNext(rollout, ids),
+      next: next + ids.length,
+      wave,
+      isOrdered: false,
+    };
     await this.#deps.rolloutStore.save(begun);
     await this.#orderWave(begun);
+  }
+
+  /** Returns true until a wave has waited too long for an HTTP service. The time does not count while another rollout reboots a backend. */
+  #mayWait({ number }: Rollout, services: readonly ServiceNodes[]): boolean {
+    const nowMs = this.#clock.nowMs();
+    const rebooting = this.#running().flatMap(({ wave }) => wave);
+    const isExcused = services.some(({ nodes }) => rebooting.some(({ id }) => nodes.has(id)));
+    const sinceMs = isExcused ? nowMs : (this.#heldSinceMs.get(number) ?? nowMs);
+    this.#heldSinceMs.set(number, sinceMs);
+    return nowMs - sinceMs <= rolloutLimits.serviceMs;
+  }
+
+  /** Stops the rollout, and returns true, if one of these nodes is the last that an HTTP service has. */
+  async #stopIfNeeded(
+    rollout: Rollout,
+    ids: readonly number[],
+    services: readonly ServiceNodes[],
+  ): Promise<boolean> {
+    for (const node of this.#nodesOf(ids)) {
+      const service = serviceThatNeeds(node.id, services)?.name;
+      if (service === undefined) continue;
+      await this.#changeRules(rollout, { kind: "cancel-reboot" });
+      const reason = `it is the last working node of the service ${service}`;
+      const why = await this.#others.diagnose.why(node.name);
+      await this.#end({
+        ...rollout,
+        state: "failed",
+        failure: { node: node.name, reason, why, rollback: [], neededBy: service },
+      });
+      return true;
+    }
+    return false;
+  }
+
+  /** Returns true if a node of the wave is out of service only because it waits for its jobs or connections to end. */
+  #isWaitingToReboot({ id, bootId }: WaveNode): boolean {
+    const { directory, tracker, jobRules } = this.#deps;
+    const node = directory.byId(id);
+    const state = node && tracker.stateOf(node);
+    const { drained, rebooting } = jobRules.of(id);
+    return (
+      state?.phase === "up" && state.bootId === bootId && rebooting !== undefined && drained === undefined
+    );
   }
 
   async #orderWave(rollout: Rollout): Promise<void> {
@@ -198,10 +270,25 @@ export class RolloutUseCases {
   async #checkWave(rollout: Rollout): Promise<void> {
     if (await this.#stopsAtObstacle(rollout)) return;
     const { directory, jobRules, rolloutStore } = this.#deps;
+    const services = this.#deps.frontend.serviceNodes();
+    // A service can lose its other nodes while these wait. A node that has only now recovered is rebooted as planned.
+    const waiting = rollout.wave.filter(
+      (each) => each.services !== undefined && this.#isWaitingToReboot(each),
+    );
+    if (
+      await this.#stopIfNeeded(
+        rollout,
+        waiting.map(({ id }) => id),
+        services,
+      )
+    )
+      return;
     // A node that was removed from the inventory drops out of its wave.
     const checks = rollout.wave.flatMap((before) => {
       const node = directory.byId(before.id);
-      return node === undefined ? [] : { before, node, verdict: this.#health.verdictOn(node, before) };
+      return node === undefined
+        ? []
+        : { before, node, verdict: this.#health.verdictOn(node, before, services) };
     });
     const wave = checks.filter(({ verdict }) => verdict.kind !== "healthy").map(({ before }) => before);
     const fallbacks = new Map(rollout.fallbacks);
@@ -229,12 +316,11 @@ export class RolloutUseCases {
   async #end(rollout: Rollout): Promise<void> {
     const { number, state, by, command, failure } = rollout;
     const atMs = this.#clock.nowMs();
+    this.#heldSinceMs.delete(number);
     if (state === "cancelled") await this.#changeRules(rollout, { kind: "cancel-reboot" });
     await this.#deps.rolloutStore.save({ ...rollout, endedAtMs: atMs });
     if (state === "cancelled") return;
-    // The reason can quote a node's journal, which not every reader of the history may see.
-    const outcome = failure?.cannotBoot === true ? "could not boot" : "did not come up healthy";
-    const error = failure && { error: `${failure.node} ${outcome}` };
+    const error = failure && { error: historyText(failure) };
     await this.#deps.history.addAction({
       atMs,
       user: by,
@@ -297,9 +383,14 @@ function unfinishedIds({ wave, nodeIds, next }: Rollout): number[] {
   return [...wave.map(({ id }) => id), ...nodeIds.slice(next)];
 }
 
-function waveLines(names: readonly string[], size: number, fast: boolean): string[] {
-  return Array.from({ length: Math.ceil(names.length / size) }, (_, index) => {
-    const wave = namesText(names.slice(index * size, (index + 1) * size));
-    return `wave ${index + 1} reboots ${wave}${fast ? " with kexec" : ""}`;
-  });
+/** Returns the rollout's nodes with `ids` first among the waiting ones. An unchanged order is the same array, which is not stored again. */
+function withNext({ nodeIds, next }: Rollout, ids: readonly number[]): readonly number[] {
+  if (ids.every((id, index) => nodeIds[next + index] === id)) return nodeIds;
+  return [...new Set([...nodeIds.slice(0, next), ...ids, ...nodeIds.slice(next)])];
+}
+
+/** The reason can quote a node's journal, which not every reader of the history may see. */
+function historyText({ node, cannotBoot, neededBy }: RolloutFailure): string {
+  if (cannotBoot === true) return `${node} could not boot`;
+  return neededBy === undefined ? `${node} did not come up healthy` : `the service ${neededBy} needs ${node}`;
 }

@@ -96,7 +96,7 @@ export type Field<Deps = unknown> = {
 };
 
 /** An outcome describes what an action would do, or did. */
-export type Outcome = Pick<ChangeResponse, "lines" | "failed"> & {
+export type Outcome = Pick<ChangeResponse, "lines" | "failed" | "warnings"> & {
   /** Consequences that the user should know before applying. */
   notes?: readonly string[] | undefined;
   /** Identifies the plan to the service, if the service checks plans itself. */

@@ -14,13 +14,15 @@ export type WaveNode = {
   problems: readonly string[];
   /** Set if its agent ran health checks. Otherwise a problem that only they find may be an old one. */
   hadChecks?: true;
+  /** The HTTP services whose health check it passed. It must pass them again. */
+  services?: readonly string[];
 };
 
 /** The stored state of a reboot in waves. Nodes are identified by ID, so that they can be renamed meanwhile. */
 export type Rollout = Omit<RolloutResponse, "healthy" | "current" | "untouched" | "skipped" | "fallbacks"> & {
   command: string;
   now: boolean;
-  /** All nodes, in order. */
+  /** All nodes, in order. A node that an HTTP service needs is moved behind the wave that it would have been in. */
   nodeIds: readonly number[];
   /** The position in `nodeIds` at which the next wave starts. */
   next: number;
@@ -58,6 +60,8 @@ export const rolloutLimits = {
   settleMs: 15_000,
   /** A problem or a silence may last this long, because a link or a mount can come up late. */
   problemMs: 60_000,
+  /** An application may take this long to pass its service's check. A wave waits as long for a service's other nodes. */
+  serviceMs: 2 * 60_000,
   /** A boot step may take this long, not counting the boot queue and downloads. */
   stepMs: 5 * 60_000,
   /** A node that restarts by itself this often is in a loop. One further boot is normal after a failed kexec. */
@@ -71,6 +75,8 @@ export type NodeObservation = {
   rules: JobRules;
   /** The problems that the node did not have before. */
   newProblems: readonly string[];
+  /** Describes an HTTP service whose check the node passed before, and does not pass now. */
+  serviceFailure: string | undefined;
   /** The number of boots that have started a kernel since the reboot order. */
   boots: number;
   /** The time since the node left its earlier boot, without the boot queue and the download of its root. */
@@ -89,7 +95,7 @@ const failed = (reason: string): Verdict => ({ kind: "failed", reason });
 
 /** Decides whether a node of the current wave has come up healthy. */
 export function verdictOn(before: WaveNode, observed: NodeObservation): Verdict {
-  const { state, rules, newProblems, nowMs } = observed;
+  const { state, rules, newProblems, serviceFailure, nowMs } = observed;
   const { lastHeartbeatMs = 0 } = state;
   const sinceMs = Math.max(state.phaseSinceMs, observed.excusedMs);
   const lasts = (limitMs: number): boolean => nowMs - sinceMs > limitMs;
@@ -116,9 +122,11 @@ export function verdictOn(before: WaveNode, observed: NodeObservation): Verdict 
       ? failed(`it has been in the phase "${phase}" for more than ${limit}`)
       : pending;
   }
-  if (newProblems.length === 0)
-    return lastHeartbeatMs - sinceMs >= rolloutLimits.settleMs ? { kind: "healthy" } : pending;
-  return lasts(rolloutLimits.problemMs)
-    ? failed(`it came up with a new problem: ${newProblems[0]}`)
-    : pending;
+  if (newProblems.length > 0) {
+    return lasts(rolloutLimits.problemMs)
+      ? failed(`it came up with a new problem: ${newProblems[0]}`)
+      : pending;
+  }
+  if (serviceFailure !== undefined) return lasts(rolloutLimits.serviceMs) ? failed(serviceFailure) : pending;
+  return lastHeartbeatMs - sinceMs >= rolloutLimits.settleMs ? { kind: "healthy" } : pending;
 }

@@ -9,7 +9,7 @@ const endedKept = 10;
 
 const keyOf = (number: number): string => `rollout/${number}`;
 
-/** The list of nodes has its own row, because it can be long and never changes. */
+/** The list of nodes has its own row, because it can be long and rarely changes. */
 const nodesKeyOf = (number: number): string => `${keyOf(number)}/nodes`;
 
 /** The reboots in waves. The in-memory copy is updated only after the database write. */
@@ -48,6 +48,7 @@ export class RolloutStore {
     const { nodeIds, ...progress } = rollout;
     const { number } = rollout;
     const isNew = !this.#rollouts.has(number);
+    const hasNewOrder = this.#rollouts.get(number)?.nodeIds !== nodeIds;
     const expired = isNew
       ? this.all()
           .filter(({ state }) => state !== "running")
@@ -55,7 +56,7 @@ export class RolloutStore {
       : [];
     await this.#database.write([
       { sql: saveSetting, rows: [[keyOf(number), JSON.stringify(progress)]] },
-      { sql: saveSetting, rows: isNew ? [[nodesKeyOf(number), JSON.stringify(nodeIds)]] : [] },
+      { sql: saveSetting, rows: hasNewOrder ? [[nodesKeyOf(number), JSON.stringify(nodeIds)]] : [] },
       {
         sql: "delete from settings where key in (?, ?)",
         rows: expired.map((each) => [keyOf(each.number), nodesKeyOf(each.number)]),

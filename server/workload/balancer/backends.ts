@@ -38,7 +38,7 @@ export function weighBackends(backends: readonly Backend[]): WeightedBackend[] {
 }
 
 /** A server is also unchecked just after a reload, with the weight that it had. */
-function isAdmitted(status: ServerStatus | undefined): boolean {
+export function isAdmitted(status: ServerStatus | undefined): boolean {
   return status?.health === "up" || (status?.health === "unchecked" && status.weight > 0);
 }
 

@@ -8,10 +8,20 @@ import type { JobRules } from "../../state/model/job-rules.ts";
 import { existingNodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
-import { runtimeCommands, serverEntries, weighBackends, type WeightedBackend } from "./backends.ts";
+import type { KeyedProblem } from "../../state/model/node-condition.ts";
+import type { ServiceNodes } from "../../state/model/service-availability.ts";
+import { drainUnhealthy, serviceNodesOf } from "./availability.ts";
+import {
+  type Backend,
+  runtimeCommands,
+  serverEntries,
+  weighBackends,
+  type WeightedBackend,
+} from "./backends.ts";
 import { nextUsage, type NodeUsage } from "./batch-load.ts";
 import { nodeIdOfServer, serverName } from "./haproxy-config.ts";
 import { LoadLink } from "./load-link.ts";
+import { serviceProblems } from "./problems.ts";
 import type { ServerStatus } from "./runtime-api.ts";
 import { describeService, openConnections, sumByNode } from "./service-state.ts";
 import { Haproxy, type HaproxyDeps, type Observation } from "./haproxy.ts";
@@ -108,6 +118,19 @@ export class Frontend {
     return this.#describe();
   }
 
+  /** Returns the nodes of each service, with the health checks of the last round and the present job rules. */
+  serviceNodes(): ServiceNodes[] {
+    const running = this.#observed?.servers ?? [];
+    return this.#deps.directory
+      .services()
+      .map(({ name }) => serviceNodesOf(name, this.#nodesOf(name, running)));
+  }
+
+  /** Returns the problems of all services, if the head runs. */
+  problems(): KeyedProblem[] {
+    return this.#isStarted ? this.#describe().flatMap(serviceProblems) : [];
+  }
+
   /** Returns a node's open connections, or undefined if it has none and can get none. */
   connectionsOf(nodeId: number): number | undefined {
     if (this.#connections !== undefined) return this.#connections.get(nodeId);
@@ -183,10 +206,15 @@ export class Frontend {
   }
 
   #backendsOf(service: string, running: readonly ServerStatus[]): WeightedBackend[] {
+    const isUnhealthy = (nodeId: number): boolean => this.#deps.jobRules.of(nodeId).unhealthy !== undefined;
+    return weighBackends(drainUnhealthy(this.#nodesOf(service, running), isUnhealthy));
+  }
+
+  #nodesOf(service: string, running: readonly ServerStatus[]): Backend[] {
     const statuses = new Map(
       running.filter((each) => each.service === service).map((each) => [each.name, each]),
     );
-    const backends = (this.#select().nodes.get(service) ?? []).map((node) => {
+    return (this.#select().nodes.get(service) ?? []).map((node) => {
       const address = this.#deps.addressOf(node);
       const name = serverName(node, address);
       const drain = drainOf(this.#deps.jobRules.of(node.id));
@@ -202,7 +230,6 @@ export class Frontend {
         status: statuses.get(name),
       };
     });
-    return weighBackends(backends);
   }
 
   #describe(): ServiceResponse[] {
@@ -232,7 +259,7 @@ export class Frontend {
   }
 }
 
-function drainOf({ drained, rebooting, unhealthy }: JobRules): WeightedBackend["drain"] {
+function drainOf({ drained, rebooting }: JobRules): WeightedBackend["drain"] {
   if (drained?.evicts === true || rebooting?.evicts === true) return "close";
-  return (drained ?? rebooting ?? unhealthy) === undefined ? undefined : "finish";
+  return (drained ?? rebooting) === undefined ? undefined : "finish";
 }

@@ -1,9 +1,5 @@
 import { type HttpService, parseListen } from "../../state/model/http-service.ts";
-import type {
-  BackendResponse,
-  CertificateStatus,
-  ServiceResponse,
-} from "../../state/model/responses/services.ts";
+import type { CertificateStatus, ServiceResponse } from "../../state/model/responses/services.ts";
 import { describeBackend, type WeightedBackend } from "./backends.ts";
 import { nodeIdOfServer } from "./haproxy-config.ts";
 import type { ServerStatus } from "./runtime-api.ts";
@@ -53,7 +49,7 @@ export function describeService(
     observed?.config.ports.includes(parseListen(service.listen)?.port ?? 0) === true;
   return {
     ...service,
-    state: isListening ? stateOf(described, problem) : "stopped",
+    state: isListening ? stateOf(backends, problem) : "stopped",
     ...(problem === undefined ? {} : { problem }),
     requestsPerSecond: described.reduce((sum, { requestsPerSecond }) => sum + requestsPerSecond, 0),
     backends: described,
@@ -61,10 +57,11 @@ export function describeService(
 }
 
 function stateOf(
-  backends: readonly BackendResponse[],
+  backends: readonly WeightedBackend[],
   problem: string | undefined,
 ): ServiceResponse["state"] {
-  const states = new Set(backends.map(({ state }) => state));
-  if (!states.has("up") && !states.has("starting")) return "down";
-  return problem !== undefined || states.has("down") ? "degraded" : "up";
+  const inService = backends.filter(({ drain, status }) => drain === undefined && status !== undefined);
+  const isDown = ({ status }: WeightedBackend): boolean => status?.health === "down";
+  if (inService.every((backend) => isDown(backend) || backend.isUnready)) return "down";
+  return problem !== undefined || inService.some(isDown) ? "degraded" : "up";
 }

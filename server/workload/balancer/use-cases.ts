@@ -12,6 +12,7 @@ import type { Directory } from "../../state/model/directory.ts";
 import type { DescribedService, HttpService } from "../../state/model/http-service.ts";
 import type { ServiceResponse } from "../../state/model/responses/services.ts";
 import type { Author } from "../../state/store/history-store.ts";
+import { warningsAfterChange } from "./change-warnings.ts";
 import type { Frontend } from "./frontend.ts";
 
 type Deps = { inventory: Inventory; frontend: Frontend };
@@ -38,7 +39,7 @@ export class HttpServiceUseCases {
 
   add(request: ServiceRequest, author: Author): Promise<ChangeResult> {
     const { name } = request;
-    return this.#deps.inventory.exclusive((view) => {
+    return this.#change((view) => {
       if (view.directory.service(name) !== undefined)
         throw new AppError("conflict", `the service ${name} already exists`, {
           hint: `provision set-service ${name}`,
@@ -48,7 +49,7 @@ export class HttpServiceUseCases {
   }
 
   update(request: ServiceRequest, author: Author): Promise<ChangeResult> {
-    return this.#deps.inventory.exclusive((view) =>
+    return this.#change((view) =>
       this.#save(existingService(request.name, view.directory), request, view, author),
     );
   }
@@ -63,6 +64,14 @@ export class HttpServiceUseCases {
       await frontend.sync();
       return result;
     });
+  }
+
+  /** The wait for the health checks is outside the inventory's lock, so that it delays no other change. */
+  async #change(save: (view: InventoryView) => Promise<ChangeResult>): Promise<ChangeResult> {
+    const { inventory, frontend } = this.#deps;
+    const result = await inventory.exclusive(save);
+    const warnings = result.dryRun ? [] : await warningsAfterChange(frontend, result.changed);
+    return warnings.length === 0 ? result : { ...result, warnings };
   }
 
   async #save(

@@ -21,6 +21,7 @@ import { crashCheck } from "../../state/model/recovery.ts";
 import type { JobStatusResponse, NodeJobsResponse } from "../../state/model/responses/jobs.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
+import { outageWarnings } from "../../state/model/service-availability.ts";
 import { unlimitedWaitOf } from "../../netboot/tracker/node-findings.ts";
 import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
 import type { Frontend } from "../balancer/frontend.ts";
@@ -70,6 +71,8 @@ export class JobRuleUseCases {
     const said = { atMs: systemClock.nowMs(), by };
     const ids = nodes.map(({ id }) => id);
     await pause();
+    const leaves = change.kind === "drain" || change.kind === "reboot";
+    const warnings = leaves ? outageWarnings(this.#deps.frontend.serviceNodes(), new Set(ids)) : [];
     const ruled = await jobRules.change(ids, (rules) => changedRules(rules, change, said), { dryRun });
     const changed =
       change.kind === "undrain" ? ruled.union(await this.#endCrashDrains(nodes, dryRun)) : ruled;
@@ -91,6 +94,7 @@ export class JobRuleUseCases {
         message: "is not up, so it cannot receive the reboot request; power-cycle it instead",
       })),
       lines: [...(await mapInSlices(names(true), (name) => `${name}: ${text}`)), ...stillUnhealthy],
+      ...(warnings.length > 0 && { warnings }),
     };
   }
 

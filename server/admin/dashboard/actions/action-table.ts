@@ -32,9 +32,12 @@ function actionOf(route: OperationKey, button: AnyButton): Action {
         button.request?.(values) ??
         checked<object>(operations[route].request, button.input?.(values) ?? defaultInput(button, values));
       const response = await useCases.actions.run(route, { ...request, dryRun }, author, signal);
-      const { lines = [], failed = [] } =
-        button.outcome?.(response, dryRun) ?? (response as Partial<Outcome>);
-      return { lines, failed, notes: button.notes };
+      const {
+        lines = [],
+        failed = [],
+        warnings = [],
+      } = button.outcome?.(response, dryRun) ?? (response as Partial<Outcome>);
+      return { lines, failed, warnings, notes: button.notes };
     },
   };
 }

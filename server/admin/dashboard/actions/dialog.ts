@@ -62,7 +62,8 @@ async function apply(request: Request): Promise<Reply> {
     lines.length === 1
       ? lines[0]
       : `${titleOf(request)}: ${countText(outcome.lines.length, "change")} applied`;
-  return { template: "notice", data: { text: clipped(text ?? "", 300) } };
+  const warnings = (outcome.warnings ?? []).map((warning) => `. Warning: ${clipped(warning, 300)}`);
+  return { template: "notice", data: { text: clipped(text ?? "", 300) + warnings.slice(0, 3).join("") } };
 }
 
 /** Replaces the selection of the node list with a range, so that the later steps act on the same nodes. */
@@ -141,7 +142,10 @@ function planReply(request: Request, outcome: Outcome): Reply {
       (action.fields ?? []).map(({ name }) => name),
     ),
     ...outcomeView(outcome),
-    notes: outcome.lines.length === 0 ? [] : outcome.notes?.map((note) => clipped(note)),
+    notes:
+      outcome.lines.length === 0
+        ? []
+        : [...(outcome.warnings ?? []), ...(outcome.notes ?? [])].map((note) => clipped(note)),
     options: action.options?.map(({ name, label, isNumber = false }) => ({
       name,
       label,

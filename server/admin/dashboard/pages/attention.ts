@@ -19,7 +19,11 @@ const maxItems = 8;
 const maxNamed = 40;
 
 /** Returns what needs an administrator: the head's components first, then nodes, grouped by their issue. */
-export function attention({ nodes, parts }: RackSnapshot): { items: Item[]; count: number; more: number } {
+export function attention({ nodes, parts, serviceProblems }: RackSnapshot): {
+  items: Item[];
+  count: number;
+  more: number;
+} {
   const byIssue = new Map<string, RackNode[]>();
   for (const node of nodes) {
     for (const issue of new Set(node.issues)) {
@@ -31,9 +35,17 @@ export function attention({ nodes, parts }: RackSnapshot): { items: Item[]; coun
   const issues = [...byIssue]
     .map(([issue, members]) => ({ issue, members, rank: rankOf(members) }))
     .sort((a, b) => a.rank - b.rank || b.members.length - a.members.length);
-  const components = parts
-    .filter(({ state }) => state !== "running" && state !== "starting")
-    .map(componentItem);
+  const components = [
+    ...parts
+      .filter(({ name, state }) => name !== "frontend" && state !== "running" && state !== "starting")
+      .map(componentItem),
+    ...serviceProblems.map(({ text }): Item => ({
+      state: "degraded",
+      subject: "HTTP front end",
+      text: clipped(text, 200),
+      href: "/services",
+    })),
+  ];
   const shown = issues.slice(0, maxItems);
   return {
     items: [

@@ -37,7 +37,7 @@ If the next boot of a node would fail, for example because of an error in a temp
 
 With --fast, a node loads its next kernel with kexec and skips the firmware. A node that cannot do so reboots normally, and the command prints why.
 
-With --batch, the head reboots the nodes in waves. A wave starts when all nodes of the previous one are up and report no new problem. The rollout stops at the first node that does not come up healthy, and the command prints its diagnosis and how to roll back. The rollout continues after Ctrl-C and after a restart of the head. provision rollout status shows it, and --cancel on any of its remaining nodes stops it.`,
+With --batch, the head reboots the nodes in waves. A wave starts when all nodes of the previous one are up, report no new problem, and pass the checks of their HTTP services again. No wave takes the last working node of a service that has several. The rollout stops at the first node that does not come up healthy, and the command prints its diagnosis and how to roll back. The rollout continues after Ctrl-C and after a restart of the head. provision rollout status shows it, and --cancel on any of its remaining nodes stops it.`,
   examples: [
     ["provision reboot n003", "reboot n003 when its jobs have finished, and wait until it is up"],
     [

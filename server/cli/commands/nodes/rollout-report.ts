@@ -89,10 +89,12 @@ export function reportRollout(terminal: Terminal, rollout: RolloutResponse): voi
 }
 
 function rollbackText(
-  { node, why, rollback, cannotBoot }: RolloutFailure,
+  { node, why, rollback, cannotBoot, neededBy }: RolloutFailure,
   { healthy, current }: RolloutResponse,
 ): string {
   if (cannotBoot === true) return "Correct the cause, and then reboot the remaining nodes.";
+  if (neededBy !== undefined)
+    return `Repair the other nodes of ${neededBy} (see provision list-services), or accept an outage: provision reboot ${node}`;
   if (rollback.length === 0)
     return `There is nothing to roll back: the image and the inventory of ${node} are those of its previous boot.`;
   const isUp = why.phase === "up";

@@ -22,7 +22,7 @@ const text: CommandText = {
   exitStatus: [
     "0  the head and all its services are running",
     "1  no head is running, or a service is degraded, stopped, failed or still starting;",
-    "   with --check, also if a node has a problem",
+    "   with --check, also if a node or an HTTP service has a problem",
     "2  usage error or invalid configuration",
   ],
 };
@@ -33,7 +33,7 @@ const maxCauses = 5;
 export function addStatus(program: Command, context: CliContext): void {
   const command = define(program, "status", text).option(
     "--check",
-    "also exit with 1 while a node has a problem",
+    "also exit with 1 while a node or an HTTP service has a problem",
   );
   act<{ check?: boolean }>(command, text, "reads", context, async (run) => {
     const answer = await run.head((head) => head.call("GET /api/v1/status"));
@@ -101,10 +101,14 @@ function waitLines({ waiting = [] }: StatusResponse): string[] {
 
 /** An error can differ from node to node, so the number of causes is limited. */
 function causeLines(causes: StatusResponse["problems"] = []): string[] {
-  const lines = causes
-    .slice(0, maxCauses)
-    .map((cause) => `${foldNames(cause.nodes)}: ${escapeControls(cause.text)}`);
-  const others = [...new Set(causes.slice(maxCauses).flatMap(({ nodes }) => nodes))];
+  const { ofHead = [], ofNodes = [] } = Object.groupBy(causes, ({ nodes }) =>
+    nodes.length === 0 ? "ofHead" : "ofNodes",
+  );
+  const lines = [
+    ...ofHead.map((cause) => escapeControls(cause.text)),
+    ...ofNodes.slice(0, maxCauses).map((cause) => `${foldNames(cause.nodes)}: ${escapeControls(cause.text)}`),
+  ];
+  const others = [...new Set(ofNodes.slice(maxCauses).flatMap(({ nodes }) => nodes))];
   return others.length === 0 ? lines : [...lines, `${foldNames(others)}: see provision why`];
 }
 

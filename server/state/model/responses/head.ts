@@ -42,7 +42,7 @@ export const statusSchema = named("Status", "The state of the head, and a summar
     .describe("The nodes that take no work until a mount or a health check succeeds, by cause, if any."),
   problems: rows({ text, nodes: texts })
     .exactOptional()
-    .describe("The problems that nodes have now, if any."),
+    .describe("The current problems, if any. Those of HTTP services have no nodes."),
   unservedBmcs: texts
     .exactOptional()
     .describe("The nodes whose BMC has a DHCP reservation in no served network, if any."),

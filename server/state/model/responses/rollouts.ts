@@ -16,6 +16,9 @@ const failure = z.strictObject({
     .describe(
       "Set if the node was not rebooted, because its next boot would fail. `rollback` is then empty.",
     ),
+  neededBy: optionalText.describe(
+    "Set if the node was not rebooted because it is the last working node of this HTTP service.",
+  ),
 });
 export type RolloutFailure = z.output<typeof failure>;
 
@@ -28,6 +31,7 @@ export const rolloutSchema = named("Rollout", "A reboot in waves.", {
   state: z
     .enum(["running", "done", "failed", "cancelled"])
     .describe("`failed`: a node did not come up healthy, or could not boot."),
+    .describe("`failed`: a node did not come up healthy, or was the last working node of an HTTP service."),
   waveSize: number.describe("The number of nodes that reboot at the same time."),
   fast: flag.describe("True if the nodes use kexec where that is possible."),
   healthy: texts.describe("The nodes that have rebooted and passed the health check."),

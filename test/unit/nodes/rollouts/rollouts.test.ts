@@ -8,6 +8,7 @@ import { openCore } from "../../../../server/wiring/core.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
 import { rolloutLimits, waveSizeOf } from "../../../../server/state/model/rollout.ts";
+import type { ServiceNode } from "../../../../server/state/model/service-availability.ts";
 import { rebootComponent } from "../../../../server/nodes/rollouts/component.ts";
 import { cancelRequests } from "../../../../server/state/store/backups/contents.ts";
 import { configIn } from "../../../support/head-config.ts";
@@ -471,4 +472,93 @@ test("a boot that stalls is noticed after a restart of the head with its clock s
   await restarted.advance(rolloutLimits.stepMs + 1000);
   assert.equal(restarted.rollout().state, "failed");
   assert.match(await summaryOf(restarted, "n1"), /stalled after boot step/);
+});
+
+/** Gives the head a service over these nodes. The test sets what HAProxy reports about each. */
+function withService(t: TestContext, { core }: Pick<Head, "core">, ...names: string[]) {
+  const checks = new Map<string, ServiceNode["check"]>(names.map((name) => [name, "passes"]));
+  t.mock.method(core.frontend, "serviceNodes", () => {
+    const nodes = [...checks].map(([name, check]) => {
+      const { id } = core.directory.byName(name) ?? assert.fail(name);
+      const { drained, rebooting } = core.jobRules.of(id);
+      const isWorking = check === "passes" && (drained ?? rebooting) === undefined;
+      return [id, { name, check, detail: "HTTP status 500", isWorking }] as const;
+    });
+    return [{ name: "web", nodes: new Map(nodes) }];
+  });
+  return checks;
+}
+
+test("a wave waits for its backends, and the rollout stops and names the service if one stays down", async (t) => {
+  const head = await rack(t);
+  const checks = withService(t, head, "n1", "n2", "n3");
+  await head.start(1);
+  checks.set("n1", "fails");
+  await head.boot("n1", [], rolloutLimits.serviceMs);
+  assert.deepEqual(head.ordered(), []);
+  checks.set("n1", "passes");
+  await head.advance();
+  assert.deepEqual(head.ordered(), ["n2"]);
+  checks.set("n2", "fails");
+  await head.boot("n2", [], rolloutLimits.serviceMs + 1);
+  const { failure, untouched } = head.rollout();
+  assert.match(failure?.reason ?? "", /health check of the service web: HTTP status 500/);
+  assert.deepEqual([failure?.node, untouched], ["n2", ["n3", "n4"]]);
+});
+
+test("a wave leaves a service half of its nodes, and the new order survives a restart", async (t) => {
+  const head = await rack(t);
+  withService(t, head, "n1", "n2");
+  assert.deepEqual((await head.start(2)).lines, ["wave 1 reboots n[1,3]", "wave 2 reboots n[2,4]"]);
+  assert.deepEqual(head.ordered(), ["n1", "n3"]);
+  await head.close();
+  assert.deepEqual((await openHead(t, head.state)).rollout().untouched, ["n2", "n4"]);
+});
+
+for (const isRepaired of [true, false]) {
+  test(`a service's last working node ${isRepaired ? "follows the one that its reboot repairs" : "is not rebooted"}`, async (t) => {
+    const head = await rack(t);
+    const checks = withService(t, head, "n1", "n2").set("n2", "fails");
+    assert.match((await head.start(1, "n[1-2]")).warnings?.[0] ?? "", /n1 is the last working node/);
+    assert.deepEqual(head.ordered(), ["n2"]);
+    await head.boot("n2");
+    assert.deepEqual([head.rollout().state, head.ordered()], ["running", []]);
+    if (isRepaired) checks.set("n2", "passes");
+    await head.advance(rolloutLimits.serviceMs + 1);
+    assert.deepEqual(
+      [head.ordered(), head.rollout().failure?.neededBy],
+      isRepaired ? [["n1"], undefined] : [[], "web"],
+    );
+  });
+}
+
+test("a node that still waits for its jobs returns when its service loses the others", async (t) => {
+  const head = await rack(t);
+  const checks = withService(t, head, "n1", "n2");
+  await head.start(1);
+  checks.set("n2", "fails");
+  await head.advance();
+  assert.deepEqual([head.ordered(), head.rollout().failure?.neededBy], [[], "web"]);
+});
+
+test("two rollouts take turns with the nodes of one service", async (t) => {
+  const head = await rack(t);
+  withService(t, head, "n1", "n2");
+  for (const range of ["n1", "n2"]) await head.start(1, range);
+  await head.advance(2 * rolloutLimits.serviceMs);
+  assert.deepEqual(head.ordered(), ["n1"]);
+  await head.boot("n1");
+  assert.deepEqual(head.ordered(), ["n2"]);
+});
+
+test("a wave waits until HAProxy has checked its nodes, and a service's only node reboots with a warning", async (t) => {
+  const head = await rack(t);
+  const checks = withService(t, head, "n2");
+  assert.match((await head.start(1)).warnings?.[0] ?? "", /n2 is the last working node of the service web/);
+  checks.set("n2", "unknown");
+  await head.boot("n1");
+  assert.deepEqual(head.ordered(), []);
+  checks.set("n2", "passes");
+  await head.advance();
+  assert.deepEqual(head.ordered(), ["n2"]);
 });
