@@ -18,17 +18,12 @@ import { type Rollout, rolloutLimits, type WaveNode, waveSizeOf } from "../../st
 import { type ServiceNodes, waveSelector } from "../../state/model/service-availability.ts";
 import type { Author } from "../../state/store/history-store.ts";
 import type { RolloutStore } from "../../state/store/rollout-store.ts";
-import { type NextBoots, obstacleText } from "../overlay/next-boots.ts";
 import { type HealthDeps, NodeHealth } from "./node-health.ts";
+import { lastWorkingNode, type Refusal, type RefusalDeps, refusalInWave } from "./refusals.ts";
 import { rollbackAdvice, type RollbackDeps } from "./rollback-advice.ts";
-import { describeWaves, serviceThatNeeds } from "./waves.ts";
+import { describeWaves } from "./waves.ts";
 
-type Deps = HealthDeps &
-  RollbackDeps & {
-    nextBoots: NextBoots;
-    rolloutStore: RolloutStore;
-    frontend: { serviceNodes: () => ServiceNodes[] };
-  };
+type Deps = HealthDeps & RollbackDeps & RefusalDeps & { rolloutStore: RolloutStore };
 
 type Others = {
   jobRules: { change: (request: JobRulesRequest, by: string) => Promise<ChangeResponse> };
@@ -168,26 +163,6 @@ export class RolloutUseCases {
     }
   }
 
-  /** Ends the rollout and returns true if a node of its wave has not rebooted yet and would not come back. */
-  async #stopsAtObstacle(rollout: Rollout): Promise<boolean> {
-    const { tracker, nextBoots } = this.#deps;
-    const bootIds = new Map(rollout.wave.map(({ id, bootId }) => [id, bootId]));
-    const waiting = this.#nodesOf([...bootIds.keys()]).filter(
-      (node) => tracker.stateOf(node).bootId === bootIds.get(node.id),
-    );
-    const obstacles = await nextBoots.freshObstacles(waiting);
-    for (const node of waiting) {
-      const obstacle = obstacles.get(node.id);
-      if (obstacle === undefined) continue;
-      await this.#changeRules(rollout, { kind: "cancel-reboot" });
-      const why = await this.#others.diagnose.why(node.name);
-      const failure = { node: node.name, reason: obstacleText(obstacle), why, rollback: [] };
-      await this.#end({ ...rollout, state: "failed", failure: { ...failure, cannotBoot: true } });
-      return true;
-    }
-    return false;
-  }
-
   /** The wave is stored before its orders, so that a head that stops in between knows which boots they were meant to end. */
   async #beginWave(rollout: Rollout): Promise<void> {
     const { nodeIds, next, waveSize } = rollout;
@@ -198,7 +173,9 @@ export class RolloutUseCases {
     if (nodes.some((node) => this.#health.awaitsReport(node))) return;
     const isUnchecked = services.some((each) => ids.some((id) => each.nodes.get(id)?.check === "unknown"));
     if ((ids.length === 0 || isUnchecked) && this.#mayWait(rollout, services)) return;
-    if (ids.length === 0) return void (await this.#stopIfNeeded(rollout, nodeIds.slice(next), services));
+    const refusal =
+      ids.length === 0 ? lastWorkingNode(this.#nodesOf(nodeIds.slice(next)), services) : undefined;
+    if (refusal !== undefined) return await this.#refuse(rollout, refusal);
     this.#heldSinceMs.delete(rollout.number);
     const wave = nodes.map((node) => this.#health.baselineOf(node, services));
     const begun = {
@@ -222,41 +199,9 @@ export class RolloutUseCases {
     return nowMs - sinceMs <= rolloutLimits.serviceMs;
   }
 
-  /** Stops the rollout, and returns true, if one of these nodes is the last that an HTTP service has. */
-  async #stopIfNeeded(
-    rollout: Rollout,
-    ids: readonly number[],
-    services: readonly ServiceNodes[],
-  ): Promise<boolean> {
-    for (const node of this.#nodesOf(ids)) {
-      const service = serviceThatNeeds(node.id, services)?.name;
-      if (service === undefined) continue;
-      await this.#changeRules(rollout, { kind: "cancel-reboot" });
-      const reason = `it is the last working node of the service ${service}`;
-      const why = await this.#others.diagnose.why(node.name);
-      await this.#end({
-        ...rollout,
-        state: "failed",
-        failure: { node: node.name, reason, why, rollback: [], neededBy: service },
-      });
-      return true;
-    }
-    return false;
-  }
-
-  /** Returns true if a node of the wave is out of service only because it waits for its jobs or connections to end. */
-  #isWaitingToReboot({ id, bootId }: WaveNode): boolean {
-    const { directory, tracker, jobRules } = this.#deps;
-    const node = directory.byId(id);
-    const state = node && tracker.stateOf(node);
-    const { drained, rebooting } = jobRules.of(id);
-    return (
-      state?.phase === "up" && state.bootId === bootId && rebooting !== undefined && drained === undefined
-    );
-  }
-
   async #orderWave(rollout: Rollout): Promise<void> {
-    if (await this.#stopsAtObstacle(rollout)) return;
+    const refusal = await refusalInWave(rollout.wave, this.#deps);
+    if (refusal !== undefined) return await this.#refuse(rollout, refusal);
     const { wave, now, fast } = rollout;
     const away = new Set(await this.#changeRules(rollout, { kind: "reboot", now, fast }));
     await this.#deps.rolloutStore.save({
@@ -268,21 +213,10 @@ export class RolloutUseCases {
   }
 
   async #checkWave(rollout: Rollout): Promise<void> {
-    if (await this.#stopsAtObstacle(rollout)) return;
+    const refusal = await refusalInWave(rollout.wave, this.#deps);
+    if (refusal !== undefined) return await this.#refuse(rollout, refusal);
     const { directory, jobRules, rolloutStore } = this.#deps;
     const services = this.#deps.frontend.serviceNodes();
-    // A service can lose its other nodes while these wait. A node that has only now recovered is rebooted as planned.
-    const waiting = rollout.wave.filter(
-      (each) => each.services !== undefined && this.#isWaitingToReboot(each),
-    );
-    if (
-      await this.#stopIfNeeded(
-        rollout,
-        waiting.map(({ id }) => id),
-        services,
-      )
-    )
-      return;
     // A node that was removed from the inventory drops out of its wave.
     const checks = rollout.wave.flatMap((before) => {
       const node = directory.byId(before.id);
@@ -311,6 +245,12 @@ export class RolloutUseCases {
     const why = await this.#others.diagnose.why(node.name);
     const rollback = await rollbackAdvice(this.#deps, node, before);
     await this.#end({ ...rollout, state: "failed", failure: { node: node.name, reason, why, rollback } });
+  }
+
+  async #refuse(rollout: Rollout, refusal: Refusal): Promise<void> {
+    await this.#changeRules(rollout, { kind: "cancel-reboot" });
+    const why = await this.#others.diagnose.why(refusal.node);
+    await this.#end({ ...rollout, state: "failed", failure: { ...refusal, why, rollback: [] } });
   }
 
   async #end(rollout: Rollout): Promise<void> {

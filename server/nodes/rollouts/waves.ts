@@ -6,7 +6,6 @@ import {
   outageWarnings,
   type ServiceNodes,
   waveSelector,
-  workingIds,
 } from "../../state/model/service-availability.ts";
 
 /** Describes the waves that a rollout will have if the HTTP services keep their present working nodes. */
@@ -40,6 +39,6 @@ export function serviceThatNeeds(id: number, services: readonly ServiceNodes[]):
   return services.filter(isRedundant).find((service) => {
     const node = service.nodes.get(id);
     const canServe = node !== undefined && (node.isWorking || node.check === "passes");
-    return canServe && workingIds(service).every((other) => other === id);
+    return canServe && service.nodes.values().every((other) => other === node || !other.isWorking);
   });
 }

@@ -30,8 +30,9 @@ export const rolloutSchema = named("Rollout", "A reboot in waves.", {
   endedAtMs: optionalNumber.describe("When it ended."),
   state: z
     .enum(["running", "done", "failed", "cancelled"])
-    .describe("`failed`: a node did not come up healthy, or could not boot."),
-    .describe("`failed`: a node did not come up healthy, or was the last working node of an HTTP service."),
+    .describe(
+      "`failed`: a node did not come up healthy, could not boot, or was the last working node of an HTTP service.",
+    ),
   waveSize: number.describe("The number of nodes that reboot at the same time."),
   fast: flag.describe("True if the nodes use kexec where that is possible."),
   healthy: texts.describe("The nodes that have rebooted and passed the health check."),

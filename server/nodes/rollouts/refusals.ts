@@ -1,0 +1,52 @@
+// Finds the nodes that a rollout must not reboot.
+import type { Tracker } from "../../netboot/tracker/tracker.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { RolloutFailure } from "../../state/model/responses/rollouts.ts";
+import type { WaveNode } from "../../state/model/rollout.ts";
+import type { ServiceNodes } from "../../state/model/service-availability.ts";
+import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
+import { type NextBoots, obstacleText } from "../overlay/next-boots.ts";
+import { serviceThatNeeds } from "./waves.ts";
+
+export type RefusalDeps = {
+  directory: Directory;
+  tracker: Tracker;
+  jobRules: JobRulesTable;
+  nextBoots: NextBoots;
+  frontend: { serviceNodes: () => ServiceNodes[] };
+};
+
+export type Refusal = Omit<RolloutFailure, "why" | "rollback">;
+
+/** Checks the nodes of a wave that have not rebooted yet. They can wait hours for their jobs, so this is repeated. */
+export async function refusalInWave(
+  wave: readonly WaveNode[],
+  deps: RefusalDeps,
+): Promise<Refusal | undefined> {
+  const { directory, tracker, jobRules, nextBoots, frontend } = deps;
+  const waiting = wave.flatMap(({ id, bootId }) => {
+    const node = directory.byId(id);
+    return node !== undefined && tracker.stateOf(node).bootId === bootId ? node : [];
+  });
+  const obstacles = await nextBoots.freshObstacles(waiting);
+  for (const { id, name } of waiting) {
+    const obstacle = obstacles.get(id);
+    if (obstacle !== undefined) return { node: name, reason: obstacleText(obstacle), cannotBoot: true };
+  }
+  const couldReturn = (node: ClusterNode): boolean =>
+    tracker.stateOf(node).phase === "up" && jobRules.of(node.id).drained === undefined;
+  return lastWorkingNode(waiting.filter(couldReturn), frontend.serviceNodes());
+}
+
+export function lastWorkingNode(
+  nodes: readonly ClusterNode[],
+  services: readonly ServiceNodes[],
+): Refusal | undefined {
+  for (const { id, name } of nodes) {
+    const neededBy = serviceThatNeeds(id, services)?.name;
+    if (neededBy !== undefined)
+      return { node: name, reason: `it is the last working node of the service ${neededBy}`, neededBy };
+  }
+  return undefined;
+}
