@@ -17,6 +17,7 @@
 #   packages_enable_component NAME   enables a part of the distribution's own repositories
 #   packages_add_repositories        adds the definition's repositories, and reads the package lists
 #   packages_install PACKAGE...      installs packages without those that they only recommend
+#   packages_upgrade                 upgrades all installed packages
 #   packages_install_headers KERNEL  installs what DKMS needs to build for exactly this kernel
 #   packages_replace_kernel OLD NEW  removes the packages of the kernel OLD
 #   packages_clean                   removes caches and the repositories that exist only during the build, and restores the others
@@ -73,7 +74,7 @@ copy_files() {
 }
 
 add_repositories() {
-    [ -s "$here/packages" ] || [ -s "$here/components" ] || [ -d "$here/etc" ] || return 0
+    [ -s "$here/packages" ] || [ -s "$here/components" ] || [ -d "$here/etc" ] || [ -e "$here/upgrade" ] || return 0
     step "reading package lists"
     packages_copy_settings
     while read -r component; do packages_enable_component "$component"; done <"$here/components"
@@ -193,6 +194,11 @@ add_drivers() {
 
 install_packages() {
     add_repositories
+    if [ -e "$here/upgrade" ]; then
+        step "upgrading packages"
+        packages_upgrade
+        settle_kernel
+    fi
     [ -s "$here/packages" ] || return 0
     step "installing packages"
     set --

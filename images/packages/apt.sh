@@ -65,6 +65,17 @@ packages_add_repositories() {
 
 packages_install() { apt_get install --no-install-recommends "$@"; }
 
+# Unlike dist-upgrade, this removes no package. A new kernel is a new package.
+packages_upgrade() {
+    [ -n "$(find /var/lib/apt/lists -name '*_Packages*')" ] || fail "the image has no apt repository to upgrade from"
+    apt_get upgrade --with-new-pkgs --no-install-recommends
+    kept=$(apt_get --simulate --ignore-hold dist-upgrade | sed -n 's/^Inst \([^ ]*\) \[.*/ \1/p' | tr -d '\n')
+    [ -z "$kept" ] || echo "W: the upgrade has left out packages that are held or conflict with others:$kept" >&2
+    if [ -n "$KERNEL_VERSION" ] && ! installed_packages 'linux-image-*' | grep -q ' linux-image-[0-9]'; then
+        echo "W: the upgrade installs no new kernel release, because the image has no metapackage such as linux-image-amd64" >&2
+    fi
+}
+
 packages_install_headers() {
     [ -n "$(find /var/lib/apt/lists -name '*_Packages*')" ] || apt_get update
     packages_install "linux-headers-$1"

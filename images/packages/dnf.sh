@@ -90,6 +90,8 @@ packages_install() {
     dnf_install "$@"
 }
 
+packages_upgrade() { run_dnf upgrade --setopt=install_weak_deps=False; }
+
 # The package's name depends on the kernel's variant, but each of them provides this.
 packages_install_headers() { dnf_install "kernel-devel-uname-r = $1"; }
 

@@ -106,6 +106,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
     "export-image": async () => (await import("./commands/images/export-image.ts")).addExportImage,
     "shell-image": async () => (await import("./commands/images/shell-image.ts")).addShellImage,
     "list-images": async () => (await import("./commands/images/list-images.ts")).addListImages,
+    "diff-images": async () => (await import("./commands/images/diff-images.ts")).addDiffImages,
     "promote-image": images,
     "rollback-image": images,
     "remove-image": images,

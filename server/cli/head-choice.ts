@@ -16,6 +16,7 @@ const localCommands: ReadonlySet<string> = new Set([
   "build-image",
   "import-image",
   "export-image",
+  "diff-images",
   "shell-image",
   "mon",
   "simulate",

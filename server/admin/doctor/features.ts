@@ -2,6 +2,7 @@ import { initrdChecks, ipxeAgeChecks } from "../../netboot/boot/doctor.ts";
 import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { switchChecks } from "../../nodes/discovery/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
+import { imageUpdateChecks } from "../../nodes/image/doctor.ts";
 import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
 import { nodeClockChecks } from "../../nodes/time/doctor.ts";
 import { identityChecks } from "../../nodes/tpm/doctor.ts";
@@ -42,6 +43,7 @@ type Facts = Reported &
 export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promise<readonly Check[]>)[] = [
   ({ config, searchPath }) => firewallChecks(config, searchPath),
   () => selinuxChecks(),
+  imageUpdateChecks,
   slurmChecks,
   serviceChecks,
   standbyChecks,

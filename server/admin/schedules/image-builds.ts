@@ -1,6 +1,6 @@
 import pLimit from "p-limit";
 import type { Config } from "../../state/config/config.ts";
-import { findAll } from "../../nodes/image/versions.ts";
+import { findAll, manifestOf } from "../../nodes/image/versions.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
@@ -16,6 +16,7 @@ export type BuildImage = (
   tag: string,
   signal: AbortSignal,
   architecture: ImageArchitecture,
+  update: boolean,
 ) => Promise<void>;
 
 /** The name under which the history records scheduled work. */
@@ -46,18 +47,19 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
   const serially = pLimit(1);
   const rebuildFor = async (
     image: string,
-    { tag, keep }: Config["images"][string],
+    { tag, keep, update = false }: Config["images"][string],
     architecture: ImageArchitecture,
   ): Promise<void> => {
     if (end.signal.aborted) return;
     try {
       log.info({ image, tag, architecture }, "starting a scheduled image build");
-      await deps.build(image, tag, end.signal, architecture);
-      await deps.actions.run(
-        "POST /api/v1/images/collect",
-        { name: image, keep },
-        { user: scheduleUser, command: "collect-images" },
-      );
+      await deps.build(image, tag, end.signal, architecture, update);
+      for (const name of update ? namesWithBases(deps.catalog, `${image}:${tag}`, architecture) : [image])
+        await deps.actions.run(
+          "POST /api/v1/images/collect",
+          { name, keep: config.images[name]?.keep ?? keep },
+          { user: scheduleUser, command: "collect-images" },
+        );
     } catch (error) {
       if (end.signal.aborted) return;
       log.error(
@@ -84,6 +86,24 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
   };
 }
 
+/** Returns the names of an image and of its bases. Each update adds a version to all of them. */
+function namesWithBases(
+  catalog: Pick<ImageCatalog, "find">,
+  reference: string,
+  architecture: ImageArchitecture,
+): Set<string> {
+  const names = new Set<string>();
+  // The loop also visits the references that it adds.
+  const references = new Set([reference]);
+  for (const each of references) {
+    const image = catalog.find(each, architecture);
+    if (image === undefined) break;
+    names.add(image.name);
+    references.add(manifestOf(image)?.base?.reference ?? each);
+  }
+  return names;
+}
+
 /** Returns the architectures of the tag and of `current`, so that a promotion of the tag leaves none behind. */
 function architecturesOf(
   catalog: Pick<ImageCatalog, "find">,
@@ -98,12 +118,12 @@ function architecturesOf(
 
 /** Returns a builder that runs the CLI in a child process at the lowest priority, so that the head stays responsive. */
 export function buildByCommand({ file }: Pick<Config, "file">): BuildImage {
-  return async (name, tag, signal, architecture) => {
+  return async (name, tag, signal, architecture, update) => {
     const words = [
       provisionCommand,
       "build-image",
       name,
-      "--force",
+      update ? "--update" : "--force",
       "--tag",
       tag,
       "--architecture",

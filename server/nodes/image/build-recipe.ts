@@ -1,13 +1,11 @@
-import { AppError } from "../../base/lib/errors.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
-import { currentTag, isImageName } from "../../state/model/image-reference.ts";
-import { imageDefinitions } from "../../paths.ts";
+import { currentTag } from "../../state/model/image-reference.ts";
+import { baseReferenceOf, findBase, type PlanOptions, updatedBase } from "./bases.ts";
 import { buildImage, type BuildResult, builtVersion, versionWithDigest } from "./build.ts";
 import { parseContainerReference } from "./edit/container-reference.ts";
 import { prepareArchitecture, withNodeFor } from "./cross-build.ts";
 import { checkBase, derivationDigest, deriveImage } from "./edit/derive.ts";
 import { isDerivedDefinition, readDerivedDefinition } from "./edit/derived-definition.ts";
-import { findDefinition } from "./find-definition.ts";
 import {
   buildFromContainer,
   type ContainerBuild,
@@ -16,14 +14,11 @@ import {
 } from "./edit/from-container.ts";
 import type { Warn } from "./definition.ts";
 import { type BuildRequest, type Recipe, resolveRecipe } from "./recipe.ts";
-import { createImageCatalog, findUnreadable, manifestOf } from "./versions.ts";
 
 export type RequestOptions = ContainerOptions & {
   /** Directory of the site's own definitions. */
   siteDirectory: string;
 };
-
-type PlanOptions = Pick<RequestOptions, "store" | "siteDirectory" | "tag" | "architecture" | "nodeBinary">;
 
 /** Builds and tags an image. A base image that is defined but has never been built is built first. */
 export async function buildRequested(request: BuildRequest, options: RequestOptions): Promise<BuildResult> {
@@ -41,7 +36,7 @@ export async function findRequested(
 }
 
 /** `dependents` are the images that wait for this one. */
-async function buildRecipe(
+export async function buildRecipe(
   recipe: Recipe,
   options: RequestOptions,
   dependents: readonly string[],
@@ -49,7 +44,10 @@ async function buildRecipe(
   const { name, bootstrap = "", derived, additions } = recipe;
   const container = containerBuildOf(recipe, options);
   if (container !== undefined) return await buildFromContainer(container, options);
-  if (derived === undefined) return await buildImage({ ...options, definitionDirectory: bootstrap });
+  if (derived === undefined) {
+    const base = options.base ?? updatedBase(name, baseReferenceOf(recipe), options);
+    return await buildImage({ ...options, base, definitionDirectory: bootstrap });
+  }
   let base: ImageVersion;
   let from = 0;
   const baseOptions: RequestOptions = {
@@ -60,7 +58,7 @@ async function buildRecipe(
     },
   };
   if (recipe.bootstrap === undefined) {
-    const found = findBase(name, derived.from, options, dependents);
+    const found = options.base ?? findBase(name, derived.from, options, dependents);
     const first = { ...baseOptions, force: false, tag: currentTag };
     base = "root" in found ? found : (await buildRecipe(found, first, [...dependents, name])).version;
   } else {
@@ -85,7 +83,10 @@ async function findBuilt(
   const container = containerBuildOf(recipe, options);
   if (container !== undefined)
     return versionWithDigest(options.store, name, await containerBuildDigest(container, options));
-  if (derived === undefined) return await builtVersion({ ...options, definitionDirectory: bootstrap ?? "" });
+  if (derived === undefined) {
+    const base = updatedBase(name, baseReferenceOf(recipe), options);
+    return await builtVersion({ ...options, base, definitionDirectory: bootstrap ?? "" });
+  }
   const found =
     bootstrap === undefined ? findBase(name, derived.from, options, dependents) : { name, bootstrap };
   const base = "root" in found ? found : await findBuilt(found, options, [...dependents, name]);
@@ -109,43 +110,4 @@ function containerBuildOf(
   return definition === undefined || container === undefined
     ? undefined
     : { name, container, definition, additions };
-}
-
-/** Returns the version that `from` selects or, if that image has no current version yet, the recipe for one. */
-function findBase(
-  name: string,
-  from: string,
-  options: PlanOptions,
-  dependents: readonly string[],
-): ImageVersion | Recipe {
-  const { store, siteDirectory, architecture } = options;
-  const catalog = createImageCatalog(store);
-  const base = catalog.find(from, architecture);
-  if (base !== undefined) return base;
-  const unreadable = findUnreadable(catalog, from);
-  if (unreadable !== undefined)
-    throw new AppError("environment", unreadable.message, { hint: unreadable.hint });
-  if (dependents.includes(from)) {
-    throw new AppError(
-      "invalid",
-      `images are built from each other: ${[...dependents, name, from].join(" from ")}`,
-    );
-  }
-  const other = catalog.find(from);
-  const isDefined = (): boolean =>
-    [siteDirectory, imageDefinitions].some((each) => findDefinition(each, from) !== undefined) ||
-    (other !== undefined && manifestOf(other)?.additions?.from !== undefined);
-  if (isImageName(from) && isDefined()) return resolveRecipe({ name: from }, { ...options, tag: currentTag });
-  if (other !== undefined) {
-    throw new AppError(
-      "invalid",
-      `the base image ${from} is built for ${other.architecture}, not ${architecture}`,
-      {
-        hint: `--architecture ${other.architecture}, or first build or import the base with --architecture ${architecture}`,
-      },
-    );
-  }
-  throw new AppError("not-found", `the base image ${from} of ${name} was not found in ${store}`, {
-    hint: "provision list-images",
-  });
 }

@@ -4,6 +4,7 @@ import type { Log } from "../../base/lib/log.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../state/model/image-architecture.ts";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
 import type { Mirrors } from "../../state/model/mirrors.ts";
+import { ancestryOf } from "./ancestry.ts";
 import { type ImageDefinition, readDefinition } from "./definition.ts";
 import { changesOnly, finishVersion, publishVersion, tagVersion } from "./finish.ts";
 import { Tree } from "./foreign-tree.ts";
@@ -27,6 +28,10 @@ export type BuildOptions = {
   architecture: ImageArchitecture;
   /** Build even when nothing has changed, to take what Debian's archive offers today. */
   force: boolean;
+  /** True for the builds of an update. They also upgrade the packages of a container image. */
+  isUpdate?: boolean;
+  /** Replaces the version that the definition's `from` or `kernelOf` selects. */
+  base?: ImageVersion | undefined;
   /** Tag for the version; nodes boot `current`. Undefined for a version that is only the base of another. */
   tag: string | undefined;
   onProgress: (progress: BuildProgress) => void;
@@ -74,7 +79,12 @@ export async function buildVersion(
   const workspace = await openWorkspace(store, name, options.partOf);
   let version: ImageVersion;
   try {
-    version = publishVersion(workspace, await fill(workspace), store);
+    const built = await fill(workspace);
+    version = publishVersion(
+      workspace,
+      { ...built, ...(options.isUpdate === true && { isUpdate: true }) },
+      store,
+    );
     options.log.info({ image: version.name, version: version.version }, "image version built");
   } catch (error) {
     await removeWorkspace(workspace);
@@ -94,7 +104,10 @@ export async function builtVersion(settings: BuildSettings): Promise<ImageVersio
   return versionWithDigest(settings.store, definition.name, digest);
 }
 
-type BuildSettings = Pick<BuildOptions, "definitionDirectory" | "architecture" | "nodeBinary" | "store">;
+type BuildSettings = Pick<
+  BuildOptions,
+  "definitionDirectory" | "architecture" | "nodeBinary" | "store" | "base"
+>;
 
 /** What a build is of, as far as it is known before. */
 type Wanted = {
@@ -163,6 +176,10 @@ async function buildIn(
       suite: definition.suite,
       kernelArguments: [...definition.kernelArguments],
       inputsDigest: digest,
+      ...(kernelOf !== undefined && {
+        base: { from: definition.kernelOf ?? kernelOf.name, reference: referenceOf(kernelOf) },
+        packagesAtMs: ancestryOf(kernelOf, createImageCatalog(options.store)).packagesAtMs,
+      }),
       ...(hasCommonInitrd ? { commonDigest: commonFilesDigest() } : {}),
       node,
     },
@@ -182,10 +199,10 @@ async function buildIn(
  */
 export function kernelVersionOf(
   { kernelOf, name }: Pick<ImageDefinition, "kernelOf" | "name">,
-  { store, architecture }: Pick<BuildOptions, "store" | "architecture">,
+  { store, architecture, base }: Pick<BuildOptions, "store" | "architecture" | "base">,
 ): ImageVersion | undefined {
   if (kernelOf === undefined) return undefined;
-  const version = createImageCatalog(store).find(kernelOf, architecture);
+  const version = base ?? createImageCatalog(store).find(kernelOf, architecture);
   if (version !== undefined) return version;
   throw new AppError(
     "not-found",

@@ -39,6 +39,8 @@ export type VersionFacts = Pick<
   | "suite"
   | "source"
   | "additions"
+  | "base"
+  | "packagesAtMs"
   | "kernelArguments"
   | "inputsDigest"
   | "commonDigest"

@@ -22,6 +22,7 @@ import { runInside, shareDefinition, sharedFiles, sharedPlace } from "./inside.t
 import { type Manifest, versionFiles } from "./manifest.ts";
 import { customizeEnvironment } from "./mmdebstrap.ts";
 import { inspectNodeBinary } from "./node-binary.ts";
+import { packageDatabaseTime } from "./packages.ts";
 import type { BuildProgress } from "./progress.ts";
 import { checkTree } from "./adapt/tree-check.ts";
 import { parseSource, unpack } from "./unpack.ts";
@@ -52,7 +53,7 @@ export type TreeSource = {
   /** For the manifest. */
   description: string;
   /** What the new version keeps from the version that it is a copy of. */
-  inherited?: Partial<Pick<Manifest, "additions" | "kernelArguments">>;
+  inherited?: Partial<Pick<Manifest, "additions" | "kernelArguments" | "base" | "packagesAtMs">>;
   /** If true, the definition's customize.sh has prepared the tree before. A second run would undo later changes. */
   isCustomized?: boolean;
   /** Makes `root`, in a workspace that only its owner may enter. Returns notes. */
@@ -110,6 +111,7 @@ export async function adoptTree(
         suite: distributionOf(new Tree(root)).name,
         source: source.description,
         kernelArguments: [...definition.kernelArguments],
+        packagesAtMs: packageDatabaseTime(root),
         ...source.inherited,
         inputsDigest: "",
         node,

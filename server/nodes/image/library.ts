@@ -26,7 +26,7 @@ import {
   type TagLink,
   type TagMove,
 } from "./tags.ts";
-import { findAll, findUnreadable, tagOfLink } from "./versions.ts";
+import { findAll, findUnreadable, manifestOf, tagOfLink } from "./versions.ts";
 
 export type LibraryDeps = {
   store: string;
@@ -165,9 +165,18 @@ export class ImageLibrary {
     const ways = new Set(
       [...new Set(images.map((image) => image.name))].flatMap((each) => this.#waysBack(each)),
     );
+    // The next build of a tagged version needs the base that an update has given it.
+    const bases = new Set(
+      catalog
+        .list()
+        .filter(({ tags }) => tags.length > 0)
+        .map((image) => manifestOf(image)?.base?.reference),
+    );
+    const isUpdatedBase = (image: ImageVersion): boolean =>
+      bases.has(nameOf(image)) && manifestOf(image)?.isUpdate === true;
     const doomed = collectable(images, {
       untagged: keep,
-      isUsed: (image) => usersText(uses.ofVersion(image)).length > 0,
+      isUsed: (image) => usersText(uses.ofVersion(image)).length > 0 || isUpdatedBase(image),
       isWayBack: (image) => ways.has(nameOf(image)),
     });
     const change = await this.#removeAll(doomed, dryRun);

@@ -23,6 +23,12 @@ export const manifestSchema = z.object({
   source: z.string().exactOptional(),
   /** The values of build-image's --from and --package, which later builds of the image keep. */
   additions: z.object({ from: z.string().exactOptional(), packages: z.array(z.string()) }).exactOptional(),
+  /** The base, or the image that supplies the kernel: as the definition names it, and the NAME@VERSION that was used. */
+  base: z.object({ from: z.string(), reference: z.string() }).exactOptional(),
+  /** The last time at which all packages were up to date. Read it with `ancestryOf`, because not every version has it. */
+  packagesAtMs: z.int().exactOptional(),
+  /** True if build-image --update has created the version. */
+  isUpdate: z.boolean().exactOptional(),
   /** The size of the root file, including its hash tree. */
   squashfsBytes: z.int().exactOptional(),
   /** Present if the version's initrd and kernel can open the root file under dm-verity. */

@@ -1,18 +1,26 @@
-import { mkdtempSync } from "node:fs";
+import { mkdtempSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { AppError } from "../../base/lib/errors.ts";
+import { execa } from "../../base/os/execa.ts";
 import { distributionOf } from "./distribution.ts";
 import { lastWords } from "./failure.ts";
 import { resolveInside, Tree } from "./foreign-tree.ts";
 import { runInside } from "./inside.ts";
+import { sandboxed } from "./sandbox.ts";
 
 /** The format of the packages that a tree is made of. */
 export type PackageFormat = "deb" | "rpm";
 
 /** Each has a file in images/packages/. */
 export type PackageManager = "apt" | "dnf" | "none";
+
+export type QueryOptions = { signal: AbortSignal; environment: Readonly<Record<string, string | undefined>> };
+
+const dpkgDatabase = "/var/lib/dpkg/status";
+
+const rpmFormat = "%{NAME} %{EVR}\\n";
 
 /** The files of rpm's three database formats, in its old and its new directory. */
 const rpmDatabases = ["/var/lib/rpm", "/usr/lib/sysimage/rpm"].flatMap((directory) =>
@@ -46,7 +54,7 @@ function hasFullDnf(root: string): boolean {
  */
 export async function packagesOf(
   root: string,
-  { signal, environment }: { signal: AbortSignal; environment: Readonly<Record<string, string | undefined>> },
+  { signal, environment }: QueryOptions,
 ): Promise<Record<string, string>> {
   if (packageFormatOf(root) !== "rpm") return dpkgPackages(root);
   if (!has(root, "/usr/bin/rpm") && !has(root, "/bin/rpm")) return {};
@@ -55,7 +63,7 @@ export async function packagesOf(
     {
       root,
       shared,
-      command: ["rpm", "--query", "--all", "--queryformat", "%{NAME} %{EVR}\\n"],
+      command: ["rpm", "--query", "--all", "--queryformat", rpmFormat],
       network: false,
       terminal: false,
       path: environment["PATH"],
@@ -71,8 +79,51 @@ export async function packagesOf(
       hint: "repair the database in the source with rpm --rebuilddb",
     });
   }
+  return rpmPackages(result.stdout);
+}
+
+/** Like `packagesOf`, for a sealed tree. rpm reads a copy of its database, so that the tree stays unchanged. */
+export async function storedPackagesOf(
+  root: string,
+  { signal, environment }: QueryOptions,
+): Promise<Record<string, string>> {
+  if (packageFormatOf(root) !== "rpm") return dpkgPackages(root);
+  const database = rpmDatabases.find((file) => has(root, file));
+  if (database === undefined) return {};
+  const { file, args, env } = sandboxed(
+    environment["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin",
+    { root, hostname: "image", mounts: {}, network: false },
+    `cp -RL ${path.dirname(database)} /tmp/rpmdb; rpm --dbpath /tmp/rpmdb --query --all --queryformat '${rpmFormat}'`,
+  );
+  const result = await execa(file, args, {
+    env,
+    extendEnv: false,
+    reject: false,
+    stdin: "ignore",
+    cancelSignal: signal,
+    killSignal: "SIGKILL",
+  });
+  if (!result.failed) return rpmPackages(result.stdout);
+  throw new AppError(
+    "environment",
+    `cannot list the packages in ${root}: ${result.stderr || result.shortMessage}`,
+    { hint: "run the command as root" },
+  );
+}
+
+/** Returns when a package of the tree last changed, or the present time if that is unknown. No package can be newer. */
+export function packageDatabaseTime(root: string): number {
+  const times = [dpkgDatabase, ...rpmDatabases]
+    .flatMap((file) => resolveInside(root, file) ?? [])
+    .map((file) => Math.floor(statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0))
+    // Reproducible archives give all files a date in 1970 or 1980.
+    .filter((atMs) => atMs > Date.UTC(2001, 0));
+  return times.length === 0 ? Date.now() : Math.max(...times);
+}
+
+function rpmPackages(output: string): Record<string, string> {
   return sortedByName(
-    [...result.stdout.matchAll(/^(\S+) (\S+)$/gm)]
+    [...output.matchAll(/^(\S+) (\S+)$/gm)]
       .map(([, name = "", version = ""]): Entry => [name, version])
       // rpm stores imported keys as packages of this name.
       .filter(([name]) => name !== "gpg-pubkey"),
@@ -82,7 +133,7 @@ export async function packagesOf(
 type Entry = [name: string, version: string];
 
 function dpkgPackages(root: string): Record<string, string> {
-  return installedPackages(new Tree(root).text("/var/lib/dpkg/status"));
+  return installedPackages(new Tree(root).text(dpkgDatabase));
 }
 
 /** Names and versions of the packages that are installed, from the text of /var/lib/dpkg/status (deb-control(5)). */

@@ -81,6 +81,7 @@ export function createProgressReader(): (line: string) => BuildProgress | undefi
 /** Percent at which each step of images/edit.sh begins. */
 const editSteps: Readonly<Record<string, number>> = {
   "reading package lists": 10,
+  "upgrading packages": 15,
   "installing packages": 20,
   "removing the kernel of the base image": 60,
   "building kernel modules": 62,

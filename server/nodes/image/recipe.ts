@@ -8,6 +8,7 @@ import { readDefinition, type Warn } from "./definition.ts";
 import {
   type DerivedDefinition,
   isDerivedDefinition,
+  noChanges,
   readDerivedDefinition,
 } from "./edit/derived-definition.ts";
 import { findDefinition, noSuchDefinition } from "./find-definition.ts";
@@ -42,14 +43,6 @@ export type Recipe = {
 };
 
 const defaultBase = "debian-13";
-
-const noChanges = {
-  packages: [],
-  components: [],
-  repositories: [],
-  kernelArguments: [],
-  drivers: [],
-} as const;
 
 /** Combines an image's definition, the additions of its earlier builds and those of the request. */
 export function resolveRecipe(request: BuildRequest, context: RecipeContext): Recipe {
@@ -131,7 +124,7 @@ function isImported(version: ImageVersion | undefined, store: string): boolean {
 }
 
 /** Returns the newer of the current version and the version that has the tag. An image's first build for an architecture follows its other one. */
-function previousVersion(
+export function previousVersion(
   name: string,
   { store, tag, architecture }: RecipeContext,
 ): ImageVersion | undefined {

@@ -11,7 +11,7 @@ import { apiSchema } from "./api-schema.ts";
 import { bootKeys } from "./boot-keys.ts";
 import { cronPatterns } from "./cron.ts";
 import { exportsSchema, nfsSourceSchema } from "./exports.ts";
-import { absolutePath, port, section } from "./field-types.ts";
+import { absolutePath, flag, port, section } from "./field-types.ts";
 import { mirrorsSchema } from "./mirror-keys.ts";
 import { networkKeys } from "./network-keys.ts";
 import { nodeKeys } from "./node-keys.ts";
@@ -33,6 +33,11 @@ const tag = z.string().refine(isTagName, "expected a tag such as canary, of at m
 const imageBuild = z.strictObject({
   schedule: described(cron, "When to build, as a cron expression."),
   tag: described(tag.default(currentTag), "The tag that moves to the new version after a successful build."),
+  update: optional(
+    flag,
+    "If true, the build also updates the image's bases, as `build-image --update` does.",
+    true,
+  ),
   keep: described(
     z.int("expected a number of versions").min(0, "must be at least 0").default(3),
     "The number of untagged versions to retain.",
@@ -69,7 +74,11 @@ export const configSchema = z.strictObject({
   images: described(
     z.record(imageName, imageBuild).default({}),
     "Images to rebuild on a schedule, by name. By default, none are rebuilt.",
-    { "debian-13": { schedule: "0 3 * * 0", tag: currentTag, keep: 3 } },
+    { "debian-13": { schedule: "0 3 * * 0", tag: currentTag, update: true, keep: 3 } },
+  ),
+  imageMaxAgeDays: described(
+    z.int("expected a number of days").min(0, "must be at least 0").default(45),
+    "An image in use is reported as old if its packages are older than this. 0: never.",
   ),
   mirrors: described(
     mirrorsSchema,

@@ -2,7 +2,7 @@ import type { ImageArchitecture } from "./image-architecture.ts";
 import type { ImageResponse, ImagesResponse } from "./responses/images.ts";
 
 /** One immutable version of a node image in the image store. All paths are absolute. */
-export type ImageVersion = Omit<ImageResponse, "users">;
+export type ImageVersion = Omit<ImageResponse, "users" | "packagesAtMs" | "outdated">;
 
 /** Returns `name@version`, by which commands and the catalog find exactly this version. */
 export function referenceOf({ name, version }: Pick<ImageVersion, "name" | "version">): string {

@@ -1,6 +1,7 @@
 import { foldNames } from "../../../../common/fold-names.ts";
 import { clipped } from "../../../base/lib/limits.ts";
 import type { ComponentStatus } from "../../../state/model/responses/head.ts";
+import type { ImageResponse } from "../../../state/model/responses/images.ts";
 import type { RackNode, RackSnapshot } from "../../use-cases/rack.ts";
 import { countText, pathWith } from "../text.ts";
 
@@ -18,8 +19,11 @@ const maxItems = 8;
 /** More nodes than this are counted instead of named. */
 const maxNamed = 40;
 
-/** Returns what needs an administrator: the head's components first, then nodes, grouped by their issue. */
-export function attention({ nodes, parts, serviceProblems }: RackSnapshot): {
+/** Returns what needs an administrator: the head's components first, then nodes, grouped by their issue, then images. */
+export function attention(
+  { nodes, parts, serviceProblems }: RackSnapshot,
+  images: readonly ImageResponse[],
+): {
   items: Item[];
   count: number;
   more: number;
@@ -46,13 +50,19 @@ export function attention({ nodes, parts, serviceProblems }: RackSnapshot): {
       href: "/services",
     })),
   ];
+  const updates = images.flatMap(({ name, outdated }): Item[] =>
+    outdated === undefined
+      ? []
+      : [{ state: "reminder", subject: `Image ${name}`, text: outdated.message, href: "/images" }],
+  );
   const shown = issues.slice(0, maxItems);
   return {
     items: [
       ...components,
       ...shown.map(({ issue, members, rank }) => nodeItem(issue, members, severities[rank] ?? "reminder")),
+      ...updates,
     ],
-    count: components.length + issues.length,
+    count: components.length + issues.length + updates.length,
     more: issues.length - shown.length,
   };
 }

@@ -45,6 +45,7 @@ function versionRow({ users, ...image }: ImageResponse): object {
   ];
   return {
     ...image,
+    outdated: image.outdated,
     reference: referenceOf(image),
     chosenBy: clipped(chosenBy.join(", "), 120),
     running: users.running.length,

@@ -30,7 +30,7 @@ export const overviewPage: Page = {
       cpuChart: lineChart([...samples, ...current], { top: 1, intervalMs, nowMs }),
       grid: await rackGrid(nodes),
       rollouts: rolloutCards(request, nowMs),
-      attention: attention(snapshot),
+      attention: attention(snapshot, useCases.images.list()),
       load: await loadBars(nodes, values("metric")),
       discovered: await discovered(request, snapshot),
       events: eventRows(latestPerMachine(await useCases.events.recent(60)).slice(-6), 120),

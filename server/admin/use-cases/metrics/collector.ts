@@ -13,6 +13,8 @@ import {
   type NodeSnapshot,
   totalFamilies,
 } from "./node-metrics.ts";
+import { imageFamilies } from "../../../nodes/image/metrics.ts";
+import { listImages } from "../../../nodes/image/use-cases.ts";
 import { pairFamilies } from "../../../standby/metrics.ts";
 import { serviceFamilies } from "../../../workload/balancer/metrics.ts";
 
@@ -33,6 +35,7 @@ export function startCollector(deps: UseCaseDeps): () => Promise<string> {
       heads === undefined ? "" : await renderFamilies(pairFamilies, heads),
       await renderFamilies(componentFamilies, deps.running()?.components() ?? []),
       await renderFamilies(serviceFamilies, await deps.frontend.list()),
+      await renderFamilies(imageFamilies, listImages(deps)),
       await boots.render(),
       await renderFamilies(totalFamilies, nodes),
       await renderNodes(listed),

@@ -1,7 +1,8 @@
 import { basename, dirname, resolve } from "node:path";
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { BuildResult } from "../../../nodes/image/build.ts";
+import type { PackageChanges } from "../../../nodes/image/package-changes.ts";
+import type { UpdateResult } from "../../../nodes/image/update.ts";
 import { baseError, resolveBase } from "../../../nodes/image/edit/container-reference.ts";
 import type { BuildRequest } from "../../../nodes/image/recipe.ts";
 import { isPackageName, packageFileFormat } from "../../../nodes/image/edit/package-names.ts";
@@ -25,6 +26,8 @@ const text: CommandText = {
 
 Provision defines the images debian-13, busybox, rocky-9, alma-10 and ubuntu-24.04. The last three start from the distribution's container image, and have never been built in a test. To add software, use --package, with a new name or with debian-13. Later builds of that image keep the packages. For repositories, files and a script, create /etc/provision/images.d/NAME/image.yaml with the line "from: debian-13"; see docs/images.md. Such an image is built on top of the current version of its base, which is built first if it has none.
 
+For security updates, use --update. It rebuilds the image and its bases with the latest packages, and gives all of them the tag. An image that was imported or changed with shell-image keeps its contents: its packages are upgraded in a copy. Every build lists the packages that differ from the current version.
+
 A build takes a few minutes and needs root, the distribution's repositories or a mirror of them, and about 1.8 GB of free space in the image store. Ctrl-C cancels it and removes the partial build. Running nodes keep the version they booted. No configuration file is required; without one, the image store is /var/lib/provision/images.`,
   examples: [
     ["sudo provision build-image debian-13", "build the image unless it is up to date"],
@@ -35,8 +38,8 @@ A build takes a few minutes and needs root, the distribution's repositories or a
     ["sudo provision build-image rocky-9 --package gcc", "build Rocky Linux 9 with a C compiler"],
     ["sudo provision build-image gpu --definition ./gpu", "build the image that ./gpu/image.yaml defines"],
     [
-      "sudo provision build-image debian-13 --force",
-      "rebuild with the latest packages from the Debian archive",
+      "sudo provision build-image work --update --tag canary",
+      "rebuild work and its bases with the latest packages, for the canary nodes",
     ],
     [
       "sudo provision build-image debian-13 --tag canary",
@@ -50,13 +53,14 @@ A build takes a few minutes and needs root, the distribution's repositories or a
   ],
   exitStatus: [
     "0  the version exists and is tagged",
-    "1  the build failed; the image store is unchanged",
+    "1  the build failed; the image keeps its tags",
     "2  usage error or invalid image definition",
   ],
 };
 
 type Options = NodeImageFlags & {
   force?: boolean;
+  update?: boolean;
   package?: readonly string[];
   removePackage?: readonly string[];
   from?: string;
@@ -80,6 +84,7 @@ export function addBuildImage(program: Command, context: CliContext): void {
       "--definition <directory>",
       "directory that contains image.yaml (default: images.d/NAME beside the configuration file)",
     )
+    .option("--update", "rebuild the image and its bases with the latest packages")
     .option("--force", "build even if the definition has not changed; pulls a container image again");
   addNodeImageFlags(command);
   act<Options>(command, text, "changes", context, async (run, name = "") => {
@@ -91,7 +96,19 @@ export function addBuildImage(program: Command, context: CliContext): void {
     };
     const result =
       run.options.dryRun === true ? await plan(run, request, settings) : await build(run, request, settings);
-    run.print(result, () => describe(name, settings.tag, result, run.options.dryRun === true));
+    const { changeLines } = await import("../../../nodes/image/package-changes.ts");
+    const { changes, bases = [], steps = [] } = result;
+    run.print(result, () =>
+      [
+        ...(changes === undefined ? [] : changeLines(changes)),
+        ...bases.map(
+          (base) =>
+            `built the base ${referenceOf(base)}${base.tags.length === 0 ? "" : ` and tagged it ${settings.tag}`}`,
+        ),
+        describe(name, settings.tag, result, run.options.dryRun === true),
+        ...steps.map((step) => `  ${step}`),
+      ].join("\n"),
+    );
   });
 }
 
@@ -124,27 +141,49 @@ type Settings = NodeImageSettings & { siteDirectory: string; force: boolean };
 
 async function build(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
   const { buildRequested } = await import("../../../nodes/image/build-recipe.ts");
+  const { updateImage } = await import("../../../nodes/image/update.ts");
+  const { compareWithFormer } = await import("../../../nodes/image/build-report.ts");
+  const { createImageCatalog } = await import("../../../nodes/image/versions.ts");
+  const { find } = createImageCatalog(settings.store);
+  const former =
+    find(request.name, settings.architecture) ??
+    find(`${request.name}:${settings.tag}`, settings.architecture);
+  const create = run.options.update === true ? updateImage : buildRequested;
   const startedAtMs = performance.now();
   const notes: string[] = [];
   try {
     const result = await createVersion(run, { ...settings, verb: "build", name: request.name }, (controls) =>
-      buildRequested(request, { ...settings, ...controls, onNote: (note) => notes.push(note) }),
+      create(request, { ...settings, ...controls, onNote: (note) => notes.push(note) }),
     );
-    return { ...result, durationMs: Math.round(performance.now() - startedAtMs) };
+    const { changes, notes: losses } = await compareWithFormer(former, result.version, {
+      ...settings,
+      signal: run.context.interrupt(),
+    });
+    notes.push(...losses);
+    return {
+      ...result,
+      ...(changes && { changes }),
+      durationMs: Math.round(performance.now() - startedAtMs),
+    };
   } finally {
     for (const note of notes) run.terminal.err(`provision: note: ${note}`);
   }
 }
 
 /** `version` is absent where one would have to be built. */
-type Outcome = Partial<BuildResult> & { durationMs?: number };
+type Outcome = Partial<UpdateResult> & { durationMs?: number; changes?: PackageChanges; steps?: string[] };
 
 async function plan(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
-  const { findRequested } = await import("../../../nodes/image/build-recipe.ts");
-  const version = await findRequested(request, {
+  const options = {
     ...settings,
-    onNote: (note) => run.terminal.err(`provision: note: ${note}`),
-  });
+    onNote: (note: string): void => run.terminal.err(`provision: note: ${note}`),
+  };
+  if (run.options.update === true) {
+    const { planUpdate, stepText } = await import("../../../nodes/image/update-plan.ts");
+    return { cached: false, steps: planUpdate(request, options).map(stepText) };
+  }
+  const { findRequested } = await import("../../../nodes/image/build-recipe.ts");
+  const version = await findRequested(request, options);
   return version === undefined ? { cached: false } : { version, cached: true };
 }
 

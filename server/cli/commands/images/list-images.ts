@@ -10,7 +10,7 @@ import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
   summary: "list node images and their versions",
-  description: `Lists the image versions in the image store with their tags and users. USED BY shows whether the configuration file ("site"), groups (@NAME) or nodes refer to a version, and which nodes are running it. IN RAM is the size of the compressed root file system that a node with its root in RAM downloads.
+  description: `Lists the image versions in the image store with their tags and users. USED BY shows whether the configuration file ("site"), groups (@NAME) or nodes refer to a version, and which nodes are running it. IN RAM is the size of the compressed root file system that a node with its root in RAM downloads. A warning names each version in use that is old or behind its base.
 
 An image is referred to as NAME (the version tagged "current"), NAME:TAG (the version with that tag) or NAME@VERSION (one fixed version, as listed here). A tag has one version for each architecture, and a machine boots the one for its own.`,
   examples: [
@@ -30,7 +30,8 @@ export function addListImages(program: Command, context: CliContext): void {
     else if (answer.images.length === 0) {
       run.terminal.err("no images found; try: sudo provision build-image debian-13");
     } else run.terminal.out(renderTable(imageColumns(Date.now()), answer.images, run.terminal));
-    for (const { message, hint } of answer.unreadable) {
+    const outdated = run.options.json === true ? [] : answer.images.flatMap((image) => image.outdated ?? []);
+    for (const { message, hint } of [...answer.unreadable, ...outdated]) {
       run.terminal.err(`provision: warning: ${message}`);
       run.terminal.err(`try: ${hint}`);
     }

@@ -24,7 +24,9 @@ export async function withImageUmask<Result>(build: () => Promise<Result>): Prom
  * Runs `work`, which adds a version to an image store, shows its progress, and records the outcome in the history. An error
  * before the first progress report means that the request was refused, so it is not recorded.
  */
-export async function createVersion<Result extends { version: ImageVersion | undefined }>(
+export async function createVersion<
+  Result extends { version: ImageVersion | undefined; bases?: readonly ImageVersion[] },
+>(
   run: Run,
   { verb, name, tag, store }: { verb: string; name: string; tag: string | undefined; store: string },
   work: (controls: Controls) => Promise<Result>,
@@ -49,8 +51,8 @@ export async function createVersion<Result extends { version: ImageVersion | und
       if (hasStarted) await recordAction(run, { summary: `${verb} ${name}`, error: reason }, store);
       throw error;
     });
-  const { version } = result;
-  if (version !== undefined)
+  const taggedBases = (result.bases ?? []).filter(({ tags }) => tags.length > 0);
+  for (const version of taggedBases.concat(result.version ?? []))
     await recordAction(
       run,
       {

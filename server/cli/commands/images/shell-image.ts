@@ -15,7 +15,7 @@ const text: CommandText = {
 
 apt-get install or dnf install works in the shell, and packages do not start their services. DKMS modules are built for the image's kernel when the shell exits.
 
-The next build-image does not include changes made here. Make permanent changes with build-image --package or an image definition.`,
+The next build-image does not include changes made here, unless it has --update. Make permanent changes with build-image --package or an image definition.`,
   examples: [
     [
       "sudo provision shell-image debian-13 --tag canary",

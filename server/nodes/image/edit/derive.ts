@@ -3,16 +3,17 @@ import { chmodSync } from "node:fs";
 import path from "node:path";
 import { AppError } from "../../../base/lib/errors.ts";
 import { type ImageVersion, referenceOf } from "../../../state/model/image.ts";
+import { ancestryOf } from "../ancestry.ts";
 import { type BuildOptions, type BuildResult, buildVersion } from "../build.ts";
 import { checkDrivers, checkPackageManager } from "./check-base.ts";
 import { systemdInit } from "../definition.ts";
-import type { DerivedDefinition } from "./derived-definition.ts";
+import { type DerivedDefinition, noChanges } from "./derived-definition.ts";
 import { editTree } from "./edit-tree.ts";
 import { changesOnly, finishVersion } from "../finish.ts";
 import { resolveInside } from "../foreign-tree.ts";
 import { describeFiles } from "../inputs.ts";
 import { type Manifest, versionFiles } from "../manifest.ts";
-import { manifestOf } from "../versions.ts";
+import { createImageCatalog, manifestOf } from "../versions.ts";
 import { copyRoot } from "../workspace.ts";
 
 /** An image version to build on top of `base`. */
@@ -22,6 +23,8 @@ export type Derivation = {
   definition: DerivedDefinition;
   /** Recorded in the manifest. `definition` already includes them. */
   additions: Manifest["additions"];
+  /** If true, the result is `base` itself with upgraded packages, and keeps its source. */
+  upgrades?: boolean;
 };
 
 type DeriveOptions = Omit<BuildOptions, "definitionDirectory" | "nodeBinary" | "architecture" | "isolated">;
@@ -31,7 +34,7 @@ const builderVersion = 1;
 
 /** Builds a version from a copy of its base and tags it. If a version with identical inputs exists, tags that version instead. */
 export async function deriveImage(derivation: Derivation, options: DeriveOptions): Promise<BuildResult> {
-  const { name, base, definition, additions } = derivation;
+  const { name, base, definition, additions, upgrades = false } = derivation;
   checkBase(derivation);
   const inputsDigest = derivationDigest(derivation);
   const onProgress = changesOnly(options.onProgress);
@@ -39,13 +42,20 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
     const manifest = manifestOf(base);
     if (manifest === undefined)
       throw new AppError("not-found", `the base image ${referenceOf(base)} has been removed`);
+    const origin = upgrades
+      ? { ...(base.source !== undefined && { source: base.source }), packagesAtMs: Date.now() }
+      : {
+          source: `from ${referenceOf(base)}`,
+          base: { from: definition.from, reference: referenceOf(base) },
+          packagesAtMs: ancestryOf(base, createImageCatalog(options.store)).packagesAtMs,
+        };
     // Until the build ends, the tree contains the keys that packages generate.
     chmodSync(workspace, 0o700);
     onProgress({ phase: `copying ${referenceOf(base)}`, percent: 0 });
     await copyRoot(base, path.join(workspace, versionFiles.root), options.signal);
     await editTree(
       workspace,
-      { mode: "derive", name, definition, baseName: base.name },
+      { mode: "derive", name, definition, baseName: base.name, upgrades },
       { ...options, onProgress },
     );
     if (derivationDigest(derivation) !== inputsDigest) {
@@ -59,7 +69,7 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
         name,
         architecture: base.architecture,
         suite: manifest.suite,
-        source: `from ${referenceOf(base)}`,
+        ...origin,
         ...(additions === undefined ? {} : { additions }),
         kernelArguments: [...base.kernelArguments, ...definition.kernelArguments],
         inputsDigest,
@@ -76,6 +86,13 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
     chmodSync(workspace, 0o755);
     return built;
   });
+}
+
+/** Creates a copy of a version in which its own package manager has upgraded all packages. */
+export function upgradeCopy(base: ImageVersion, options: DeriveOptions): Promise<BuildResult> {
+  const definition = { ...noChanges, from: referenceOf(base) };
+  const additions = manifestOf(base)?.additions;
+  return deriveImage({ name: base.name, base, definition, additions, upgrades: true }, options);
 }
 
 /** Returns the SHA-256 of everything that goes into a derived version, except the contents of remote repositories. */

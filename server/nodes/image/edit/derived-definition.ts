@@ -49,6 +49,15 @@ export type DerivedDefinition = {
   drivers: readonly string[];
 };
 
+/** The fields of a definition that leaves its base as it is. */
+export const noChanges = {
+  packages: [],
+  components: [],
+  repositories: [],
+  kernelArguments: [],
+  drivers: [],
+} as const;
+
 /** Returns true unless a definition has `suite` and no `from`, and so builds its image from scratch. */
 export function isDerivedDefinition(directory: string): boolean {
   const document = parseDocument(readDefinitionText(directory));

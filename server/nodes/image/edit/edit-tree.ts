@@ -1,4 +1,4 @@
-import { createWriteStream } from "node:fs";
+import { createWriteStream, writeFileSync } from "node:fs";
 import path from "node:path";
 import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
@@ -21,6 +21,8 @@ export type Edit = {
   definition: DerivedDefinition;
   /** The image that a hint advises to rebuild if its kernel is too old. */
   baseName: string;
+  /** If true, the installed packages are upgraded first. */
+  upgrades?: boolean;
 };
 
 /** Number of output lines that are kept for the error message. */
@@ -29,13 +31,14 @@ const rememberedLines = 200;
 /** Runs images/edit.sh inside the workspace's tree, and writes its output to the image's build log. */
 export async function editTree(
   workspace: string,
-  { mode, name, definition, baseName }: Edit,
+  { mode, name, definition, baseName, upgrades = false }: Edit,
   options: Pick<BuildOptions, "store" | "environment" | "signal" | "onProgress" | "log" | "mirrors">,
 ): Promise<void> {
   const { store, environment, signal, onProgress, log } = options;
   const root = path.join(workspace, versionFiles.root);
   const shared = path.join(workspace, ".shared");
   writeDeriveInputs(shared, name, definition, packageManagerOf(root));
+  if (upgrades) writeFileSync(path.join(shared, "upgrade"), "");
   const mirrors = shareMirrors(root, shared, options.mirrors);
   const logDirectory = path.join(store, name);
   removeDkmsLogs(logDirectory);
@@ -74,6 +77,7 @@ export async function editTree(
     if (progress !== undefined) onProgress(progress);
     // The build-initrd script in images of earlier releases prints these warnings.
     if (/^W: (?:NIC driver|the DKMS module) /.test(line)) log.warn({}, line.slice("W: ".length));
+    if (line.startsWith("W: the upgrade ")) log.warn({}, line.slice("W: ".length));
     if (line.startsWith("W: the mirror ") && !warned.has(line)) {
       warned.add(line);
       log.warn({}, line.slice("W: ".length));

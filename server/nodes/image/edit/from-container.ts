@@ -19,6 +19,7 @@ import { Tree } from "../foreign-tree.ts";
 import { commonFilesDigest, describeFiles } from "../inputs.ts";
 import { type Manifest, versionFiles } from "../manifest.ts";
 import { inspectNodeBinary } from "../node-binary.ts";
+import { packageDatabaseTime, packageManagerOf } from "../packages.ts";
 import { type BuildProgress, sealingFrom } from "../progress.ts";
 import { unpack } from "../unpack.ts";
 
@@ -63,8 +64,10 @@ export async function buildFromContainer(
     const { source, description } = await resolveContainer(container, options);
     notes.push(...(await unpack({ source, workspace, root, architecture, signal })));
     checkPackageManager({ root, reference: definition.from }, definition);
+    const upgrades = options.isUpdate === true && packageManagerOf(root) !== "none";
+    const packagesAtMs = upgrades ? Date.now() : packageDatabaseTime(root);
     const edit = { name, definition, baseName: name };
-    await editTree(workspace, { ...edit, mode: "install" }, between(5, 70));
+    await editTree(workspace, { ...edit, mode: "install", upgrades }, between(5, 70));
     // This follows the installation, because the package manager may need a key of the source.
     notes.push(...removeMachineFiles(new Tree(root), "source"));
     notes.push(...(await adaptTree(root, between(55, 80))));
@@ -82,6 +85,7 @@ export async function buildFromContainer(
         architecture,
         suite: distributionOf(new Tree(root)).name,
         source: `from ${description}`,
+        packagesAtMs,
         ...(additions === undefined ? {} : { additions }),
         kernelArguments: [...kernelArguments, ...definition.kernelArguments],
         inputsDigest,

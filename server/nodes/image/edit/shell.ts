@@ -3,6 +3,7 @@ import path from "node:path";
 import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { ImageVersion } from "../../../state/model/image.ts";
+import { ancestryOf } from "../ancestry.ts";
 import { copyEditScripts } from "./derive-inputs.ts";
 import { dkmsFailure } from "./dkms-failure.ts";
 import { prepareArchitecture } from "../cross-build.ts";
@@ -11,7 +12,7 @@ import { adoptTree, type ImportOptions } from "../import.ts";
 import { proxyVariables, runInside, sharedPlace } from "../inside.ts";
 import { shareMirrors } from "../mirrors/mirror-files.ts";
 import { packageManagerOf } from "../packages.ts";
-import { manifestOf } from "../versions.ts";
+import { createImageCatalog, manifestOf } from "../versions.ts";
 import { copyRoot } from "../workspace.ts";
 
 export type ShellOptions = Omit<ImportOptions, "source" | "name"> & {
@@ -43,6 +44,7 @@ export async function shellImage(given: ShellOptions): Promise<ImageVersion | un
         description: `shell in ${image.name}@${image.version}`,
         isCustomized: true,
         inherited: {
+          ...ancestryOf(image, createImageCatalog(options.store)),
           kernelArguments: [...image.kernelArguments],
           ...(additions === undefined ? {} : { additions }),
         },

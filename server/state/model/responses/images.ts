@@ -14,6 +14,18 @@ const users = z.strictObject({
     .describe("Set if the head runs Slurm's controller or accounting from the image."),
 });
 
+export const outdatedReasons = ["old", "behind-base"] as const;
+
+const outdated = z.strictObject({
+  reasons: z
+    .array(z.enum(outdatedReasons))
+    .describe(
+      "`old`: the packages are older than `imageMaxAgeDays`. `behind-base`: a base has a newer version.",
+    ),
+  message: text.describe("The reasons as a sentence."),
+  hint: text.describe("The next step of the update."),
+});
+
 export const imageSchema = named("Image", "One immutable version of a node image.", {
   name: text.describe("The name of the image, such as `debian-13`."),
   version: text.describe("The build date and the start of `inputsDigest`, such as `20261122-3f9a1c04`."),
@@ -38,6 +50,8 @@ export const imageSchema = named("Image", "One immutable version of a node image
   system: imageSystemSchema.exactOptional().describe("Absent without systemd, and in older images."),
   bytes: number.describe("The size of the root file system, the kernel and the initrd."),
   users: users.describe("What uses this version, according to the inventory and the nodes' boots."),
+  packagesAtMs: optionalNumber.describe("When all packages were last up to date. Only for a version in use."),
+  outdated: outdated.exactOptional().describe("Present if the version is in use and needs an update."),
 });
 export type ImageResponse = z.output<typeof imageSchema>;
 
