@@ -9,7 +9,7 @@ const namesIn = (text: string): ReadonlySet<string> => new Set(text.trim().split
 /** The last key in the path of a value. A list's items have the key of the list. */
 const publicFields = namesIn(`
   name hostname host domain cname target interface sharedNetwork wire listen url source sharedSource mountPoint
-  nodes groups parents services members machineId machineKind serial uuid clientIds relayPort identifiers
+  nodes groups parents services trustedProxies members machineId machineKind serial uuid clientIds relayPort identifiers
   image tag schedule reference slurmVersion controller loader kernelArguments architecture format timezone locale
   imageStore stateDirectory socket sharedDirectory slurmDirectory loaderDirectory raspberryPiDirectory templates
   credentials credentialsFile keyring certificate check checkHost users extraUsers extraGroups loginGroups user by createdBy role state

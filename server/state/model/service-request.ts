@@ -12,6 +12,7 @@ export const serviceSchema = z.strictObject({
   certificate: text.nullable().exactOptional(),
   key: text.nullable().exactOptional(),
   timeoutSeconds: z.number().nullable().exactOptional(),
+  trustedProxies: z.array(text).nullable().exactOptional(),
   dryRun: flag,
 });
 

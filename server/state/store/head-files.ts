@@ -76,7 +76,12 @@ export const stateFiles: readonly StateFile[] = [
   { directory: "frontend", name: /^(?:listeners\.json|[0-9a-f]{32}\.pem)$/, role: "needed" },
   { directory: "frontend", name: /^haproxy\.cfg(?:\.new)?$/, role: "generated" },
   { directory: "frontend", name: /^(?:haproxy\.(?:pid|log(?:\.1)?)|child\.json)$/, role: "local" },
-  { directory: "frontend", name: /^(?:(?:master|admin)\.sock|empty)$/, role: "local", isCommonName: true },
+  {
+    directory: "frontend",
+    name: /^(?:(?:master|admin)\.sock|empty|handover)$/,
+    role: "local",
+    isCommonName: true,
+  },
 
   { directory: "slurm", name: /^(?:last-good\.json|site\.conf|queue-id)$/, role: "needed" },
   // The controller changes these files at any time, and an old queue would run finished jobs again.

@@ -51,25 +51,51 @@ export function serverEntries(backends: readonly WeightedBackend[]): ServerEntry
   }));
 }
 
+type Target = Pick<Listener, "name" | "port">;
+type WantedServer = ServerEntry & Pick<Backend, "status">;
+
 /** Returns the runtime commands that bring a service's servers to the wanted state. Removal takes several rounds. */
 export function runtimeCommands(
-  { name: service, port }: Pick<Listener, "name" | "port">,
+  { name, port }: Target,
   backends: readonly WeightedBackend[],
   running: readonly ServerStatus[],
 ): string[] {
-  const pathOf = (server: string): string => `${proxyName(service)}/${server}`;
+  // A copy is found through its server, so the server is deleted last.
+  const removable = running.filter(({ weight, leastconn }) => weight > 0 || leastconn === undefined);
+  return serverCommands({ proxy: proxyName(name), port, isChecked: true }, backends, removable);
+}
+
+/** Like `runtimeCommands`, for the copies of the servers. They have no health checks, so the copy of a server that is down gets no weight. */
+export function leastconnCommands(
+  { name, port }: Target,
+  backends: readonly WeightedBackend[],
+  running: readonly ServerStatus[],
+): string[] {
+  return serverCommands(
+    { proxy: proxyName(name, "leastconn"), port, isChecked: false },
+    serverEntries(backends).map((entry, index) => ({ ...entry, status: backends[index]?.status?.leastconn })),
+    running.flatMap(({ leastconn }) => leastconn ?? []),
+  );
+}
+
+function serverCommands(
+  { proxy, port, isChecked }: { proxy: string; port: number; isChecked: boolean },
+  backends: readonly WantedServer[],
+  running: readonly ServerStatus[],
+): string[] {
+  const pathOf = (server: string): string => `${proxy}/${server}`;
+  const options = isChecked ? ` ${serverOptions}` : "";
   const updates = backends
     // Weights are raised before others are lowered, so that the service always has a server.
     .toSorted((a, b) => b.weight - a.weight)
-    .flatMap(({ name, address, weight, drain, status }) => {
+    .flatMap(({ name, address, weight, status }) => {
       const path = pathOf(name);
-      const enable = [`enable health ${path}`, `enable server ${path}`];
+      const enable = [...(isChecked ? [`enable health ${path}`] : []), `enable server ${path}`];
       if (status === undefined)
-        return [`add server ${path} ${address}:${port} weight ${weight} ${serverOptions}`, ...enable];
+        return [`add server ${path} ${address}:${port} weight ${weight}${options}`, ...enable];
       return [
         ...(status.weight === weight ? [] : [`set weight ${path} ${weight}`]),
         ...(status.health === "disabled" ? enable : []),
-        ...(drain === "close" && status.connections > 0 ? [`shutdown sessions server ${path}`] : []),
       ];
     });
   const wanted = new Set(backends.map(({ name }) => name));

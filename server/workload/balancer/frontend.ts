@@ -11,19 +11,14 @@ import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import type { KeyedProblem } from "../../state/model/node-condition.ts";
 import type { ServiceNodes } from "../../state/model/service-availability.ts";
 import { drainUnhealthy, serviceNodesOf } from "./availability.ts";
-import {
-  type Backend,
-  runtimeCommands,
-  serverEntries,
-  weighBackends,
-  type WeightedBackend,
-} from "./backends.ts";
+import { type Backend, serverEntries, weighBackends, type WeightedBackend } from "./backends.ts";
 import { nextUsage, type NodeUsage } from "./batch-load.ts";
 import { nodeIdOfServer, serverName } from "./haproxy-config.ts";
 import { LoadLink } from "./load-link.ts";
 import { serviceProblems } from "./problems.ts";
 import type { ServerStatus } from "./runtime-api.ts";
 import { describeService, openConnections, sumByNode } from "./service-state.ts";
+import { Steering } from "./steering.ts";
 import { Haproxy, type HaproxyDeps, type Observation } from "./haproxy.ts";
 
 export type FrontendDeps = HaproxyDeps & {
@@ -42,6 +37,7 @@ export class Frontend {
   readonly loadLink = new LoadLink((nodeId) => this.#deps.memberNumberOf(nodeId));
   readonly #deps: FrontendDeps;
   readonly #haproxy: Haproxy;
+  readonly #steering: Steering;
   readonly #exclusive = pLimit(1);
   #isStarted = false;
   #timer: NodeJS.Timeout | undefined;
@@ -67,6 +63,7 @@ export class Frontend {
   constructor(deps: FrontendDeps) {
     this.#deps = deps;
     this.#haproxy = new Haproxy(deps);
+    this.#steering = new Steering(this.#haproxy.api, deps.log);
   }
 
   /** Does not wait for HAProxy: its problems must not delay booting. */
@@ -149,6 +146,10 @@ export class Frontend {
       const up = backends.filter(({ state }) => state === "up" || state === "busy").length;
       return `${name} on ${listen}: ${problem ?? `${up} of ${backends.length} backends up`}`;
     });
+    if (this.#observed?.config.handsOver === false)
+      summaries.push(
+        "HAProxy keeps the previous release's configuration until it has no clients or a service changes",
+      );
     const isHealthy = services.every(({ state, problem }) => problem === undefined && state !== "down");
     const absent = isHealthy ? "starting" : "failed";
     return {
@@ -185,7 +186,7 @@ export class Frontend {
 
   /** Adds, removes and weighs servers. */
   async #steer(observed: Observation): Promise<void> {
-    const { api, listeners } = this.#haproxy;
+    const { listeners } = this.#haproxy;
     const byService = Map.groupBy(observed.servers, ({ service }) => service);
     const plans = listeners.map((listener) => {
       const running = byService.get(listener.name) ?? [];
@@ -196,13 +197,7 @@ export class Frontend {
       observed,
       plans.flatMap(({ backends }) => backends),
     );
-    for (const command of plans.flatMap(({ listener, backends, running }) =>
-      runtimeCommands(listener, backends, running),
-    )) {
-      const response = await api.command(observed.worker, command);
-      // A command that had no effect is sent again in the next round.
-      this.#deps.log.debug({ command, response }, "sent a command to HAProxy");
-    }
+    await this.#steering.apply(observed, plans, (id) => drainOf(this.#deps.jobRules.of(id)) === "close");
   }
 
   #backendsOf(service: string, running: readonly ServerStatus[]): WeightedBackend[] {

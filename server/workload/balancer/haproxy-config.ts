@@ -1,11 +1,15 @@
 import { createHash } from "node:crypto";
 import { defaultTimeoutSeconds, type Endpoint, type HttpService } from "../../state/model/http-service.ts";
+import { forwardedHeaderRules } from "./forwarded-headers.ts";
 
 // Renders haproxy.cfg for HAProxy 2.6 and later. Paths are relative to the front end's directory, so no path that an
 // administrator chose appears in it. Names, check paths and hosts have been validated against narrow character sets.
 
 /** The part of a service that takes a reload to change. */
-export type Listener = Pick<HttpService, "name" | "port" | "check" | "checkHost" | "timeoutSeconds"> & {
+export type Listener = Pick<
+  HttpService,
+  "name" | "port" | "check" | "checkHost" | "timeoutSeconds" | "trustedProxies"
+> & {
   endpoint: Endpoint;
   /** Name of the head's copy of the certificate and key. */
   pemFile?: string;
@@ -18,21 +22,50 @@ export type ServerEntry = { name: string; address: string; weight: number };
 export type WorkerAccount = { uid: number; gid: number };
 
 /** What a running HAProxy reports about its configuration. */
-export type LoadedConfig = { digest: string; ports: readonly number[] };
+export type LoadedConfig = {
+  digest: string;
+  ports: readonly number[];
+  /** False for a configuration of release 0.5.0 or earlier. It has only the `service` proxies, and a reload closes its idle connections. */
+  handsOver: boolean;
+};
 
-export const chrootDirectory = "empty";
+/** The workers' root directory. It holds only the sockets through which old workers pass requests to the current one. */
+export const chrootDirectory = "handover";
 
-const proxyPrefix = "service_";
+const digestPrefix = "v2-";
+
+/** How long a WebSocket or an event stream may be silent, unless the service's timeout is longer. */
+const streamIdleSeconds = 3600;
+
+/** How long a worker keeps its connections after a reload. Without a limit, old workers could accumulate forever. */
+const oldWorkerLife = "7d";
+
+/**
+ * The proxies of one service:
+ * - `clients` accepts requests. In an old worker, it passes them through `handover` to `takeover` of the current worker.
+ * - `service` checks the nodes' health and balances by round robin. `leastconn` has a copy of each of its servers.
+ */
+type ProxyRole = "clients" | "handover" | "takeover" | "service" | "leastconn";
 
 /** Servers that are added at run time inherit nothing from `default-server`, so every server has these. */
 export const serverOptions = "check inter 2s fastinter 500ms downinter 1s rise 2 fall 3";
 
-export function proxyName(service: string): string {
-  return proxyPrefix + service;
+export function proxyName(service: string, role: ProxyRole = "service"): string {
+  return `${role}_${service}`;
 }
 
 export function serviceOfProxy(proxy: string): string | undefined {
-  return proxy.startsWith(proxyPrefix) ? proxy.slice(proxyPrefix.length) : undefined;
+  return /^service_(.*)/.exec(proxy)?.[1];
+}
+
+/** Returns the name of a service's socket in `chrootDirectory`. */
+export function handoverSocket(service: string): string {
+  return `${service}.sock`;
+}
+
+/** Returns the runtime command that lets the next `quota` requests of a service go by `leastconn`. */
+export function quotaCommand(service: string, quota: number): string {
+  return `set table ${proxyName(service, "leastconn")} key 1 data.gpt0 ${quota} data.gpc0 0`;
 }
 
 /** A node with a new address becomes a new server, so that connections to the old one can finish. */
@@ -44,17 +77,24 @@ export function nodeIdOfServer(server: string): number {
   return Number(server.split("_")[1]);
 }
 
+export function addressOfServer(server: string): string {
+  return server.slice(server.lastIndexOf("_") + 1);
+}
+
 /** Returns a digest of everything but the servers, which change without a reload. */
 export function configDigest(listeners: readonly Listener[], account: WorkerAccount | undefined): string {
   const text = sections(listeners, () => [], account).join("\n");
   const ports = listeners.map(({ port }) => port).join();
-  return createHash("sha256").update(`${text}\n${serverOptions}\n${ports}`).digest("hex").slice(0, 16);
+  return (
+    digestPrefix +
+    createHash("sha256").update(`${text}\n${serverOptions}\n${ports}`).digest("hex").slice(0, 16)
+  );
 }
 
 /** Parses the `description` that `renderConfig` sets. A head that adopts HAProxy learns from it what is loaded. */
 export function parseDescription(text: string): LoadedConfig {
   const [digest = "", ...ports] = text.split(" ");
-  return { digest, ports: ports.map(Number) };
+  return { digest, ports: ports.map(Number), handsOver: digest.startsWith(digestPrefix) };
 }
 
 /** Without an `account`, HAProxy keeps the head's user. */
@@ -85,13 +125,18 @@ function sections(
     "  stats socket unix@admin.sock mode 600 level admin",
     // HAProxy sizes its tables by the descriptor limit, which can be a billion.
     "  fd-hard-limit 100000",
-    "  hard-stop-after 1h",
+    `  hard-stop-after ${oldWorkerLife}`,
     "  max-spread-checks 500ms",
     "  ssl-default-bind-options ssl-min-ver TLSv1.2",
+    // An HTTP/2 client uploads one window in each round trip. This size matches Linux's largest TCP send buffer, and takes no memory.
+    "  tune.h2.initial-window-size 4194304",
     "",
     "defaults",
     "  mode http",
-    "  balance leastconn",
+    // A client may be sending a request on an idle connection at the moment of a reload.
+    "  option idle-close-on-response",
+    // Without this option, the kernel holds back each part of a streamed response for 200 ms.
+    "  option http-no-delay",
     // A request on a reused connection to a node that has lost power would be lost. A failed connect can be retried safely.
     "  option http-server-close",
     "  option redispatch 1",
@@ -105,38 +150,87 @@ function sections(
     "  timeout check 5s",
     "  timeout http-request 30s",
     "  timeout http-keep-alive 60s",
-    "  timeout tunnel 1h",
-    ...listeners.flatMap((listener) => proxyLines(listener, serversOf(listener.name))),
+    ...listeners.flatMap((listener) => [
+      ...clientSection(listener),
+      ...handoverSections(listener, account),
+      ...backendSections(listener, serversOf(listener.name)),
+    ]),
   ];
 }
 
-function proxyLines(listener: Listener, servers: readonly ServerEntry[]): string[] {
-  const {
-    name,
-    port,
-    endpoint,
-    check,
-    checkHost,
-    pemFile,
-    timeoutSeconds = defaultTimeoutSeconds,
-  } = listener;
+function section(title: string, lines: readonly string[]): string[] {
+  return ["", title, ...lines.map((line) => `  ${line}`)];
+}
+
+function clientSection(listener: Listener): string[] {
+  const { name, endpoint, pemFile, trustedProxies = [], timeoutSeconds = defaultTimeoutSeconds } = listener;
   const tls = pemFile === undefined ? "" : ` ssl crt ${pemFile} alpn h2,http/1.1`;
-  // A socket for both IP versions reports an IPv4 client with a mapped address (RFC 4291, section 2.5.5.2).
-  const client = endpoint.address === "::" ? "src,regsub(^::ffff:,)" : "src";
+  return section(`frontend ${proxyName(name, "clients")}`, [
+    `bind ${bindAddress(endpoint)}${tls}`,
+    `timeout client ${timeoutSeconds}s`,
+    ...forwardedHeaderRules(pemFile === undefined ? "http" : "https", trustedProxies),
+    ...routingRules(name),
+  ]);
+}
+
+/** An old worker runs no health checks and accepts no new weights, so it must not choose a node. */
+function handoverSections({ name }: Listener, account: WorkerAccount | undefined): string[] {
+  const path = `${chrootDirectory}/${handoverSocket(name)}`;
+  // The service's timeouts apply at the two outer ends of the route.
   return [
-    "",
-    `listen ${proxyName(name)}`,
-    `  bind ${bindAddress(endpoint)}${tls}`,
-    `  timeout client ${timeoutSeconds}s`,
-    `  timeout server ${timeoutSeconds}s`,
-    `  http-request set-header X-Forwarded-For %[${client}]`,
-    `  http-request set-header X-Forwarded-Proto ${pemFile === undefined ? "http" : "https"}`,
-    "  option httpchk",
-    `  http-check send meth GET uri '${check ?? "/"}' ver HTTP/1.1 hdr Host ${checkHost ?? "localhost"}`,
-    `  http-check expect status ${check === undefined ? "200-499" : "200-399"}`,
-    ...servers.map(
-      (each) => `  server ${each.name} ${each.address}:${port} weight ${each.weight} ${serverOptions}`,
-    ),
+    ...section(`backend ${proxyName(name, "handover")}`, [
+      `timeout server ${oldWorkerLife}`,
+      `timeout tunnel ${oldWorkerLife}`,
+      `server current unix@${account === undefined ? path : `/${handoverSocket(name)}`}`,
+    ]),
+    ...section(`frontend ${proxyName(name, "takeover")}`, [
+      `bind unix@${path} mode 600${account === undefined ? "" : ` uid ${account.uid}`}`,
+      `timeout client ${oldWorkerLife}`,
+      ...routingRules(name),
+    ]),
+  ];
+}
+
+const wantsEvents = "{ req.hdr(Accept) -i -m beg text/event-stream }";
+
+function routingRules(service: string): string[] {
+  const [main, leastconn] = [proxyName(service), proxyName(service, "leastconn")];
+  return [
+    `http-request track-sc0 int(1) table ${leastconn}`,
+    "http-request set-var(txn.quota) sc_get_gpt0(0)",
+    `http-request set-var(txn.usable) nbsrv(${main})`,
+    // The copies of the servers have no health checks. They are not used until the head has passed on a change of health.
+    `acl copies_current nbsrv(${leastconn}),sub(txn.usable) eq 0`,
+    "acl within_quota sc_inc_gpc0(0),sub(txn.quota) le 0",
+    `use_backend ${proxyName(service, "handover")} if { stopping }`,
+    // Long-lived connections are mostly idle, so `leastconn` must not count them.
+    `use_backend ${main} if { req.hdr(Upgrade) -i websocket } || ${wantsEvents}`,
+    `use_backend ${leastconn} if copies_current within_quota`,
+    `default_backend ${main}`,
+  ];
+}
+
+function backendSections(listener: Listener, servers: readonly ServerEntry[]): string[] {
+  const { name, port, check, checkHost, timeoutSeconds = defaultTimeoutSeconds } = listener;
+  const streamSeconds = Math.max(timeoutSeconds, streamIdleSeconds);
+  const timeouts = [`timeout server ${timeoutSeconds}s`, `timeout tunnel ${streamSeconds}s`];
+  const lines = servers.map((each) => `server ${each.name} ${each.address}:${port} weight ${each.weight}`);
+  return [
+    ...section(`backend ${proxyName(name)}`, [
+      "balance roundrobin",
+      ...timeouts,
+      `http-request set-timeout server ${streamSeconds}s if ${wantsEvents}`,
+      "option httpchk",
+      `http-check send meth GET uri '${check ?? "/"}' ver HTTP/1.1 hdr Host ${checkHost ?? "localhost"}`,
+      `http-check expect status ${check === undefined ? "200-499" : "200-399"}`,
+      ...lines.map((line) => `${line} ${serverOptions}`),
+    ]),
+    ...section(`backend ${proxyName(name, "leastconn")}`, [
+      "balance leastconn",
+      ...timeouts,
+      "stick-table type integer size 8 store gpt0,gpc0",
+      ...lines,
+    ]),
   ];
 }
 

@@ -1,4 +1,4 @@
-import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { followLog } from "../../base/os/child.ts";
@@ -31,11 +31,16 @@ export function haproxyProgram(
   const [file, logFile] = [join(directory, configFile), join(directory, "haproxy.log")];
   const loadedDigest = async (): Promise<string> =>
     (await api.loadedConfig((await api.workers()).worker)).digest;
+  const createChroot = (): void => {
+    mkdirSync(join(directory, chrootDirectory), { recursive: true, mode: 0o700 });
+    // The workers must reach their sockets whatever the head's umask is.
+    chmodSync(join(directory, chrootDirectory), 0o711);
+  };
   return {
     name: "HAProxy",
     command: async ({ render }) => {
       const program = requireHaproxy(searchPath);
-      mkdirSync(join(directory, chrootDirectory), { recursive: true, mode: 0o500 });
+      createChroot();
       renameSync(await checkConfig(program, directory, render()), file);
       rmSync(join(directory, pidFile), { force: true });
       const socket = `unix@${masterSocket},mode,600`;
@@ -46,6 +51,7 @@ export function haproxyProgram(
     reload: {
       loadedDigest,
       load: async ({ render, digest }, master) => {
+        createChroot();
         const checked = await checkConfig(requireHaproxy(searchPath), directory, render());
         const [previous, newOutput] = [readOrEmpty(file), followLog(logFile)];
         const { failedReloads } = await api.processes();

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { Config } from "../../state/config/config.ts";
 import { messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
@@ -38,7 +39,7 @@ export type Observation = {
   worker: number;
   config: LoadedConfig;
   servers: readonly ServerStatus[];
-  oldServers: readonly ServerStatus[];
+  oldServers: readonly (ServerStatus & { worker: number })[];
 };
 
 /** Interval at which certificates are read again and services with a problem are retried. */
@@ -134,7 +135,11 @@ export class Haproxy {
       this.#loaded = { worker, config: await this.api.loadedConfig(worker) };
     const servers = await this.api.servers(worker);
     // An old worker may exit at any moment.
-    const old = await Promise.all(oldWorkers.map((pid) => this.api.servers(pid).catch(() => [])));
+    const old = await Promise.all(
+      oldWorkers.map(async (pid) =>
+        (await this.api.servers(pid).catch(() => [])).map((server) => ({ ...server, worker: pid })),
+      ),
+    );
     return { master, worker, config: this.#loaded.config, servers, oldServers: old.flat() };
   }
 
@@ -164,7 +169,7 @@ export class Haproxy {
       problems = resolved.problems;
       this.#certificateProblems = resolved.certificateProblems;
       if (observed === undefined && resolved.listeners.length === 0) await this.supervisor.stop();
-      else await this.#load(resolved.listeners, (name) => serversOf(name, observed?.servers ?? []));
+      else await this.#load(resolved.listeners, (name) => serversOf(name, observed?.servers ?? []), observed);
     } catch (error) {
       if (observed !== undefined) this.listeners = this.#listeners.lastGood();
       for (const { name } of services) problems.set(name, problems.get(name) ?? messageOf(error));
@@ -177,8 +182,15 @@ export class Haproxy {
   async #load(
     listeners: readonly Listener[],
     serversOf: (service: string) => readonly ServerEntry[],
+    observed?: Observation,
   ): Promise<void> {
-    await this.supervisor.apply(configOf(listeners, serversOf));
+    const config = configOf(listeners, serversOf);
+    // Such a worker would close its idle connections, so an upgrade alone reloads it only while it has no clients.
+    const isPostponed =
+      observed?.config.handsOver === false &&
+      isDeepStrictEqual(listeners, this.#listeners.lastGood()) &&
+      (await this.api.hasClients(observed.worker));
+    await this.supervisor.apply(isPostponed ? { ...config, digest: observed.config.digest } : config);
     const { rejection } = this.supervisor.status();
     if (rejection !== undefined) throw new Error(`HAProxy keeps its previous configuration: ${rejection}`);
   }

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { scratchDirectory } from "../../../common/remove-tree.ts";
@@ -9,7 +9,7 @@ import { readJson, readOrEmpty, replaceFile } from "../../base/os/files.ts";
 import { systemClock } from "../../base/lib/clock.ts";
 import { type Chain, dateError, missingIssuerError, validityOf } from "./certificate-validity.ts";
 import { certificatesIn, readCertificate } from "./certificate.ts";
-import { type Listener, renderConfig } from "./haproxy-config.ts";
+import { chrootDirectory, handoverSocket, type Listener, renderConfig } from "./haproxy-config.ts";
 import { checkConfig } from "./haproxy-process.ts";
 import { type HeadPorts, listenError } from "./ports.ts";
 
@@ -103,7 +103,7 @@ export class Listeners {
     }
   }
 
-  /** Records what HAProxy has loaded, and deletes the copies of other certificates. */
+  /** Records what HAProxy has loaded, and deletes the copies of other certificates and the sockets of other services. */
   loaded(listeners: readonly Listener[]): void {
     if (!existsSync(this.#directory)) return;
     this.#write(lastGoodFile, JSON.stringify(listeners));
@@ -111,6 +111,10 @@ export class Listeners {
     for (const name of readdirSync(this.#directory)) {
       if (name.endsWith(".pem") && !listeners.some(({ pemFile }) => pemFile === name))
         rmSync(join(this.#directory, name));
+    }
+    const chroot = join(this.#directory, chrootDirectory);
+    for (const socket of globSync(handoverSocket("*"), { cwd: chroot })) {
+      if (!listeners.some(({ name }) => handoverSocket(name) === socket)) rmSync(join(chroot, socket));
     }
   }
 

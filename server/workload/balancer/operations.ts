@@ -36,6 +36,11 @@ const options: OperationCommand<ServiceRequest, unknown>["inputs"] = {
     "how long a node or a client may stay silent during a request (default: 60)",
     number,
   ],
+  trustedProxies: [
+    "--trusted-proxies <addresses>",
+    "comma-separated addresses or subnets of your own proxies, whose X-Forwarded-* headers are accepted",
+    (list) => list.split(",").map((each) => each.trim()),
+  ],
 };
 
 const fields: readonly Field[] = [
@@ -112,6 +117,7 @@ Nodes that fail the health check or are drained get no requests. Nodes that are 
           checkHost: "send Host: localhost in the health check",
           certificate: "serve plain HTTP",
           key: "read the private key from the certificate file",
+          trustedProxies: "accept X-Forwarded-* headers from no client",
         },
         check: (request) => {
           if (Object.entries(request).some(([field, value]) => field in options && value !== undefined))

@@ -1,7 +1,7 @@
 import { open } from "node:fs/promises";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
-import { type LoadedConfig, parseDescription, serviceOfProxy } from "./haproxy-config.ts";
+import { type LoadedConfig, parseDescription, proxyName, serviceOfProxy } from "./haproxy-config.ts";
 
 // A client of HAProxy's master CLI, which also forwards commands to the workers (HAProxy's management.txt, section 9).
 
@@ -10,7 +10,7 @@ export const masterSocket = "master.sock";
 /** `oldWorkers` finish the connections that they had before a reload. */
 export type Processes = { worker: number | undefined; oldWorkers: readonly number[]; failedReloads: number };
 
-/** One server in `show stat`. */
+/** One server in `show stat`. Its counters include those of its copy. */
 export type ServerStatus = {
   service: string;
   name: string;
@@ -22,7 +22,12 @@ export type ServerStatus = {
   connections: number;
   requestsPerSecond: number;
   requests: number;
+  /** The server's copy in the service's `leastconn` proxy. */
+  leastconn?: ServerStatus;
 };
+
+/** This many commands fit in HAProxy's buffer of 16 KiB. */
+const commandsPerLine = 100;
 
 export class RuntimeApi {
   readonly #directory: string;
@@ -52,7 +57,21 @@ export class RuntimeApi {
   }
 
   async servers(worker: number): Promise<ServerStatus[]> {
-    return parseServers(await this.command(worker, "show stat -1 4 -1"));
+    return withCopies(parseServers(await this.command(worker, "show stat -1 4 -1")));
+  }
+
+  /** Returns true if any client is connected, even an idle one. */
+  async hasClients(worker: number): Promise<boolean> {
+    return !/^CurrConns: 0$/m.test(await this.command(worker, "show info"));
+  }
+
+  /** Closes the requests and upgraded connections of the selected servers one by one, which also works in an old worker. */
+  async closeStreams(worker: number, selects: (server: string) => boolean): Promise<void> {
+    const streams = (await this.command(worker, "show sess")).matchAll(/^(0x[0-9a-f]+): .* srv=(\S+_\S+) /gm);
+    const commands = [...streams]
+      .filter(([, , server = ""]) => selects(server))
+      .map(([, id]) => `@!${worker} shutdown session ${id}`);
+    while (commands.length > 0) await this.#send(commands.splice(0, commandsPerLine).join("; "));
   }
 
   /** Returns the worker's response. */
@@ -89,8 +108,29 @@ function parseProcesses(response: string): Processes {
   };
 }
 
+type ServerRow = Omit<ServerStatus, "service"> & { proxy: string };
+
+/** Returns the servers of the services, each combined with its copy. */
+function withCopies(rows: readonly ServerRow[]): ServerStatus[] {
+  const byPath = new Map(rows.map((row) => [`${row.proxy}/${row.name}`, row]));
+  return rows.flatMap(({ proxy, ...server }) => {
+    const service = serviceOfProxy(proxy);
+    if (service === undefined) return [];
+    const copy = byPath.get(`${proxyName(service, "leastconn")}/${server.name}`);
+    if (copy === undefined) return { ...server, service };
+    return {
+      ...server,
+      service,
+      connections: server.connections + copy.connections,
+      requestsPerSecond: server.requestsPerSecond + copy.requestsPerSecond,
+      requests: server.requests + copy.requests,
+      leastconn: { ...copy, service },
+    };
+  });
+}
+
 /** Parses the CSV of `show stat`. Only columns before the first one with free text are read, so quoting does not matter. */
-function parseServers(response: string): ServerStatus[] {
+function parseServers(response: string): ServerRow[] {
   const [header = "", ...rows] = response.split("\n");
   if (!header.startsWith("# pxname,"))
     throw new Error(`unexpected response to show stat: ${header.slice(0, 200)}`);
@@ -100,15 +140,13 @@ function parseServers(response: string): ServerStatus[] {
       .split(",")
       .map((name, index) => [name, index]),
   );
-  return rows.flatMap((row) => {
+  return rows.map((row) => {
     const cells = row.split(",");
     const cell = (name: string): string => cells[columns.get(name) ?? -1] ?? "";
-    const service = serviceOfProxy(cell("pxname"));
-    if (service === undefined) return [];
     // An asterisk marks a check that is in progress.
     const check = cell("check_status").replace("* ", "");
     return {
-      service,
+      proxy: cell("pxname"),
       name: cell("svname"),
       health: healthOf(cell("status"), check),
       checkResult:

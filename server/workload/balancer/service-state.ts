@@ -23,11 +23,9 @@ export function openConnections(
   { servers, oldServers }: Pick<Observation, "servers" | "oldServers">,
   backends: readonly WeightedBackend[],
 ): Map<number, number> {
-  // A worker from before a reload accepts no command to close its connections, so they do not delay a forced drain.
-  const forced = new Set(backends.filter(({ drain }) => drain === "close").map(({ nodeId }) => nodeId));
   const inUse = [
     ...servers.filter(({ weight, connections }) => weight > 0 || connections > 0),
-    ...oldServers.filter(({ name, connections }) => connections > 0 && !forced.has(nodeIdOfServer(name))),
+    ...oldServers.filter(({ connections }) => connections > 0),
   ];
   const wanted = backends
     .filter(({ drain }) => drain === undefined)

@@ -96,6 +96,7 @@ export const serviceSchema = z.strictObject(
     certificate: text.exactOptional(),
     key: text.exactOptional(),
     timeoutSeconds: z.number("expected a number of seconds").exactOptional(),
+    trustedProxies: texts.exactOptional(),
   },
   "expected a map of service fields, such as nodes, port and listen",
 );

@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import { AppError } from "../../../base/lib/errors.ts";
 import { clipped } from "../../../base/lib/limits.ts";
 import type { Directory } from "../../model/directory.ts";
@@ -16,10 +17,12 @@ import { nameError } from "../../model/node.ts";
 import type { Report } from "./report.ts";
 
 const maxTimeoutSeconds = 86_400;
+const maxTrustedProxies = 100;
 
 /** Validates the fields of one service and returns it in canonical form, or undefined if it has errors. */
 export function readService(described: DescribedService, report: Report): HttpService | undefined {
   const { name, nodes, port, listen, check, checkHost, certificate, key, timeoutSeconds } = described;
+  const { trustedProxies = [] } = described;
   const endpoint = listen === undefined ? undefined : parseListen(listen);
   const errors: Readonly<Record<string, string | undefined>> = {
     name: nameError("service", name),
@@ -31,6 +34,7 @@ export function readService(described: DescribedService, report: Report): HttpSe
     certificate: pathError(certificate),
     key: key !== undefined && certificate === undefined ? "needs a certificate" : pathError(key),
     timeoutSeconds: timeoutError(timeoutSeconds),
+    trustedProxies: proxiesError(trustedProxies),
   };
   const found = Object.entries(errors).filter((entry): entry is [string, string] => entry[1] !== undefined);
   for (const [field, message] of found) report([field], message);
@@ -46,6 +50,7 @@ export function readService(described: DescribedService, report: Report): HttpSe
     ...(certificate === undefined ? {} : { certificate }),
     ...(key === undefined ? {} : { key }),
     ...(timeoutSeconds === undefined ? {} : { timeoutSeconds }),
+    ...(trustedProxies.length === 0 ? {} : { trustedProxies }),
   };
 }
 
@@ -82,6 +87,17 @@ function timeoutError(seconds: number | undefined): string | undefined {
   if (seconds === undefined || (Number.isInteger(seconds) && seconds >= 1 && seconds <= maxTimeoutSeconds))
     return undefined;
   return `expected 1 to ${maxTimeoutSeconds} seconds, got ${seconds}`;
+}
+
+function proxiesError(networks: readonly string[]): string | undefined {
+  if (networks.length > maxTrustedProxies)
+    return `expected up to ${maxTrustedProxies} entries, got ${networks.length}`;
+  const invalid = networks.find((network) => {
+    const [, address = "", bits = "0"] = /^([0-9a-f:.]+)(?:\/(0|[1-9]\d*))?$/i.exec(network) ?? [];
+    return isIP(address) === 0 || Number(bits) > (isIP(address) === 4 ? 32 : 128);
+  });
+  if (invalid === undefined) return undefined;
+  return `expected an IP address or a subnet such as 192.0.2.0/24, got ${quoted(invalid)}`;
 }
 
 /** Reports a range that is malformed or selects no node. `strict` also reports nodes and groups that do not exist. */

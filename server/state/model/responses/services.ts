@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { list, named, number, optionalNumber, optionalText, text } from "./fields.ts";
+import { list, named, number, optionalNumber, optionalText, optionalTexts, text } from "./fields.ts";
 
 export const backendStates = ["up", "busy", "starting", "down", "draining", "drained", "unknown"] as const;
 export type BackendState = (typeof backendStates)[number];
@@ -33,6 +33,9 @@ export const serviceSchema = named("Service", "An HTTP service, which HAProxy di
   certificate: optionalText.describe("The path on the head of the PEM certificates. Absent: plain HTTP."),
   key: optionalText.describe("The path on the head of the PEM key. Absent: it is in the certificate file."),
   timeoutSeconds: optionalNumber.describe("How long a backend or client may be silent during a request."),
+  trustedProxies: optionalTexts.describe(
+    "The addresses and subnets whose `X-Forwarded-*` headers are accepted.",
+  ),
   state: z
     .enum(["up", "degraded", "down", "stopped"])
     .describe("`degraded`: it has a problem, or a backend is down. `down`: all are. `stopped`: no listener."),
