@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import type { Role } from "./access.ts";
-import type { ChangeResponse } from "./responses/changes.ts";
+import type { ChangeResponse, FileDiff } from "./responses/changes.ts";
 import type { OperationResponses } from "./responses/operations.ts";
 
 // An operation is declared once, in the file operations.ts of its feature. The command line loads these files, so they import the
@@ -99,6 +99,8 @@ export type Field<Deps = unknown> = {
 export type Outcome = Pick<ChangeResponse, "lines" | "failed" | "warnings"> & {
   /** Consequences that the user should know before applying. */
   notes?: readonly string[] | undefined;
+  /** The changes to the content of files. `hash` must cover them. */
+  files?: readonly FileDiff[];
   /** Identifies the plan to the service, if the service checks plans itself. */
   hash?: string;
 };

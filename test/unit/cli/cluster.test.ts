@@ -41,7 +41,7 @@ const plan: PlanResponse = {
       name: "n3",
       change: "changed",
       renamedFrom: "n30",
-      values: [{ path: "settings.files./etc/motd.content", before: "a\nb", after: "c" }],
+      values: [{ path: "settings.files./etc/motd.content", before: "a\nb\n", after: "a\nc\n" }],
     },
   ],
   reboots: [
@@ -65,7 +65,11 @@ const shown = `~ group compute
     macs: none (cannot boot until it has a MAC address)
     image: a
 ~ n3 (renamed from n30)
-    settings.files./etc/motd.content: "a\\nb" -> c
+    settings.files./etc/motd.content:
+      @@ -1,2 +1,2 @@
+       a
+      -b
+      +c
 nodes: 2 added, 1 changed, 0 removed; groups: 0 added, 1 changed, 0 removed
 reboot required: n3 (name, kernelArguments)
 takes effect at next boot: n4 (kernelArguments)

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { clipped } from "../../../base/lib/limits.ts";
+import { fileTitle } from "../../../state/model/file-diffs.ts";
 import { namesText } from "../../../state/model/names-text.ts";
 import type { Outcome } from "../../../state/model/operation.ts";
 import type { UseCases } from "../../use-cases/use-cases.ts";
@@ -166,6 +167,14 @@ function outcomeView(outcome: Outcome): object {
   const failures = [...Map.groupBy(outcome.failed, ({ message }) => message)].slice(0, maxLines);
   return {
     lines: lines.slice(0, maxLines).map((line) => clipped(line)),
+    files: (outcome.files ?? []).slice(0, maxLines).map((file) => ({
+      title: clipped(fileTitle(file)),
+      lines: file.lines.map((text) => ({
+        text,
+        isAdded: text.startsWith("+"),
+        isRemoved: text.startsWith("-"),
+      })),
+    })),
     more: Math.max(0, lines.length - maxLines),
     failures: failures.map(
       ([message, nodes]) => `${clipped(namesText(nodes.map(({ name }) => name)))}: ${message}`,

@@ -8,6 +8,7 @@ import { linesKept } from "../../../state/inventory/change.ts";
 import { linesOf } from "../../../state/inventory/plan-response.ts";
 import { ErrorList, type Report } from "../../../state/inventory/validate/report.ts";
 import { AppError } from "../../../base/lib/errors.ts";
+import { changedFiles } from "../../../state/model/file-diffs.ts";
 import { namesText } from "../../../state/model/names-text.ts";
 import { secretWarnings } from "../../../state/model/secret-change-text.ts";
 import type { Field } from "../../../state/model/operation.ts";
@@ -223,6 +224,7 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
       ];
       return {
         hash: plan.hash,
+        files: dryRun ? await changedFiles(plan) : [],
         lines: [...linesOf(plan), ...(unlisted > 0 ? [`… and ${countText(unlisted, "more node")}`] : [])],
         failed: request.force ? [] : running,
         notes: [

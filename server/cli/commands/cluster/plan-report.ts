@@ -2,7 +2,9 @@ import { foldNames, namesOf } from "../../../../common/fold-names.ts";
 import type { PlanResponse, PlannedChange, ValueChange } from "../../../state/model/responses/changes.ts";
 import { secretWarnings } from "../../../state/model/secret-change-text.ts";
 import type { Run } from "../../run.ts";
-import type { Style } from "../../output/terminal.ts";
+import { type Difference, FileDiffs, fileTitle } from "../../../state/model/file-diffs.ts";
+import { printDiffLines } from "../../output/diff-lines.ts";
+import type { Style, Terminal } from "../../output/terminal.ts";
 import { foldChanges } from "./plan-sequences.ts";
 
 const signs: Readonly<Record<PlannedChange["change"], { sign: string; style: Style }>> = {
@@ -13,23 +15,20 @@ const signs: Readonly<Record<PlannedChange["change"], { sign: string; style: Sty
 
 /** Prints a plan. Nodes whose values are equal or count up are printed once, as a range. */
 export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
-  const { groups, nodes, services = [], reboots } = answer;
-  for (const group of groups) {
-    for (const line of changeLines(`group ${group.name}`, group, [group]))
-      terminal.out(terminal.paint(signs[group.change].style, line));
+  const { groups, nodes, services = [], siteFiles = [], reboots } = answer;
+  const printer: Printer = { terminal, diffs: new FileDiffs(), printed: new Map() };
+  for (const group of groups) printChange(printer, `group ${group.name}`, [group]);
+  for (const alike of foldChanges(nodes)) printChange(printer, namesOf(alike), alike);
+  for (const service of services) printChange(printer, `service ${service.name}`, [service]);
+  for (const file of siteFiles) {
+    const { sign, style } = signs[file.change];
+    const difference = printer.diffs.ofSiteFile(file);
+    terminal.out(
+      terminal.paint(style, `${sign} ${fileTitle({ path: file.path, owners: [], ...difference })}`),
+    );
+    printDiffLines(terminal, difference.lines, 4);
   }
-  for (const alike of foldChanges(nodes)) {
-    const [first] = alike;
-    if (first === undefined) continue;
-    const names = namesOf(alike);
-    for (const line of changeLines(names, first, alike))
-      terminal.out(terminal.paint(signs[first.change].style, line));
-  }
-  for (const service of services) {
-    for (const line of changeLines(`service ${service.name}`, service, [service]))
-      terminal.out(terminal.paint(signs[service.change].style, line));
-  }
-  if (groups.length + nodes.length + services.length === 0) terminal.out("no changes");
+  if (groups.length + nodes.length + services.length + siteFiles.length === 0) terminal.out("no changes");
   else terminal.out(countsText(answer));
   for (const line of rebootLines(reboots)) terminal.out(line);
   for (const warning of [...(answer.warnings ?? []), ...secretWarnings(answer)])
@@ -48,25 +47,44 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
 }
 
 /** The fields by which the head recognizes a machine. */
-const identifiers = ["macs", "serial", "uuid", "clientIds", "relayPort"];
+const identifiers = new Set(["macs", "serial", "uuid", "clientIds", "relayPort"]);
 
-/** Only the content of a file is longer than this. */
 const longestValue = 2000;
 
-function changeLines(
+/** `printed` has the place where each diff was printed, so that it appears only once. */
+type Printer = {
+  terminal: Terminal;
+  diffs: FileDiffs;
+  printed: Map<Difference, { name: string; path: string }>;
+};
+
+function printChange(
+  { terminal, diffs, printed }: Printer,
   name: string,
-  { change, renamedFrom, values }: PlannedChange,
   alike: readonly PlannedChange[],
-): string[] {
-  const { sign } = signs[change];
-  const was = renamedFrom === undefined ? "" : ` (renamed from ${renamedFrom})`;
-  // Of what goes its name says enough.
-  const listed = change === "removed" ? [] : values;
-  const lines = listed.map((value) => valueText(value, change, alike));
-  const has = (path: string): boolean => values.some((value) => value.path === path);
-  if (change === "added" && has("ip") && !identifiers.some(has))
-    lines.splice(1, 0, "macs: none (cannot boot until it has a MAC address)");
-  return [`${sign} ${name}${was}`, ...lines.map((line) => `    ${line}`)];
+): void {
+  if (alike[0] === undefined) return;
+  const { change, renamedFrom, values } = alike[0];
+  const { sign, style } = signs[change];
+  const print = (line: string): void => terminal.out(terminal.paint(style, line));
+  print(`${sign} ${name}${renamedFrom === undefined ? "" : ` (renamed from ${renamedFrom})`}`);
+  if (change === "removed") return;
+  for (const value of values) {
+    const { path } = value;
+    const difference = diffs.ofValue(value);
+    const earlier = difference && printed.get(difference);
+    if (difference === undefined) print(`    ${valueText(value, change, alike)}`);
+    else if (earlier?.path === path) print(`    ${path}: (the same change as for ${earlier.name})`);
+    else if (earlier !== undefined)
+      print(`    ${path}: (the same change as in ${earlier.path} of ${earlier.name})`);
+    else {
+      print(`    ${path}:${difference.note === "" ? "" : ` (${difference.note})`}`);
+      printDiffLines(terminal, difference.lines, 6);
+      if (difference.lines.length > 0) printed.set(difference, { name, path });
+    }
+    if (change === "added" && path === "ip" && !values.some((each) => identifiers.has(each.path)))
+      print("    macs: none (cannot boot until it has a MAC address)");
+  }
 }
 
 function valueText(
@@ -88,15 +106,17 @@ function shown(value: unknown): string {
   return /\p{Cc}/u.test(text) ? JSON.stringify(text) : text;
 }
 
-function countsText({ nodes, groups, services = [] }: PlanResponse): string {
-  const count = (list: readonly PlannedChange[], change: PlannedChange["change"]): number =>
+function countsText({ nodes, groups, services = [], siteFiles = [] }: PlanResponse): string {
+  type Changes = readonly Pick<PlannedChange, "change">[];
+  const count = (list: Changes, change: PlannedChange["change"]): number =>
     list.filter((each) => each.change === change).length;
-  const part = (list: readonly PlannedChange[], what: string): string =>
+  const part = (list: Changes, what: string): string =>
     `${what}: ${count(list, "added")} added, ${count(list, "changed")} changed, ${count(list, "removed")} removed`;
   return [
     part(nodes, "nodes"),
     ...(groups.length === 0 ? [] : [part(groups, "groups")]),
     ...(services.length === 0 ? [] : [part(services, "services")]),
+    ...(siteFiles.length === 0 ? [] : [part(siteFiles, "site files")]),
   ].join("; ");
 }
 

@@ -120,6 +120,16 @@ export const historyEntrySchema = named("HistoryEntry", "A change to the invento
 });
 export type HistoryEntryResponse = z.output<typeof historyEntrySchema>;
 
+export const fileDiffsSchema = z.strictObject({
+  files: rows({
+    path: text.describe("The absolute path on the nodes, or the path in the site's directory."),
+    owners: texts.describe("The nodes and `@groups` that have this change. Empty for a file of the site."),
+    note: text.describe("What the lines do not show, such as `secret`. It may be empty."),
+    lines: texts.describe("The hunks of a unified diff, shortened and with control characters escaped."),
+  }).describe("The files whose content was changed."),
+});
+export type FileDiff = z.output<typeof fileDiffsSchema>["files"][number];
+
 export const actionSchema = named("Action", "An action on nodes or images, such as a drain or a build.", {
   sequence: number.describe("Increases with each action. It is unrelated to the numbers of changes."),
   atMs: number.describe("When the action was recorded."),
