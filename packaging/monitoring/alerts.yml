@@ -64,6 +64,15 @@ groups:
           summary: "The HTTP service {{ $labels.service }} is {{ $labels.state }}"
           description: Run provision list-services.
 
+      - alert: ProvisionServiceCertificateExpiring
+        expr: provision_service_certificate_renewal_due_time_seconds < time()
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of the HTTP service {{ $labels.service }} is due for renewal"
+          description: Run provision list-services.
+
       - alert: ProvisionNodeLost
         expr: provision_node_phase{phase="lost"} unless on (job, instance, node) provision_node_drained
         for: 2m

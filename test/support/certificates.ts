@@ -27,3 +27,32 @@ export function writeCertificate(
   writeFileSync(both, readFileSync(certificate, "utf8") + readFileSync(key, "utf8"));
   return { certificate, key, both };
 }
+
+/** Like `writeCertificate`, for a certificate that is valid between two days, counted from now. `issuer` names an earlier one. */
+export function writeDatedCertificate(
+  directory: string,
+  name: string,
+  days: readonly [from: number, until: number],
+  issuer = name,
+): ReturnType<typeof writeCertificate> {
+  const files = writeCertificate(directory, name);
+  const [from = "", until = ""] = days.map((day) =>
+    new Date(Date.now() + day * 86_400_000).toISOString().replaceAll(/[-:T]|\.\d+/g, ""),
+  );
+  // Before OpenSSL 3.4, only `openssl ca` can set both dates.
+  writeFileSync(join(directory, "index"), "");
+  writeFileSync(
+    join(directory, "ca.cnf"),
+    "[ca]\ndatabase=index\nrand_serial=yes\npolicy=any\n[any]\ncommonName=supplied\n",
+  );
+  const run = execaSync({ cwd: directory });
+  run`openssl req -new -key ${files.key} -subj /CN=${name} -out request`;
+  const signer = [
+    "-keyfile",
+    `${issuer}.key`,
+    ...(issuer === name ? ["-selfsign"] : ["-cert", `${issuer}.crt`]),
+  ];
+  run`openssl ca -batch -notext -config ca.cnf -name ca -md sha256 -outdir . ${signer} -startdate ${from} -enddate ${until} -in request -out ${files.certificate}`;
+  writeFileSync(files.both, readFileSync(files.certificate, "utf8") + readFileSync(files.key, "utf8"));
+  return files;
+}

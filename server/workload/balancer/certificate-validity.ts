@@ -3,6 +3,11 @@ import type { X509Certificate } from "node:crypto";
 /** The server's own certificate comes first. */
 export type Chain = readonly X509Certificate[];
 
+const dayMs = 86_400_000;
+
+/** A certificate is due for renewal this long before it expires. */
+const noticeMs = 14 * dayMs;
+
 /** Returns when clients accept a chain. Only the first certificate and its issuer count, because clients ignore an expired cross-signature. */
 export function validityOf([own, ...others]: Chain): { fromMs: number; untilMs: number } {
   if (own === undefined) return { fromMs: 0, untilMs: 0 };
@@ -16,6 +21,18 @@ export function validityOf([own, ...others]: Chain): { fromMs: number; untilMs: 
       issuerEnds.length === 0 ? Infinity : Math.max(...issuerEnds),
     ),
   };
+}
+
+/** Returns true if the usual automatic renewal, after two thirds of the lifetime, comes later than the notice. */
+export function isShortLived(chain: Chain): boolean {
+  const { fromMs, untilMs } = validityOf(chain);
+  return (untilMs - fromMs) / 3 < noticeMs;
+}
+
+/** Returns from when the administrator is warned. With short-lived certificates, the usual notice would be a permanent warning. */
+export function renewalDueAtMs(chain: Chain, isRenewedOften: boolean): number {
+  const { fromMs, untilMs } = validityOf(chain);
+  return untilMs - (isRenewedOften ? Math.round((untilMs - fromMs) / 5) : noticeMs);
 }
 
 /** Returns why clients reject the chain in `file` at this time. */
@@ -36,6 +53,6 @@ function isRoot({ subject, issuer }: X509Certificate): boolean {
   return subject === issuer;
 }
 
-function timeText(atMs: number): string {
+export function timeText(atMs: number): string {
   return new Date(atMs).toISOString().replace(".000", "");
 }

@@ -13,6 +13,8 @@ export type Listener = Pick<
   endpoint: Endpoint;
   /** Name of the head's copy of the certificate and key. */
   pemFile?: string;
+  /** Set if the certificate is short-lived and has replaced another such certificate. */
+  isRenewedOften?: true;
 };
 
 /** A backend as HAProxy gets it. `name` comes from `serverName`. */

@@ -99,10 +99,9 @@ export class Haproxy {
   }
 
   certificateOf(service: string): CertificateStatus {
-    const certificateExpiresAtMs = this.#listeners.expiryOf(service);
     const certificateProblem = this.#certificateProblems.get(service);
     return {
-      ...(certificateExpiresAtMs === undefined ? {} : { certificateExpiresAtMs }),
+      ...this.#listeners.datesOf(service),
       ...(certificateProblem === undefined ? {} : { certificateProblem }),
     };
   }
@@ -204,7 +203,7 @@ export class Haproxy {
     this.#loaded = undefined;
     this.listeners = [];
     this.#problems = new Map();
-    this.#listeners.loaded([]);
+    this.#listeners.clear();
     return undefined;
   }
 

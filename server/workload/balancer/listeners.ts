@@ -5,9 +5,17 @@ import { join } from "node:path";
 import { scratchDirectory } from "../../../common/remove-tree.ts";
 import { messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import { endpointsOverlap, type HttpService, parseListen } from "../../state/model/http-service.ts";
+import type { CertificateStatus } from "../../state/model/responses/services.ts";
 import { readJson, readOrEmpty, replaceFile } from "../../base/os/files.ts";
 import { systemClock } from "../../base/lib/clock.ts";
-import { type Chain, dateError, missingIssuerError, validityOf } from "./certificate-validity.ts";
+import {
+  type Chain,
+  dateError,
+  isShortLived,
+  missingIssuerError,
+  renewalDueAtMs,
+  validityOf,
+} from "./certificate-validity.ts";
 import { certificatesIn, readCertificate } from "./certificate.ts";
 import { chrootDirectory, handoverSocket, type Listener, renderConfig } from "./haproxy-config.ts";
 import { checkConfig } from "./haproxy-process.ts";
@@ -34,12 +42,18 @@ type Resolved = {
   certificateProblems: Map<string, string>;
 };
 
+/** A listener is suspended while its address or port is unavailable. It stays on record, so that its certificate is not lost. */
+type StoredListener = Listener & { isSuspended?: true };
+
+type Served = { chain: Chain; isRenewedOften: boolean };
+
 /** Turns services into listeners that HAProxy can load. A service with a problem keeps its last good listener, and never affects the others. */
 export class Listeners {
   readonly #directory: string;
   readonly #head: HeadPorts;
-  /** Caches the chains that HAProxy last loaded, by service. */
-  readonly #chains = new Map<string, Chain>();
+  /** Caches the certificates that HAProxy last loaded, by service. */
+  readonly #served = new Map<string, Served>();
+  #suspended: StoredListener[] = [];
 
   constructor(directory: string, head: HeadPorts) {
     this.#directory = directory;
@@ -50,7 +64,7 @@ export class Listeners {
   async check(service: HttpService, state: HeadState): Promise<ValidationError[]> {
     const { errors, outOfDate } = await this.#prepare(service, state);
     // A certificate that has expired in use must not block other changes.
-    if (outOfDate === undefined || this.#servedChain(service.name).length > 0) return errors;
+    if (outOfDate === undefined || this.#servedBy(service.name).chain.length > 0) return errors;
     return [...errors, { path: ["certificate"], message: outOfDate }];
   }
 
@@ -68,12 +82,18 @@ export class Listeners {
       else listeners.push(listener);
       if (errors.length === 0 && listener.pemFile !== undefined) this.#write(listener.pemFile, pem ?? "");
     }
-    for (const former of this.lastGood()) {
+    const suspended: StoredListener[] = [];
+    for (const { isSuspended: _isSuspended, ...former } of this.#stored()) {
       const problem = problems.get(former.name);
-      if (problem === undefined || !(await this.#isUsable(former, listeners, state))) continue;
+      if (problem === undefined) continue;
+      if (!(await this.#isUsable(former, listeners, state))) {
+        suspended.push({ ...former, isSuspended: true });
+        continue;
+      }
       listeners.push(former);
       problems.set(former.name, `${problem}; the last good configuration is in use`);
     }
+    this.#suspended = suspended;
     return {
       listeners: listeners.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
       problems: new Map([...certificateProblems, ...problems]),
@@ -81,41 +101,58 @@ export class Listeners {
     };
   }
 
-  /** Returns when the certificate that HAProxy last loaded for a service expires. */
-  expiryOf(service: string): number | undefined {
-    const chain = this.#servedChain(service);
-    return chain.length === 0 ? undefined : validityOf(chain).untilMs;
+  /** Returns the dates of the certificate that HAProxy last loaded for a service. */
+  datesOf(service: string): CertificateStatus {
+    const { chain, isRenewedOften } = this.#servedBy(service);
+    if (chain.length === 0) return {};
+    return {
+      certificateExpiresAtMs: validityOf(chain).untilMs,
+      certificateRenewalDueAtMs: renewalDueAtMs(chain, isRenewedOften),
+    };
   }
 
-  #servedChain(service: string): Chain {
-    const chain = this.#chains.get(service) ?? this.#readCopy(service);
-    this.#chains.set(service, chain);
-    return chain;
+  #servedBy(service: string): Served {
+    const served = this.#served.get(service) ?? this.#readCopy(service);
+    this.#served.set(service, served);
+    return served;
   }
 
-  #readCopy(service: string): Chain {
-    const pemFile = this.lastGood().find(({ name }) => name === service)?.pemFile;
+  #readCopy(service: string): Served {
+    const { pemFile, isRenewedOften = false } = this.#stored().find(({ name }) => name === service) ?? {};
     try {
-      return pemFile === undefined ? [] : certificatesIn(readOrEmpty(join(this.#directory, pemFile)));
+      return {
+        chain: pemFile === undefined ? [] : certificatesIn(readOrEmpty(join(this.#directory, pemFile))),
+        isRenewedOften,
+      };
     } catch {
       // A damaged copy is written again from the site's files.
-      return [];
+      return { chain: [], isRenewedOften };
     }
   }
 
   /** Records what HAProxy has loaded, and deletes the copies of other certificates and the sockets of other services. */
   loaded(listeners: readonly Listener[]): void {
     if (!existsSync(this.#directory)) return;
-    this.#write(lastGoodFile, JSON.stringify(listeners));
-    this.#chains.clear();
+    const stored = [
+      ...listeners,
+      ...this.#suspended.filter(({ name }) => !listeners.some((each) => each.name === name)),
+    ];
+    this.#write(lastGoodFile, JSON.stringify(stored));
+    this.#served.clear();
     for (const name of readdirSync(this.#directory)) {
-      if (name.endsWith(".pem") && !listeners.some(({ pemFile }) => pemFile === name))
+      if (name.endsWith(".pem") && !stored.some(({ pemFile }) => pemFile === name))
         rmSync(join(this.#directory, name));
     }
     const chroot = join(this.#directory, chrootDirectory);
     for (const socket of globSync(handoverSocket("*"), { cwd: chroot })) {
       if (!listeners.some(({ name }) => handoverSocket(name) === socket)) rmSync(join(chroot, socket));
     }
+  }
+
+  /** Forgets all listeners after the last service has been removed. */
+  clear(): void {
+    this.#suspended = [];
+    this.loaded([]);
   }
 
   async #prepare(service: HttpService, { program, heldPorts }: HeadState): Promise<Prepared> {
@@ -132,7 +169,8 @@ export class Listeners {
     // A renewed certificate gets a new name, which changes the configuration and causes a reload.
     const pemFile = `${createHash("sha256").update(pem).digest("hex").slice(0, 32)}.pem`;
     const listener = { ...plain, pemFile };
-    const [chain, served] = [certificatesIn(pem), this.#servedChain(service.name)];
+    const chain = certificatesIn(pem);
+    const { chain: served, isRenewedOften: wasRenewedOften } = this.#servedBy(service.name);
     const outOfDate = dateError(chain, certificate, systemClock.nowMs());
     const isReplacement = served.length > 0 && served.map(String).join() !== chain.map(String).join();
     const rejection = isReplacement
@@ -140,9 +178,10 @@ export class Listeners {
       : undefined;
     if (rejection !== undefined)
       return { listener, errors: [...errors, { path: ["certificate"], message: rejection }] };
+    const isRenewedOften = isReplacement ? [served, chain].every(isShortLived) : wasRenewedOften;
     const isKnown = existsSync(join(this.#directory, pemFile));
     return {
-      listener,
+      listener: isRenewedOften ? { ...listener, isRenewedOften } : listener,
       pem,
       outOfDate,
       errors: [...errors, ...(isKnown ? [] : await tlsErrors(program, listener, pem))],
@@ -157,8 +196,12 @@ export class Listeners {
 
   /** Returns the listeners that HAProxy last loaded. */
   lastGood(): Listener[] {
+    return this.#stored().filter(({ isSuspended }) => isSuspended !== true);
+  }
+
+  #stored(): StoredListener[] {
     const listeners = readJson(join(this.#directory, lastGoodFile));
-    return Array.isArray(listeners) ? (listeners as Listener[]) : [];
+    return Array.isArray(listeners) ? (listeners as StoredListener[]) : [];
   }
 
   #write(name: string, text: string): void {

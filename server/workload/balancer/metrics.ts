@@ -33,4 +33,12 @@ export const serviceFamilies: readonly Family<readonly ServiceResponse[]>[] = [
         atMs === undefined ? [] : [[atMs / 1000, { service: name }]],
       ),
   },
+  {
+    name: "provision_service_certificate_renewal_due_time_seconds",
+    help: "Unix time by which the certificate of the HTTP service should have been renewed.",
+    samples: (services) =>
+      services.flatMap(({ name, certificateRenewalDueAtMs: atMs }): Sample[] =>
+        atMs === undefined ? [] : [[atMs / 1000, { service: name }]],
+      ),
+  },
 ];

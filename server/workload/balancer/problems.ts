@@ -1,5 +1,7 @@
+import { systemClock } from "../../base/lib/clock.ts";
 import type { KeyedProblem } from "../../state/model/node-condition.ts";
 import type { ServiceResponse } from "../../state/model/responses/services.ts";
+import { timeText } from "./certificate-validity.ts";
 
 /** Returns what an administrator must know about a service. Each problem has its own key, so that one does not hide another. */
 export function serviceProblems(service: ServiceResponse): KeyedProblem[] {
@@ -10,6 +12,22 @@ export function serviceProblems(service: ServiceResponse): KeyedProblem[] {
     ...(problem === undefined
       ? []
       : [{ key, text: `the service ${name}: ${problem}`, severity: state === "stopped" ? 1 : 0 }]),
+    ...expiryProblems(service, systemClock.nowMs()),
+  ];
+}
+
+function expiryProblems(service: ServiceResponse, nowMs: number): KeyedProblem[] {
+  const { name, certificateExpiresAtMs: endMs, certificateRenewalDueAtMs: dueMs } = service;
+  if (endMs === undefined || dueMs === undefined || nowMs < dueMs) return [];
+  const hasExpired = nowMs > endMs;
+  // This is the last two days of the usual notice.
+  const isUrgent = endMs - nowMs < (endMs - dueMs) / 7;
+  return [
+    {
+      key: `service ${name} certificate`,
+      text: `the certificate of the service ${name} ${hasExpired ? "expired" : "expires"} at ${timeText(endMs)}; renew it`,
+      severity: Number(isUrgent) + Number(hasExpired),
+    },
   ];
 }
 

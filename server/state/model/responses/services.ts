@@ -41,9 +41,13 @@ export const serviceSchema = named("Service", "An HTTP service, which HAProxy di
     .describe("`degraded`: it has a problem, or a backend is down. `down`: all are. `stopped`: no listener."),
   problem: optionalText.describe("Why HAProxy does not serve the service as configured."),
   certificateExpiresAtMs: optionalNumber.describe("When the certificate that HAProxy serves expires."),
+  certificateRenewalDueAtMs: optionalNumber.describe("From when the head warns that it expires soon."),
   certificateProblem: optionalText.describe("Why the certificate or key file is not valid."),
   requestsPerSecond: number.describe("The current rate of requests to all backends."),
   backends: list(backend).describe("The nodes in the range."),
 });
 export type ServiceResponse = z.output<typeof serviceSchema>;
-export type CertificateStatus = Pick<ServiceResponse, "certificateExpiresAtMs" | "certificateProblem">;
+export type CertificateStatus = Pick<
+  ServiceResponse,
+  "certificateExpiresAtMs" | "certificateRenewalDueAtMs" | "certificateProblem"
+>;
