@@ -1,4 +1,5 @@
 import { optionalMountOption, requiredMountOption } from "../../common/mount-options.ts";
+import { octalUnescaped } from "../../common/mounts.ts";
 import { realPath } from "../lib/files.ts";
 
 export type MountEntry = { source: string; target: string; type: string; options: readonly string[] };
@@ -62,11 +63,4 @@ export function mountEntries(table: string): readonly MountEntry[] {
       },
     ];
   });
-}
-
-/** Decodes the escapes of fstab(5) and the kernel's mount tables, such as `\040` for a space. */
-export function octalUnescaped(text: string): string {
-  return text.replaceAll(/\\([0-7]{3})/g, (_, digits: string) =>
-    String.fromCharCode(Number.parseInt(digits, 8)),
-  );
 }

@@ -1,6 +1,7 @@
 import { closeSync, constants, fchmodSync, fstatSync, openSync, writeFileSync } from "node:fs";
 import type { NodeProblem } from "../../common/contract.ts";
 import { readText } from "../lib/files.ts";
+import { remoteMountOf } from "../lib/remote-mount.ts";
 import type { Run } from "../lib/run-program.ts";
 import type { ProblemSource } from "./monitor.ts";
 
@@ -42,6 +43,8 @@ async function setOwner(path: string, owner: string, run: Run): Promise<string |
     const file = fstatSync(descriptor);
     // A file that was replaced, or that an administrator has given another owner, is left alone.
     if (!file.isFile() || file.nlink !== 1 || file.uid !== process.getuid?.()) return undefined;
+    // A mount hides the node's file, and the file at its path now belongs to another machine.
+    if (remoteMountOf(descriptor) !== undefined) return "it is on another machine's file system";
     const { status, stderr } = await run(["chown", "--", owner, `/proc/${process.pid}/fd/${descriptor}`]);
     if (status !== 0) return stderr.trim().replace(/^chown: /, "") || "chown failed";
     // chown clears the set-user-ID bit.

@@ -1,6 +1,6 @@
 import { posix } from "node:path";
+import { innermost, type KernelMount, parseMountinfo } from "../../common/mounts.ts";
 import { isWithin } from "../../common/paths.ts";
-import { octalUnescaped } from "../probes/mounts.ts";
 
 /** A local directory that other machines mount, and its location as they see it, such as `10.0.1.1:/home`. */
 export type ExportedDirectory = { path: string; location: string };
@@ -13,15 +13,6 @@ export type MountPoint = { path: string; location: string | null; automount?: tr
 
 /** A machine's mount points. Of several at one path, the last is visible. */
 export type MountTable = readonly MountPoint[];
-
-type KernelMount = {
-  device: string;
-  root: string;
-  path: string;
-  type: string;
-  source: string;
-  options: string[];
-};
 
 /** Network file systems other than NFS. Their source names the same data on every client. */
 const networkTypes = new Set(
@@ -72,17 +63,6 @@ export function sharedPart(table: MountTable): MountTable {
   return table.filter(({ path }) => shared.some((each) => isWithin(each.path, path)));
 }
 
-/** Returns the mount that holds a path without symbolic links. */
-export function innermost<T extends { path: string }>(
-  mounts: readonly T[],
-  directory: string,
-): T | undefined {
-  let found: T | undefined;
-  for (const mount of mounts)
-    if (isWithin(mount.path, directory) && mount.path.length >= (found?.path.length ?? 0)) found = mount;
-  return found;
-}
-
 /** Replaces the prefix `from` of a path with `to`. */
 function rebase(path: string, from: string, to: string): string {
   return posix.join(to, path.slice(from.length)).replace(/(?<=.)\/$/, "");
@@ -99,16 +79,4 @@ function networkLocation({ type, source, root, options }: KernelMount): string |
   // Any user can create a FUSE mount with any type and source.
   const isTrusted = networkTypes.has(type) && (option("user_id") ?? "0") === "0";
   return isTrusted ? `${type} ${source}:${root}` : null;
-}
-
-/** Parses proc_pid_mountinfo(5). */
-function parseMountinfo(text: string): KernelMount[] {
-  return text.split("\n").flatMap((line) => {
-    const fields = line.split(" ");
-    const separator = fields.indexOf("-", 6);
-    if (separator === -1) return [];
-    const [, , device = "", root = "", path = ""] = fields.map(octalUnescaped);
-    const [type = "", source = "", options = ""] = fields.slice(separator + 1).map(octalUnescaped);
-    return [{ device, root, path, type, source, options: options.split(",") }];
-  });
 }

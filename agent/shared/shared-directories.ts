@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { innermost } from "../../common/mounts.ts";
 import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import { isWithin } from "../../common/paths.ts";
@@ -9,7 +10,6 @@ import type { Channel, Peers } from "../peers/channel.ts";
 import { bindHeadPath } from "./head-paths.ts";
 import {
   type ExportedDirectory,
-  innermost,
   isSameDirectory,
   locationOf,
   type MountPoint,

@@ -1,4 +1,4 @@
-import { octalUnescaped } from "../probes/mounts.ts";
+import { octalUnescaped } from "../../common/mounts.ts";
 import type { RaidMember, Signature } from "./observed.ts";
 
 /** Parses `blkid -p -o export`, which prints one block of `KEY=value` lines per device. The map's key is DEVNAME without /dev/. */

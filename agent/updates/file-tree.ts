@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { constants, existsSync, promises as fs, renameSync, rmdirSync, rmSync } from "node:fs";
+import { constants, promises as fs, renameSync, rmdirSync, rmSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { removeTree } from "../../common/remove-tree.ts";
 import { errnoOf, messageOf } from "../../common/errors.ts";
+import { remoteMountOf } from "../lib/remote-mount.ts";
 import { failureText, type Run } from "../lib/run-program.ts";
 
 /** What a path is to become. `owner` is `USER` or `USER:GROUP`, by name or by number. */
@@ -13,6 +14,9 @@ export type Entry =
 
 /** A change that is prepared beside its path. `commit` makes it visible in one step. */
 export type Staged = { commit: () => void; discard: () => void };
+
+/** Reports that a path leads to a file system that other machines use. */
+export class RemoteFileError extends Error {}
 
 /** Where dracut mounts the read-only image below the node's overlay file system. */
 const imageMount = "/run/rootfsbase";
@@ -85,9 +89,9 @@ export class FileTree implements AsyncDisposable {
 
   /** Prepares a change. @throws Error if it would fail; nothing has changed then, except for new directories */
   async stage(path: string, entry: Entry): Promise<Staged> {
-    if (entry.kind === "none" && !existsSync(join(this.#root, dirname(path))))
+    if (entry.kind === "none" && (await unlessMissing(fs.lstat(join(this.#root, path)))) === undefined)
       return { commit: () => {}, discard: () => {} };
-    const directory = await this.#open(dirname(path));
+    const directory = writablePath(await this.#open(dirname(path)));
     const target = `${directory}/${basename(path)}`;
     const isDirectory = (await unlessMissing(fs.lstat(target)))?.isDirectory() === true;
     if (entry.kind === "none")
@@ -128,23 +132,39 @@ export class FileTree implements AsyncDisposable {
   }
 
   /**
-   * Opens a directory, creating it if necessary, and returns a path that stays bound to it. Users are logged in, and one who can write
-   * to a parent directory must not be able to redirect the file with a symbolic link.
+   * Opens a directory, creating it if necessary. Users are logged in, and one who can write to a parent directory must not be able to
+   * redirect the file with a symbolic link.
    */
-  async #open(path: string): Promise<string> {
+  async #open(path: string): Promise<fs.FileHandle> {
     let handle = this.#directories.get(path);
     if (handle === undefined) {
-      const place = path === "/" ? this.#root : `${await this.#open(dirname(path))}/${basename(path)}`;
+      const parent = path === "/" ? undefined : await this.#open(dirname(path));
+      const place = parent === undefined ? this.#root : `${boundPath(parent)}/${basename(path)}`;
       const stats = await unlessMissing(fs.lstat(place));
-      if (stats === undefined) await fs.mkdir(place, 0o755);
+      if (stats === undefined && parent !== undefined)
+        await fs.mkdir(`${writablePath(parent)}/${basename(path)}`, 0o755);
       const isLink = stats?.isSymbolicLink() === true;
       if (isLink && stats.uid !== process.getuid?.())
         throw new Error(`${path} is a symbolic link that does not belong to root`);
       handle = await fs.open(place, constants.O_DIRECTORY | (isLink ? 0 : constants.O_NOFOLLOW));
       this.#directories.set(path, handle);
     }
-    return `/proc/self/fd/${handle.fd}`;
+    return handle;
   }
+}
+
+/** Returns a path that stays bound to an open directory. */
+function boundPath({ fd }: fs.FileHandle): string {
+  return `/proc/self/fd/${fd}`;
+}
+
+/** Returns the bound path of a directory that is about to change. @throws RemoteFileError */
+function writablePath(directory: fs.FileHandle): string {
+  const mount = remoteMountOf(directory.fd);
+  if (mount === undefined) return boundPath(directory);
+  throw new RemoteFileError(
+    `it is on another machine's file system (${mount.type}, mounted at ${mount.path})`,
+  );
 }
 
 async function unlessMissing<T>(result: Promise<T>): Promise<T | undefined> {

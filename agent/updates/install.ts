@@ -8,7 +8,7 @@ import {
 import type { NodeProblem } from "../../common/contract.ts";
 import { type InstalledFiles, installedFile, type LiveFile } from "../../common/updates.ts";
 import type { Download } from "./download.ts";
-import { type Entry, type FileTree, reasonOf, type Staged } from "./file-tree.ts";
+import { type Entry, type FileTree, reasonOf, RemoteFileError, type Staged } from "./file-tree.ts";
 
 /** A file that is added (no `before`), changed, or removed (no `after`). */
 export type FileChange = { path: string; before?: LiveFile | undefined; after?: LiveFile | undefined };
@@ -24,6 +24,7 @@ export class Installation {
   readonly #update: Download;
   readonly #files: Map<string, LiveFile>;
   #state: InstalledFiles;
+  #isPartial = false;
 
   constructor(tree: FileTree, installed: InstalledFiles, update: Download) {
     this.#tree = tree;
@@ -50,7 +51,7 @@ export class Installation {
     if (sysusers.length > 0) await createAccounts();
     await this.#install(other);
     // An empty version matches no manifest, so a partial update is repeated even if the head's change is undone.
-    this.#state = { ...this.#state, version: this.problems.length === 0 ? this.#update.version : "" };
+    this.#state = { ...this.#state, version: this.#isPartial ? "" : this.#update.version };
     await this.#save(this.installed).catch((error: unknown) => this.#fail(installedFile, error));
   }
 
@@ -164,6 +165,13 @@ export class Installation {
   }
 
   #fail(subject: string, error: unknown): void {
+    const isWanted = this.#update.files.some(({ path }) => path === subject) || accountPaths.has(subject);
+    // The file is not the node's, so a retry would only keep the node behind until its next boot.
+    if (error instanceof RemoteFileError && !isWanted && this.#files.delete(subject)) {
+      this.problems.push({ kind: "file", subject, message: `not removed: ${error.message}` });
+      return;
+    }
+    this.#isPartial = true;
     this.problems.push({ kind: "file", subject, message: `not updated: ${reasonOf(error)}` });
   }
 
