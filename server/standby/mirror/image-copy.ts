@@ -11,6 +11,7 @@ import { AppError } from "../../base/lib/errors.ts";
 import { isImageName, isVersionName } from "../../state/model/image-reference.ts";
 import { flush } from "../../base/os/files.ts";
 import { run } from "../../base/os/processes.ts";
+import type { KeptCopies } from "./kept-copies.ts";
 
 export type VersionName = Pick<Manifest, "name" | "version">;
 
@@ -36,19 +37,23 @@ export type Download = {
   open: () => Promise<Readable>;
   onProgress: (percent: number) => void;
   signal: AbortSignal;
+  /** These copies give way if the disk is short of space, and receive the build that the version replaces. */
+  kept?: KeptCopies;
 };
 
 /** Adds a version to the store in one step, once all of it is on the disk. It replaces another build with the same name. */
 export async function receiveVersion(
   store: string,
-  { manifest, open, onProgress, signal }: Download,
+  { manifest, open, onProgress, signal, kept }: Download,
   draftName = ".copying",
 ): Promise<void> {
   const { name, version, bytes, squashfsBytes = 0 } = JSON.parse(manifest.toString()) as Manifest;
   const [draft, directory] = [join(store, draftName), join(store, name, version)];
   await removeTree(draft);
   mkdirSync(join(store, name), { recursive: true, mode: 0o755 });
-  checkSpace(store, storedBytes({ bytes, squashfsBytes }) + reservedBytes);
+  const neededBytes = storedBytes({ bytes, squashfsBytes }) + reservedBytes;
+  await kept?.prune(neededBytes);
+  checkSpace(store, neededBytes);
   try {
     mkdirSync(draft, { mode: 0o700 });
     await unpackVersion(await open(), draft, signal, (received) =>
@@ -58,7 +63,10 @@ export async function receiveVersion(
       throw new Error("the other head has a different build with this name");
     await run(["sync", "-f", draft]);
     signal.throwIfAborted();
-    if (existsSync(directory)) await removeVersions(store, [{ name, version }]);
+    if (existsSync(directory)) {
+      if (kept === undefined) await removeVersions(store, [{ name, version }]);
+      else kept.move(directory, join(name, version));
+    }
     renameSync(draft, directory);
     await flush(join(store, name));
   } finally {

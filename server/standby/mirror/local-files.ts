@@ -6,16 +6,20 @@ import { parseDocument } from "yaml";
 import type { Config } from "../../state/config/config.ts";
 import { loadConfig, parseConfig } from "../../state/config/load.ts";
 import { errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
+import { limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { readOrEmpty } from "../../base/os/files.ts";
-import { ancestorsOf, collectHeadFiles, contains } from "../../state/store/backups/collect.ts";
+import { ancestorsOf, collectHeadFiles, contains, hungPath } from "../../state/store/backups/collect.ts";
 import type { Place } from "../../state/store/backups/contents.ts";
 import { createMissing, setAside } from "../../state/store/backups/restore-files.ts";
 import { programsLink, siteFileNames, sitePlaces } from "../../state/store/head-files.ts";
 import { memberFiles } from "../membership.ts";
 import { DirectoryWatch } from "./directory-watch.ts";
+import { isOnFileServer, whyForeign } from "./foreign-storage.ts";
+import { KeptCopies } from "./kept-copies.ts";
 import type { Item } from "./shared-items.ts";
-import type { LocalItems } from "./synchronizer.ts";
+import type { Location } from "./sources.ts";
+import type { LocalItems, Outcome } from "./synchronizer.ts";
 
 /** Each head keeps its own values of these keys of the configuration. */
 const machineKeys = ["interface", "stateDirectory", "imageStore", "socket"];
@@ -30,27 +34,37 @@ export type Services = () => Parameters<typeof sitePlaces>[1] | undefined;
 
 /** The files that a backup holds, as items with the names `PLACE/NAME`. */
 export class LocalFiles implements LocalItems {
+  readonly kind = "files";
   /** The last valid content of the configuration file, which can be newer than what the head runs with. */
   config: Config;
   readonly watch = new DirectoryWatch();
   readonly #services: Services;
   readonly #log: Log;
+  readonly #kept: KeptCopies;
+  /** The certificates and keys that were in use at the last scan. */
+  #tlsFiles: readonly string[] = [];
 
   constructor(config: Config, services: Services, log: Log) {
     this.config = config;
     this.#services = services;
     this.#log = log;
+    const retention = { days: limits.keptFileDays, bytes: limits.keptFileBytes };
+    this.#kept = new KeptCopies(() => join(config.stateDirectory, "standby-kept"), retention, log);
   }
 
   baseFile = (): string => join(memberFiles(this.config.stateDirectory).directory, "mirror.json");
 
   scan: LocalItems["scan"] = async (sharedNames) => {
+    void this.#kept.prune();
     const configError = this.#reload();
     const sharedTls = sharedNames
       .filter((name) => placeOf(name) === "tls")
       .map((name) => ({ key: this.describe(name) }));
     const places = sitePlaces(this.config, this.#services() ?? sharedTls);
     const { files } = await collectHeadFiles(this.config, places);
+    const hung = hungPath();
+    if (hung !== undefined) throw new Error(`${hung} does not respond`);
+    this.#tlsFiles = places.tlsFiles.map((path) => resolve(path));
     const directories = files.flatMap(({ place, name, content }) => {
       const path = this.#pathOf(join(place, "/", name));
       return path === undefined ? [] : [dirname(path), ...(content === undefined ? [path] : [])];
@@ -78,27 +92,46 @@ export class LocalFiles implements LocalItems {
     return { items, unreadable: new Map(configError === undefined ? [] : [[configuration, configError]]) };
   };
 
+  locate(name: string): Location | undefined {
+    const [place, path] = [placeOf(name), this.#pathOf(name)];
+    if (path === undefined || this.#isProgram(name) || (place === "tls" && !this.#tlsFiles.includes(path)))
+      return undefined;
+    return { path, root: this.describe(`${place}/`) };
+  }
+
+  isForeign = (): boolean => false;
+
+  async mayBeShared(name: string): Promise<boolean> {
+    // Each head has its own configuration file and state directory.
+    const location = name === configuration || placeOf(name) === "state" ? undefined : this.locate(name);
+    return location !== undefined && (await isOnFileServer(location.path));
+  }
+
   async isDeleted(name: string): Promise<boolean> {
     if (name === configuration) return false;
     if (this.#isProgram(name)) return true;
-    if (placeOf(name) === "tls") return this.#services() !== undefined;
+    if (placeOf(name) === "tls") return this.#services() !== undefined && this.locate(name) === undefined;
     const path = this.#pathOf(name);
     return (
       path === undefined ||
       (await lstat(path).then(
-        () => false,
-        (error) => errnoOf(error) === "ENOENT",
+        (status) => status.isDirectory(),
+        (error) => errnoOf(error) === "ENOENT" || errnoOf(error) === "ENOTDIR",
       ))
     );
   }
 
-  async apply(name: string, item: Item | undefined, edited: Item | undefined): Promise<string | undefined> {
+  async apply(name: string, item: Item | undefined, edited: Item | undefined): Promise<Outcome> {
     if (this.#isProgram(name)) return undefined;
     const [place, given] = [placeOf(name), this.#pathOf(name)];
     // Other programs may use a certificate that the head no longer needs.
     if (item === undefined && (given === undefined || place === "tls" || name === configuration))
       return undefined;
     if (given === undefined) return "the configuration has no template directory";
+    if (item === undefined) {
+      const left = await whyForeign(this.describe(`${place}/`), given, { mayBeLink: place === "state" });
+      if (left !== undefined) return { left };
+    }
     const content = item && (name === configuration ? this.#withMachineKeys(item.content) : item.content);
     if (edited !== undefined && (content === undefined || Buffer.compare(edited.content, content) !== 0)) {
       const differing = [{ ...edited, place, path: given, mode: 0o600 }];
@@ -109,10 +142,12 @@ export class LocalFiles implements LocalItems {
       );
     }
     if (item === undefined || content === undefined) {
+      this.#kept.copy(given, given);
       rmSync(given, { force: true });
       return undefined;
     }
     const path = orUndefined(() => realpathSync(given)) ?? given;
+    this.#kept.copy(path, given);
     const modes = ancestorsOf(given)
       .toReversed()
       .map((each, at) => [each, item.directoryModes?.[at] ?? 0o755] as const);

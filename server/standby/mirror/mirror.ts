@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import pLimit from "p-limit";
+import { isWithin } from "../../../common/paths.ts";
 import type { Config } from "../../state/config/config.ts";
 import { writeOtherHead } from "../../nodes/image/standby.ts";
 import { messageOf, orUndefined } from "../../base/lib/errors.ts";
@@ -80,12 +81,13 @@ export class Mirror {
   constructor(deps: MirrorDeps) {
     const { config, services, copiesImages, channel, log } = deps;
     const store = (): string => this.#files.config.imageStore;
+    const { directory } = memberFiles(config.stateDirectory);
     this.#deps = deps;
     this.#files = new LocalFiles(config, services, log);
     this.#images = new LocalImages({ store, download: this.download, signal: this.#stopping.signal, log });
     this.#sets = [
       new Synchronizer(this.#files, new SharedItems("files", deps)),
-      ...(copiesImages ? [new Synchronizer(this.#images, new SharedItems("images", deps))] : []),
+      ...(copiesImages ? [new Synchronizer(this.#images, new SharedItems("images", deps), directory)] : []),
     ];
     channel.heads.get(`${imagePath}/:name/:version`, ({ params }, response) =>
       sendVersion(store(), params, response),
@@ -214,7 +216,7 @@ export class Mirror {
     return {
       versions,
       copying: copying && { version: copying.version, percent: copying.percent },
-      copyProblem: problem,
+      copyProblem: this.#missingStore() ?? problem,
       accounts: this.#files.config.accounts.enabled ? localAccountsDigest() : undefined,
       problems: [
         ...failures.slice(0, 1),
@@ -224,6 +226,15 @@ export class Mirror {
       needs: machine?.needs,
       failure: machine?.failure,
     };
+  }
+
+  /** Describes the image store if it is missing. */
+  #missingStore(): string | undefined {
+    const source = this.#sets[1]?.differences?.find(
+      ({ name, confirmationFile }) =>
+        confirmationFile !== undefined && isWithin(name, this.#files.config.imageStore),
+    );
+    return source && `${source.name} ${source.reason}`;
   }
 
   #otherReport(): MirrorReport | undefined {
@@ -238,7 +249,8 @@ export class Mirror {
   }
 
   async #report(inspects: "always" | "due"): Promise<void> {
-    this.#informBuilds();
+    // The other head must get the report even if the store cannot be written.
+    await this.#attempt("builds", async () => this.#informBuilds());
     await this.#inspect(inspects);
     await this.#exchange();
   }
@@ -287,7 +299,8 @@ export class Mirror {
     const { membership, member, copiesImages } = this.#deps;
     const { imageStore, stateDirectory } = this.#files.config;
     const other = otherHead(membership());
-    if (!copiesImages || this.#sets[1]?.differences === undefined) return;
+    if (!copiesImages || this.#sets[1]?.differences === undefined || this.#missingStore() !== undefined)
+      return;
     if (other === undefined) return writeOtherHead(imageStore, undefined);
     const report = this.#reports.get(other.id);
     const { active, heads } = member.status();

@@ -34,16 +34,38 @@ export function differenceProblems(
   images: readonly Difference[],
 ): PairProblem[] {
   const isEdit = (each: Difference): boolean => each.isEdit === true;
-  const isOwn = (each: Difference): boolean => each.isOwn === true;
-  const unapplied = (each: Difference): boolean => !isEdit(each) && !isOwn(each);
+  const isLeft = (each: Difference): boolean => each.isLeft === true;
+  const isSource = (each: Difference): boolean => each.confirmationFile !== undefined;
+  const isOwn = (each: Difference): boolean => each.isOwn === true && !isSource(each);
+  const unapplied = (each: Difference): boolean =>
+    ![isEdit, isLeft, isSource, isOwn].some((has) => has(each));
+  const left = { hint: "delete it on this head, or it returns after a takeover", blocks: false };
   return [
+    ...sourceProblems(files.filter(isSource), "files"),
+    ...sourceProblems(images.filter(isSource), "images"),
     ...summary(images.filter(unapplied), "image", "is missing or out of date", { blocks: true }),
     ...summary(files.filter(unapplied), "file", "is missing or out of date", { blocks: true }),
     ...summary(files.filter(isOwn), "file", "is not copied to the other head", { blocks: false }),
+    ...summary(images.filter(isOwn), "image", "is not copied to the other head", { blocks: false }),
+    ...summary(files.filter(isLeft), "file", "was deleted only on the active head", left),
+    ...summary(images.filter(isLeft), "image", "was deleted only on the active head", left),
     ...summary(files.filter(isEdit), "file", "will replace the active head's after a takeover", {
       hint: "make the change on the active head; to undo it, delete the file on the standby",
       blocks: false,
     }),
+  ];
+}
+
+/** A source that only the active head lacks does not block a takeover, because the standby still has the files. */
+function sourceProblems([first, ...others]: readonly Difference[], kind: string): PairProblem[] {
+  if (first === undefined) return [];
+  const more = others.length === 0 ? "" : `; the same for ${others.length} more`;
+  return [
+    {
+      message: `${first.name} ${first.reason}, so its ${kind} are not copied between the heads${more}`,
+      hint: `mount or restore it; if the change is intended, run on that head: touch ${first.confirmationFile}`,
+      blocks: first.isOwn !== true,
+    },
   ];
 }
 

@@ -43,6 +43,11 @@ export function collectHeadFiles(paths: HeadPaths, places: SitePlaces): Promise<
   return oneAtATime(collect, paths, places);
 }
 
+/** Returns the path for which a walk is still waiting after its deadline. */
+export function hungPath(): string | undefined {
+  return unfinished?.isLate === true ? unfinished.current : undefined;
+}
+
 async function collect(paths: HeadPaths, places: SitePlaces): Promise<HeadFiles> {
   const { file, stateDirectory } = paths;
   const { configDirectory, templates, tlsFiles } = places;
@@ -140,6 +145,10 @@ class Walk {
     this.#apart = apart;
     this.#ignored = ignored;
     this.#deadline = deadline;
+  }
+
+  get isLate(): boolean {
+    return this.#deadline.aborted;
   }
 
   /** Resolves the directories only when it must, so that the most important files are read even if an export hangs. */
