@@ -26,6 +26,7 @@ before(async () => {
   images = await brokenImages();
   const directory = join(images.store, "debian-13");
   stable = await secondVersion(directory);
+  writeFileSync(join(images.store, ".lab-store"), "");
   expectSuccess(await lab("up", "--nodes", "0", "--image-store", images.store), ["lab up"]);
   expectSuccess(await provision("promote-image", `debian-13@${canary}`, "--tag", "canary"), ["promote"]);
   expectSuccess(await provision("add-group", "few", "--image", "debian-13:canary"), ["add-group"]);

@@ -12,6 +12,7 @@ import type { ImageChangeResponse as ImageChange } from "../../state/model/respo
 import type { ImageCatalog, ImageUsers, ImageVersion } from "../../state/model/image.ts";
 import { currentTag, imageNameOf, isTagName, parseReference } from "../../state/model/image-reference.ts";
 import { nearestName } from "../../state/model/nearest-name.ts";
+import { checkLabMayRemove } from "./lab-store.ts";
 import { removeVersions, sweepRemovals } from "./removal.ts";
 import { collectable } from "./retention.ts";
 import { checkStandbyHas } from "./standby.ts";
@@ -34,6 +35,8 @@ export type LibraryDeps = {
   clock: Clock;
   /** Returns who uses which version and who names which reference. */
   uses: () => ImageUses;
+  /** Set for the head of a lab. */
+  isLab?: boolean;
 };
 
 export type ImageUses = {
@@ -129,6 +132,7 @@ export class ImageLibrary {
 
   /** Removes an unused version or, given `name:tag`, only the tag: for every architecture, unless one is given. */
   async remove(reference: string, dryRun: boolean, architecture?: ImageArchitecture): Promise<ImageChange> {
+    if (this.#deps.isLab === true) checkLabMayRemove(this.#deps.store);
     const wanted = parseReference(reference);
     if (wanted?.tag !== undefined) return this.#removeTag(wanted.name, wanted.tag, dryRun, architecture);
     if (wanted !== undefined && wanted.version === undefined) {
@@ -159,6 +163,7 @@ export class ImageLibrary {
   /** Removes unused versions of one image or of all, except the newest `keep` untagged versions of each image and architecture. */
   async collect(name: string | undefined, keep: number, dryRun: boolean): Promise<ImageChange> {
     const { store, catalog } = this.#deps;
+    if (this.#deps.isLab === true) checkLabMayRemove(store);
     if (name !== undefined) this.#checkName(name);
     const uses = this.#deps.uses();
     const images = catalog.list().filter((image) => name === undefined || image.name === name);

@@ -10,13 +10,14 @@ export class ImageUseCases {
   readonly #deps: ImageUseDeps;
   readonly library: ImageLibrary;
 
-  constructor(deps: ImageUseDeps) {
+  constructor(deps: ImageUseDeps & { labDriver?: unknown }) {
     this.#deps = deps;
     this.library = new ImageLibrary({
       store: deps.config.imageStore,
       catalog: deps.catalog,
       clock: systemClock,
       uses: () => imageUses(deps),
+      isLab: deps.labDriver !== undefined,
     });
   }
 

@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { AppError, errnoOf } from "../../base/lib/errors.ts";
+import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import { pinnedNode, workerEntryPoints } from "../../paths.ts";
 import { labManagement, maxMachines } from "./addresses.ts";
@@ -23,7 +23,7 @@ import { preparePair, startMembers, stopMember } from "./pair.ts";
 import { type LabPaths, labPaths, type MemberName, nameFlag } from "./paths.ts";
 import { identify, isRunning, startDetached } from "../../base/os/processes.ts";
 import { type Accelerator, qemuProgram } from "./qemu.ts";
-import { removeLab } from "./removal.ts";
+import { type LabRemoval, removeLab } from "./removal.ts";
 import { copySiteFiles } from "./site.ts";
 import { changeState, hasRunningHead, openState, readState, stateVersion, writeState } from "./state.ts";
 import { type LabStatus, readStatus } from "./status.ts";
@@ -101,7 +101,8 @@ export async function labUp(options: LabUpOptions, context: LabContext): Promise
     // Ctrl-C also reaches a process that has just been started and is not in a session of its own yet: its end may be
     // seen a moment before our own handler runs.
     await sleep(interruptMs);
-    if (context.signal.aborted || !options.keep) await removeLab(paths);
+    if (context.signal.aborted || !options.keep)
+      await removeLab(paths).catch((left: unknown) => context.say(messageOf(left)));
     context.signal.throwIfAborted();
     throw error;
   }
@@ -112,8 +113,7 @@ export async function labStatus(name: string, connect: ConnectHead): Promise<Lab
   return readStatus(paths, openState(paths), connect);
 }
 
-/** Removes the lab. @returns false when there was none */
-export async function labDown(name: string): Promise<boolean> {
+export async function labDown(name: string): Promise<LabRemoval> {
   return removeLab(labPaths(name));
 }
 

@@ -21,6 +21,9 @@ export const inventedNetwork = {
 export const inventedFirst = { ip: "10.77.1.1+", mac: "52:54:00:77:00:00+" } as const;
 export const inventedLimit = 60_000;
 
+/** A scheduled build in the sandbox would prune the real image store without knowing what the real nodes run. */
+const imageSchedules = "images";
+
 /**
  * Returns the head's configuration, adapted for the sandbox. The sandbox gets its own state directory and API socket.
  * IPv6, the NFS server, the agent, the network services and the API port are disabled, and the sections `management`
@@ -33,6 +36,7 @@ export function sandboxConfig(text: string, places: SandboxPaths): string {
   document.delete("ipv6");
   document.set("api", { enabled: false });
   for (const key of ["networkServices", "management", "switches"]) document.delete(key);
+  document.delete(imageSchedules);
   document.set("nfs", { backend: "none" });
   document.setIn(["cluster", "agent"], false);
   return document.toString();
@@ -71,6 +75,7 @@ export function inventedConfig(
   if (text === undefined) return renderConfigFile({ ...values, nfsBackend: "none", headAgent: false });
   const { document } = parseConfigYaml(text, "");
   for (const key of networkSettings) document.delete(key);
+  document.delete(imageSchedules);
   for (const [key, value] of Object.entries(values)) document.set(key, value);
   document.set("api", { enabled: false });
   document.set("nfs", { backend: "none" });

@@ -215,6 +215,7 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
   if (!isSiteDirectory(file)) return lab;
   const { enableSlurm } = await import("../../../testbed/lab/site.ts");
   const { buildSiteImages } = await import("./site-images.ts");
+  const { createLabStore } = await import("../../../nodes/image/lab-store.ts");
   const store = resolve(options.imageStore ?? storeOf(run));
   // The lab's head needs its default image, even if no node boots it.
   const wanted = plan.images.flatMap(({ reference, architecture: each }) =>
@@ -224,7 +225,10 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
   return {
     ...lab,
     siteDirectory: file,
-    buildImages: () => buildSiteImages(run, images),
+    buildImages: async () => {
+      if (options.imageStore !== undefined) createLabStore(store);
+      await buildSiteImages(run, images);
+    },
     describeNodes: async (head) => {
       await head.apply(site);
       if (plan.slurmNodes.length > 0) await enableSlurm(head, plan.slurmNodes);
@@ -258,7 +262,9 @@ function addStatus(lab: Command, cli: CliContext): void {
 
 const downText: CommandText = {
   summary: "stop the lab and remove it completely",
-  description: `Stops the lab's machines and head, and removes its network namespace, interfaces and files. Also cleans up after a crash. Does nothing if the lab does not exist. Images are kept.`,
+  description: `Stops the lab's machines and head, and removes its network namespace, interfaces and files, including the nodes' /home and /shared. Also cleans up after a crash. Does nothing if the lab does not exist. Images are kept.
+
+It never enters a mount or follows a link. If a mount is in the way, the command names it and exits with 1.`,
   examples: [
     ["sudo provision lab down", "remove the unnamed lab"],
     ["sudo provision lab down --name second", 'remove the lab named "second"'],
@@ -269,7 +275,8 @@ function addDown(lab: Command, cli: CliContext): void {
   const command = define(lab, "down", downText);
   actOnLab(command, downText, "other", cli, async (run) => {
     const { labDown } = await import("../../../testbed/lab/lab.ts");
-    const removed = await labDown(run.options.name);
-    run.terminal.out(removed ? "lab removed" : "no lab to remove");
+    const { wasFound, foreign } = await labDown(run.options.name);
+    run.terminal.out(wasFound ? "lab removed" : "no lab to remove");
+    for (const path of foreign) run.terminal.out(`kept ${path}, which the lab did not create`);
   });
 }
