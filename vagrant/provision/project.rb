@@ -64,7 +64,11 @@ module ProvisionCluster
     end
 
     def remove_unused_state
-      FileUtils.rm_rf(@directory) if created_names.empty?
+      return unless created_names.empty? && File.directory?(@directory)
+
+      # With VAGRANT_DOTFILE_PATH, the directory can be one that has other files.
+      FileUtils.rm_f([state_file, "#{state_file}.new", key, "#{key}.pub"])
+      Dir.rmdir(@directory) if Dir.empty?(@directory) && !File.symlink?(@directory)
     end
 
     private
