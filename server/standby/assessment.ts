@@ -18,6 +18,8 @@ export type Findings = {
   reread: () => Promise<void>;
   /** Only the active head knows the problems that concern nodes. */
   problems: () => readonly PairProblem[];
+  /** Describes a disk, file server or link whose files this head cannot copy. */
+  missingSource: () => string | undefined;
   /** These two return why a handover must not start: because of the standby, or of this head's nodes or configuration. */
   standbyObstacle: () => PairProblem | undefined;
   ownObstacle: () => PairProblem | undefined;

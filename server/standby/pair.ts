@@ -95,7 +95,11 @@ export class Pair {
         );
         const obstacle = problems.find(({ blocks }) => blocks)?.message;
         const verdict = canFailOver ? "a failover would work" : `no failover: ${obstacle}`;
-        return { state: canFailOver ? "running" : "degraded", detail: `${verdict}; ${states.join(", ")}` };
+        const missing = this.#deps.findings.missingSource();
+        return {
+          state: canFailOver && missing === undefined ? "running" : "degraded",
+          detail: [missing ?? [], verdict, states.join(", ")].flat().join("; "),
+        };
       },
     };
   }

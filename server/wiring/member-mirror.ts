@@ -117,6 +117,7 @@ export function createMemberMirror(deps: MemberMirrorDeps): MemberMirror {
         ...(core === undefined ? [] : listenerProblems(core)),
         ...(core === undefined || isLab ? [] : storageProblems(core)),
       ],
+      missingSource: () => mirror.missingSource(),
       standbyObstacle: () => mirror.standbyObstacle(),
       ownObstacle: () => editProblem() ?? nodesAtRisk()[0],
     },

@@ -179,6 +179,14 @@ export class Mirror {
     );
   }
 
+  /** Describes the first source that this head lacks. */
+  missingSource(): string | undefined {
+    const [files = [], images = []] = this.#sets.map(({ differences }) =>
+      differences?.filter(({ confirmationFile }) => confirmationFile !== undefined),
+    );
+    return differenceProblems(files, images)[0]?.message;
+  }
+
   /** Returns why a takeover by this head would be incomplete. */
   warning(): string | undefined {
     return this.#ownReport().problems.find(({ blocks }) => blocks)?.message;
