@@ -2,7 +2,6 @@ import { createReadStream, statSync } from "node:fs";
 import { decodeText } from "../base/lib/decode-text.ts";
 import { AppError, errnoOf, messageOf } from "../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../base/lib/limits.ts";
-import { replaceFile } from "../base/os/files.ts";
 
 /** Returns the name of a file argument for messages. */
 export function inputName(file: string): string {
@@ -39,13 +38,4 @@ export async function readTextFile(file: string): Promise<string> {
   const text = decodeText(await readInputFile(file), inputName(file), { exact: true });
   if (text.trim() === "") throw new AppError("invalid", `${inputName(file)} is empty`);
   return text;
-}
-
-/** Writes a file atomically: the old content stays until the new content is on disk. @throws AppError */
-export function writeTextFile(file: string, text: string, isSecret: boolean): void {
-  try {
-    replaceFile(file, text, isSecret ? { mode: 0o600 } : {});
-  } catch (error) {
-    throw new AppError("environment", `cannot write ${file}: ${messageOf(error)}`, { cause: error });
-  }
 }

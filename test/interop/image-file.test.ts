@@ -58,7 +58,7 @@ test("what a killed export or import has left on a full disk does not block the 
   const fill = (path: string): void =>
     assert.throws(() => writeFileSync(join(small, path), Buffer.alloc(5 * 1024 ** 2)), { code: "ENOSPC" });
   try {
-    fill("file.partial");
+    fill("file.provision-partial");
     checkExport(image, join(small, "file"), false);
     await exportVersion(image, join(small, "file"), quiet);
     rmSync(join(small, "file"));

@@ -1,4 +1,5 @@
 import { chmodSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import path from "node:path";
 import type { ImageVersion } from "../../state/model/image.ts";
 import type { BaseRootOptions } from "./base-root.ts";
@@ -59,6 +60,13 @@ export async function buildBox(options: BoxOptions): Promise<string> {
   const box = path.join(directory, `${boxName}.box`);
   await runTool(["tar", "-cf", box, "-C", directory, "--remove-files", "metadata.json", "box.img"], options);
   return box;
+}
+
+/** Returns true if a file starts like the archive that `buildBox` writes. A tar file begins with the name of its first member. */
+export async function isBox(file: string): Promise<boolean> {
+  const start = Buffer.from("metadata.json\0");
+  await using handle = await open(file);
+  return (await handle.read(Buffer.alloc(start.length))).buffer.equals(start);
 }
 
 /**

@@ -9,6 +9,7 @@ import {
 } from "node:fs";
 import path from "node:path";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { replaceWith } from "../../base/os/files.ts";
 import { provisionCommand, vagrantDirectory } from "../../paths.ts";
 
 /** A file of a Vagrant project, by its path in the project's directory. */
@@ -60,7 +61,7 @@ export function writeProject(directory: string, files: readonly ProjectFile[]): 
     const target = path.join(directory, file.path);
     try {
       mkdirSync(path.dirname(target), { recursive: true });
-      writeFileSync(target, file.content, { mode: file.mode });
+      replaceWith(target, (draft) => writeFileSync(draft, file.content, { mode: file.mode, flag: "wx" }));
     } catch (error) {
       throw new AppError("environment", `cannot write ${target}: ${messageOf(error)}`, { cause: error });
     }

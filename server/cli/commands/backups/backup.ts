@@ -8,10 +8,12 @@ import type { BackupResponse } from "../../../state/model/responses/head.ts";
 import { replaceWithAsync } from "../../../base/os/files.ts";
 import { nextBackupName } from "../../../state/store/backups/directory.ts";
 import { draftOf, removeAbandonedDrafts, removeTemporary } from "../../../state/store/backups/leftovers.ts";
-import { backupDirectory, databaseFile, leaseFile } from "../../../state/store/state-files.ts";
+import { siteFileNames } from "../../../state/store/head-files.ts";
+import { backupDirectory } from "../../../state/store/state-files.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { isOneOfTwo } from "../../head.ts";
 import { usageError } from "../../output/problem.ts";
+import { checkOutput } from "../../output-file.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { checkAccess } from "./backup-access.ts";
 import { omissionLines } from "./omissions.ts";
@@ -65,7 +67,7 @@ async function activeHeadNote(run: Run<Options>): Promise<string> {
 function targetFile(run: Run<Options>, destination: string): string {
   if (destination === "" || destination === "-")
     throw usageError("destination", "expected a file or a directory");
-  const { stateDirectory, file: configFile } = run.config();
+  const { stateDirectory, file: configFile, templates } = run.config();
   const path = resolve(destination);
   checkAccess(backupDirectory(stateDirectory), true);
   checkAccess(path, true);
@@ -74,14 +76,11 @@ function targetFile(run: Run<Options>, destination: string): string {
     return join(path, nextBackupName(path, Date.now(), true));
   if (!existsSync(dirname(path)))
     throw new AppError("not-found", `the directory ${dirname(path)} does not exist`);
-  if (stat === undefined) return path;
-  const database = databaseFile(stateDirectory);
-  const isInUse = [database, `${database}-wal`, leaseFile(stateDirectory), configFile]
-    .map((own) => statSync(own, { throwIfNoEntry: false }))
-    .some((own) => own?.dev === stat.dev && own.ino === stat.ino);
-  if (isInUse) throw usageError("destination", `${path} is one of the head's working files`);
-  if (!stat.isFile()) throw usageError("destination", `${path} is not a regular file`);
-  if (run.options.force === true) return path;
+  const siteFiles = siteFileNames.map((name) => join(dirname(configFile), name));
+  checkOutput(run, path, {
+    inputs: [...siteFiles, ...(templates !== undefined && path.endsWith(".hbs") ? [templates] : [])],
+  });
+  if (stat === undefined || run.options.force === true) return path;
   throw new AppError("conflict", `${path} already exists`, { hint: "--force to overwrite it" });
 }
 

@@ -2,7 +2,7 @@ import { type Command, Option } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext, Run } from "../../run.ts";
-import { writeTextFile } from "../../text-file.ts";
+import { writeOutput } from "../../output-file.ts";
 import { fileInventory, scriptInventory } from "./ansible-inventory.ts";
 
 const text: CommandText = {
@@ -42,7 +42,7 @@ export function addExport(program: Command, context: CliContext): void {
       const answer = run.options.format === "csv" ? { text: await asTable(cluster.text) } : cluster;
       if (file === undefined && json) run.json(answer);
       else if (file === undefined || file === "-") run.terminal.out(answer.text.replace(/\n$/, ""));
-      else writeTextFile(file, answer.text, secrets);
+      else writeOutput(run, file, answer.text, { isSecret: secrets });
     },
   );
 }
@@ -54,7 +54,7 @@ async function exportForAnsible(run: Run<{ secrets?: boolean }>, file = "-"): Pr
   );
   if (file === "-") return run.json(scriptInventory(nodes, groups));
   // Ansible reads JSON as YAML, in which a node named `no` would otherwise need quotes.
-  writeTextFile(file, `${JSON.stringify(fileInventory(nodes, groups), undefined, 2)}\n`, false);
+  writeOutput(run, file, `${JSON.stringify(fileInventory(nodes, groups), undefined, 2)}\n`);
 }
 
 async function asTable(cluster: string): Promise<string> {

@@ -9,7 +9,8 @@ import {
 import { AppError } from "../../../base/lib/errors.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext, Run } from "../../run.ts";
-import { inputName, writeTextFile } from "../../text-file.ts";
+import { inputName } from "../../text-file.ts";
+import { ImportOutput } from "./import-output.ts";
 import { countImported, countLines, noteLines, tableLines } from "./import-report.ts";
 
 const text: CommandText = {
@@ -109,7 +110,10 @@ export function addImport(program: Command, context: CliContext): void {
       "add every imported node to this group, after the groups that the files give it",
     )
     .option("--sheet <name>", "read only this sheet of a workbook (default: all visible sheets)")
-    .option("--output <file>", "write the cluster file to this path instead of standard output")
+    .option(
+      "--output <file>",
+      "write the cluster file to this path; a hand-written or edited file there is kept as FILE.~N~",
+    )
     .option("--strict", "fail without writing output if anything is lost")
     .option("--verbose", "print every note on its own line");
   act<Options>(command, text, "reads", context, (run, ...files) => runImport(run, files));
@@ -135,6 +139,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const { writeCluster } = await import("../../../state/inventory/file/write-cluster.ts");
   const { secretPathsOf } = await import("../../../state/model/settings/secret-files.ts");
   const sources = await readInputs(files, sheet);
+  const target = output === undefined ? undefined : new ImportOutput(run, output, sources);
   const imported = withSelectionHint(() =>
     importFiles(sources, {
       format: from,
@@ -144,7 +149,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
       names,
       group,
       subdirectories: subdirectoriesOf(files),
-      files: localFiles,
+      files: target?.observing(localFiles) ?? localFiles,
     }),
   );
   const { description, notes, inputs, tables } = imported;
@@ -167,8 +172,8 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
     description.nodes.some(({ sshHostKey }) => sshHostKey !== undefined);
   const isRefused = strict && counts.lost > 0;
   const isWritten = output !== undefined && !isRefused;
-  if (isWritten) writeTextFile(output, cluster, hasSecrets);
-  if (json) run.json({ cluster, leftOut: notes, inputs, tables, counts });
+  const kept = isWritten ? target?.write(cluster, hasSecrets) : undefined;
+  if (json) run.json({ cluster, leftOut: notes, inputs, tables, counts, kept });
   else {
     if (output === undefined && !isRefused) run.terminal.out(cluster.replace(/\n$/, ""));
     if (isWritten) print([`wrote ${output}; next: provision plan ${output}`]);

@@ -1,10 +1,11 @@
 import { statSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import { monotonicClock } from "../../../base/lib/clock.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { createProgressReport } from "../../output/progress.ts";
+import { checkOutput } from "../../output-file.ts";
 import type { CliContext } from "../../run.ts";
 import { referenceOf } from "../../../state/model/image.ts";
 import { architectureFlag, type ArchitectureOption } from "./architecture-flag.ts";
@@ -43,6 +44,7 @@ export function addExportImage(program: Command, context: CliContext): void {
     const file = resolve(isDirectory === true ? join(target, usualName) : target);
     const { checkExport, estimatedFileBytes, exportVersion } =
       await import("../../../nodes/image/transfer/export-file.ts");
+    checkOutput(run, file, { inputs: [dirname(version.root)] });
     checkExport(version, file, force);
     const full = referenceOf(version);
     if (dryRun) {

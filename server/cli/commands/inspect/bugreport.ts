@@ -8,6 +8,7 @@ import { replaceFile } from "../../../base/os/files.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import { type Column, renderTable } from "../../output/table.ts";
+import { checkOutput } from "../../output-file.ts";
 import type { CliContext } from "../../run.ts";
 import type { ReportOptions } from "./bug-report-parts.ts";
 
@@ -49,6 +50,7 @@ export function addBugReport(program: Command, context: CliContext): void {
     const { dryRun = false } = run.options;
     const name = `provision-report-${new Date().toISOString().replaceAll(/[-:]|\..*/g, "")}`;
     const file = targetFile(destination, `${name}.zip`);
+    checkOutput(run, file);
     const { collectReport } = await import("./bug-report-parts.ts");
     const { archive, hasRequested } = await collectReport(run);
     if (!dryRun) write(file, archive.zip(name));

@@ -9,7 +9,7 @@ import { usageError } from "../../output/problem.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import type { CliContext } from "../../run.ts";
-import { writeTextFile } from "../../text-file.ts";
+import { writeOutput } from "../../output-file.ts";
 
 const text: CommandText = {
   summary: "compare nodes with their peers, and name the odd ones out",
@@ -43,7 +43,7 @@ export function addCheckRack(program: Command, context: CliContext): void {
     if (csv === "-") run.context.streams.stdout.write(rackCheckCsv(report));
     else run.print(report, () => describe(report, run.terminal));
     // The report is printed first, so that an error here does not lose it.
-    if (csv !== undefined && csv !== "-") writeTextFile(csv, rackCheckCsv(report), false);
+    if (csv !== undefined && csv !== "-") writeOutput(run, csv, rackCheckCsv(report));
     return report.findings.length === 0 ? 0 : 1;
   });
 }

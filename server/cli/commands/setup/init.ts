@@ -18,6 +18,7 @@ import { chooseServers, type ServerChoice } from "./init-servers.ts";
 import { flagOfKey, type InitFlags, valuesOf } from "./init-values.ts";
 import { flagsOf, type Proposal, proposals, proposalsOf } from "./proposal.ts";
 import { usageError } from "../../output/problem.ts";
+import { checkOutput } from "../../output-file.ts";
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -68,6 +69,7 @@ export function addInit(program: Command, context: CliContext): void {
         hint: "--force to overwrite it, or --dry-run to print the new configuration",
       });
     }
+    if (run.options.dryRun !== true) checkOutput(run, file, { isConfiguration: true });
     const values = {
       ...(await settle(run)),
       accounts: true,

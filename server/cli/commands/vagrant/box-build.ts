@@ -6,14 +6,17 @@ import type { BuildProgress } from "../../../nodes/image/progress.ts";
 import { createImageCatalog } from "../../../nodes/image/versions.ts";
 import { monotonicClock } from "../../../base/lib/clock.ts";
 import { AppError } from "../../../base/lib/errors.ts";
+import { replaceWithAsync } from "../../../base/os/files.ts";
 import type { ImageVersion } from "../../../state/model/image.ts";
-import { addBox, boxVersion, buildBox } from "../../../testbed/vagrant/box.ts";
+import { addBox, boxVersion, buildBox, isBox } from "../../../testbed/vagrant/box.ts";
 import { diskCache, diskTools } from "../../../testbed/vagrant/disk.ts";
 import { boxName, defaultImage } from "../../../testbed/vagrant/head-contents.ts";
 import { makePackage, readPackage } from "../../../testbed/vagrant/head-package.ts";
-import { requireTools, runTool } from "../../../testbed/vagrant/tools.ts";
+import { requireTools, runTool, type ToolContext } from "../../../testbed/vagrant/tools.ts";
+import { keepBeside } from "../../kept-file.ts";
 import { usageError } from "../../output/problem.ts";
 import { createProgressReport } from "../../output/progress.ts";
+import { checkOutput } from "../../output-file.ts";
 import type { Run } from "../../run.ts";
 import { imageStoreOf } from "../images/image-store.ts";
 import { type MirrorFlag, mirrorSettings } from "../images/mirror-flag.ts";
@@ -49,6 +52,7 @@ export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
   const file = options.output === undefined ? undefined : resolve(options.output);
   if (file !== undefined && !existsSync(dirname(file)))
     throw usageError("--output", `${dirname(file)} does not exist`);
+  if (file !== undefined) checkOutput(run, file, { inputs: inputsOf(run, references) });
   const user = file === undefined ? run.context.env["SUDO_USER"] : undefined;
   const result: BoxResult = {
     name: boxName,
@@ -86,13 +90,28 @@ export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
     });
     await (file === undefined
       ? addBox(box, result.version, user, context)
-      : runTool(["mv", "-T", box, file], context));
+      : saveBox(run, box, file, context));
     return { ...result, bytes };
   } finally {
     clearInterval(timer);
     report.end();
     removeTreeSync(directory);
   }
+}
+
+function inputsOf(run: Run<BoxFlags>, references: readonly string[]): string[] {
+  const catalog = createImageCatalog(run.options.imageStore ?? imageStoreOf(run));
+  const versions = references.flatMap((reference) => catalog.find(reference) ?? []);
+  return [run.options.package ?? [], versions.map(({ root }) => dirname(root))].flat();
+}
+
+/** An existing file stays until the box is complete, and is then kept beside it unless it is an earlier box. */
+function saveBox(run: Run<BoxFlags>, box: string, file: string, context: ToolContext): Promise<void> {
+  return replaceWithAsync(file, async (draft) => {
+    await runTool(["mv", "-T", box, draft], context);
+    if (existsSync(file) && !(await isBox(file)))
+      run.terminal.err(`kept the previous ${file} as ${keepBeside(file)}`);
+  });
 }
 
 function checkMachine({ options, context }: Run<BoxFlags>): void {

@@ -1,7 +1,8 @@
-import { resolve } from "node:path";
+import { join, resolve } from "node:path";
 import type { Command } from "commander";
 import { AppError } from "../../../base/lib/errors.ts";
 import { act, type CommandText, define } from "../../define.ts";
+import { checkOutput } from "../../output-file.ts";
 import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
 
@@ -47,6 +48,9 @@ export function addVagrantInit(vagrant: Command, context: CliContext): void {
         hint: "--force to overwrite, or --directory to write the project elsewhere",
       });
     }
+    const inputs = file === undefined ? [] : [file];
+    for (const { path, change } of files)
+      if (change !== "unchanged") checkOutput(run, join(directory, path), { inputs });
     if (!dryRun) writeProject(directory, files);
     if (run.options.json === true) {
       run.json({ directory: resolve(directory), files: files.map(({ path, change }) => ({ path, change })) });

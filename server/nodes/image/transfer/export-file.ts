@@ -65,7 +65,7 @@ export async function exportVersion(image: ImageVersion, file: string, controls:
 
 /** With a fixed name, the next export removes what a killed one has left. */
 function draftOf(file: string): string {
-  return `${file}.partial`;
+  return `${file}.provision-partial`;
 }
 
 /** The file's checksum would vouch for damage that the version has already. A head without veritysetup skips this check. */
