@@ -8,6 +8,9 @@ import type { LiveDirectory } from "../state/inventory/live-directory.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
 import { generateSshHostKey } from "../nodes/overlay/files/ssh-host-key.ts";
 import { newImageConflicts } from "../nodes/overlay/image-conflicts.ts";
+import { fileWarnings } from "../nodes/overlay/file-warnings.ts";
+import { ProgramChecks } from "../nodes/overlay/program-checks.ts";
+import { inSlices } from "../base/lib/steps.ts";
 import { checkSlurmInventory } from "../workload/slurm/inventory-check.ts";
 import type { UseCaseDeps } from "../admin/use-cases/deps.ts";
 import type { BootFiles } from "./boot-files.ts";
@@ -29,6 +32,8 @@ export function createInventory(deps: Deps): Inventory {
       return pair === undefined ? [] : reservedAddresses(pair.membership().roster);
     },
   };
+  const images = { directory, catalog, defaultImage: config.image };
+  const programChecks = new ProgramChecks({ ...images, nodeFiles });
   return new Inventory({
     store: deps.nodeStore,
     directory,
@@ -37,8 +42,11 @@ export function createInventory(deps: Deps): Inventory {
     dependentNodes: (stored, proposed) => nodeFiles.dependentNodes(stored, proposed),
     fitErrors: (nodes, proposed) =>
       newFitErrors({ directory, catalog, defaultImage: config.image, tracker }, nodes, proposed),
-    fileErrors: (nodes, proposed) =>
-      newImageConflicts({ directory, catalog, defaultImage: config.image }, nodes, proposed),
+    fileErrors: async (nodes, proposed, warn) => {
+      for (const warning of await inSlices(fileWarnings(nodeFiles, nodes, proposed))) warn(warning);
+      const conflicts = await newImageConflicts(images, nodes, proposed);
+      return [...conflicts, ...(await programChecks.errors(nodes, proposed, warn))];
+    },
     checkServers: (proposed) => checkSlurmInventory({ cluster: slurm, directory, catalog }, proposed),
     isUp: (node) => tracker.stateOf(node).phase === "up",
     view: () => ({

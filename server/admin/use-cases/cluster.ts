@@ -142,9 +142,9 @@ export class ClusterUseCases {
       ...unused,
       ...(await inSlices(bondWarnings(touched, target.directory, view.site))),
     ];
-    if (allWarnings.length > 0) answer.warnings = allWarnings;
     await check(await newTemplateErrors(touched, target.directory));
-    await check(await this.#inventory.fitErrors(target));
+    await check(await this.#inventory.fitErrors(target, (message) => allWarnings.push(message)));
+    if (allWarnings.length > 0) answer.warnings = allWarnings;
     await this.#inventory.checkServers(target);
     const plan = { target, answer: this.#liveUpdates ? withLiveUpdates(answer) : answer };
     // Ports and certificates can change without a change to the inventory, so they are checked again.

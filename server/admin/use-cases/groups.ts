@@ -69,7 +69,7 @@ export class GroupUseCases {
     const after = await editGroup(before, request, view);
     const change = { savedGroups: [{ before, after }] };
     await this.#inventory.checkTemplates(change);
-    await this.#inventory.checkFit(change);
+    const fileWarnings = await this.#inventory.checkFit(change);
     await this.#inventory.checkServers(change);
     const text = groupText(after);
     const lines = [
@@ -78,6 +78,7 @@ export class GroupUseCases {
     if (!dryRun) await this.#inventory.commit(change, lines, author);
     const warnings = [
       ...sshdWarnings({ groups: [after], nodes: [] }),
+      ...fileWarnings,
       ...(await bondWarningsOf(after, view)),
     ];
     return {

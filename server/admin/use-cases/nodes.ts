@@ -35,12 +35,14 @@ export class NodeUseCases {
     return this.#inventory.exclusive(async (view) => {
       const added = await newNodes(request, view);
       await this.#inventory.checkTemplates({ added });
-      await this.#inventory.checkFit({ added });
+      const fileWarnings = await this.#inventory.checkFit({ added });
       await this.#inventory.checkServers({ added });
       const lines = await mapInSlices(added, (node) => `${node.name}: added, ${nodeText(node)}`);
       if (!dryRun) await this.#inventory.commit({ added }, lines, author);
       const changes = await mapInSlices(added, (node) => diffNode(undefined, node, allFiles));
       const warnings = [
+        ...sshdWarnings({ groups: [], nodes: added }),
+        ...fileWarnings,
         ...laneWarnings(added.map((after) => ({ after }))),
         ...(await inSlices(bondWarnings(await mapInSlices(added, asNode), view.directory, view.site))),
       ];
@@ -71,12 +73,13 @@ export class NodeUseCases {
       }));
       const updated = edits.filter(({ diff }) => !isEmptyDiff(diff));
       await this.#inventory.checkTemplates({ updated });
-      await this.#inventory.checkFit({ updated });
+      const fileWarnings = await this.#inventory.checkFit({ updated });
       await this.#inventory.checkServers({ updated });
       const lines = (await mapInSlices(updated, (update) => updateLines(update, update.diff))).flat();
       const after = updated.map((update) => update.after);
       const warnings = [
         ...sshdWarnings({ groups: [], nodes: after }),
+        ...fileWarnings,
         ...(await inSlices(localBootWarnings(after, view.directory))),
         ...machineWarnings(updated, view.directory, this.#inventory.isUp),
         ...laneWarnings(updated),

@@ -20,11 +20,12 @@ import { ClusterFiles } from "./files/cluster-files.ts";
 import { contributedFiles, type FileSource, type RenderedFiles } from "./files/file-sources.ts";
 import { nativeProgram } from "./files/native-program.ts";
 import type { OverlayFile } from "./files/overlay-file.ts";
-import { noTemplateDirectory, ownFileFaults, renderOwnTemplate } from "./files/custom-files.ts";
+import { noTemplateDirectory, ownFileFaults, ownFiles, renderOwnTemplate } from "./files/custom-files.ts";
 import { commonTemplates, overlayFiles } from "./files/overlay.ts";
 import { publicPart } from "./files/public-part.ts";
 import { siteDialect } from "./files/site-dialect.ts";
 import { siteView } from "./files/site-view.ts";
+import { sshdFiles } from "./files/sshd.ts";
 import { storageConfig } from "./files/storage.ts";
 import { listedNodes, nodeView, type NodeView, type OverlayInput } from "./files/view.ts";
 import { templateDirectory } from "../../paths.ts";
@@ -202,6 +203,21 @@ export class NodeFiles {
       network: networkOf(node.ip, this.#config.networks),
       tls: { bootId, authority: this.#authority() },
     });
+  }
+
+  /** Renders some entries of a node's setting `files`. @throws AppError("invalid") */
+  siteFilesAt(node: ClusterNode, directory: Directory, paths: readonly string[]): OverlayFile[] {
+    if (paths.length === 0) return [];
+    const input = this.#input(node, directory, withoutSecrets(node, noPrograms));
+    return ownFiles(input.settings, nodeView(input, []), input.ownTemplates, paths);
+  }
+
+  /** Adds the configuration of sshd that Provision generates for a node with these files. */
+  withSshdFiles(siteFiles: readonly OverlayFile[], image: ImageVersion): OverlayFile[] {
+    return [
+      ...sshdFiles(this.#templates, { accounts: this.#config.accounts.enabled, image }, siteFiles),
+      ...siteFiles,
+    ];
   }
 
   /** Returns the variables that an administrator's template gets for a node. */
@@ -421,7 +437,7 @@ function errorMessages({ message, faults }: AppError): string[] {
 }
 
 /** Returns the node or group that sets a setting. For a file, that is the one that names its template. */
-function ownerOf(node: ClusterNode, setting: readonly string[], directory: Directory): Owner {
+export function ownerOf(node: ClusterNode, setting: readonly string[], directory: Directory): Owner {
   const origins = settingOrigins(node, directory).filter(({ path }) =>
     setting.every((key, at) => path[at] === key),
   );

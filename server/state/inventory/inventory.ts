@@ -25,6 +25,8 @@ import { inventoryFaults } from "./validate/inventory.ts";
 import { sizeErrors } from "./validate/size.ts";
 import { storedTextErrors } from "./validate/text.ts";
 
+type Warn = (message: string) => void;
+
 export type InventoryDeps = {
   store: NodeStore;
   directory: LiveDirectory;
@@ -38,8 +40,12 @@ export type InventoryDeps = {
   dependentNodes?: (stored: Directory, proposed: Directory) => Promise<readonly ClusterNode[]>;
   /** Returns the new errors of nodes whose root file or partitions would not fit in their memory or on their disks. */
   fitErrors?: (nodes: readonly ClusterNode[], proposed: Directory) => Promise<readonly ValidationError[]>;
-  /** Returns the new errors of nodes whose files could not be installed over their image. */
-  fileErrors?: (nodes: readonly ClusterNode[], proposed: Directory) => Promise<readonly ValidationError[]>;
+  /** Returns the new errors of nodes whose files could not be installed over their image, or are rejected by its programs. */
+  fileErrors?: (
+    nodes: readonly ClusterNode[],
+    proposed: Directory,
+    warn: Warn,
+  ) => Promise<readonly ValidationError[]>;
   /** Rejects if a server of the head could not run with a proposed inventory, which `proposed` builds on demand. */
   checkServers?: (proposed: () => Promise<Directory>) => Promise<void>;
 };
@@ -189,11 +195,8 @@ export class Inventory {
   }
 
   /** Returns the errors of nodes whose root file or partitions would no longer fit their hardware, or whose files their image. */
-  async fitErrors({
-    added = [],
-    updated = [],
-    savedGroups = [],
-  }: Partial<Change>): Promise<readonly ValidationError[]> {
+  async fitErrors(change: Partial<Change>, warn: Warn = () => {}): Promise<readonly ValidationError[]> {
+    const { added = [], updated = [], savedGroups = [] } = change;
     const directory: Directory = this.#deps.directory;
     const saved = new Map(savedGroups.map(({ after }) => [after.name, after]));
     const lineage = lineagesOf((name) => saved.get(name) ?? directory.group(name));
@@ -217,12 +220,18 @@ export class Inventory {
     const withFiles = await inSlices(
       filterInSteps(affected, (node) => effectiveSettings(node, proposed).files !== undefined),
     );
-    return [...sizes, ...((await this.#deps.fileErrors?.(withFiles, proposed)) ?? [])];
+    // A template can read the other nodes and groups too.
+    const hasTemplates = [...new Set(withFiles.map((node) => effectiveSettings(node, proposed).files))].some(
+      (files = {}) => usesHeadFiles({ files }),
+    );
+    const whole = hasTemplates ? await this.#proposed(change) : proposed;
+    return [...sizes, ...((await this.#deps.fileErrors?.(withFiles, whole, warn)) ?? [])];
   }
 
-  /** @throws AppError("invalid") with the result of `fitErrors` */
-  async checkFit(change: Partial<Change>): Promise<void> {
-    const faults = await this.fitErrors(change);
+  /** Returns the warnings. @throws AppError("invalid") with the result of `fitErrors` */
+  async checkFit(change: Partial<Change>): Promise<string[]> {
+    const warnings: string[] = [];
+    const faults = await this.fitErrors(change, (message) => warnings.push(message));
     const isRoot = faults.every(({ path }) => path.at(-1) === "root");
     const other = faults.some(({ path }) => path[3] === "files") ? rejection.files : rejection.partitions;
     if (faults.length > 0)
@@ -230,6 +239,7 @@ export class Inventory {
         faults: limitErrors(faults, similarityKey),
         reason: { code: "invalid-values" },
       });
+    return warnings;
   }
 
   /** @throws AppError("conflict") if a server of the head could not run after the change */

@@ -196,7 +196,10 @@ test("an option that sshd does not know gets a warning", async (t) => {
     (await head.run(...command, "-n", "--setting", `files./etc/ssh/sshd_config.d/a.conf.content=${text}`))
       .stderr;
   const valid = "# Site\r\n\r\nport=22\r\nMatch Group a\n\tGSSAPIAuthentication yes\n";
-  assert.equal(await warnings(valid, "set-node", "n1"), "");
+  assert.match(
+    await warnings(valid, "set-node", "n1"),
+    /^.*not checked by sshd, because the image \S+ is not built \(n1\)\s*$/,
+  );
   assert.match(
     await warnings(`${valid}PaswordAuthentication yes`, "set-node", "n1"),
     /a\.conf:6: sshd does not/,

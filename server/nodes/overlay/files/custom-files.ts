@@ -12,8 +12,9 @@ export function ownFiles(
   settings: EffectiveSettings,
   view: NodeView,
   templates: Templates | undefined,
+  paths: readonly string[] = Object.keys(settings.files ?? {}),
 ): OverlayFile[] {
-  const files = Object.entries(settings.files ?? {});
+  const files = paths.map((path): [string, NodeFile] => [path, settings.files?.[path] ?? {}]);
   if (files.length === 0) return [];
   const own = siteView(settings, view);
   return files.map(([path, file]): OverlayFile => {

@@ -9,6 +9,7 @@ import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "../../../base/lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
 import { jobFileProtection } from "./job-files.ts";
+import { withKeptIncludes } from "./kept-includes.ts";
 import { limitFiles } from "./limits.ts";
 import { withBothHostKeys } from "./known-hosts.ts";
 import { libraryCacheFiles } from "./library-cache.ts";
@@ -158,8 +159,11 @@ export function overlayFiles(
   const contributed = (input.contributed ?? []).filter(({ starts = "" }) => !Object.hasOwn(services, starts));
   // A running node could not go back to a generated file that only a boot installs, so a file that replaces one waits for a boot too.
   const bootOnly = new Set(made.filter(({ live }) => live !== true).map(({ path }) => path));
-  const own = [...withImageRanges(contributed, input.image?.root), ...siteFiles].map(
-    ({ live: _live, ...file }): OverlayFile => (bootOnly.has(file.path) ? file : { ...file, live: true }),
+  const own = [
+    ...withImageRanges(contributed, input.image?.root),
+    ...siteFiles.map((file) => withKeptIncludes(file, made)),
+  ].map(({ live: _live, ...file }): OverlayFile =>
+    bootOnly.has(file.path) ? file : { ...file, live: true },
   );
   // Later entries win: custom files override generated ones, and a masked unit overrides both.
   const all = [...made, ...own, ...unitLinks(services)];

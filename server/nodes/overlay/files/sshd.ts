@@ -9,6 +9,7 @@ import {
   sshdConfigFile,
 } from "../../../state/model/settings/sshd.ts";
 import { type OverlayFile, textFile } from "./overlay-file.ts";
+import { passwordFiles } from "./sshd-passwords.ts";
 import type { OverlayInput } from "./view.ts";
 
 const reload = "sshd.service";
@@ -38,7 +39,7 @@ const userDefaults = {
 /** Returns Provision's configuration of sshd. It leaves out the options that the site's files set, so their names do not matter. */
 export function sshdFiles(
   templates: Templates,
-  { accounts }: Pick<OverlayInput, "accounts">,
+  { accounts, image }: Pick<OverlayInput, "accounts" | "image">,
   siteFiles: readonly OverlayFile[],
 ): OverlayFile[] {
   const paths = siteFiles.map(({ path }) => path);
@@ -58,6 +59,7 @@ export function sshdFiles(
     certificates: paths.filter(isHostCertificate),
   });
   return [
+    ...(paths.includes(keysFile) ? [] : passwordFiles(siteFiles, image?.root)),
     textFile(keysFile, keys),
     ...defaults.map(({ path, comment, lines }) => {
       const kept = lines.filter((line) => !taken.has(line.slice(0, line.indexOf(" ")).toLowerCase()));

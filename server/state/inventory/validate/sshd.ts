@@ -43,7 +43,7 @@ export function sshdWarnings({ groups, nodes }: Record<"groups" | "nodes", reado
   ] as const) {
     for (const { name, settings } of owners) {
       if (settings?.files === undefined) continue;
-      const warnings = known.get(settings) ?? warningsOf(settings);
+      const warnings = known.get(settings) ?? sshdWarningsOf(settings);
       known.set(settings, warnings);
       for (const warning of warnings) {
         if (!found.has(warning)) found.set(warning, []);
@@ -54,7 +54,8 @@ export function sshdWarnings({ groups, nodes }: Record<"groups" | "nodes", reado
   return [...found].map(([warning, names]) => `${warning} (${namesText(names)})`);
 }
 
-function warningsOf({ files }: Settings): string[] {
+/** Returns the warnings for the files whose content the settings hold. */
+export function sshdWarningsOf({ files }: Settings): string[] {
   return Object.entries(files ?? {}).flatMap(([path, file]) => {
     if (file === null) return [];
     if (path.startsWith(`${sshdConfigDirectory}/`) && !isSshdDropIn(path))

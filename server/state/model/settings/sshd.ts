@@ -16,11 +16,17 @@ export function isHostCertificate(path: string): boolean {
   return /^\/etc\/ssh\/ssh_host_(?:rsa|ecdsa|ed25519)_key-cert\.pub$/.test(path);
 }
 
+/** Parses a line of an sshd configuration. The keyword is in lower case. */
+export function sshdOptionOf(line: string): { keyword: string; value: string } | undefined {
+  const [, word, value = ""] = /^[\s=]*"?(\w+)["\s=][\s=]*(.*)/.exec(line) ?? [];
+  return word === undefined ? undefined : { keyword: word.toLowerCase(), value };
+}
+
 /** Returns the options of an sshd configuration that apply to all connections, with their keywords in lower case. */
 export function globalSshdOptions(text: string): { keyword: string; value: string }[] {
   let isGlobal = true;
-  return [...text.matchAll(/^[ \t]*(\w+)[ \t=]+(.*)/gm)].flatMap(([, word = "", value = ""]) => {
-    const keyword = word.toLowerCase();
+  const options = text.split("\n").flatMap((line) => sshdOptionOf(line) ?? []);
+  return options.flatMap(({ keyword, value }) => {
     if (keyword === "match") isGlobal = /^all\s*(?:#|$)/i.test(value);
     return isGlobal && keyword !== "match" ? [{ keyword, value }] : [];
   });

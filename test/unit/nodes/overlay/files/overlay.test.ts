@@ -155,6 +155,7 @@ describe("files of a node", () => {
       "root 644 /etc/ssh/ssh_known_hosts",
       "root 600 /root/.ssh/authorized_keys",
       "root 600 /etc/provision/agent.json secret",
+      "root 644 /etc/ssh/sshd_config.d/+provision.conf",
       "root 644 /etc/ssh/sshd_config.d/provision.conf",
       "root 644 /etc/ssh/sshd_config.d/zz-provision.conf",
       "root 600 /etc/ssh/ssh_host_ed25519_key secret",

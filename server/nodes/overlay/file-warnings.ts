@@ -1,0 +1,54 @@
+import { orUndefined } from "../../base/lib/errors.ts";
+import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
+import { sshdWarningsOf } from "../../state/inventory/validate/sshd.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { namesText } from "../../state/model/names-text.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import { contentOf, type FileContent } from "../../state/model/settings/file-content.ts";
+import { secretKindOf } from "../../state/model/settings/secret-kinds.ts";
+import type { NodeFile } from "../../state/model/settings/settings.ts";
+import { sshdConfigFile } from "../../state/model/settings/sshd.ts";
+import { includesOwnFiles } from "./files/kept-includes.ts";
+import type { NodeFiles } from "./node-files.ts";
+
+/** Returns a warning for each of the nodes' files that publishes a well-known secret, or may disable a file of Provision. */
+export function* fileWarnings(
+  nodeFiles: Pick<NodeFiles, "siteFilesAt">,
+  nodes: readonly ClusterNode[],
+  directory: Directory,
+): Steps<string[]> {
+  const kinds = new Map<string, Map<FileContent, string | undefined>>();
+  const warningsOf = (node: ClusterNode, path: string, { content, link, secret }: NodeFile): string[] => {
+    if (link !== undefined)
+      return includesOwnFiles(path) || path === sshdConfigFile
+        ? [`${path}: the image's file includes Provision's configuration; make sure that ${link} does too`]
+        : [];
+    if (content === undefined) {
+      const [file] =
+        path === sshdConfigFile
+          ? (orUndefined(() => nodeFiles.siteFilesAt(node, directory, [path])) ?? [])
+          : [];
+      return file === undefined
+        ? []
+        : sshdWarningsOf({ files: { [path]: { content: contentOf(file.content) } } });
+    }
+    if (secret !== undefined) return [];
+    const kind = kinds
+      .getOrInsertComputed(path, () => new Map())
+      .getOrInsertComputed(content, () => secretKindOf(path, content));
+    return kind === undefined
+      ? []
+      : [`${path} holds ${kind}; set secret to true, or to false if all users may read it`];
+  };
+  const known = new Map<object, string[]>();
+  const found = new Map<string, string[]>();
+  yield* eachInSteps(nodes, (node) => {
+    const { files = {} } = effectiveSettings(node, directory);
+    const warnings = known.getOrInsertComputed(files, () =>
+      Object.entries(files).flatMap(([path, file]) => warningsOf(node, path, file)),
+    );
+    for (const warning of warnings) found.getOrInsert(warning, []).push(node.name);
+  });
+  return [...found].map(([warning, names]) => `${warning} (${namesText(names)})`);
+}
