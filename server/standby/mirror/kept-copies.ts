@@ -1,4 +1,13 @@
-import { cpSync, lstatSync, mkdirSync, mkdtempSync, renameSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readlinkSync,
+  renameSync,
+  symlinkSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import pLimit from "p-limit";
 import { removeTree } from "../../../common/remove-tree.ts";
@@ -6,7 +15,7 @@ import { sum } from "../../../common/sum.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { execa } from "../../base/os/execa.ts";
-import { flushSync, freeBytes, listOrEmpty } from "../../base/os/files.ts";
+import { freeBytes, listOrEmpty, replaceWith } from "../../base/os/files.ts";
 
 export type Retention = { days: number; bytes: number };
 
@@ -22,7 +31,10 @@ export class KeptCopies {
   readonly #oneAtATime = pLimit(1);
   readonly #sizes = new Map<string, number>();
   readonly #unremovable = new Set<string>();
+  /** The last copy of each file. A change that fails is retried, and repeated copies would displace all others. */
+  readonly #lastCopies = new Map<string, { stamp: string; copy: string }>();
   #batch: string | undefined;
+  #isBatchUsed = false;
 
   constructor(directory: () => string, retention: Retention, log: Log) {
     this.#directory = directory;
@@ -35,9 +47,14 @@ export class KeptCopies {
     const status = lstatSync(path, { throwIfNoEntry: false });
     if (status === undefined) return;
     if (!status.isFile() && !status.isSymbolicLink()) throw new Error(`${path} is not a regular file`);
+    const stamp = `${status.ino} ${status.ctimeMs} ${status.size}`;
+    const last = this.#lastCopies.get(path);
+    if (last?.stamp === stamp && existsSync(dirname(last.copy))) return;
     const copy = this.#placeFor(name);
-    cpSync(path, copy, { verbatimSymlinks: true, preserveTimestamps: true });
-    if (status.isFile()) flushSync(copy);
+    if (status.isFile()) replaceWith(copy, (draft) => cpSync(path, draft, { preserveTimestamps: true }));
+    else symlinkSync(readlinkSync(path), copy);
+    this.#lastCopies.set(path, { stamp, copy });
+    this.#isBatchUsed = true;
     this.#log.info({ path, copy }, "kept a copy of a file that the active head has changed or deleted");
   }
 
@@ -45,16 +62,20 @@ export class KeptCopies {
   move(path: string, name: string): void {
     const copy = this.#placeFor(name);
     renameSync(path, copy);
+    this.#isBatchUsed = true;
     this.#log.info({ path, copy }, "kept what the active head has replaced or deleted");
   }
 
   /** Removes the expired copies, and then the oldest until the rest is within the limit and the disk has `neededBytes` free. */
   prune(neededBytes = 0, nowMs = Date.now()): Promise<void> {
     return this.#oneAtATime(async () => {
-      this.#batch = undefined;
+      if (this.#isBatchUsed) [this.#batch, this.#isBatchUsed] = [undefined, false];
       const directory = this.#directory();
       const names = listOrEmpty(directory)
-        .filter((name) => batchName.test(name) && !this.#unremovable.has(name))
+        .filter(
+          (name) =>
+            batchName.test(name) && !this.#unremovable.has(name) && join(directory, name) !== this.#batch,
+        )
         .toSorted();
       for (const name of names)
         if (!this.#sizes.has(name)) this.#sizes.set(name, await sizeOf(join(directory, name)));

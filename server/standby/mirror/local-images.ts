@@ -132,7 +132,10 @@ export class LocalImages implements LocalItems {
   async #remove(name: string): Promise<Outcome> {
     if (this.#read(name) === undefined) return undefined;
     const { root, path } = this.locate(name);
-    const left = await whyForeign(root, path, { mayBeLink: true });
+    // The directory of a version can itself be a link or a mount.
+    const left = await whyForeign(root, isVersion(name) ? join(path, versionFiles.manifest) : path, {
+      mayBeLink: true,
+    });
     if (left !== undefined) return { left };
     const tags = isVersion(name) ? (createImageCatalog(root).find(this.describe(name))?.tags ?? []) : [];
     if (tags.length > 0) return `it is kept until the tag ${tags[0]} can move`;
