@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
-import { generatedPages } from "./pages.ts";
+import { generatedFiles } from "./pages.ts";
 
-for (const [name, render] of Object.entries(generatedPages)) {
-  writeFileSync(new URL(`../${name}`, import.meta.url), render());
-  console.log(`wrote docs/${name}`);
+for (const [name, render] of generatedFiles) {
+  writeFileSync(new URL(`../../${name}`, import.meta.url), render());
+  console.log(`wrote ${name}`);
 }

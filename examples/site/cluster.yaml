@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schemas/cluster.json
 # docs/example-site.md explains this site. The addresses and the disk are those of the lab.
 version: 1
 groups:

@@ -94,6 +94,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
     history: async () => (await import("./commands/cluster/history.ts")).addHistory,
     rollback: async () => (await import("./commands/cluster/rollback.ts")).addRollback,
     import: async () => (await import("./commands/cluster/import.ts")).addImport,
+    "site schema": async () => (await import("./commands/site/site-schema.ts")).addSiteSchema,
   },
   "Backups:": {
     backup: async () => (await import("./commands/backups/backup.ts")).addBackup,
@@ -161,6 +162,10 @@ Start with \`provision slurm enable all\`, reboot the nodes once, then use sinfo
     `Prepares a test cluster for Vagrant with the libvirt provider. The head (pc1) is a virtual machine with Provision installed from its package, and the nodes boot from it over an isolated network.
 
 Build the head's box once with \`provision vagrant box\`, write a project with \`provision vagrant init\`, then run \`vagrant up\`.`,
+  ],
+  site: [
+    "check a site's files without a head, and print their schemas",
+    "A site is a directory with a cluster file, and with templates, Slurm's files and image definitions. These commands work on any machine.",
   ],
   cache: [
     "set up rack caches",

@@ -25,7 +25,7 @@ export type UnclearComma = YamlError;
 
 type Schema = z.core.$ZodType;
 
-const booleans: ReadonlyMap<string, boolean> = new Map([
+export const booleans: ReadonlyMap<string, boolean> = new Map([
   ...["true", "yes", "on"].map((word) => [word, true] as const),
   ...["false", "no", "off"].map((word) => [word, false] as const),
 ]);
@@ -180,7 +180,7 @@ function readKey(key: Scalar): Scalar {
   return typeof key.value === "number" && !/^0[xo]/.test(textOf(key)) ? scalarAt(key, textOf(key)) : key;
 }
 
-function canHaveComma(field: Schema | undefined): boolean {
+export function canHaveComma(field: Schema | undefined): boolean {
   return field !== undefined && ["string", "array", "union"].includes(unwrap(field).schema._zod.def.type);
 }
 

@@ -2,6 +2,7 @@ import { accessSync, constants, readFileSync } from "node:fs";
 import path from "node:path";
 import { z } from "zod";
 import { decodeText } from "../../base/lib/decode-text.ts";
+import { described, optional } from "../../base/lib/described.ts";
 import { AppError, errnoOf, formatError, messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import type { Immutable } from "../../base/lib/immutable.ts";
 import { parsePlacedYaml } from "../../base/lib/placed-yaml.ts";
@@ -12,7 +13,7 @@ import { kernelArgumentSyntax } from "../../state/model/kernel-argument-list.ts"
 import { kernelArgumentError } from "../../state/model/kernel-arguments.ts";
 
 /** The contents of `image.yaml` in an image definition directory. */
-export type ImageDefinition = Immutable<z.output<typeof schema>>;
+export type ImageDefinition = Immutable<z.output<typeof definitionSchema>>;
 
 /** systemd's, where a definition does not say another. */
 export const systemdInit = "/usr/lib/systemd/systemd";
@@ -40,37 +41,57 @@ export const imageName = word(
 );
 
 const fields = z.strictObject({
-  name: imageName,
-  suite: suiteName,
-  components: z.array(suiteName).min(1),
-  architectures: z.array(architecture).min(1),
-  /** No file of the image is newer than this time, in seconds since 1970. */
-  sourceDateEpoch: z.int().nonnegative(),
-  variant: z.enum([
-    "extract",
-    "custom",
-    "essential",
-    "apt",
-    "required",
-    "minbase",
-    "important",
-    "debootstrap",
-    "standard",
-  ]),
-  packages: z.array(debianPackage),
-  packagesByArchitecture: z.partialRecord(architecture, z.array(debianPackage)).default({}),
-  dpkgExclude: z.array(pathPattern).default([]),
-  dpkgInclude: z.array(pathPattern).default([]),
-  kernelArguments,
-  /** The program that the initrd starts. It must be in the finished tree. */
-  init: word(/^(?:\/(?!\.\.?(?:\/|$))[^\s/]+)+$/, "the absolute path of a program").default(systemdInit),
-  dracut: z
-    .strictObject({ modules: z.array(initrdName).min(1), drivers: z.array(initrdName) })
-    .exactOptional(),
-  kernelOf: imageName.exactOptional(),
+  name: described(imageName.clone(), "The name of the image."),
+  suite: described(suiteName.clone(), "The Debian suite from which the image is built, such as `trixie`."),
+  components: described(z.array(suiteName).min(1), "The components of the Debian mirror, such as `main`."),
+  architectures: described(
+    z.array(architecture).min(1),
+    "The architectures for which the image can be built.",
+  ),
+  sourceDateEpoch: described(
+    z.int().nonnegative(),
+    "No file of the image is newer than this time, in seconds since 1970.",
+  ),
+  variant: described(
+    z.enum([
+      "extract",
+      "custom",
+      "essential",
+      "apt",
+      "required",
+      "minbase",
+      "important",
+      "debootstrap",
+      "standard",
+    ]),
+    "The set of packages with which mmdebstrap starts.",
+  ),
+  packages: described(z.array(debianPackage), "The Debian packages to install."),
+  packagesByArchitecture: described(
+    z.partialRecord(architecture, z.array(debianPackage)).default({}),
+    "More packages for one architecture.",
+  ),
+  dpkgExclude: described(z.array(pathPattern).default([]), "Patterns of the paths that are not installed."),
+  dpkgInclude: described(
+    z.array(pathPattern).default([]),
+    "Patterns of the paths that are installed despite `dpkgExclude`.",
+  ),
+  kernelArguments: described(kernelArguments.clone(), "Kernel arguments for all nodes that boot the image."),
+  init: described(
+    word(/^(?:\/(?!\.\.?(?:\/|$))[^\s/]+)+$/, "the absolute path of a program").default(systemdInit),
+    "The program that the initrd starts. It must be in the finished tree.",
+  ),
+  dracut: optional(
+    z.strictObject({
+      modules: described(z.array(initrdName).min(1), "The dracut modules."),
+      drivers: described(z.array(initrdName), "The kernel drivers."),
+    }),
+    "The contents of the initrd. Set this or `kernelOf`.",
+  ),
+  kernelOf: optional(imageName, "The image whose kernel and initrd are reused."),
 });
 
-const schema = fields.superRefine(({ name, dracut, kernelOf }, context) => {
+export const definitionSchema = fields.superRefine(({ name, dracut, kernelOf }, context) => {
   if ((dracut === undefined) === (kernelOf === undefined)) {
     const message =
       "set exactly one of dracut (the contents of the initrd) and kernelOf (an image whose kernel and initrd are reused)";
@@ -119,7 +140,7 @@ export function readDefinition(directory: string, warn?: Warn): ImageDefinition 
 
 /** Parses the text of `image.yaml`. `file` is used in error messages. */
 export function parseDefinition(text: string, file: string, warn?: Warn): ImageDefinition {
-  return parseDefinitionWith(schema, text, file, warn);
+  return parseDefinitionWith(definitionSchema, text, file, warn);
 }
 
 /** Parses `image.yaml` with a schema. Throws one error that lists every validation error with its line. */

@@ -20,7 +20,7 @@ const everydayActions =
   check-rack boot-once discover bugreport help completion`.split(/\s+/);
 
 /** `rotate` is an everyday action whose second word is the secret. */
-const subsystems = "bmc cache head health lab power rollout rotate slurm tpm vagrant".split(" ");
+const subsystems = "bmc cache head health lab power rollout rotate site slurm tpm vagrant".split(" ");
 
 const britishSpelling =
   /enrol(?!l)|colour|licence|centre|catalogue|(?:ali|ori|ani|imi|oni|ogni)s(?:e|ation)|yse\b/;

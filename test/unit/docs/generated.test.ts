@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { generatedPages } from "../../../docs/generator/pages.ts";
+import { generatedFiles } from "../../../docs/generator/pages.ts";
 import { keysOf } from "../../../docs/generator/schema-keys.ts";
 import { configSchema } from "../../../server/state/config/schema.ts";
 import { settingsSchema } from "../../../server/state/model/settings/schema.ts";
 import { root } from "./markdown.ts";
 
-for (const [name, render] of Object.entries(generatedPages)) {
-  test(`docs/${name} is up to date`, () => {
-    const stored = readFileSync(join(root, "docs", name), "utf8");
-    assert.ok(stored === render(), `docs/${name} is out of date; run npm run docs`);
+for (const [name, render] of generatedFiles) {
+  test(`${name} is up to date`, () => {
+    const stored = readFileSync(join(root, name), "utf8");
+    assert.ok(stored === render(), `${name} is out of date; run npm run docs`);
   });
 }
 

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../../../schemas/image.json
 from: debian-13
 packages:
   # Everyday tools

@@ -2,6 +2,7 @@ import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import path from "node:path";
 import { parseDocument } from "yaml";
 import { z } from "zod";
+import { described, optional } from "../../../base/lib/described.ts";
 import { messageOf } from "../../../base/lib/errors.ts";
 import { checkedBy } from "../../../base/lib/schema-messages.ts";
 import { type ImageArchitecture, imageArchitectures } from "../../../state/model/image-architecture.ts";
@@ -72,7 +73,12 @@ export function readDerivedDefinition(
   warn?: Warn,
 ): DerivedDefinition {
   const file = path.join(directory, definitionFile);
-  const fields = parseDefinitionWith(schemaFor(directory, name), readDefinitionText(directory), file, warn);
+  const fields = parseDefinitionWith(
+    derivedSchema(directory, name),
+    readDefinitionText(directory),
+    file,
+    warn,
+  );
   const ifPresent = (entry: string): string | undefined =>
     existsSync(path.join(directory, entry)) ? entry : undefined;
   const files = fields.files ?? ifPresent("rootfs");
@@ -100,19 +106,28 @@ function checked(errorOf: (text: string) => string | undefined, ifNoString?: str
   return checkedBy(z.string(ifNoString), errorOf);
 }
 
-function schemaFor(directory: string, name: string) {
+export function derivedSchema(directory: string, name: string) {
   const repository = z
     .strictObject({
-      url: checked((url) => (url.startsWith("./") ? entryError(directory, url, "directory") : urlError(url))),
-      suite: z
-        .string()
-        .regex(/^[\w./][\w.+~/-]*$/, "expected a suite such as trixie, or ./ for a flat repository")
-        .default("./"),
-      components: z
-        .array(z.string().regex(/^\w[\w.+/-]*$/, "expected a component such as main"))
-        .min(1)
-        .exactOptional(),
-      key: checked((key) => keyError(directory, key)).exactOptional(),
+      url: described(
+        checked((url) => (url.startsWith("./") ? entryError(directory, url, "directory") : urlError(url))),
+        "An HTTP or HTTPS URL, or a subdirectory such as `./repo`.",
+      ),
+      suite: described(
+        z
+          .string()
+          .regex(/^[\w./][\w.+~/-]*$/, "expected a suite such as trixie, or ./ for a flat repository")
+          .default("./"),
+        "The suite for apt, or `./` for a flat repository.",
+      ),
+      components: optional(
+        z.array(z.string().regex(/^\w[\w.+/-]*$/, "expected a component such as main")).min(1),
+        "The components for apt. Default: `main` with a suite.",
+      ),
+      key: optional(
+        checked((key) => keyError(directory, key)),
+        "The file with the repository's OpenPGP public key, unless the base trusts that key.",
+      ),
     })
     .refine(({ suite, components }) => components === undefined || !suite.endsWith("/"), {
       path: ["components"],
@@ -120,20 +135,43 @@ function schemaFor(directory: string, name: string) {
     });
   const packages = z.array(checked((text) => packageError(directory, text)));
   return z.strictObject({
-    name: imageName
-      .refine((text) => text === name, `expected ${name}, the name of the image being built`)
-      .exactOptional(),
-    from: checked(baseError, "expected the image to build on, such as debian-13"),
-    packages: packages.default([]),
-    packagesByArchitecture: z.partialRecord(z.enum(imageArchitectures), packages).default({}),
-    components: z
-      .array(z.string().regex(/^\w[\w.-]*$/, "expected a name such as contrib or crb"))
-      .default([]),
-    repositories: z.array(repository).default([]),
-    files: checked((entry) => entryError(directory, entry, "directory")).exactOptional(),
-    script: checked((entry) => entryError(directory, entry, "file")).exactOptional(),
-    kernelArguments,
-    dracut: z.strictObject({ drivers: z.array(initrdName) }).exactOptional(),
+    name: optional(
+      imageName.refine((text) => text === name, `expected ${name}, the name of the image being built`),
+      "The name of the image. It must be that of the image being built.",
+    ),
+    from: described(
+      checked(baseError, "expected the image to build on, such as debian-13"),
+      "The base image: NAME, NAME:TAG, NAME@VERSION, or a container image.",
+    ),
+    packages: described(
+      packages.default([]),
+      "Package names, and `.deb` or `.rpm` files in the definition's directory.",
+    ),
+    packagesByArchitecture: described(
+      z.partialRecord(z.enum(imageArchitectures), packages).default({}),
+      "More packages for one architecture.",
+    ),
+    components: described(
+      z.array(z.string().regex(/^\w[\w.-]*$/, "expected a name such as contrib or crb")).default([]),
+      "More of the distribution's repositories, such as `contrib` for apt or `crb` for dnf.",
+    ),
+    repositories: described(z.array(repository).default([]), "Further package repositories."),
+    files: optional(
+      checked((entry) => entryError(directory, entry, "directory")),
+      "The subdirectory that is copied to `/`. Default: `rootfs`, if it exists.",
+    ),
+    script: optional(
+      checked((entry) => entryError(directory, entry, "file")),
+      "The file that runs inside the image as root. Default: `customize.sh`, if it exists.",
+    ),
+    kernelArguments: described(
+      kernelArguments.clone(),
+      "Kernel arguments, which are added to those of the base.",
+    ),
+    dracut: optional(
+      z.strictObject({ drivers: described(z.array(initrdName), "More kernel drivers.") }),
+      "Additions to the initrd.",
+    ),
   });
 }
 

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { described, optional } from "../../../base/lib/described.ts";
 import { type PlacedYaml, parsePlacedYaml } from "../../../base/lib/placed-yaml.ts";
 import { authorizedKeyError, privateKeyError } from "../../../base/lib/ssh-keys.ts";
 import { listSyntax, splitNames } from "../../../base/lib/yaml-by-schema.ts";
@@ -9,9 +10,12 @@ import { clusterFileVersion, unknownAddress } from "./write-cluster.ts";
 
 export const entries = z.record(z.string(), z.unknown(), "expected a map keyed by name");
 export const fileSchema = z.strictObject({
-  version: z.literal(
-    clusterFileVersion,
-    `expected version: ${clusterFileVersion} (the version of the cluster file format)`,
+  version: described(
+    z.literal(
+      clusterFileVersion,
+      `expected version: ${clusterFileVersion} (the version of the cluster file format)`,
+    ),
+    "The version of this file's format.",
   ),
   groups: entries.nullable().exactOptional(),
   nodes: entries.nullable().exactOptional(),
@@ -23,34 +27,48 @@ const texts = z.array(text);
 const optionValue = z.union([text, texts], "expected a value or a list").transform((value) => [value].flat());
 
 const shared = {
-  groups: z.array(text).register(listSyntax, { split: splitNames }).exactOptional(),
-  image: text.exactOptional(),
-  loader: z
-    .preprocess(
+  groups: optional(
+    z.array(text).register(listSyntax, { split: splitNames }),
+    "The groups to inherit from. An earlier group takes precedence.",
+  ),
+  image: optional(text, "The image to boot: NAME, NAME:TAG or NAME@VERSION."),
+  loader: optional(
+    z.preprocess(
       (value) => (typeof value === "string" ? parseLoaderKind(value) : value),
       z.enum(loaderKinds, `expected one of ${loaderKinds.join(", ")}`),
-    )
-    .exactOptional(),
-  kernelArguments: z.array(text).register(listSyntax, kernelArgumentSyntax).exactOptional(),
-  options: z
-    .record(z.string(), optionValue, "expected options such as ntp-servers: 10.0.1.1")
-    .exactOptional(),
+    ),
+    "The boot loader.",
+  ),
+  kernelArguments: optional(
+    z.array(text).register(listSyntax, kernelArgumentSyntax),
+    "Kernel arguments, which are added to the inherited ones.",
+  ),
+  options: optional(
+    z.record(z.string(), optionValue, "expected options such as ntp-servers: 10.0.1.1"),
+    "DHCP options by name or number, such as `ntp-servers: 10.0.1.1`.",
+  ),
   settings: z.unknown().optional(),
 };
 export const sshHostKeySchema = z
   .strictObject({
-    privateKey: z
-      .string()
-      .regex(
-        /^-----BEGIN OPENSSH PRIVATE KEY-----\n[A-Za-z0-9+/=\n]+-----END OPENSSH PRIVATE KEY-----\n?$/,
-        "expected an OpenSSH private key",
-      ),
-    publicKey: z
-      .string()
-      .regex(
-        /^ssh-ed25519 [A-Za-z0-9+/]+=*(?: [^\n]*)?\n?$/,
-        "expected an OpenSSH public key of type ssh-ed25519",
-      ),
+    privateKey: described(
+      z
+        .string()
+        .regex(
+          /^-----BEGIN OPENSSH PRIVATE KEY-----\n[A-Za-z0-9+/=\n]+-----END OPENSSH PRIVATE KEY-----\n?$/,
+          "expected an OpenSSH private key",
+        ),
+      "The private key in OpenSSH's format.",
+    ),
+    publicKey: described(
+      z
+        .string()
+        .regex(
+          /^ssh-ed25519 [A-Za-z0-9+/]+=*(?: [^\n]*)?\n?$/,
+          "expected an OpenSSH public key of type ssh-ed25519",
+        ),
+      "The public key, of type ssh-ed25519.",
+    ),
   })
   .superRefine(({ privateKey, publicKey }, context) => {
     const publicError = authorizedKeyError(publicKey.trim());
@@ -66,46 +84,67 @@ export const groupSchema = z.strictObject(
 export const nodeSchema = z.strictObject(
   {
     ...shared,
-    macs: texts.exactOptional(),
-    ip: text
-      .refine(
+    macs: optional(texts, "The MAC addresses. A trailing `+` increments one for each node of a range."),
+    ip: optional(
+      text.refine(
         (value) => value !== unknownAddress,
         "the import could not read this node's address; enter it, or delete this line to keep the current address or get a free one",
-      )
-      .exactOptional(),
-    serial: text.exactOptional(),
-    uuid: text.exactOptional(),
-    clientIds: texts.exactOptional(),
-    relayPort: text.exactOptional(),
-    machineId: z
-      .string()
-      .regex(/^[0-9a-f]{32}$/, "expected 32 hexadecimal digits")
-      .exactOptional(),
-    sshHostKey: sshHostKeySchema.exactOptional(),
+      ),
+      "The IPv4 address. A trailing `+` increments it for each node of a range. Default: the current address, or the lowest free one.",
+    ),
+    serial: optional(text, "The serial number that identifies the machine."),
+    uuid: optional(text, "The SMBIOS UUID that identifies the machine."),
+    clientIds: optional(texts, "DHCP client identifiers that identify the machine."),
+    relayPort: optional(text, "The switch port that identifies the machine, as a DHCP relay reports it."),
+    machineId: optional(
+      z.string().regex(/^[0-9a-f]{32}$/, "expected 32 hexadecimal digits"),
+      "The content of `/etc/machine-id`. Default: the head generates it.",
+    ),
+    sshHostKey: optional(sshHostKeySchema, "The SSH host key. Default: the head generates it."),
   },
   "expected a map of node fields, such as macs or ip",
 );
 
 export const serviceSchema = z.strictObject(
   {
-    nodes: texts.transform((ranges) => ranges.join(",")).exactOptional(),
-    port: z.number("expected a port number").exactOptional(),
-    listen: text.exactOptional(),
-    check: text.exactOptional(),
-    checkHost: text.exactOptional(),
-    certificate: text.exactOptional(),
-    key: text.exactOptional(),
-    timeoutSeconds: z.number("expected a number of seconds").exactOptional(),
+    nodes: optional(
+      texts.transform((ranges) => ranges.join(",")),
+      "The range of the nodes that serve requests, such as `@web`.",
+    ),
+    port: optional(z.number("expected a port number"), "The TCP port on the nodes."),
+    listen: optional(text, "The address and port on the head, such as `:80`."),
+    check: optional(text, "The path of the health check, such as `/healthz`."),
+    checkHost: optional(text, "The Host header of the health check. Default: localhost."),
+    certificate: optional(text, "The file on the head with the PEM certificate chain for HTTPS."),
+    key: optional(text, "The file on the head with the PEM private key. Default: the certificate's file."),
+    timeoutSeconds: optional(
+      z.number("expected a number of seconds"),
+      "How long a node or a client may stay silent during a request. Default: 60.",
+    ),
     trustedProxies: texts.exactOptional(),
   },
   "expected a map of service fields, such as nodes, port and listen",
 );
 
+const settings = optional(
+  settingsSchema,
+  "The network, disks, files and other settings. They are inherited field by field.",
+);
+
 /** The types of the whole file. Entries are validated one by one, so that an error in one does not hide the others. */
-const fileTypes = fileSchema.extend({
-  groups: z.record(z.string(), groupSchema.extend({ settings: settingsSchema })),
-  nodes: z.record(z.string(), nodeSchema.extend({ settings: settingsSchema })),
-  services: z.record(z.string(), serviceSchema),
+export const fileTypes = fileSchema.extend({
+  groups: optional(
+    z.record(z.string(), groupSchema.extend({ settings })),
+    "Groups by name. Their nodes inherit their values.",
+  ),
+  nodes: optional(
+    z.record(z.string(), nodeSchema.extend({ settings })),
+    "Nodes by name or by range, such as `n[001-014]`.",
+  ),
+  services: optional(
+    z.record(z.string(), serviceSchema),
+    "HTTP services by name. The head balances their requests over nodes.",
+  ),
 });
 
 /** Parses the YAML of a cluster file without validating it. */

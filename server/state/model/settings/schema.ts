@@ -62,7 +62,7 @@ const fileContent = checkedBy(
   contentError,
 ).register(settingHints, { notation: "content" });
 
-const file = thing({
+export const nodeFile = thing({
   template: optional(
     words(/^[A-Za-z0-9_][\w.@+-]*(?:\/[A-Za-z0-9_][\w.@+-]*)*$/, "a path relative to the template directory"),
     "The path of a template in the head's `templates` directory, without `.hbs`.",
@@ -263,7 +263,7 @@ export const settingsSchema = z.strictObject(
       "[Network and memory file systems](mounts.md), by mount point.",
     ),
     files: optional(
-      named(cleanPath, file, "files"),
+      named(cleanPath, nodeFile, "files"),
       "Files to install on the node, by absolute path. Each needs one of `template`, `content` and `link`, or in a cluster file [`from`](files.md#keep-files-beside-the-cluster-file).",
     ),
     variables: optional(
