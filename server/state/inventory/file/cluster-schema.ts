@@ -121,7 +121,10 @@ export const serviceSchema = z.strictObject(
       z.number("expected a number of seconds"),
       "How long a node or a client may stay silent during a request. Default: 60.",
     ),
-    trustedProxies: texts.exactOptional(),
+    trustedProxies: optional(
+      texts,
+      "The addresses or subnets of the proxies whose forwarding headers are passed on.",
+    ),
   },
   "expected a map of service fields, such as nodes, port and listen",
 );
