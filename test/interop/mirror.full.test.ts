@@ -11,15 +11,18 @@ import {
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { orUndefined } from "../../server/base/lib/errors.ts";
+import type { StatusResponse } from "../../server/state/model/responses/head.ts";
 import type { HeadsResponse } from "../../server/state/model/responses/heads.ts";
 import { readOrEmpty } from "../../server/base/os/files.ts";
 import { createHeadPair, lastLogLines, type PairMachine } from "../support/head-pair.ts";
 import { writeImageVersions } from "../support/image-versions.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
 import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
 
@@ -148,5 +151,25 @@ test("files and images follow the active head", timeLimit(600), async (t) => {
     await second.call("DELETE", `/api/v1/images/debian-13@${versions[0]}`);
     await wait("the removal", () => !hasVersion(first, versions[0]));
     assert.ok(hasVersion(first, versions[1]));
+    assert.equal(globSync(pathOn(first, `images/.standby-kept/*/debian-13/${versions[0]}`)).length, 1);
+  });
+
+  await t.test("the status shows a missing store, and the standby keeps its images", async (each) => {
+    const [store, away] = [pathOn(second, "images"), join(temporaryDirectory(each), "images")];
+    const part = async (): Promise<string> => {
+      const { parts } = await second.call<StatusResponse>("GET", "/api/v1/status");
+      return parts
+        .filter(({ name }) => name === "heads")
+        .map(({ state, detail }) => `${state}: ${detail}`)
+        .join();
+    };
+    renameSync(store, away);
+    symlinkSync(`${away}.unmounted`, store);
+    await reports(first, /head2: .*images is a link whose target does not exist/);
+    assert.match(await part(), /^degraded: .*images is a link whose target does not exist/);
+    assert.ok(hasVersion(first, versions[1]));
+    rmSync(store);
+    renameSync(away, store);
+    await wait("the end of the problem", async () => !(await part()).includes("is a link"));
   });
 });

@@ -113,3 +113,15 @@ test("the sandbox's configuration preserves commas in kernel arguments and merge
   const { kernelArguments, boot } = parseConfig(sandboxConfig(text, places), "sandbox.yaml");
   assert.deepEqual([kernelArguments, boot.concurrent, boot.cacheMebibytes], [["console=ttyS0,115200"], 5, 6]);
 });
+
+test("the sandbox runs no scheduled builds, which would prune the real head's images", () => {
+  const text = `${ours}images: { debian-13: { schedule: "0 3 * * 0" } }\n`;
+  const more = {
+    sharedDirectory: "/srv/shared",
+    imageStore: "/srv/images",
+    loaderDirectory: "/srv/ipxe",
+    image: "a",
+  };
+  for (const config of [sandboxConfig(text, places), inventedConfig(text, { ...places, ...more })])
+    assert.deepEqual(parseConfig(config, "sandbox.yaml").images, {});
+});
