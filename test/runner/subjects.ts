@@ -23,10 +23,10 @@ const subjects = {
   "front-end": "{frontend*,balancing}",
   slurm: "slurm*",
   "two-heads":
-    "{two-heads,either-head,election,etcd-*,mirror,moving-address,pair-*,part-*,partitions,replication,standby-*,*-takeover}",
+    "{two-heads,either-head,election,etcd-*,foreign-mounts,mirror,moving-address,pair-*,part-*,partitions,replication,standby-*,*-takeover}",
   head: "{head,head-commands,clock-step,dashboard,monitoring,move-head,replace-file,stored-data,supervisor,zsh-completion}",
   site: "example-site",
-  lab: "{traces,simulate,kvm-probe,runner}",
+  lab: "{traces,foreign-mounts,simulate,kvm-probe,runner}",
   packages: "{package,packages,rpm,oci-*,node-image-package,npm-lab,lintian,snmp-bundle,install,setup}",
   upgrades: "{released-images,*-upgrade}",
   vagrant: "vagrant",
