@@ -1,5 +1,8 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { type Manifest, versionName } from "../../server/nodes/image/manifest.ts";
+import { moveTag } from "../../server/nodes/image/tags.ts";
+import { hostArchitecture } from "../../server/state/model/image-architecture.ts";
 
 /** Writes minimal, untagged versions of an image to an image store, oldest first. */
 export function writeImageVersions(
@@ -30,4 +33,24 @@ export function writeImageVersions(
       }),
     );
   }
+}
+
+/** Stores a version with apt-get that was built `days` ago, and returns its NAME@VERSION. */
+export function addVersion(
+  store: string,
+  name: string,
+  days: number,
+  tag?: string,
+  fields: Partial<Manifest> = {},
+): string {
+  const builtAtMs = Date.now() - days * 86_400_000 - 60_000;
+  const version = versionName(builtAtMs, String(days).padStart(8, "0"), new Set());
+  writeImageVersions(store, [version], hostArchitecture, name);
+  const place = join(store, name, version);
+  mkdirSync(join(place, "rootfs/usr/bin"));
+  writeFileSync(join(place, "rootfs/usr/bin/apt-get"), "");
+  const file = join(place, "manifest.json");
+  writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), builtAtMs, ...fields }));
+  if (tag !== undefined) moveTag(store, name, { atMs: builtAtMs, tag, version });
+  return `${name}@${version}`;
 }

@@ -64,15 +64,21 @@ test(
     }
     tree.write("/srv/Packages", entries.join("\n"));
 
-    for (const name of ["linux-image-generic=1", "linux-image-6.11.0-1"]) {
+    const install = async (name: string, upgrades = false): Promise<void> => {
       writeFiles(definition, { "image.yaml": `from: debian-13\npackages: [${name}]\n` });
       const edit = {
         name: "site",
         baseName: "site",
         definition: readDerivedDefinition(definition, "site", hostArchitecture),
       };
-      await editTree(workspace, { ...edit, mode: "install" }, options);
-    }
+      await editTree(workspace, { ...edit, mode: "install", upgrades }, options);
+    };
+    await install("linux-image-generic=1");
+    await install("", true);
+    assert.deepEqual(tree.list("/usr/lib/modules"), ["6.8.0-2"], "an upgrade follows the metapackage");
+    tree.write("/etc/apt/apt.conf.d/downgrades", 'APT::Get::allow-downgrades "true";\n');
+    await install("linux-image-generic=1");
+    await install("linux-image-6.11.0-1");
     assert.deepEqual(
       tree.filesBelow("/usr/lib/modules").filter((file) => file.endsWith(".ko")),
       ["ice", "nfs"].map((name) => `/usr/lib/modules/6.11.0-1/kernel/${name}.ko`),

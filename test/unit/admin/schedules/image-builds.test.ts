@@ -5,7 +5,7 @@ import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
 import { hostArchitecture } from "../../../../server/state/model/image-architecture.ts";
 import { createImageSchedules } from "../../../../server/admin/schedules/image-builds.ts";
 import { type Log, silentLog } from "../../../../server/base/lib/log.ts";
-import { writeImageVersions } from "../../../support/image-versions.ts";
+import { addVersion, writeImageVersions } from "../../../support/image-versions.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 
 const nightly = { schedule: "0 3 * * *", tag: "canary", keep: 2 };
@@ -102,4 +102,30 @@ describe("scheduled builds", () => {
     await running;
     assert.deepEqual(told, ["build debian-13 canary"]);
   });
+});
+
+it("a scheduled update also removes old versions of the bases", async (t) => {
+  const store = temporaryDirectory(t);
+  const reference = addVersion(store, "debian-13", 0, "canary");
+  addVersion(store, "work", 0, "canary", { base: { from: "debian-13", reference } });
+  const calls: unknown[] = [];
+  const tasks: (() => Promise<void>)[] = [];
+  await createImageSchedules({
+    config: { images: { work: { ...nightly, update: true } } },
+    actions: {
+      run: async (_route, { name }) => {
+        calls.push(name);
+        return { dryRun: false, lines: [], changed: [], freedBytes: 0 };
+      },
+    },
+    catalog: createImageCatalog(store),
+    build: async (_name, _tag, _signal, _architecture, update) => void calls.push(update),
+    log: silentLog,
+    schedule: (_expression, task) => {
+      tasks.push(task);
+      return { destroy: () => undefined };
+    },
+  }).start();
+  await tasks[0]?.();
+  assert.deepEqual(calls, [true, "work", "debian-13"]);
 });
