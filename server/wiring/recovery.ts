@@ -7,7 +7,7 @@ import { recoveryAuthor } from "../state/model/recovery.ts";
 import { PowerCycles, type PowerCyclesDeps } from "../nodes/recovery/power-cycles.ts";
 import { recoveryStatus } from "../nodes/recovery/findings.ts";
 import { aliveInGossip, respondingAddresses } from "../nodes/recovery/signs-of-life.ts";
-import { powerObstacle } from "../workload/slurm/drains.ts";
+import { powerObstacle } from "../workload/slurm/holds.ts";
 import { nodeStates } from "../workload/slurm/queries.ts";
 import type { Component } from "../state/host/components.ts";
 import type { Core } from "./core.ts";

@@ -283,7 +283,7 @@ export async function openBootRack(
       liveUpdates: { reported: async () => undefined },
       nextBoots: { obstacles: async () => new Map() },
       frontend: { connectionsOf: () => undefined },
-      slurm: { jobsOn: () => undefined },
+      slurm: { jobsOn: () => undefined, holdOn: () => undefined },
       nodeChecks: { reported: () => [], heard: () => undefined },
       healthDrains: { failed: async () => undefined },
     },

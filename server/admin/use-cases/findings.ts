@@ -19,6 +19,7 @@ import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
 import { rootNotes, storageFindings } from "../../state/model/storage-word.ts";
 import { serviceFindings } from "../../workload/balancer/findings.ts";
+import { slurmFindings } from "../../workload/slurm/findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Findings = FeatureFindings<UseCaseDeps>;
@@ -90,5 +91,6 @@ export const featureFindings: readonly Findings[] = [
   { why: async (why, boot, { incidents }) => withIncidentFindings(why, await incidents.of(boot.node), boot) },
   recoveryFindings,
   healthFindings,
+  slurmFindings,
   serviceFindings,
 ];

@@ -172,6 +172,10 @@ export function withSlurmJobs(
   return { ...jobs, slurmJobs, ...(jobs.drained === undefined ? {} : { settled: false }) };
 }
 
+export function slurmHoldText(hold: string): string {
+  return `stays out of service in Slurm (${hold}); Provision has not set that state, and does not lift it`;
+}
+
 export function slurmJobsText(jobs: number | "unknown"): string {
   return jobs === "unknown" ? "waiting for Slurm" : `${jobs} Slurm job${jobs === 1 ? "" : "s"} left`;
 }

@@ -38,6 +38,9 @@ export type SlurmSetup = SlurmOptions & {
   pinned?: PinnedImages;
 };
 
+/** The reason for which a node was out of service in Slurm, and whether Provision had set it. */
+export type SeenHold = { reason: string; isOwn: boolean };
+
 export const maxMungeKeyBytes = 4096;
 export const mungeKeySizes = `32 to ${maxMungeKeyBytes} bytes`;
 

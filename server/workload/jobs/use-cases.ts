@@ -1,3 +1,4 @@
+import { namesOf } from "../../../common/fold-names.ts";
 import { systemClock } from "../../base/lib/clock.ts";
 import { pacer, mapInSlices } from "../../base/lib/steps.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
@@ -13,6 +14,7 @@ import {
   checkChange,
   isRebootOverdue,
   nodeJobs,
+  slurmHoldText,
   withConnections,
   withSlurmJobs,
 } from "../../state/model/job-rules.ts";
@@ -85,6 +87,12 @@ export class JobRuleUseCases {
       const unhealthy = jobRules.of(id).unhealthy?.filter(({ check }) => check !== crashCheck) ?? [];
       return unhealthy.length === 0 ? [] : `${name}: ${unhealthyText(unhealthy)}`;
     });
+    const byHold = Map.groupBy(change.kind === "undrain" ? nodes : [], (node) =>
+      this.#deps.slurm.holdOn(node),
+    );
+    const stillHeld = [...byHold].flatMap(([hold, same]) =>
+      hold === undefined ? [] : `${namesOf(same)}: ${slurmHoldText(hold)}`,
+    );
     return {
       dryRun,
       changed: names(true),
@@ -94,7 +102,7 @@ export class JobRuleUseCases {
         message: "is not up, so it cannot receive the reboot request; power-cycle it instead",
       })),
       lines: [...(await mapInSlices(names(true), (name) => `${name}: ${text}`)), ...stillUnhealthy],
-      ...(warnings.length > 0 && { warnings }),
+      ...(warnings.length + stillHeld.length > 0 && { warnings: [...warnings, ...stillHeld] }),
     };
   }
 
@@ -145,5 +153,9 @@ export function jobsOfNode(
     frontend.connectionsOf(node.id),
   );
   if (isRebootOverdue(rules, state, systemClock.nowMs())) return { ...jobs, overdue: true };
-  return withSlurmJobs(jobs, phase === "up" ? slurm.jobsOn(node, rules) : undefined);
+  const slurmHold = slurm.holdOn(node);
+  return withSlurmJobs(
+    slurmHold === undefined ? jobs : { ...jobs, slurmHold },
+    phase === "up" ? slurm.jobsOn(node, rules) : undefined,
+  );
 }

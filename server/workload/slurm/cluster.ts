@@ -14,8 +14,8 @@ import { reservedMemory } from "../../state/model/settings/limits.ts";
 import type { PinnedImage, PinnedImages, SlurmSetup } from "../../state/model/slurm.ts";
 import type { Contribution, FileSource } from "../../nodes/overlay/files/file-sources.ts";
 import { cgroupConf } from "./conf-options.ts";
-import { isDefaultsName } from "./conf-syntax.ts";
-import { SlurmDrains } from "./drains.ts";
+import { isDefaultsName, parseConf } from "./conf-syntax.ts";
+import { type HoldStore, SlurmDrains } from "./drains.ts";
 import { externalNodeFiles } from "./external/node-files.ts";
 import { describesGpus, type GpuNode, gresConf, gresProblems, parametersWithGpus } from "./gres.ts";
 import { furtherFiles, type LastGood, readLastGood } from "./last-good.ts";
@@ -32,7 +32,7 @@ export type SlurmClusterDeps = {
   config: Config;
   headName: string;
   directory: Directory;
-  store: {
+  store: HoldStore & {
     load: () => Promise<SlurmSetup | undefined>;
     save: (setup: SlurmSetup | undefined) => Promise<void>;
   };
@@ -51,7 +51,7 @@ export class SlurmCluster {
   readonly head: { name: string; address: string };
   /** True if this machine is one of two heads. */
   readonly hasTwoHeads: boolean;
-  readonly drains = new SlurmDrains();
+  readonly drains: SlurmDrains;
   /** Why the configuration is not current. */
   confError: string | undefined;
   /** Describes the nodes that do not get the GPUs which their settings state. */
@@ -68,6 +68,7 @@ export class SlurmCluster {
 
   constructor(deps: SlurmClusterDeps) {
     this.#deps = deps;
+    this.drains = new SlurmDrains(deps.store);
     this.layout = slurmLayout(deps.config);
     this.hasTwoHeads = deps.config.isMember === true;
     this.head = { name: deps.headName, address: deps.config.address };
@@ -179,6 +180,12 @@ export class SlurmCluster {
       : { ...rules, blocked: true };
   }
 
+  /** Describes a state in Slurm that keeps jobs off the node and that Provision will not lift. */
+  holdOn(node: ClusterNode): string | undefined {
+    const hold = this.drains.holdOn(node.name);
+    return hold !== undefined && this.isMember(node) ? hold : undefined;
+  }
+
   /** Returns the Slurm jobs that a drain or reboot of the node waits for. Undefined if there are none; `unknown` until Slurm has responded. */
   jobsOn(node: ClusterNode, rules: JobRules): number | "unknown" | undefined {
     if ((rules.drained ?? rules.rebooting) === undefined || !this.isMember(node)) return undefined;
@@ -255,6 +262,7 @@ export class SlurmCluster {
   publish(configuration: LastGood): void {
     if (this.#setup === undefined || this.#setup.controller !== undefined) return;
     this.#configuration = configuration;
+    this.drains.useReturnToService(parseConf(configuration.conf).settings.get("returntoservice"));
     const key = Buffer.from(this.#setup.mungeKey, "base64");
     const compute = slurmNodeFiles(Buffer.from(configuration.conf), furtherFiles(configuration), key);
     this.#published = { compute, submit: submitFiles(compute) };

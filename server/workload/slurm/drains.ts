@@ -1,34 +1,33 @@
+import { isDeepStrictEqual } from "node:util";
+import { escapeControls } from "../../../common/escape-controls.ts";
 import { foldNames } from "../../../common/fold-names.ts";
 import { messageOf } from "../../base/lib/errors.ts";
-import { failuresText } from "../../state/model/health.ts";
 import type { JobRules } from "../../state/model/job-rules.ts";
+import type { SeenHold } from "../../state/model/slurm.ts";
 import type { RunSlurm } from "./client.ts";
+import {
+  hasPendingRequest,
+  healthPrefix,
+  type Holder,
+  holderOf,
+  isDrained,
+  isMismatch,
+  ownReason,
+  reasonArgument,
+  reasonsOf,
+  silenceReason,
+} from "./holds.ts";
 import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "./queries.ts";
 
 export type DrainedNode = { name: string; rules: JobRules; isUp: boolean };
 
-type States = ReadonlyMap<string, SlurmNodeDetails>;
+export type HoldStore = {
+  loadHolds: () => Promise<ReadonlyMap<string, SeenHold>>;
+  saveHolds: (holds: ReadonlyMap<string, SeenHold>) => Promise<void>;
+};
 
-/** Marks the drains that Provision may undo. A node that an administrator has drained in Slurm has another reason. */
-const drainReason = "provision drain or reboot";
-
-/** Marks a drain for a failed health check, which Provision may undo too. The failures follow it. */
-const healthPrefix = "provision health: ";
-
-const maxReasonLength = 200;
-
-/**
- * Slurm drains a node that registers with less hardware than slurm.conf lists, and replaces any earlier reason, including
- * Provision's. It does not undo that when the two agree again (validate_node_specs in node_mgr.c).
- */
-const mismatch =
-  /^(?:Low (?:socket\*core\*thread count|CPUs|TmpDisk|RealMemory(?: \(reported.*\))?)|gres\/\S+ count .*\(\d+ < \d+\))$/;
-
-/**
- * Without accounting, Slurm 24.11 keeps a reason after the drain, until the next job starts. If a job that is still running
- * then fails its epilog, Slurm's drain would look like Provision's. Slurm replaces only this reason (_drain_node in node_mgr.c).
- */
-const replaceableReason = "Not responding";
+/** A node with its state in Slurm. */
+type Observed = DrainedNode & { shown: SlurmNodeDetails; holder: Holder | undefined };
 
 /** Slurm is asked this often while no command waits for a drain, because a node can register at any time. */
 const idleIntervalMs = 10_000;
@@ -39,13 +38,33 @@ export class SlurmDrains {
   problem: string | undefined;
   /** A count is valid only for the rules for which it was taken. */
   #counts = new Map<string, { rules: JobRules; jobs: number }>();
-  /** The reasons of the administrator's own drains, by node, to restore one that Slurm has replaced. */
-  readonly #foreignReasons = new Map<string, string>();
+  readonly #store: HoldStore | undefined;
+  /** The holds at the last query, by node. They reveal a reason that Slurm has replaced, or that an administrator has edited. */
+  #seen = new Map<string, SeenHold>();
+  /** What the store has. Undefined until it has been read. */
+  #stored: ReadonlyMap<string, SeenHold> | undefined;
+  #keptOut = new Map<string, string>();
+  /** True with ReturnToService=2, where Slurm lifts every DOWN as soon as the node responds. */
+  #liftsDown = true;
   #idleUntilMs = -Infinity;
   /** The unhealthy nodes and their reasons at the last call. A change ends the idle time. */
   #unhealthy = "";
   #hasController = true;
   #isExternal = false;
+
+  constructor(store?: HoldStore) {
+    this.#store = store;
+  }
+
+  /** Describes a state in Slurm that keeps jobs off the node and that Provision will not lift, such as `down: bad memory`. */
+  holdOn(name: string): string | undefined {
+    return this.#keptOut.get(name);
+  }
+
+  /** Sets the controller's ReturnToService. Slurm's default is 0. */
+  useReturnToService(value: string | undefined): void {
+    this.#liftsDown = value === "2";
+  }
 
   /** Returns the number of jobs on a node that drains, or undefined if Slurm has not confirmed the drain yet. */
   jobsOn(name: string, rules: JobRules): number | undefined {
@@ -59,6 +78,9 @@ export class SlurmDrains {
     this.#isExternal = isExternal;
     this.#hasController = hasController;
     this.#counts.clear();
+    this.#keptOut.clear();
+    this.#stored = undefined;
+    this.#liftsDown &&= !isExternal;
     this.#idleUntilMs = -Infinity;
     this.problem = undefined;
   }
@@ -67,60 +89,133 @@ export class SlurmDrains {
     const draining = nodes.filter(({ rules }) => (rules.drained ?? rules.rebooting) !== undefined);
     const unhealthy = nodes.filter(({ rules }) => rules.unhealthy !== undefined);
     const before = this.#unhealthy;
-    this.#unhealthy = unhealthy.map((node) => `${node.name} ${reasonOf(node)}`).join("\n");
+    this.#unhealthy = unhealthy.map((node) => `${node.name} ${ownReason(node.rules)}`).join("\n");
     if (draining.length === 0 && this.#unhealthy === before && nowMs < this.#idleUntilMs) return;
     this.#idleUntilMs = -Infinity;
-    let states: States = await nodeStates(run);
-    await this.#keepForeignDrains(nodes, states, run);
-    const wanted = new Set([...draining, ...unhealthy]);
-    const isHeld = ({ name }: DrainedNode): boolean =>
-      isReleasable(states.get(name)) && !this.#foreignReasons.has(name);
-    // A reboot is over for Provision's rules as soon as the next boot starts, but slurmd is not running then.
-    // A node that power saving has switched off comes up only after its release.
-    const isReady = ({ name, isUp }: DrainedNode): boolean =>
-      isUp || states.get(name)?.flags.includes("powered_down") === true;
-    const released = nodes.filter((node) => isHeld(node) && !wanted.has(node) && isReady(node));
-    const isOpen = ({ name }: DrainedNode): boolean => states.has(name) && !isDrained(states.get(name));
-    const hasOldReason = (node: DrainedNode): boolean => {
-      const [shown, reason] = [firstReason(states.get(node.name) ?? {}), reasonOf(node)];
-      return (
-        isHeld(node) && shown !== reason && [shown, reason].some((each) => each.startsWith(healthPrefix))
-      );
-    };
-    const added = [...wanted].filter((node) => isOpen(node) || hasOldReason(node));
-    const { idle = [], busy = [] } = Object.groupBy(released, ({ name }) =>
-      states.get(name)?.state.startsWith("draining") === true ? "busy" : "idle",
-    );
+
+    let observed = await this.#observe(nodes, run);
+    const changing = observed.filter((node) => this.#changeOf(node).length > 0);
+    const errors: (string | undefined)[] = [];
+    for (const [values, same] of Map.groupBy(changing, (node) => this.#changeOf(node).join("\n"))) {
+      for (const { name, holder } of same) if (holder === "provision") this.#seen.delete(name);
+      errors.push(await update(run, same, values.split("\n")));
+    }
     // Only the state that is read back counts: for a node that has not registered yet, scontrol reports an error after a change.
-    const errors = [
-      // With Slurm's default ReturnToService, a node stays down after a reboot that took longer than SlurmdTimeout, unless it is resumed.
-      await update(run, idle, this.#isExternal ? "State=RESUME" : "State=UNDRAIN"),
-      await update(run, busy, "State=UNDRAIN", `Reason=${replaceableReason}`),
-    ];
-    for (const [reason, same] of Map.groupBy(added, reasonOf))
-      errors.push(await update(run, same, "State=DRAIN", `Reason=${reason}`));
-    if (released.length + added.length > 0) states = await nodeStates(run);
-    const failed = [...released.filter(isHeld), ...added.filter(isOpen)].map(({ name }) => name);
+    if (changing.length > 0) observed = await this.#observe(nodes, run);
+    const changed = new Set(changing.map(({ name }) => name));
+    const due = observed.filter((node) => this.#changeOf(node).length > 0);
+    const failed = due.map(({ name }) => name).filter((name) => changed.has(name));
     this.problem =
       failed.length === 0
         ? undefined
         : `Slurm has not changed the drain of ${foldNames(failed)}: ${errors.find(Boolean) ?? "scontrol reported no error"}`;
-    if (draining.length > 0) await this.#countJobs(draining, isOpen, run);
-    else if (failed.length === 0 && !nodes.some((node) => isHeld(node) && !wanted.has(node)))
+
+    await this.#saveHolds();
+    const open = new Set(observed.filter((node) => this.#isOpen(node)).map(({ name }) => name));
+    if (draining.length > 0) await this.#countJobs(draining, ({ name }) => open.has(name), run);
+    else if (due.length === 0 && !observed.some((node) => this.#isReleasable(node) && !wantsDrain(node)))
       this.#idleUntilMs = nowMs + idleIntervalMs;
   }
 
-  /** Remembers the drains that others have set, and gives them their reason back after a mismatch of the hardware. */
-  async #keepForeignDrains(nodes: readonly DrainedNode[], states: States, run: RunSlurm): Promise<void> {
-    for (const { name } of nodes) {
-      const node = states.get(name);
-      if (node === undefined) continue;
-      const former = this.#foreignReasons.get(name);
-      if (!isDrained(node) || hasOwnReason(node)) this.#foreignReasons.delete(name);
-      else if (!isMismatch(node)) this.#foreignReasons.set(name, firstReason(node));
-      else if (node.flags.includes("invalid_reg")) continue;
-      else if (former !== undefined) await update(run, [{ name }], "State=DRAIN", `Reason=${former}`);
+  /** Reads the nodes' states, and remembers who holds them. */
+  async #observe(nodes: readonly DrainedNode[], run: RunSlurm): Promise<Observed[]> {
+    if (this.#stored === undefined && this.#store !== undefined) {
+      this.#stored = await this.#store.loadHolds();
+      this.#seen = new Map(this.#stored);
     }
+    const states = await nodeStates(run);
+    const observed = nodes.flatMap((node): Observed[] => {
+      const shown = states.get(node.name);
+      if (shown === undefined) return [];
+      return [{ ...node, shown, holder: holderOf(shown, this.#seen.get(node.name), ownReason(node.rules)) }];
+    });
+    const before = this.#seen;
+    this.#seen = new Map();
+    this.#keptOut = new Map();
+    for (const node of observed) {
+      const hold = holdToRemember(node, before.get(node.name));
+      if (hold !== undefined) this.#seen.set(node.name, hold);
+      if (this.#staysOut(node)) this.#keptOut.set(node.name, holdText(node.shown));
+    }
+    return observed;
+  }
+
+  /** Drains must also work while the database cannot be written, so a failure is only reported, and the next call tries again. */
+  async #saveHolds(): Promise<void> {
+    if (isDeepStrictEqual(this.#seen, this.#stored)) return;
+    const holds = new Map(this.#seen);
+    try {
+      await this.#store?.saveHolds(holds);
+      this.#stored = holds;
+    } catch (error) {
+      this.problem ??= `cannot store the reasons of Slurm's drains: ${messageOf(error)}`;
+    }
+  }
+
+  /** Returns the arguments of `scontrol update` that the node needs now, or none. */
+  #changeOf(node: Observed): string[] {
+    const { shown, holder, isUp } = node;
+    if (holder === "other") return this.#protection(node);
+    if (wantsDrain(node)) {
+      const [[present = ""], reason] = [reasonsOf(shown), ownReason(node.rules)];
+      const isOutdated =
+        present !== reason && [present, reason].some((each) => each.startsWith(healthPrefix));
+      return this.#isOpen(node) || (isOutdated && this.#isReleasable(node))
+        ? ["State=DRAIN", reasonArgument(reason)]
+        : [];
+    }
+    // A reboot is over for Provision's rules as soon as the next boot starts, but slurmd is not running then.
+    // A node that power saving has switched off comes up only after its release.
+    if (!this.#isReleasable(node) || !(isUp || shown.flags.includes("powered_down"))) return [];
+    // Here Provision drains no node that is down, so Slurm has set this state during the drain, as it does in a slow reboot.
+    const wentDown = !this.#liftsDown && holder === "provision" && shown.flags.includes("down");
+    if (
+      wentDown &&
+      reasonsOf(shown)
+        .slice(1)
+        .every((each) => each === silenceReason)
+    )
+      return ["State=RESUME"];
+    // Without accounting, Slurm 24.11 keeps a reason until the next job starts. If a job that is still running then fails its epilog,
+    // Slurm's drain would look like Provision's. Slurm replaces only this reason (_drain_node in node_mgr.c).
+    return ["State=UNDRAIN", ...(shown.state.startsWith("draining") ? [reasonArgument(silenceReason)] : [])];
+  }
+
+  /** Returns the arguments that keep another party's hold, where a boot would end it or has replaced its reason. */
+  #protection(node: Observed): string[] {
+    const { name, shown, isUp } = node;
+    const reason = this.#seen.get(name)?.reason ?? shown.reason ?? "none";
+    if (this.#isOpen(node) && (wantsDrain(node) || !isUp)) return ["State=DRAIN", reasonArgument(reason)];
+    const isReplaced = isMismatch(shown) && reason !== shown.reason && !shown.flags.includes("invalid_reg");
+    return isReplaced && !this.#isExternal ? [reasonArgument(reason)] : [];
+  }
+
+  /** Returns true if Slurm can give the node a job, now or as soon as it responds. */
+  #isOpen({ shown, holder }: Observed): boolean {
+    return (
+      holder === undefined || (this.#liftsDown && !isDrained(shown) && !shown.flags.includes("reboot_issued"))
+    );
+  }
+
+  #isReleasable(node: Observed): boolean {
+    const { shown } = node;
+    return (
+      this.#isOwn(node) &&
+      isDrained(shown) &&
+      !shown.flags.includes("invalid_reg") &&
+      !hasPendingRequest(shown)
+    );
+  }
+
+  /** Provision writes the node lines of its own controller, so a mismatch there results from its own configuration. */
+  #isOwn({ holder }: Observed): boolean {
+    return holder === "provision" || (holder === "mismatch" && !this.#isExternal);
+  }
+
+  #staysOut(node: Observed): boolean {
+    const { holder, shown } = node;
+    if (holder === "other" || shown.flags.includes("invalid_reg")) return true;
+    return !this.#isOpen(node) && !(this.#isOwn(node) && isDrained(shown));
   }
 
   /** Call it after the drain, so that no job can start behind the count. A node that still `isOpen` to jobs gets no count. */
@@ -148,59 +243,30 @@ export class SlurmDrains {
   }
 }
 
-/** Returns why a node's state in Slurm forbids a power cycle. Provision's own drains, and Slurm's reactions to a silence, do not. */
-export function powerObstacle(node: SlurmNodeDetails | undefined): string | undefined {
-  if (node === undefined) return undefined;
-  const flag = node.flags.find((each) => /^(?:power(?:ed|ing)?_|reboot|maint)/.test(each));
-  if (flag !== undefined) return `its state in Slurm is ${flag}`;
-  const isClosed = isDrained(node) || node.flags.includes("down");
-  const isAutomatic = [replaceableReason, "Node unexpectedly rebooted"].includes(firstReason(node));
-  const isForeign = !hasOwnReason(node) && !isMismatch(node) && (isDrained(node) || !isAutomatic);
-  return isClosed && isForeign ? "it is drained or down in Slurm" : undefined;
+function wantsDrain({ rules }: DrainedNode): boolean {
+  return (rules.drained ?? rules.rebooting ?? rules.unhealthy) !== undefined;
 }
 
-/** A node in the state FAIL takes no jobs either, and a drain would replace that state. */
-function isDrained(node: SlurmNodeDetails | undefined): boolean {
-  return node?.flags.some((flag) => flag === "drain" || flag === "fail") === true;
+function holdToRemember({ shown, holder }: Observed, before: SeenHold | undefined): SeenHold | undefined {
+  const [first = ""] = reasonsOf(shown);
+  if (holder === "provision")
+    return first.startsWith(healthPrefix) ? { reason: first, isOwn: true } : undefined;
+  if (holder !== "other") return undefined;
+  // The drain of a pending request ends by itself, and a mismatch has replaced the reason that matters.
+  if (hasPendingRequest(shown) || (isMismatch(shown) && before?.isOwn === false)) return before;
+  return { reason: shown.reason ?? "none", isOwn: false };
 }
 
-function isReleasable(node: SlurmNodeDetails | undefined): boolean {
-  if (node === undefined || !node.flags.includes("drain") || node.flags.includes("invalid_reg")) return false;
-  return hasOwnReason(node) || isMismatch(node);
-}
-
-function hasOwnReason(node: SlurmNodeDetails): boolean {
-  const reason = firstReason(node);
-  return reason === drainReason || reason.startsWith(healthPrefix);
-}
-
-/** A check's output is reduced to characters that scontrol and sinfo pass on unchanged, and to nothing like Slurm's separator. */
-function reasonOf({ rules: { unhealthy } }: DrainedNode): string {
-  if (unhealthy === undefined) return drainReason;
-  const text = failuresText(unhealthy)
-    .replaceAll(/[^\w .,:;%/+()<>-]/g, "?")
-    .replaceAll(/ +(?=[ :])/g, "");
-  return `${healthPrefix}${text}`.slice(0, maxReasonLength).replace(/[ :]+$/, "");
-}
-
-function isMismatch(node: SlurmNodeDetails): boolean {
-  return firstReason(node)
-    .split(", ")
-    .every((part) => mismatch.test(part));
-}
-
-/** Slurm appends its own reasons, as in "bad fan : Not responding". */
-function firstReason({ reason = "none" }: Pick<SlurmNodeDetails, "reason">): string {
-  return reason.split(" : ")[0] ?? "";
+function holdText({ flags, reason = "no reason" }: SlurmNodeDetails): string {
+  return escapeControls(`${flags.filter((flag) => /^(?:down|drain|fail)$/.test(flag)).join("+")}: ${reason}`);
 }
 
 /** Returns the error of scontrol, if any. */
 async function update(
   run: RunSlurm,
-  nodes: readonly { name: string }[],
-  ...values: string[]
+  nodes: readonly DrainedNode[],
+  values: readonly string[],
 ): Promise<string | undefined> {
-  if (nodes.length === 0) return undefined;
   const names = `NodeName=${foldNames(nodes.map(({ name }) => name))}`;
   return await run("scontrol", "update", names, ...values).then(() => undefined, messageOf);
 }

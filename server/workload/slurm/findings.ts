@@ -1,3 +1,5 @@
+import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
+import { slurmHoldText } from "../../state/model/job-rules.ts";
 import type { SlurmCluster } from "./cluster.ts";
 import type { SlurmSupervisor } from "./supervisor.ts";
 
@@ -16,3 +18,10 @@ export function slurmStatus(
     ? { state: "degraded", detail: `jobs start, but accounting is not running: ${accounting.detail}` }
     : { detail };
 }
+
+export const slurmFindings: FeatureFindings<{ slurm: SlurmCluster }> = {
+  why: (why, { node }, { slurm }) => {
+    const hold = slurm.holdOn(node);
+    return hold === undefined ? why : withFindings(why, [`it ${slurmHoldText(hold)}`]);
+  },
+};

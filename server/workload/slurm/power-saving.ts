@@ -3,6 +3,7 @@ import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { PowerResult } from "../../state/model/responses/power.ts";
 import type { RunSlurm } from "./client.ts";
+import { holderOf, powerFailureReason, reasonArgument, reasonSeparator } from "./holds.ts";
 import { nodeStates, type SlurmNodeDetails } from "./queries.ts";
 
 /** Switches one node through its BMC. */
@@ -17,9 +18,6 @@ type Deps = { run: RunSlurm; switchPower: SwitchPower; log: Log };
 type Wanted = "on" | "off";
 
 const intervalMs = 3000;
-
-/** All users can read this reason, so it does not quote the BMC. */
-const failureReason = "provision: cannot power on";
 
 /**
  * Switches nodes off and on when Slurm's power saving wants it. It follows Slurm's states instead of its calls of SuspendProgram
@@ -80,8 +78,8 @@ export class PowerSaving {
     // A BMC can fail after it has started the machine, and a job may run there by now.
     if (wanted === "off" || this.#wanted?.get(name) !== "on") return;
     // Slurm then requeues the node's batch jobs. If this command fails, it does the same after ResumeTimeout.
-    await run("scontrol", "update", `NodeName=${name}`, "State=DOWN", `Reason=${failureReason}`).catch(
-      (cause: unknown) => log.warn({ node: name, error: messageOf(cause) }, "cannot mark a Slurm node down"),
+    await markDown(run, name).catch((cause: unknown) =>
+      log.warn({ node: name, error: messageOf(cause) }, "cannot mark a Slurm node down"),
     );
   }
 
@@ -95,6 +93,20 @@ export class PowerSaving {
     // The machine was on already. Slurm accepts only a boot that began after its request (waiting_for_node_boot in node_mgr.c).
     return (await switchPower(name, "cycle", signal)).error;
   }
+}
+
+/** The reason of an earlier drain stays in front, because it shows who may lift that drain. */
+async function markDown(run: RunSlurm, name: string): Promise<void> {
+  const node = (await nodeStates(run)).get(name);
+  if (node === undefined || node.flags.includes("down")) return;
+  const earlier = holderOf(node) === undefined ? [] : [node.reason ?? "none"];
+  await run(
+    "scontrol",
+    "update",
+    `NodeName=${name}`,
+    "State=DOWN",
+    reasonArgument([...earlier, powerFailureReason].join(reasonSeparator)),
+  );
 }
 
 function wantedOf(node: SlurmNodeDetails | undefined): Wanted | undefined {

@@ -20,6 +20,7 @@ import {
   leftText,
   reportFallbacks,
   reportRollout,
+  reportSlurmHolds,
 } from "./rollout-report.ts";
 import { namesOf } from "../../../../common/fold-names.ts";
 
@@ -118,6 +119,9 @@ async function rollOut(run: Run<Options>, head: HeadClient, range: string, batch
   }
   if (!json) reportChange(run, verb, answer);
   const rollout = answer.rollout && (await followRollout(run, head, answer.rollout));
+  // The range no longer resolves if one of its nodes has been removed during the rollout.
+  if (!json)
+    reportSlurmHolds(run.terminal, await head.list("GET /api/v1/job-rules", { range }).catch(() => []));
   if (json) {
     const nodes = await head.list("GET /api/v1/job-rules", { range });
     run.json({ ...answer, running: true, nodes, rebooted: rollout?.healthy ?? [], rollout });
@@ -164,6 +168,7 @@ async function waitUntilUp(
       fallback === undefined ? [] : { name, reason: fallback },
     ),
   );
+  reportSlurmHolds(terminal, rebooted);
   if (spared !== undefined) terminal.err(`not rebooted because the reboot was cancelled: ${namesOf(spared)}`);
   if (left !== undefined) terminal.err(`reboot not finished: ${leftText(left)}\ntry: ${advice(left)}`);
   return answer.failed.length === 0 && rebooted.length === ordered.size ? 0 : 1;

@@ -1,6 +1,12 @@
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { foldNames, namesOf } from "../../../../common/fold-names.ts";
-import { connectionsText, fallbackText, rebootText, slurmJobsText } from "../../../state/model/job-rules.ts";
+import {
+  connectionsText,
+  fallbackText,
+  rebootText,
+  slurmHoldText,
+  slurmJobsText,
+} from "../../../state/model/job-rules.ts";
 import type { RolloutFailure, RolloutResponse } from "../../../state/model/responses/rollouts.ts";
 import type { HeadClient } from "../../client.ts";
 import { followOnHead } from "../../follow.ts";
@@ -30,6 +36,12 @@ export function leftText(left: readonly JobStatus[]): string {
 export function reportFallbacks(terminal: Terminal, fallbacks: RolloutResponse["fallbacks"]): void {
   for (const [reason, nodes] of Map.groupBy(fallbacks, (each) => each.reason))
     terminal.err(escapeControls(`${namesOf(nodes)}: ${fallbackText(reason)}`));
+}
+
+/** Prints which nodes Slurm gives no jobs after their reboot. */
+export function reportSlurmHolds(terminal: Terminal, nodes: readonly JobStatus[]): void {
+  for (const [hold, same] of Map.groupBy(nodes, ({ slurmHold }) => slurmHold))
+    if (hold !== undefined) terminal.err(escapeControls(`${namesOf(same)}: ${slurmHoldText(hold)}`));
 }
 
 /** Prints progress until the rollout ends or `--timeout` expires. The rollout itself runs on the head. @returns its last state */

@@ -45,6 +45,9 @@ export const nodeJobs = z.strictObject({
     .union([number, z.literal("unknown")])
     .exactOptional()
     .describe("The Slurm jobs that a drain or reboot waits for; `unknown` until Slurm has responded."),
+  slurmHold: text
+    .exactOptional()
+    .describe("A state in Slurm that Provision has not set and will not lift, with its reason."),
   overdue: z.literal(true).exactOptional().describe("Set if the node has not come back from its reboot."),
   reboot: rebootReportSchema.exactOptional().describe("The progress of a reboot that the node acknowledged."),
 });

@@ -150,6 +150,7 @@ export class ExternalController {
     const version = facts.settings.get("SLURM_VERSION") ?? "";
     const unlisted = nodes.filter(({ name }) => !facts.nodes.has(name)).map(({ name }) => name);
     this.nodeProblem = unlisted.length > 0 ? unlistedText(unlisted) : this.#newerImage(images, version);
+    cluster.drains.useReturnToService(facts.settings.get("ReturnToService"));
     await cluster.drains.apply(nodes, run, performance.now());
     this.#status = { running: true, detail: `slurmctld ${version} on ${controller}` };
   }

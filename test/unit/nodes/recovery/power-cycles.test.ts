@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { powerObstacle } from "../../../../server/workload/slurm/drains.ts";
+import { powerObstacle } from "../../../../server/workload/slurm/holds.ts";
 import { inventoryCommands } from "../../../support/inventory.ts";
 import { recoveryScene } from "../../../support/recovery-scene.ts";
 

@@ -1,34 +1,59 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { JobRules } from "../../../../server/state/model/job-rules.ts";
-import { expandHostList } from "../../../../server/workload/slurm/conf-syntax.ts";
-import { type DrainedNode, SlurmDrains } from "../../../../server/workload/slurm/drains.ts";
+import type { SeenHold } from "../../../../server/state/model/slurm.ts";
+import { type DrainedNode, type HoldStore, SlurmDrains } from "../../../../server/workload/slurm/drains.ts";
+import { SlurmStates } from "../../../support/slurm-states.ts";
 
 const drain = { atMs: 1, by: "root", evicts: false };
 const ours = "provision drain or reboot";
 const node = (name: string, rules: JobRules = {}, isUp = true): DrainedNode => ({ name, rules, isUp });
 
 /** Stands in for Slurm. Each node is "FLAGS|REASON", as sinfo prints it. test/boot/one-core/slurm-jobs.full.test.ts uses the real one. */
-function slurmWith(nodes: Record<string, string>, squeue = "") {
-  const drains = new SlurmDrains();
-  const slurm = { drains, nodes, commands: [] as string[], ignoresUpdates: false, nowMs: 0, apply };
+function slurmWith(
+  nodes: Record<string, string>,
+  squeue = "",
+  { isExternal = false, returnToService = "2" } = {},
+) {
+  const states = new SlurmStates(nodes);
+  let stored: ReadonlyMap<string, SeenHold> = new Map();
+  const store: HoldStore = {
+    loadHolds: async () => stored,
+    saveHolds: async (holds) => void (stored = holds),
+  };
+  const startHead = (): SlurmDrains => {
+    const drains = new SlurmDrains(store);
+    drains.reset({ hasController: true, isExternal });
+    drains.useReturnToService(returnToService);
+    return drains;
+  };
+  const slurm = {
+    drains: startHead(),
+    states,
+    store,
+    nodes,
+    commands: [] as string[],
+    ignoresUpdates: false,
+    nowMs: 0,
+    apply,
+    restart,
+  };
+  /** Restarts the head, which then applies these rules to n1. */
+  function restart(rules: JobRules = {}, isUp = true): Promise<string[]> {
+    slurm.drains = startHead();
+    return apply(node("n1", rules, isUp));
+  }
   const run = async (command: string, ...args: string[]): Promise<string> => {
     slurm.commands.push([command, ...args].join(" "));
     if (command === "squeue") return squeue;
-    if (command === "sinfo")
-      return Object.entries(nodes)
-        .map(([name, state]) => `${name}|-|${state}`)
-        .join("\n");
-    const [names = "", state, reason] = args.slice(1).map((each) => each.split("=")[1]);
-    if (command === "scontrol" && !slurm.ignoresUpdates)
-      for (const name of expandHostList(names))
-        nodes[name] = state === "DRAIN" ? `idle+drain|${reason}` : "idle|none";
+    if (command === "sinfo") return states.sinfo();
+    if (command === "scontrol" && !slurm.ignoresUpdates) states.update(...args);
     return "";
   };
   /** Returns the commands that change something. */
   async function apply(...wanted: DrainedNode[]): Promise<string[]> {
     slurm.commands = [];
-    await drains.apply(wanted, run, slurm.nowMs);
+    await slurm.drains.apply(wanted, run, slurm.nowMs);
     return slurm.commands.filter((line) => !/^(?:sinfo|squeue)/.test(line));
   }
   return slurm;
@@ -151,7 +176,7 @@ it("drains an unhealthy node with its reason, keeps the reason current, and rele
   assert.equal(slurm.nodes["n1"], `idle+drain|${ours}`);
   await slurm.apply(node("n1", failing("again")));
   await slurm.apply(node("n1"));
-  assert.equal(slurm.nodes["n1"], "idle|none");
+  assert.match(slurm.nodes["n1"] ?? "", /^idle\|/);
 });
 
 it("neither replaces nor releases an administrator's drain of an unhealthy node", async () => {
@@ -170,4 +195,120 @@ it("passes a check's output to Slurm as plain text of limited length", async () 
   );
   slurm.nowMs += 10_000;
   assert.deepEqual(await slurm.apply(unhealthy), []);
+});
+
+const controllers = [false, true].flatMap((isExternal) =>
+  ["0", "1", "2"].map((returnToService) => ({ isExternal, returnToService })),
+);
+const allRules: JobRules[] = [{ drained: drain }, { rebooting: drain }, failing("stopped")];
+
+for (const controller of controllers) {
+  const { isExternal, returnToService } = controller;
+  const where = `${isExternal ? "an existing" : "its own"} controller with ReturnToService=${returnToService}`;
+
+  it(`keeps an administrator's state through a drain, a boot and restarts of the head, in ${where}`, async () => {
+    const cases = allRules.flatMap((rules) =>
+      ["DOWN", "DRAIN", "FAIL"].flatMap((state) =>
+        [true, false].map((isFirst) => ({ rules, state, isFirst })),
+      ),
+    );
+    for (const { rules, state, isFirst } of cases) {
+      const slurm = slurmWith({ n1: "idle|none" }, "", controller);
+      if (!isFirst) await slurm.restart(rules);
+      slurm.states.update("NodeName=n1", `State=${state}`, 'Reason="bad : DIMM "A1""');
+      await slurm.restart(rules);
+      if (rules.unhealthy === undefined) assert.equal(slurm.drains.jobsOn("n1", rules), 0);
+      slurm.states.timeOut("n1");
+      await slurm.restart({}, false);
+      slurm.states.boot("n1", returnToService);
+      assert.deepEqual(await slurm.restart(), []);
+      const kept = state === "DOWN" && returnToService === "2" ? "drain" : state.toLowerCase();
+      assert.match(slurm.drains.holdOn("n1") ?? "", new RegExp(`${kept}.*: bad : DIMM "A1"`));
+    }
+  });
+
+  it(`returns a node to service after a slow reboot, in ${where}`, async () => {
+    for (const rules of allRules) {
+      const slurm = slurmWith({ n1: "idle|none" }, "", controller);
+      await slurm.restart(rules);
+      slurm.states.timeOut("n1");
+      await slurm.restart({}, false);
+      slurm.states.boot("n1", returnToService);
+      await slurm.restart();
+      assert.match(slurm.nodes["n1"] ?? "", /^idle\|/);
+      assert.equal(slurm.drains.holdOn("n1"), undefined);
+    }
+  });
+
+  it(`leaves it to Slurm whether a node returns that was silent before the drain, in ${where}`, async () => {
+    for (const staleReason of ["none", ours, "repaired fan"]) {
+      const slurm = slurmWith({ n1: `idle|${staleReason}` }, "", controller);
+      slurm.states.timeOut("n1");
+      await slurm.restart({ drained: drain }, false);
+      slurm.states.boot("n1", returnToService);
+      assert.match(slurm.nodes["n1"] ?? "", /^(?:down|idle\+drain)\|/);
+      await slurm.restart();
+      assert.match(slurm.nodes["n1"] ?? "", returnToService === "2" ? /^idle\|/ : /^down\|/);
+      assert.equal(slurm.drains.holdOn("n1") === undefined, returnToService === "2");
+    }
+  });
+
+  it(`keeps a state whose reason a mismatch has replaced while the head restarts, in ${where}`, async () => {
+    for (const state of [
+      "down|bad fan",
+      "idle+drain|bad fan",
+      "idle+fail|bad fan",
+      "down|none",
+      "idle+drain|none",
+    ]) {
+      const slurm = slurmWith({ n1: state }, "", controller);
+      await slurm.restart({}, false);
+      for (const lack of ["Low CPUs", undefined]) {
+        slurm.states.boot("n1", returnToService, lack);
+        await slurm.restart();
+      }
+      assert.match(slurm.nodes["n1"] ?? "", state.includes("fail") ? /fail/ : /down|drain/);
+      assert.equal(slurm.nodes["n1"]?.split("|")[1], isExternal ? "Low CPUs" : state.split("|")[1]);
+      assert.equal(slurm.drains.problem, undefined);
+    }
+  });
+}
+
+it("leaves a drain to the administrator who has added to its reason", async () => {
+  for (const rules of allRules) {
+    for (const addition of [" : ticket 12", ", replace on Monday"]) {
+      const slurm = slurmWith({ n1: "idle|none" });
+      await slurm.restart(rules);
+      slurm.nodes["n1"] += addition;
+      assert.deepEqual([await slurm.restart(rules), await slurm.restart()], [[], []]);
+    }
+  }
+});
+
+it("lifts neither an existing controller's drain for a mismatch, nor the drain of a pending request", async () => {
+  for (const state of [
+    "idle+drain|Low CPUs",
+    `mixed+drain+reboot_requested|${ours}`,
+    `down+drain+reboot_issued|${ours} : reboot issued`,
+    `mixed+drain+power_down|${ours}`,
+  ])
+    assert.deepEqual(
+      await slurmWith({ n1: state }, "", { isExternal: true, returnToService: "0" }).restart(),
+      [],
+    );
+});
+
+it("drains a node that the administrator resumes during Provision's drain", async () => {
+  const slurm = slurmWith({ n1: "down|bad memory" }, "", { returnToService: "0" });
+  await slurm.restart({ drained: drain });
+  slurm.states.update("NodeName=n1", "State=RESUME");
+  await slurm.restart({ drained: drain });
+  assert.equal(slurm.nodes["n1"], `idle+drain|${ours}`);
+});
+
+it("drains nodes while the database cannot be written", async () => {
+  const slurm = slurmWith({ n1: "idle|none" });
+  slurm.store.saveHolds = () => Promise.reject(new Error("disk full"));
+  await slurm.apply(node("n1", failing("stopped")));
+  assert.match(`${slurm.nodes["n1"]} ${slurm.drains.problem}`, /^idle\+drain.*disk full$/);
 });

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { PowerSaving, type SwitchPower } from "../../../../server/workload/slurm/power-saving.ts";
+import { SlurmStates } from "../../../support/slurm-states.ts";
 
 type Result = Awaited<ReturnType<SwitchPower>>;
 
@@ -76,4 +77,19 @@ test("powering on waits for a slow power-off", async () => {
   off.resolve({ changed: true });
   await shows(waking);
   assert.deepEqual(calls, ["off", "on"]);
+});
+
+test("a failure to power on keeps the reason of a drain", async () => {
+  const states = new SlurmStates({ n1: "idle+drain+powering_up|bad fan" });
+  const saving = new PowerSaving({
+    run: async (command, ...args) => {
+      if (command === "scontrol") states.update(...args);
+      return states.sinfo();
+    },
+    switchPower: async () => ({ changed: false, error: "no response" }),
+    log: silentLog,
+  });
+  await saving.apply([{ name: "n1" }], 0);
+  await settle();
+  assert.equal(states.nodes["n1"], "down+drain+powering_up|bad fan : provision: cannot power on");
 });
