@@ -175,6 +175,15 @@ groups:
           summary: "{{ $value }} silent nodes will not return by themselves ({{ $labels.state }})"
           description: Run provision status, and provision why for one of the nodes.
 
+      - alert: ProvisionImageOutdated
+        expr: provision_image_outdated{reason="old"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The image {{ $labels.image }}@{{ $labels.version }} is in use and has old packages"
+          description: Run provision list-images for the next step of the update.
+
       - alert: ProvisionDhcpPoolNearlyFull
         expr: provision_dhcp_pool_used_addresses / provision_dhcp_pool_addresses > 0.9
         for: 10m

@@ -32,7 +32,7 @@ function firing(...alerts: string[]): object {
 }
 
 test("promtool accepts the metrics and rules, every alert fires for its fault, and every panel has data", async (t) => {
-  const { core } = await serveApi(t);
+  const { core } = await serveApi(t, "imageMaxAgeDays: 0\n");
   await core.useCases.metrics.start();
   const healthy = await core.useCases.metrics.scrape();
   await fillMetrics(core);
@@ -72,6 +72,7 @@ test("promtool accepts the metrics and rules, every alert fires for its fault, a
       'provision_node_unhealthy{node="n1",check="gpus"} 1\nprovision_component_up{component="health"} 0',
       ["NodeUnhealthy"],
     ],
+    ['provision_image_outdated{image="work",reason="old"} 1', ["ImageOutdated"]],
     ["up 0", ["HeadUnreachable"]],
     ['provision_component_up{component="schedules"} 0', ["ScheduledTaskFailed"]],
     ['provision_component_up{component="caches"} 0\nprovision_rack_cache_up{cache="a"} 0', ["RackCacheDown"]],

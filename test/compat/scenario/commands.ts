@@ -127,6 +127,9 @@ const withoutHead: Step[] = [
 
   cli(`build-image busybox --force ${imageFlags} --dry-run --json`),
   fails(cli("build-image missing --dry-run")),
+  cli("build-image busybox --update --tag canary --dry-run --json"),
+  cli(`diff-images base base@${versions[1]} --architecture amd64 --image-store ${root}/images --json`),
+  fails(cli("diff-images base missing")),
   fails(cli("build-image busybox --architecture sparc")),
   cli(`import-image other ${root}/shared --definition busybox ${imageFlags} --dry-run --json`),
   fails(cli("import-image 'Bad Name' shared --dry-run")),

@@ -36,7 +36,8 @@ ipv6: { address: "fd77::1", dns: ["fd77::53"] }
 unknownMachines: wait
 image: base
 images:
-  busybox: { schedule: "0 3 29 2 *", tag: nightly, keep: 2 }
+  busybox: { schedule: "0 3 29 2 *", tag: nightly, keep: 2, update: true }
+imageMaxAgeDays: 0
 imageStore: ${root}/images
 stateDirectory: ${root}/state
 socket: ${socket}
