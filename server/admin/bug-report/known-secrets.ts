@@ -1,8 +1,11 @@
 import { readFileSync } from "node:fs";
+import { release } from "node:os";
 import { AppError, errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import { createImageCatalog } from "../../nodes/image/versions.ts";
 import type { Config } from "../../state/config/config.ts";
 import { parseConfigYaml } from "../../state/config/syntax.ts";
+import { imageArchitectures } from "../../state/model/image-architecture.ts";
+import { referenceOf } from "../../state/model/image.ts";
 import { collectHeadFiles } from "../../state/store/backups/collect.ts";
 import { bulkDirectories, sitePlaces } from "../../state/store/head-files.ts";
 import { secretsInArguments } from "./kernel-arguments.ts";
@@ -30,6 +33,7 @@ class Texts {
         this.addContent(text, secretsInArguments);
       else if (isPublicValue(path, text)) this.#addPublic(text);
       else this.addContent(text);
+      if (key === "reference" && isPublicValue(path, text)) this.addNames([text]);
       if (secretKey.test(key)) this.#secret.add(text);
       if (key === "base64") this.addContent(Buffer.from(text, "base64").toString());
       return text;
@@ -39,6 +43,11 @@ class Texts {
 
   addContent(content: string, partsOf = fragmentsOf): void {
     for (const fragment of partsOf(content)) this.#suspected.add(fragment);
+  }
+
+  /** Adds names that every report needs. They stay visible although a private file, such as Slurm's last good state, has them too. */
+  addNames(names: readonly string[]): void {
+    for (const name of names) for (const part of [name, ...name.split("@")]) this.#public.add(part);
   }
 
   /** A public value can contain a secret, as a URL can contain a password. */
@@ -81,8 +90,11 @@ export async function readKnownSecrets(
     if (errnoOf(error) === "EACCES") throw needsRoot(config.stateDirectory);
     gap = `cannot read the database: ${messageOf(error)}`;
   }
-  for (const { kernelArguments } of createImageCatalog(config.imageStore).list())
-    texts.addContent(kernelArguments.join(" "), secretsInArguments);
+  for (const image of createImageCatalog(config.imageStore).list()) {
+    texts.addContent(image.kernelArguments.join(" "), secretsInArguments);
+    texts.addNames([referenceOf(image), image.root, image.kernelVersion]);
+  }
+  texts.addNames([...imageArchitectures, release()]);
   const directories = new Set([
     config.stateDirectory,
     config.slurmDirectory,

@@ -92,7 +92,8 @@ function linesOf(content: string): string[] {
   return content.split(/[\r\n\0]+/).map((line) => line.trim());
 }
 
-/** Returns true for a path, an address, or a short word or name without digits. */
+/** Returns true for a path, an address, a systemd unit, or a short word or name without digits. */
 function isOrdinary(word: string): boolean {
+  if (/^[A-Za-z][\w.-]*\.(?:service|socket|target|timer|mount|slice)$/.test(word)) return true;
   return /^(?:\/[\w./-]*|[\d./-]*[./-][\d./-]*|[A-Za-z][a-z._-]{0,14})$/.test(word);
 }

@@ -220,3 +220,27 @@ test("the copy of the database has no name while it is read, so a kill does not 
   });
   assert.deepEqual(new Set([...copies].map((path) => path.endsWith(" (deleted)"))), new Set([true]));
 });
+
+test("versions, architectures and units stay visible although private texts name them", async (t) => {
+  const head = offlineHead(t);
+  await head.run(
+    "add-node",
+    "n1",
+    "--setting",
+    "variables.cpu=amd64",
+    "--setting",
+    "healthChecks.a.command=systemctl is-active site-setup.service",
+  );
+  const reference = "debian-13@20270102-3f9a1c04";
+  editDatabase(head.database, `INSERT INTO settings VALUES ('pins', '${JSON.stringify({ reference })}')`);
+  mkdirSync(join(head.state, "slurm"), { recursive: true });
+  const lastGood = JSON.stringify({
+    conf: "Zq7xhidden",
+    image: { description: `slurmctld from ${reference}` },
+  });
+  writeFileSync(join(head.state, "slurm/last-good.json"), lastGood, { mode: 0o600 });
+  const line = `site-setup.service has failed with ${reference} on amd64`;
+  const { all } = await report(t, head.config, `${line}\nZq7xhidden\n`);
+  assert.ok(all.includes(line));
+  assert.ok(!all.includes("Zq7xhidden"));
+});
