@@ -119,12 +119,19 @@ export function tftpComponent(core: Core, log: Log): Component {
         : tracker.firmwareOf(node, machine.mac);
     },
     openLoader: shareOpens((path) => openLoader(placesOfLoader(path, directories(path))), monotonicClock),
-    openSignedLoader: (name, image = catalog.find(config.image, "amd64")) =>
-      openLoader(
+    openSignedLoader: (name, own, node) => {
+      const program = node && core.oneTimeBoots.pendingProgram(node);
+      const forProgram =
+        program === undefined
+          ? undefined
+          : signedLoaders.imageFor(program, directories(name), own, catalog.list());
+      const image = forProgram ?? own ?? catalog.find(config.image, "amd64");
+      return openLoader(
         image === undefined
           ? placesOfLoader(name, directories(name))
           : signedLoaders.placesOf(name, directories(name), image),
-      ),
+      );
+    },
     openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), monotonicClock),
     fromBytes: fileInMemory,
     initrds: core.initrds,

@@ -192,19 +192,26 @@ export function readOwnPath(path: string): OwnPath | undefined {
 /**
  * A file of the one-time boot with the ID `id`. Number 0 is the program, and the initrds follow. A request for `start` uses up the order.
  * So does one for `last`, which PXELINUX loads last: padding after the initrds, or the program if there are none.
+ * cloud-init's NoCloud source appends names to the answer file's URL: `user-data` is that file, and `companion` is one of the others.
  */
-export type OneTimePath = { machine?: BootIdentity; id: string; file: number | "start" | "last" | "answer" };
+export type OneTimePath = {
+  machine?: BootIdentity;
+  id: string;
+  file: number | "start" | "last" | "answer";
+  companion?: string;
+};
 
 const oneTimePath =
-  /^\/*boot\/(?:(?<machine>[^/]{12,81})\/)?once\/(?<id>[0-9a-f]{32})\/(?<file>\d|start|last|answer)$/;
+  /^\/*boot\/(?:(?<machine>[^/]{12,81})\/)?once\/(?<id>[0-9a-f]{32})\/(?<file>\d|start|last|answer)(?:(?<=answer)\/?(?:user-data|(?<companion>meta-data|vendor-data|network-config)))?$/;
 
 /** Parses `boot/[IDENTITY/]once/ID/FILE`. Returns undefined for any other path. */
 export function readOneTimePath(path: string): OneTimePath | undefined {
-  const { id, file = "", machine: segment = "" } = oneTimePath.exec(path)?.groups ?? {};
+  const { id, file = "", companion, machine: segment = "" } = oneTimePath.exec(path)?.groups ?? {};
   if (id === undefined) return undefined;
   const machine = readIdentity(segment);
   return {
     ...(machine && { machine }),
+    ...(companion !== undefined && { companion }),
     id,
     file: file.length === 1 ? Number(file) : (file as OneTimePath["file"]),
   };

@@ -56,6 +56,12 @@ export class OneTimeBoots {
     return order?.state === "pending" ? order : undefined;
   }
 
+  /** Returns the path of the program that the node's next network boot starts. */
+  pendingProgram(node: ClusterNode): string | undefined {
+    const order = this.pending(node);
+    return order && this.#deps.oneTimeFiles.pathOf(order.program.sha256);
+  }
+
   /** Ends a started order, because the node has requested another boot script. */
   noteNextBoot(node: ClusterNode, caller: Caller): void {
     const order = this.#deps.oneTimeOrders.of(node.id);
@@ -79,13 +85,20 @@ export class OneTimeBoots {
   }
 
   /** Resolves a request for a file of an order. With `isProbe`, it starts nothing. @throws AppError "not-found" or "forbidden" */
-  async open({ machine, id, file }: OneTimePath, address: string, isProbe = false): Promise<OneTimeFile> {
+  async open(
+    { machine, id, file, companion }: OneTimePath,
+    address: string,
+    isProbe = false,
+  ): Promise<OneTimeFile> {
     const { access, bootQueue, oneTimeFiles } = this.#deps;
     const { node, order } = this.#find(id);
     const caller = { address, ...(machine && { mac: machine.mac }) };
     access.requireAddress(node, caller, "kernel");
     if (file === "answer") {
       if (order.state !== "started" || order.answerFile === undefined) throw noSuchFile();
+      // cloud-init needs the metadata, and retries the optional files for some seconds if they are missing.
+      if (companion !== undefined)
+        return { text: companion === "meta-data" ? `instance-id: provision-${node.machineId}\n` : "" };
       const onSent = (): void => this.record(node, "answered", `fetched the answer file ${order.answerFile}`);
       return { path: oneTimeFiles.answerPathOf(id), onProgress: () => undefined, onSent };
     }

@@ -24,6 +24,25 @@ export class SignedLoaders {
     return [...places.filter((_, at) => isFirst[at]), ...places.filter((_, at) => !isFirst[at])];
   }
 
+  /**
+   * Returns the image to pass to `placesOf` for a one-time program, or undefined if no shim that the head can serve trusts the program.
+   * The node's own image is preferred, because only its shim can also start the normal boot after a failure.
+   */
+  imageFor(
+    program: string,
+    directories: readonly string[],
+    own: ImageVersion | undefined,
+    all: readonly ImageVersion[],
+  ): ImageVersion | undefined {
+    const others = all
+      .filter(({ architecture }) => architecture === "amd64")
+      .map((image) => ({ ...image, kernel: program }));
+    return [own ?? [], others].flat().find((image) => {
+      const served = this.placesOf(shim.x64, directories, image).map(pathOf).find(existsSync);
+      return served !== undefined && this.trusts(served, program);
+    });
+  }
+
   /** Returns false also if one of the files cannot be read. */
   trusts(shimPath: string, kernel: string): boolean {
     const times = orUndefined(() => [shimPath, kernel].map((path) => statSync(path).ctimeMs));

@@ -5,6 +5,7 @@ import { messageOf } from "../../base/lib/errors.ts";
 import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../state/model/boot-identity.ts";
 import type { ImageCatalog, ImageVersion } from "../../state/model/image.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
 import type { Booting } from "./create.ts";
 import type { Asker } from "./boot-script.ts";
 import { bootOf, type BootOfDeps, type FileRequest, imageOf } from "./boot-of.ts";
@@ -31,7 +32,11 @@ export type TftpFilesDeps<File> = Booting &
     /** Opens a file in one of the directories that hold boot loaders. Paths cannot leave those directories. */
     openLoader: (path: string) => Promise<File | undefined>;
     /** Like `openLoader` for shim and its GRUB, but chooses those that suit the image, or else the default image. */
-    openSignedLoader: (name: string, image: ImageVersion | undefined) => Promise<File | undefined>;
+    openSignedLoader: (
+      name: string,
+      image: ImageVersion | undefined,
+      node: ClusterNode | undefined,
+    ) => Promise<File | undefined>;
     /** Opens an image file by its absolute path. It must call `onProgress` as the client downloads the file. */
     openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
     fromBytes: (bytes: Uint8Array | Rope) => File;
@@ -145,7 +150,7 @@ class Files<File> {
     const node = nodeOfIdentity(machine, directory);
     const isSigned = name === shim.x64 || name === shim.x64Grub;
     const image = isSigned && node !== undefined ? bootPlans.planOf(node, "amd64").image : undefined;
-    const file = await (isSigned ? openSignedLoader(name, image) : openLoader(name));
+    const file = await (isSigned ? openSignedLoader(name, image, node) : openLoader(name));
     // Loaders also request optional files, such as shim's revocation lists. Only a missing loader is recorded as an error.
     if (file === undefined && loaderFiles().includes(name)) {
       this.#refuse(subjectOf(machine.mac, node), "loader", `the boot loader ${name} is missing`);

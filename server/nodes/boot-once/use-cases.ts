@@ -8,7 +8,6 @@ import { pacer } from "../../base/lib/steps.ts";
 import type { BootUrls } from "../../netboot/boot/boot-urls.ts";
 import type { OneTimeBoots } from "../../netboot/boot/one-time-boots.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
-import type { LoaderKind } from "../../state/model/arch.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { nodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -27,19 +26,17 @@ import type {
 } from "../../state/model/responses/one-time-boots.ts";
 import type { OneTimeOrders } from "../../state/store/one-time-orders.ts";
 import type { WipeOrders } from "../../state/store/wipe-orders.ts";
-import type { OneTimeFiles } from "./files.ts";
 import { compileOrder, refusal } from "./render.ts";
 import type { OrderRequest, UploadRequest } from "./requests.ts";
+import { type ShimDeps, shimWarnings } from "./shim-warnings.ts";
 
-type Deps = {
+type Deps = ShimDeps & {
   directory: Directory;
   tracker: Tracker;
   urls: BootUrls;
   oneTimeOrders: OneTimeOrders;
-  oneTimeFiles: OneTimeFiles;
   oneTimeBoots: OneTimeBoots;
   wipeOrders: WipeOrders;
-  loaderFor: (node: ClusterNode) => LoaderKind;
   templateView: (node: ClusterNode) => object;
 };
 
@@ -198,16 +195,11 @@ export class BootOnceUseCases {
   }
 
   #warnings(planned: readonly Planned[]): string[] {
-    const warning = (applies: (each: Planned) => boolean, text: string): string[] => {
-      const nodes = planned.filter(applies).map(({ node }) => node);
-      return nodes.length === 0 ? [] : [`${namesOf(nodes)}: ${text}`];
-    };
+    const nodes = planned.map(({ node }) => node);
+    const open = nodes.filter((node) => this.#isOpen(node));
     return [
-      ...warning(({ node }) => this.#isOpen(node), "this replaces an earlier order"),
-      ...warning(
-        ({ node, order }) => this.#deps.loaderFor(node) === "shim" && order.format.efi?.isSigned !== true,
-        "the program is not signed, so it cannot start while Secure Boot is on",
-      ),
+      ...(open.length === 0 ? [] : [`${namesOf(open)}: this replaces an earlier order`]),
+      ...(planned[0] === undefined ? [] : shimWarnings(this.#deps, nodes, planned[0].order)),
     ];
   }
 

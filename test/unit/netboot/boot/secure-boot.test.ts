@@ -99,3 +99,17 @@ test("TFTP looks for a node's shim and signed GRUB in its image", async (t) => {
     assert.equal(await open(`${loaders}/${name}`), `${name} for ${image.root}`);
   assert.equal(await open(`${loaders}/grubnetx64.efi`), "GRUB");
 });
+
+test("a one-time program gets the shim of the image that trusts it", (t) => {
+  const [own, other] = ["Rocky", "Ubuntu"].map((name) => {
+    const [{ shim, kernel }, tree] = [distribution(t, name), fakeSystem(t)];
+    tree.write("/vmlinuz", kernel);
+    tree.write(`/${loaderImage.directory}/shimx64.efi`, shim);
+    return { architecture: "amd64", root: tree.root, kernel: join(tree.root, "vmlinuz") } as ImageVersion;
+  });
+  const [loaders, site] = [new SignedLoaders(), [temporaryDirectory(t)]];
+  assert.equal(loaders.imageFor(own.kernel, site, own, [other, own]), own);
+  const chosen = loaders.imageFor(other.kernel, site, own, [own, other]);
+  assert.equal(loaders.placesOf("grubx64.efi", site, chosen)[1].directory, other.root);
+  assert.equal(loaders.imageFor(other.kernel, site, own, [own]), undefined);
+});

@@ -184,3 +184,21 @@ test("neither recovery nor Slurm's power saving resets the program, even after a
   assert.equal(oneTimeRefusal(head.core, "n2"), undefined);
   assert.equal((await head.core.useCases.rack.node("n1")).label, "one-time boot");
 });
+
+test("cloud-init finds its files below the answer file's URL", async (t) => {
+  const { core, run, installer, get, script } = await bootOnceScene(t);
+  await run("boot-once", "n1", ...installer, "--kernel-argument", "ds=nocloud;s={{answerUrl}}/", "--yes");
+  // GRUB would end the command at a bare semicolon.
+  assert.match(
+    await (await get("/boot/52-54-00-00-00-01/script.grub")).text(),
+    /'ds=nocloud;s=\S+\/answer\/'/,
+  );
+  const text = await script();
+  const answer = urlIn(text, "answer");
+  assert.equal((await get(`${answer}/user-data`)).status, 404);
+  await get(urlIn(text, "start"));
+  assert.equal(await (await get(`${answer}/user-data`)).text(), "host n1 hash $6$secret\n");
+  assert.match(await (await get(`${answer}/meta-data`)).text(), /^instance-id: \S+\n$/);
+  assert.equal(await (await get(`${answer}/vendor-data`)).text(), "");
+  assert.equal((await get(`${answer}/user-data`, core.directory.byName("n2")?.ip)).status, 403);
+});

@@ -123,3 +123,11 @@ test("the format of a program decides which firmware can start it", () => {
   assert.equal(programFormat(programBytes({ isSigned: true })).efi?.isSigned, true);
   assert.deepEqual(programFormat(Buffer.from(`MZ${"\u007F".repeat(100)}`)), { isX86Kernel: false });
 });
+
+test("a signature that no shim trusts gets a warning", async (t) => {
+  const { run, file } = await bootOnceScene(t);
+  await run("set-node", "n2", "--loader", "shim");
+  const kernel = ["--kernel", file("signed", programBytes({ isSigned: true }))];
+  assert.match(await run("boot-once", "all", ...kernel, "-n"), /^warning: n2: a dry run does not check/m);
+  assert.match(await run("boot-once", "all", ...kernel, "--yes"), /^warning: n2: .* no shim that trusts/m);
+});
