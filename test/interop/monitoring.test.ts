@@ -32,7 +32,7 @@ function firing(...alerts: string[]): object {
 }
 
 test("promtool accepts the metrics and rules, every alert fires for its fault, and every panel has data", async (t) => {
-  const { core } = await serveApi(t, "imageMaxAgeDays: 0\n");
+  const { core } = await serveApi(t);
   await core.useCases.metrics.start();
   const healthy = await core.useCases.metrics.scrape();
   await fillMetrics(core);
