@@ -1,28 +1,51 @@
-import { realpathSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
+import { existsSync, realpathSync, statSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { AppError, limitErrors, messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
 import type { PlanRequest } from "../state/model/requests.ts";
 import type { SourceFile } from "../state/model/source-file.ts";
 import { readTextFile } from "./text-file.ts";
+import { type SiteEntry, storedNames } from "../state/model/site-files.ts";
 
-/** Reads a cluster file, or the cluster.yaml of a directory, with the files that it refers to. @throws AppError */
-export async function readSite(argument: string): Promise<Omit<PlanRequest, "merge">> {
+/** Reads a cluster file, with the files that it refers to, or a whole site directory. @throws AppError */
+export async function readSite(
+  argument: string,
+  warn?: (message: string) => void,
+): Promise<Omit<PlanRequest, "merge">> {
   const file = isSiteDirectory(argument) ? join(argument, "cluster.yaml") : argument;
   const text = await readTextFile(file);
   // Most files have no reference, and only the head needs to parse them.
   const sources = /\bfrom\b/.test(text) ? await readSources(text, file) : [];
-  return { text, file, ...(sources.length === 0 ? {} : { sources }) };
+  const site = { text, file, ...(sources.length === 0 ? {} : { sources }) };
+  if (file !== argument)
+    return { ...site, siteFiles: await readEntries(realpathSync(argument), storedNames, warn) };
+  const directory = basename(file) === "cluster.yaml" ? directoryOf(file) : undefined;
+  const ignored = storedNames.filter((name) => directory !== undefined && existsSync(join(directory, name)));
+  if (ignored.length > 0)
+    warn?.(`only the cluster file is read; give its directory to include ${ignored.join(", ")}`);
+  return site;
 }
 
 export function isSiteDirectory(argument: string): boolean {
   return argument !== "-" && isDirectory(argument);
 }
 
-/** Returns the directory `templates` beside a cluster file, if there is one. */
-export function templatesBeside(file: string): string | undefined {
+/** Reads the directory `templates` beside a cluster file. */
+export async function templatesBeside(file: string): Promise<SiteEntry[]> {
   const directory = directoryOf(file);
-  const templates = directory === undefined ? undefined : join(directory, "templates");
-  return templates !== undefined && isDirectory(templates) ? templates : undefined;
+  return directory === undefined ? [] : readEntries(directory, ["templates"]);
+}
+
+async function readEntries(
+  directory: string,
+  names: readonly string[],
+  warn?: (message: string) => void,
+): Promise<SiteEntry[]> {
+  const { readSiteEntries } = await import("./site-entries.ts");
+  const { entries, faults, warnings } = readSiteEntries(directory, names);
+  if (faults.length > 0)
+    throw new AppError("invalid", `cannot read the site ${directory}`, { faults: limitErrors(faults) });
+  for (const warning of warnings) warn?.(warning);
+  return entries;
 }
 
 async function readSources(text: string, file: string): Promise<SourceFile[]> {

@@ -6,7 +6,7 @@ import { exceedsLimit } from "../base/lib/limits.ts";
 import { sourceLimitError } from "../state/inventory/file/file-references.ts";
 import { maxContentLength } from "../state/model/settings/file-content.ts";
 import type { SourceFile } from "../state/model/source-file.ts";
-import { withoutLeftovers } from "./leftover-files.ts";
+import { withoutLeftovers } from "../state/site-files/leftover-files.ts";
 import { PrivateFiles } from "./private-files.ts";
 
 const reasons: Readonly<Record<string, string>> = {

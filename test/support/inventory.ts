@@ -26,6 +26,7 @@ import { LiveDirectory } from "../../server/state/inventory/live-directory.ts";
 import type { Site } from "../../server/state/inventory/change.ts";
 import { NodeStore } from "../../server/state/store/node-store.ts";
 import type { DiscoveredMachine, SshHostKey } from "../../server/state/model/node.ts";
+import { SitePlanner } from "../../server/admin/site-plan/site-planner.ts";
 
 export const testSite: Site = {
   dhcp: { mode: "server" },
@@ -117,7 +118,13 @@ export async function openInventory(
     cluster: new ClusterUseCases({
       inventory,
       history,
-      frontend: { check: async () => [], sync: async () => {} },
+      sitePlanner: new SitePlanner({
+        directory,
+        inventory,
+        config: { file: `${stateDirectory}/provision.yaml` },
+        slurm: {},
+      }),
+      frontend: { check: async () => [], list: async () => [], sync: async () => {} },
     }),
   };
   const commands = { ...inventoryCommands(useCases), describe: () => inventory.describe() };

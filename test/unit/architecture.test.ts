@@ -40,7 +40,7 @@ function isIn(file: string, paths: readonly string[]): boolean {
 const groups: Readonly<Record<string, readonly string[]>> = {
   "paths.ts": [],
   base: ["lib", "os", "net", "template"],
-  state: ["model", "dhcp-options", "config", "host", "store", "inventory"],
+  state: ["model", "dhcp-options", "config", "host", "store", "site-files", "inventory"],
   netboot: ["dhcp", "dhcp6", "tftp", "nfs", "boot", "tracker", "http", "caches"],
   site: ["dns", "nat", "ntp", "logs", "management"],
   nodes: [
@@ -72,6 +72,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
     "doctor",
     "bug-report",
     "notifications",
+    "site-plan",
     "use-cases",
     "schedules",
     "node-api",

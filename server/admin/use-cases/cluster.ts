@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from "node:util";
+import { warningsAfterChange } from "../../workload/balancer/change-warnings.ts";
 import type { Frontend } from "../../workload/balancer/frontend.ts";
 import type { InventoryView } from "../../state/inventory/change.ts";
 import { readClusterAside } from "../../state/inventory/file/read-aside.ts";
@@ -23,13 +25,15 @@ import { sizeErrors } from "../../state/inventory/validate/size.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { sshdWarnings } from "../../state/inventory/validate/sshd.ts";
 import type { Config } from "../../state/config/config.ts";
-import type { ValidationError } from "../../base/lib/errors.ts";
+import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
 import type { PlanRequest, RollbackRequest } from "../../state/model/requests.ts";
 import type { HistoryEntryResponse, PlanResponse } from "../../state/model/responses/changes.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
 import { historyWithoutFileContents } from "./redaction.ts";
+import type { Proposal } from "../../state/site-files/proposal.ts";
+import { siteError, type SitePlanner } from "../site-plan/site-planner.ts";
 
 /** `plan` is the hash of the plan to apply. Without it, the current plan is applied. */
 type ApplyOptions = Omit<RollbackRequest, "to">;
@@ -37,19 +41,31 @@ type ApplyOptions = Omit<RollbackRequest, "to">;
 type Deps = {
   inventory: Inventory;
   history: HistoryStore;
-  frontend: Pick<Frontend, "check" | "sync">;
+  frontend: Pick<Frontend, "check" | "list" | "sync">;
+  sitePlanner: SitePlanner;
   config?: Config;
 };
 
-type Plan = { target: Target; answer: PlanResponse };
+type Plan = { target: Target; answer: PlanResponse; proposal: Proposal };
 
 /** Returns the desired state that a cluster file describes. The file is parsed when it is needed, in a worker thread. */
-export function clusterFile({ text, file, merge = false, sources = [] }: PlanRequest): Described {
+export function clusterFile({
+  text,
+  file,
+  merge = false,
+  sources = [],
+  siteFiles: entries,
+}: PlanRequest): Described {
   // The plan's hash is computed from this text, so it must change with the referenced files and with a merge.
-  const whole = sources.length === 0 ? text : `${text}\0${JSON.stringify(sources)}`;
-  if (!merge) return { text: whole, read: () => readClusterAside(text, file, sources) };
+  const whole = [
+    text,
+    ...[sources, entries ?? []].flatMap((list) => (list.length === 0 ? [] : JSON.stringify(list))),
+  ].join("\0");
+  const siteFiles = entries && { entries, merge };
+  if (!merge) return { text: whole, siteFiles, read: () => readClusterAside(text, file, sources) };
   return {
     text: `merge\0${whole}`,
+    siteFiles,
     read: async () => {
       const read = await readClusterAside(text, file, sources);
       return { ...read, description: { ...read.description, merge } };
@@ -63,10 +79,12 @@ export class ClusterUseCases {
   readonly #history: HistoryStore;
   readonly #liveUpdates: boolean;
   readonly #frontend: Deps["frontend"];
+  readonly #site: SitePlanner;
   /** The latest plan, until the inventory changes. */
   #cached: Plan | undefined;
 
-  constructor({ inventory, history, frontend, config }: Deps) {
+  constructor({ inventory, history, frontend, sitePlanner, config }: Deps) {
+    this.#site = sitePlanner;
     this.#frontend = frontend;
     this.#inventory = inventory;
     this.#history = history;
@@ -95,7 +113,9 @@ export class ClusterUseCases {
 
   /** Changes the inventory to the desired state in one transaction. @throws AppError */
   apply(desired: Described, options: ApplyOptions, author: Author): Promise<PlanResponse> {
-    return this.#inventory.exclusive((view) => this.#apply(desired, options, view, author));
+    return this.#inventory
+      .exclusive((view) => this.#apply(desired, options, view, author))
+      .then((answer) => this.#withOutages(answer));
   }
 
   /** Returns the latest changes with a number below `before`, newest first. Hides what `caller` may not see. */
@@ -111,22 +131,48 @@ export class ClusterUseCases {
 
   /** Restores the state after change `to`. @throws AppError */
   rollback({ to, ...options }: RollbackRequest, author: Author): Promise<PlanResponse> {
-    return this.#inventory.exclusive(async (view) => {
-      const stores = { directory: view.directory, history: this.#history };
-      const desired = await describeFormer(to, this.#inventory.changeNumber, stores);
-      return this.#apply(desired, options, view, author);
-    });
+    return this.#inventory
+      .exclusive(async (view) => {
+        const stores = { directory: view.directory, history: this.#history };
+        const desired = await describeFormer(to, this.#inventory.changeNumber, stores);
+        return this.#apply(desired, options, view, author);
+      })
+      .then((answer) => this.#withOutages(answer));
   }
 
-  async #plan({ text, read }: Described, view: InventoryView): Promise<Plan> {
-    const { changeNumber, isUp, newTemplateErrors } = this.#inventory;
-    const { description, warnings = [], check } = await read();
+  /** Adds a warning for each changed service without a working node. That takes seconds, so the inventory is not locked meanwhile. */
+  async #withOutages(answer: PlanResponse): Promise<PlanResponse> {
+    if (!answer.applied || answer.services === undefined) return answer;
+    const outages = await warningsAfterChange(
+      this.#frontend,
+      answer.services.map(({ name }) => name),
+    );
+    return outages.length === 0 ? answer : { ...answer, warnings: [...(answer.warnings ?? []), ...outages] };
+  }
+
+  /** The hash also covers the head's own files that the plan overrides, so that a later edit needs a new confirmation. */
+  #hash(text: string, { changes, overridden }: Proposal): string {
+    const parts = [text, ...changes.map(({ path }) => path), ...overridden.map(({ digest }) => digest)];
+    return planHash(this.#inventory.changeNumber, parts.join("\0"));
+  }
+
+  async #plan({ text, read, siteFiles }: Described, view: InventoryView): Promise<Plan> {
+    const { isUp, newTemplateErrors } = this.#inventory;
+    const { description, warnings = [], check: checkInventory } = await read();
+    const proposal = this.#site.propose(siteFiles);
     const tooLarge = await inSlices(sizeErrors(description, view.directory));
-    if (tooLarge.length > 0) await check(tooLarge);
-    const { target, faults } = await inSlices(planTarget(description, view));
-    await check([...faults, ...(await this.#frontend.check(target.checkedServices))]);
+    if (tooLarge.length > 0) await checkInventory(tooLarge);
+    const { target, faults } = await inSlices(
+      planTarget({ ...description, siteFiles: proposal.files }, view),
+    );
+    // The inventory must be valid before Slurm and the images are checked against it.
+    const inventoryFaults = [...faults, ...(await this.#frontend.check(target.checkedServices))];
+    await checkInventory(inventoryFaults);
+    const review = await this.#site.review(proposal, target.directory);
+    const check = (found: readonly ValidationError[]): Promise<void> =>
+      checkTogether(checkInventory(found), review.faults);
     const answer = await inSlices(
-      planResponse(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
+      planResponse(target, view.directory, { hash: this.#hash(text, proposal), isUp }),
     );
     Object.assign(
       answer,
@@ -146,18 +192,25 @@ export class ClusterUseCases {
     await check(await this.#inventory.fitErrors(target, (message) => allWarnings.push(message)));
     if (allWarnings.length > 0) answer.warnings = allWarnings;
     await this.#inventory.checkServers(target);
-    const plan = { target, answer: this.#liveUpdates ? withLiveUpdates(answer) : answer };
+    const shown = this.#liveUpdates ? withLiveUpdates(answer) : answer;
+    const plan = { target, proposal, answer: await this.#site.complete(shown, target, proposal, review) };
     // Ports and certificates can change without a change to the inventory, so they are checked again.
     this.#cached = target.savedServices.length === 0 ? plan : undefined;
     return plan;
   }
 
   /** Returns the cached plan if it is for this text. Nodes may have come up or gone down since it was made. */
-  #cachedPlan(text: string, { directory }: InventoryView): Plan | undefined {
-    if (this.#cached?.answer.hash !== planHash(this.#inventory.changeNumber, text)) return undefined;
+  #cachedPlan({ text, siteFiles }: Described, { directory }: InventoryView): Plan | undefined {
+    const proposal = this.#site.propose(siteFiles);
+    if (this.#cached?.answer.hash !== this.#hash(text, proposal)) return undefined;
+    if (!isDeepStrictEqual(proposal, this.#cached.proposal)) return undefined;
     const { target } = this.#cached;
     const { reassigned: _reassigned, ...answer } = this.#cached.answer;
-    return { target, answer: { ...answer, ...runningNodesOf(target, directory, this.#inventory.isUp) } };
+    return {
+      target,
+      proposal,
+      answer: { ...answer, ...runningNodesOf(target, directory, this.#inventory.isUp) },
+    };
   }
 
   async #apply(
@@ -166,7 +219,7 @@ export class ClusterUseCases {
     view: InventoryView,
     author: Author,
   ): Promise<PlanResponse> {
-    const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired.text, view);
+    const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired, view);
     const { target, answer } = cached ?? (await this.#plan(desired, view));
     // The site's slurm.conf may have changed since the plan was made.
     if (cached !== undefined) await this.#inventory.checkServers(target);
@@ -176,4 +229,23 @@ export class ClusterUseCases {
     if (answer.services !== undefined) await this.#frontend.sync();
     return { ...answer, applied: true, number: this.#inventory.changeNumber };
   }
+}
+
+/** Reports the errors of the site's files together with those of the inventory. */
+async function checkTogether(
+  inventoryCheck: Promise<void>,
+  faults: readonly ValidationError[],
+): Promise<void> {
+  if (faults.length === 0) return inventoryCheck;
+  const others = await inventoryCheck.then(
+    () => [],
+    (error: unknown) => {
+      if (error instanceof AppError) return error.faults;
+      throw error;
+    },
+  );
+  // A template that cannot be compiled also fails for each node that uses it.
+  const repeats = ({ message }: ValidationError): boolean =>
+    faults.some(({ source }) => message.startsWith(`${source}: `));
+  throw siteError([...faults, ...others.filter((fault) => !repeats(fault))]);
 }

@@ -41,6 +41,7 @@ import { createSnapshot } from "./snapshots.ts";
 import { StatusUseCases } from "./status.ts";
 import { storedDataProblems } from "./stored-data.ts";
 import { TokenUseCases } from "./tokens.ts";
+import { SitePlanner } from "../site-plan/site-planner.ts";
 
 /** Every use case of the head. They take and return typed values and know nothing of flags, HTTP or terminals. */
 export type UseCases = ReturnType<typeof createUseCases>;
@@ -79,6 +80,7 @@ export function createUseCases(deps: UseCaseDeps) {
       backUp: async () => (await backups.create("manual")).file,
     }),
   };
+  const sitePlanner = new SitePlanner(deps);
   const actions = new ActionUseCases({ ...features, history: deps.history });
   return {
     ...features,
@@ -86,7 +88,8 @@ export function createUseCases(deps: UseCaseDeps) {
     heads: new HeadUseCases(deps, actions),
     nodes,
     groups,
-    cluster: new ClusterUseCases(deps),
+    sitePlanner,
+    cluster: new ClusterUseCases({ ...deps, sitePlanner }),
     queries: new InventoryQueryUseCases(deps),
     diagnose,
     status,

@@ -66,6 +66,9 @@ export const limits = {
   sourceFiles: 20_000,
   /** Bytes of those files. An export of them in Base64 must fit in a cluster file. */
   sourceBytes: 8 * mebibyte,
+  /** Templates, Slurm's files and the files of image definitions that `apply` stores, and their bytes. */
+  siteFiles: 2000,
+  siteBytes: 8 * mebibyte,
   templateBytes: mebibyte,
   /** Braces, names, arguments and runs of text in one template. Compile time depends on their number. */
   templateTokens: 5000,

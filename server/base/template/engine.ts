@@ -38,17 +38,29 @@ type Compiled = {
  * escaped; templates quote with the helpers in quoting.ts. `shownAs` is the directory name in error messages.
  */
 export function createTemplates(directory: string, shownAs = directory, dialect?: Dialect): Templates {
+  return templatesFrom((name) => findTemplateFile(directory, name, shownAs), dialect);
+}
+
+/** `place` is the name in error messages, and `version` changes whenever the text does. */
+type TemplateSource = { place: string; version: string; read: () => Buffer };
+
+/** @throws AppError if the directory has no such template */
+export function findTemplateFile(directory: string, name: string, shownAs = directory): TemplateSource {
+  const [file, place] = [join(directory, `${name}.hbs`), join(shownAs, `${name}.hbs`)];
+  return { place, version: versionOf(file, place), read: () => readFileSync(file) };
+}
+
+/** Works like `createTemplates`, for templates from any source. */
+export function templatesFrom(find: (name: string) => TemplateSource, dialect?: Dialect): Templates {
   const cache = new Map<string, Compiled>();
   const load = (name: string): Compiled => {
     // No part begins with a dot, so none leads out of the directory.
     if (!/^[a-z0-9_][\w.@+-]*(?:\/[a-z0-9_][\w.@+-]*)*$/i.test(name))
       throw new AppError("invalid", `invalid template name: ${name}`);
-    const file = join(directory, `${name}.hbs`);
-    const place = join(shownAs, `${name}.hbs`);
-    const version = versionOf(file, place);
+    const { place, version, read } = find(name);
     let known = cache.get(name);
     if (known?.version !== version) {
-      known = { version, ...compileTemplate(readSource(file, place), place, dialect) };
+      known = { version, ...compileTemplate(templateText(read(), place), place, dialect) };
       cache.set(name, known);
     }
     return known;
@@ -81,8 +93,8 @@ export function createTemplates(directory: string, shownAs = directory, dialect?
 }
 
 /** Refuses other encodings, whose bytes would reach the node as replacement characters. */
-function readSource(file: string, place: string): string {
-  const bytes = readFileSync(file);
+export function templateText(bytes: Buffer, place: string): string {
+  checkSize(bytes.length, place);
   if (!isUtf8(bytes))
     throw templateFault("the template is not UTF-8; set a binary file as content instead", place);
   return bytes.toString();
@@ -99,9 +111,13 @@ function versionOf(file: string, place: string): string {
   }
   if (!stats.isFile())
     throw new AppError("environment", `cannot read the template ${place}: not a regular file`);
-  if (stats.size > limits.templateBytes)
-    throw templateFault(`the template ${exceedsLimit(limits.templateBytes, "bytes")}`, place);
+  checkSize(Number(stats.size), place);
   return `${stats.ino}:${stats.size}:${stats.mtimeNs}`;
+}
+
+function checkSize(bytes: number, place: string): void {
+  if (bytes > limits.templateBytes)
+    throw templateFault(`the template ${exceedsLimit(limits.templateBytes, "bytes")}`, place);
 }
 
 /** Compiles the text of a template. `place` is its name in error messages. @throws AppError "invalid" */

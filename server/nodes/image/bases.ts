@@ -6,14 +6,13 @@ import type { BuildOptions } from "./build.ts";
 import { readDefinition } from "./definition.ts";
 import { parseContainerReference } from "./edit/container-reference.ts";
 import { isDerivedDefinition } from "./edit/derived-definition.ts";
-import { findDefinition } from "./find-definition.ts";
+import { findDefinition, findSiteDefinition, type SiteDefinitions } from "./find-definition.ts";
 import { previousVersion, type Recipe, resolveRecipe } from "./recipe.ts";
 import { readHistory } from "./tags.ts";
 import { createImageCatalog, findUnreadable, manifestOf, tagOfLink } from "./versions.ts";
 
-export type PlanOptions = Pick<BuildOptions, "store" | "tag" | "architecture" | "nodeBinary"> & {
-  siteDirectory: string;
-};
+export type PlanOptions = Pick<BuildOptions, "store" | "tag" | "architecture" | "nodeBinary"> &
+  SiteDefinitions;
 
 /** Returns the image in the store that a recipe builds on, or takes its kernel from. */
 export function baseReferenceOf({ bootstrap, derived }: Recipe): string | undefined {
@@ -53,7 +52,7 @@ export function findBase(
   options: PlanOptions,
   dependents: readonly string[],
 ): ImageVersion | Recipe {
-  const { store, siteDirectory, architecture } = options;
+  const { store, architecture } = options;
   const catalog = createImageCatalog(store);
   const base = updatedBase(name, from, options) ?? catalog.find(from, architecture);
   if (base !== undefined) return base;
@@ -68,7 +67,7 @@ export function findBase(
   }
   const other = catalog.find(from);
   const isDefined = (): boolean =>
-    [siteDirectory, imageDefinitions].some((each) => findDefinition(each, from) !== undefined) ||
+    (findSiteDefinition(options, from) ?? findDefinition(imageDefinitions, from)) !== undefined ||
     (other !== undefined && manifestOf(other)?.additions?.from !== undefined);
   if (isImageName(from) && isDefined()) return resolveRecipe({ name: from }, { ...options, tag: currentTag });
   if (other !== undefined) {

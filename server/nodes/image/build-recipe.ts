@@ -14,11 +14,9 @@ import {
 } from "./edit/from-container.ts";
 import type { Warn } from "./definition.ts";
 import { type BuildRequest, type Recipe, resolveRecipe } from "./recipe.ts";
+import type { SiteDefinitions } from "./find-definition.ts";
 
-export type RequestOptions = ContainerOptions & {
-  /** Directory of the site's own definitions. */
-  siteDirectory: string;
-};
+export type RequestOptions = ContainerOptions & SiteDefinitions;
 
 /** Builds and tags an image. A base image that is defined but has never been built is built first. */
 export async function buildRequested(request: BuildRequest, options: RequestOptions): Promise<BuildResult> {

@@ -15,9 +15,31 @@ export function findDefinition(directory: string, name: string): string | undefi
   return isImageName(name) && existsSync(path.join(found, "image.yaml")) ? found : undefined;
 }
 
+export type SiteDefinitions = {
+  /** The definitions beside the configuration file. */
+  siteDirectory: string;
+  /** A temporary copy of the applied definitions that are in effect. */
+  appliedDirectory?: string | undefined;
+};
+
+/** Returns the directory with the site's definition of an image, if it has one. */
+export function findSiteDefinition(
+  { siteDirectory, appliedDirectory }: SiteDefinitions,
+  name: string,
+): string | undefined {
+  return (appliedDirectory && findDefinition(appliedDirectory, name)) ?? findDefinition(siteDirectory, name);
+}
+
 /** Returns the error for a name that none of the directories defines. `hint` is used if no name is similar. */
-export function noSuchDefinition(name: string, directories: readonly string[], hint?: string): AppError {
-  const files = directories.flatMap((cwd) => globSync("*/image.yaml", { cwd }));
+export function noSuchDefinition(
+  name: string,
+  directories: readonly string[],
+  hint?: string,
+  appliedDirectory?: string,
+): AppError {
+  const files = directories
+    .concat(appliedDirectory ?? [])
+    .flatMap((cwd) => globSync("*/image.yaml", { cwd }));
   const names = [...new Set(files.map((file) => path.dirname(file)))].toSorted();
   const near = nearestName(name, names);
   const advice = near === undefined ? hint : `provision build-image ${near}`;

@@ -11,7 +11,12 @@ import {
   noChanges,
   readDerivedDefinition,
 } from "./edit/derived-definition.ts";
-import { findDefinition, noSuchDefinition } from "./find-definition.ts";
+import {
+  findDefinition,
+  findSiteDefinition,
+  noSuchDefinition,
+  type SiteDefinitions,
+} from "./find-definition.ts";
 import type { Manifest } from "./manifest.ts";
 import { createImageCatalog, manifestOf } from "./versions.ts";
 
@@ -25,10 +30,9 @@ export type BuildRequest = {
   removedPackages?: readonly string[] | undefined;
 };
 
-export type RecipeContext = {
+export type RecipeContext = SiteDefinitions & {
   onNote?: Warn;
   store: string;
-  siteDirectory: string;
   tag: string | undefined;
   architecture?: ImageArchitecture;
 };
@@ -55,8 +59,7 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
   const isOwn =
     earlier?.from !== undefined ||
     (isImported(previous, context.store) && (packages.length > 0 || name !== defaultBase));
-  const directory =
-    request.definition ?? findDefinition(context.siteDirectory, name) ?? (isOwn ? undefined : builtIn);
+  const directory = request.definition ?? findSiteDefinition(context, name) ?? (isOwn ? undefined : builtIn);
   if (!isImageName(name) && (directory !== undefined || packages.length > 0 || request.from !== undefined)) {
     throw new AppError("invalid", `${JSON.stringify(name)} is not a valid image name`, {
       hint: "a name of up to 63 lower-case letters, digits, dots and hyphens, such as compute",
@@ -73,7 +76,7 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
       const hint = isImageName(name)
         ? `provision build-image ${name} --package PACKAGE to create the image`
         : undefined;
-      throw noSuchDefinition(name, [context.siteDirectory, imageDefinitions], hint);
+      throw noSuchDefinition(name, [context.siteDirectory, imageDefinitions], hint, context.appliedDirectory);
     }
     // An imported image has no definition, so packages are added to its present contents.
     const from =
@@ -107,7 +110,7 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
   return { name, derived, ...additions };
 }
 
-function checkDefinedName(directory: string, name: string, warn: Warn): void {
+export function checkDefinedName(directory: string, name: string, warn: Warn): void {
   const defined = readDefinition(directory, warn).name;
   if (defined === name) return;
   throw new AppError("invalid", `${directory} defines the image ${defined}, not ${name}`, {

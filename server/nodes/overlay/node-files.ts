@@ -20,10 +20,9 @@ import { ClusterFiles } from "./files/cluster-files.ts";
 import { contributedFiles, type FileSource, type RenderedFiles } from "./files/file-sources.ts";
 import { nativeProgram } from "./files/native-program.ts";
 import type { OverlayFile } from "./files/overlay-file.ts";
-import { noTemplateDirectory, ownFileFaults, ownFiles, renderOwnTemplate } from "./files/custom-files.ts";
+import { missingTemplate, ownFileFaults, ownFiles, renderOwnTemplate } from "./files/custom-files.ts";
 import { commonTemplates, overlayFiles } from "./files/overlay.ts";
 import { publicPart } from "./files/public-part.ts";
-import { siteDialect } from "./files/site-dialect.ts";
 import { siteView } from "./files/site-view.ts";
 import { sshdFiles } from "./files/sshd.ts";
 import { storageConfig } from "./files/storage.ts";
@@ -35,6 +34,8 @@ import { dependentNodes } from "./dependent-nodes.ts";
 import { RenderInputs } from "./render-inputs.ts";
 import { Locales } from "./locales.ts";
 import { TimeZones } from "./time-zones.ts";
+import type { SiteFiles } from "../../state/model/site-files.ts";
+import { siteTemplates } from "./site-templates.ts";
 
 /** What is one node's alone, and one boot's. */
 type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs" | "image"> & {
@@ -97,7 +98,7 @@ export class NodeFiles {
   readonly #headName: string;
   readonly #sharedMount: OverlayInput["sharedMount"];
   readonly #templates = createTemplates(templateDirectory("node"), "templates/node");
-  readonly #own: Templates | undefined;
+  readonly #own = new WeakMap<SiteFiles, Templates | undefined>();
   readonly #common = new ClusterFiles();
   readonly #sources: FileSource[] = [];
   readonly #inputs: RenderInputs;
@@ -120,11 +121,7 @@ export class NodeFiles {
     this.#url = url;
     this.#headName = headName(config);
     this.#sharedMount = sharedMount(exportsOf(config));
-    this.#own =
-      config.templates === undefined
-        ? undefined
-        : createTemplates(config.templates, config.templates, siteDialect);
-    this.#inputs = new RenderInputs(config, this.#own);
+    this.#inputs = new RenderInputs(config);
     this.#locales = new Locales(config.locale);
     this.#timeZones = new TimeZones(config.timezone);
     this.addSource(this.#timeZones.source);
@@ -226,6 +223,13 @@ export class NodeFiles {
     return siteView(input.settings, nodeView(input, []));
   }
 
+  /** Returns the administrator's templates of a stored or proposed inventory. */
+  #ownOf(directory: Directory): Templates | undefined {
+    return this.#own.getOrInsertComputed(directory.siteFiles(), (files) =>
+      siteTemplates(this.#config, files),
+    );
+  }
+
   #head(): OverlayInput["head"] {
     const { address, domain } = this.#config;
     return { name: this.#headName, address, domain, url: this.#url };
@@ -248,13 +252,13 @@ export class NodeFiles {
     view: NodeView,
     onError?: (path: string, error: unknown) => void,
   ): Promise<OverlayInput> {
-    const own = this.#own;
+    const own = input.ownTemplates;
     const texts = new Map<string, string>();
     for (const [path, { template }] of Object.entries(input.settings.files ?? {})) {
       if (template === undefined) continue;
-      this.#inputs.use(template);
+      this.#inputs.use(template, own);
       try {
-        if (own === undefined) throw noTemplateDirectory(template);
+        if (own === undefined) throw missingTemplate(template);
         texts.set(template, await own.renderInSlices(template, siteView(input.settings, view)));
       } catch (error) {
         if (onError === undefined) throw error;
@@ -282,7 +286,7 @@ export class NodeFiles {
   async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
     const validation: Validation = {
       templates: this.#templates.sampled(),
-      own: this.#own?.sampled(),
+      own: this.#ownOf(directory)?.sampled(),
       common: new ClusterFiles(),
       sound: new Set(),
     };
@@ -312,7 +316,7 @@ export class NodeFiles {
 
   /** Returns a function that throws what the rendering of a node's overlay would throw. It is valid until the inventory or a template changes. */
   async trialRenderer(directory: Directory): Promise<(node: ClusterNode) => void> {
-    const [templates, ownTemplates] = [this.#templates.sampled(), this.#own?.sampled()];
+    const [templates, ownTemplates] = [this.#templates.sampled(), this.#ownOf(directory)?.sampled()];
     const common = new ClusterFiles();
     const rendered = new Set<object>();
     await inSlices(listedNodes(directory.nodes(), this.#headName, directory));
@@ -320,7 +324,8 @@ export class NodeFiles {
       const { files } = effectiveSettings(node, directory);
       // All other parts of the overlay depend only on values that were validated before they were stored.
       if (files === undefined) return;
-      for (const { template } of Object.values(files)) if (template !== undefined) this.#inputs.use(template);
+      for (const { template } of Object.values(files))
+        if (template !== undefined) this.#inputs.use(template, this.#ownOf(directory));
       const input = this.#input(node, directory, withoutSecrets(node, noPrograms));
       renderOwnTemplates(input.settings, nodeView(input, []), ownTemplates);
       if (!rendered.has(files))
@@ -331,7 +336,8 @@ export class NodeFiles {
 
   /** Returns nodes whose templates may fail in a proposed inventory, although their own settings are unchanged. */
   async dependentNodes(stored: Directory, proposed: Directory): Promise<readonly ClusterNode[]> {
-    return this.#own === undefined ? [] : inSlices(dependentNodes(this.#own, stored, proposed));
+    const own = this.#ownOf(proposed);
+    return own === undefined ? [] : inSlices(dependentNodes(own, stored, proposed));
   }
 
   #faultsOf(
@@ -389,6 +395,7 @@ export class NodeFiles {
       system !== undefined &&
       (system.networkRenderer !== "networkd" || system.timeService === "chrony");
     const isHead = servers.ntp && ntpServers.length === 1 && ntpServers[0] === address;
+    const ownTemplates = this.#ownOf(directory);
     const overTls = hasTlsInitrd(own.image);
     return {
       ...own,
@@ -415,7 +422,7 @@ export class NodeFiles {
           ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken, overTls } }
           : {}),
       },
-      ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),
+      ...(ownTemplates && { ownTemplates }),
     };
   }
 }

@@ -9,7 +9,7 @@ const checkIntervalMs = 500;
 /** Detects changes to the files that an administrator edits by hand: the templates in use, and `authorizedKeys` in the configuration. */
 export class RenderInputs {
   readonly #config: Config;
-  readonly #templates: Templates | undefined;
+  #templates: Templates | undefined;
   /** The compiled form of each template, or its error. */
   readonly #used = new Map<string, unknown>();
   #configVersion: string;
@@ -18,9 +18,8 @@ export class RenderInputs {
   #checkedAtMs = 0;
   #revision = 0;
 
-  constructor(config: Config, templates: Templates | undefined) {
+  constructor(config: Config) {
     this.#config = config;
-    this.#templates = templates;
     this.#configVersion = fileVersion(config.file);
     this.#authorizedKeys = config.authorizedKeys;
   }
@@ -43,7 +42,10 @@ export class RenderInputs {
   }
 
   /** Registers a template. Call it before rendering, so that no later edit is missed. */
-  use(name: string): void {
+  use(name: string, templates: Templates | undefined): void {
+    // Other templates come with a change of the inventory, after which every node is rendered again.
+    if (templates !== this.#templates) this.#used.clear();
+    this.#templates = templates;
     if (!this.#used.has(name)) this.#used.set(name, this.#stateOf(name));
   }
 

@@ -11,6 +11,8 @@ import type { WaveNode } from "../../state/model/rollout.ts";
 import { imageRollback } from "../../netboot/tracker/image-rollback.ts";
 import type { BootStore } from "../../state/store/boot-store.ts";
 import type { HistoryStore } from "../../state/store/history-store.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import { templatePath } from "../../state/model/site-files.ts";
 
 export type RollbackDeps = {
   config: Config;
@@ -33,7 +35,7 @@ export async function rollbackAdvice(
   return [...advice, ...imageRollback(deps.catalog, node, reference, before.image)];
 }
 
-/** Returns the rollback of the inventory, if the node or its groups have changed, and the image that the node has after it. */
+/** Returns the rollback of the inventory, if the node, its groups or its templates have changed, and the image that the node has after it. */
 async function formerInventory(
   { config, directory, inventory, history, bootStore }: RollbackDeps,
   node: ClusterNode,
@@ -44,9 +46,12 @@ async function formerInventory(
   const bootedMs = events.findLast(({ event }) => event.kind === "script")?.event.atMs;
   if (bootedMs === undefined) return unchanged;
   const groups = directory.lineage(node.groups).map(({ group }) => group);
+  const templates = Object.values(effectiveSettings(node, directory).files ?? {}).flatMap(({ template }) =>
+    template === undefined ? [] : templatePath(template),
+  );
   const first = await history.firstChangeOf(
     node.machineId,
-    groups.map(({ name }) => name),
+    [...groups.map(({ name }) => name), ...new Set(templates)],
     bootedMs,
   );
   if (first === undefined) return unchanged;
@@ -58,8 +63,14 @@ async function formerInventory(
     former.groups.has(name) ? former.groups.get(name) : directory.group(name),
   );
   const formerGroups = lineage(formerNode.groups).map(({ group }) => group);
+  const hasSameTemplates = templates.every(
+    (path) =>
+      !former.siteFiles.has(path) ||
+      former.siteFiles.get(path)?.base64 === directory.siteFiles().get(path)?.base64,
+  );
   // Later changes may already have undone the first.
-  if (isDeepStrictEqual(stored([formerNode, formerGroups]), stored([node, groups]))) return unchanged;
+  if (hasSameTemplates && isDeepStrictEqual(stored([formerNode, formerGroups]), stored([node, groups])))
+    return unchanged;
   const last = inventory.changeNumber;
   const effect =
     first === last ? `undoes inventory change ${first}` : `undoes inventory changes ${first} to ${last}`;

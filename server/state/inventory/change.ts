@@ -8,6 +8,7 @@ import type { Network } from "../model/network.ts";
 import type { ClusterNode, DiscoveredMachine, Group, SshHostKey } from "../model/node.ts";
 import type { Before, FormerNode } from "../store/history-store.ts";
 import type { NewNode } from "../store/node-store.ts";
+import type { SiteFileUpdate } from "./site-file-change.ts";
 
 /** The part of the head's configuration that nodes must be consistent with. */
 export type Site = {
@@ -54,6 +55,7 @@ export type Change = {
   removedGroups: readonly Group[];
   savedServices: readonly { before: HttpService | undefined; after: HttpService }[];
   removedServices: readonly HttpService[];
+  siteFiles: readonly SiteFileUpdate[];
 };
 
 /** Lines of one change that the history keeps. */
@@ -67,6 +69,7 @@ export const noChange: Change = {
   removedGroups: [],
   savedServices: [],
   removedServices: [],
+  siteFiles: [],
 };
 
 /** Returns a new node as it would be stored, with a negative placeholder id. */
@@ -91,6 +94,7 @@ export function* beforeOf(change: Change): Steps<Before> {
       ...savedServices.map(({ before, after }) => [after.name, before] as const),
       ...removedServices.map((service) => [service.name, service] as const),
     ],
+    siteFiles: change.siteFiles.map(({ path, before }) => [path, before] as const),
   };
 }
 
@@ -144,5 +148,20 @@ export function summaryOf(change: Change): string {
       "removed service",
       removedServices.map(({ name }) => name),
     ),
+    ...filesPart(
+      "stored",
+      change.siteFiles.filter(({ after }) => after !== undefined),
+    ),
+    ...filesPart(
+      "removed",
+      change.siteFiles.filter(({ after }) => after === undefined),
+    ),
   ].join(", ");
+}
+
+function filesPart(verb: string, files: readonly SiteFileUpdate[]): string[] {
+  if (files.length === 0) return [];
+  return [
+    `${verb} ${files.length > 2 ? `${files.length} site files` : files.map(({ path }) => path).join(" and ")}`,
+  ];
 }

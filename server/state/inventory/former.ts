@@ -6,11 +6,13 @@ import type { LearnedMachine } from "../model/learned-machine.ts";
 import type { Serial } from "../model/serial-number.ts";
 import type { FormerNode, HistoryStore } from "../store/history-store.ts";
 import { describeNode } from "./merge.ts";
+import type { WantedFiles } from "../site-files/proposal.ts";
 
 /** A source of desired state: a cluster file or an earlier state from the history. */
 export type Described = {
   /** What a plan is of: another text makes another plan. */
   text: string;
+  siteFiles?: WantedFiles | undefined;
   /** `check` rejects with AppError("invalid") and every fault at its place, when there are any, of the text or of those found. */
   read: () => Promise<ReadDescription>;
 };
@@ -45,6 +47,7 @@ export async function describeFormer(
   };
   return {
     text: `rollback ${to}`,
+    siteFiles: { former: former.siteFiles },
     read: async () => ({ description, check: async (faults) => checkFormer(to, faults) }),
   };
 }

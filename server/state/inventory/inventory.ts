@@ -24,6 +24,8 @@ import { addressError, bmcReservationError } from "./validate/change.ts";
 import { inventoryFaults } from "./validate/inventory.ts";
 import { sizeErrors } from "./validate/size.ts";
 import { storedTextErrors } from "./validate/text.ts";
+import { siteFilesOf } from "../model/site-files.ts";
+import { updatedSiteFiles, updatedTemplates } from "./site-file-change.ts";
 
 type Warn = (message: string) => void;
 
@@ -51,7 +53,7 @@ export type InventoryDeps = {
 };
 
 /**
- * The only writer of nodes, groups and HTTP services. Services plan and commit a change inside `exclusive`, so two requests cannot take the same
+ * The only writer of nodes, groups, HTTP services and the site's files. Services plan and commit a change inside `exclusive`, so two requests cannot take the same
  * address. A change is on disk before the directory shows it.
  */
 export class Inventory {
@@ -77,6 +79,7 @@ export class Inventory {
     this.#deps.directory.apply(nodes);
     this.#deps.directory.applyGroups(groups);
     this.#deps.directory.applyServices(await this.#deps.store.loadServices());
+    this.#deps.directory.applySiteFiles(siteFilesOf(await this.#deps.store.loadSiteFiles()));
     this.#number = await this.#deps.history.newest();
   }
 
@@ -196,18 +199,22 @@ export class Inventory {
 
   /** Returns the errors of nodes whose root file or partitions would no longer fit their hardware, or whose files their image. */
   async fitErrors(change: Partial<Change>, warn: Warn = () => {}): Promise<readonly ValidationError[]> {
-    const { added = [], updated = [], savedGroups = [] } = change;
+    const { added = [], updated = [], savedGroups = [], siteFiles = [] } = change;
     const directory: Directory = this.#deps.directory;
     const saved = new Map(savedGroups.map(({ after }) => [after.name, after]));
     const lineage = lineagesOf((name) => saved.get(name) ?? directory.group(name));
-    const proposed = saved.size === 0 ? directory : { ...directory, lineage };
+    const files = updatedSiteFiles(directory.siteFiles(), siteFiles);
+    const isShared = saved.size + siteFiles.length > 0;
+    const proposed = isShared ? { ...directory, lineage, siteFiles: () => files } : directory;
+    const templatesOf = updatedTemplates(siteFiles, proposed);
     const replaced = new Set(updated.map(({ before }) => before));
     const inheritsChange = (node: ClusterNode): boolean =>
-      !replaced.has(node) && lineage(node.groups).some(({ group }) => saved.has(group.name));
+      !replaced.has(node) &&
+      (lineage(node.groups).some(({ group }) => saved.has(group.name)) || templatesOf(node).length > 0);
     const affected = [
       ...(await inSlices(mapInSteps(added, asNode))),
       ...updated.map(({ after }) => after),
-      ...(saved.size === 0 ? [] : await inSlices(filterInSteps(directory.nodes(), inheritsChange))),
+      ...(isShared ? await inSlices(filterInSteps(directory.nodes(), inheritsChange)) : []),
     ];
     const needsSpace = (node: ClusterNode): boolean => {
       const { root = "", filesystems = {} } = effectiveSettings(node, proposed);
@@ -254,6 +261,7 @@ export class Inventory {
     const nodes = [...(await inSlices(mapInSteps(added, asNode))), ...updated.map(({ after }) => after)];
     const ids = new Set([...nodes, ...removed].map(({ id }) => id));
     const proposed = new LiveDirectory();
+    proposed.applySiteFiles(updatedSiteFiles(directory.siteFiles(), partial.siteFiles ?? []));
     proposed.applyGroups([...directory.groups(), ...savedGroups.map(({ after }) => after)]);
     for (const { name } of removedGroups) proposed.applyGroups([], name);
     await inSlices(proposed.applyInSteps([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]));
@@ -298,7 +306,7 @@ export class Inventory {
     const removedGroups = change.removedGroups.map(({ name }) => name);
     const savedServices = change.savedServices.map(({ after }) => after);
     const removedServices = change.removedServices.map(({ name }) => name);
-    const { added, updated } = change;
+    const { added, updated, siteFiles } = change;
     const numbered = await store.apply({
       added,
       updated,
@@ -307,6 +315,7 @@ export class Inventory {
       removedGroups,
       savedServices,
       removedServices,
+      siteFiles,
       record,
     });
     this.#number = number;
@@ -314,6 +323,7 @@ export class Inventory {
     directory.applyGroups(savedGroups);
     for (const name of removedGroups) directory.applyGroups([], name);
     directory.applyServices(savedServices, removedServices);
+    directory.applySiteFiles(updatedSiteFiles(directory.siteFiles(), siteFiles));
     for (const listener of this.#listeners) listener();
   }
 }

@@ -98,6 +98,7 @@ export class LiveDirectory implements Directory {
   }
 
   applySiteFiles(files: SiteFiles): void {
+    if (files === this.#siteFiles) return;
     this.#revision += 1;
     this.#siteFiles = files;
   }

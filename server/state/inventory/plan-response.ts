@@ -12,6 +12,7 @@ import { linesKept } from "./change.ts";
 import { reassignedNodes } from "./machines.ts";
 import type { Target } from "./target.ts";
 import { diffGroup, diffNode, diffService, settingValues, valueChanges, type Values } from "./diff.ts";
+import { updatedTemplates } from "./site-file-change.ts";
 
 /** Returns a hash that changes with the file's text and with `newest`, the number of the latest inventory change. */
 export function planHash(newest: number, text: string): string {
@@ -72,10 +73,11 @@ function markChosen(node: PlannedChange, { chosenAddresses }: Target): PlannedCh
 
 /** Nodes that stay and of which something is another that they take over only when they boot. */
 function* rebootsOf(
-  { directory, secret }: Target,
+  { directory, secret, siteFiles }: Target,
   former: Directory,
   isUp: (node: ClusterNode) => boolean,
 ): Steps<PlanResponse["reboots"]> {
+  const templatesOf = updatedTemplates(siteFiles, directory);
   const reboots = yield* mapInSteps(directory.nodes(), (after) => {
     const before = former.byId(after.id);
     if (before === undefined) return [];
@@ -83,6 +85,7 @@ function* rebootsOf(
       bootValues(before, former, secret),
       bootValues(after, directory, secret),
     ).map(({ path }) => path);
+    because.push(...templatesOf(after));
     return because.length === 0 ? [] : [{ node: after.name, up: isUp(before), because }];
   });
   return reboots.flat();
@@ -128,7 +131,7 @@ export function touchedNodes(
 export function withLiveUpdates(answer: PlanResponse): PlanResponse {
   const reboots = answer.reboots.flatMap((reboot) => {
     const because = reboot.because.filter(
-      (path) => !reboot.up || !/^settings\.(?:files|variables)\./.test(path),
+      (path) => !reboot.up || !/^settings\.(?:files|variables)\.|^templates\//.test(path),
     );
     return because.length === 0 ? [] : [{ ...reboot, because }];
   });
@@ -136,19 +139,33 @@ export function withLiveUpdates(answer: PlanResponse): PlanResponse {
 }
 
 /** True where carrying it out would change nothing. */
-export function isEmptyPlan({ groups, nodes, services }: PlanResponse): boolean {
-  return groups.length === 0 && nodes.length === 0 && services === undefined;
+export function isEmptyPlan({ groups, nodes, services, siteFiles }: PlanResponse): boolean {
+  return groups.length === 0 && nodes.length === 0 && services === undefined && siteFiles === undefined;
 }
 
 /** @throws AppError("conflict") if the plan differs from the reviewed one, or would remove or reassign nodes that are up */
 export function checkPlan(
   answer: PlanResponse,
-  { plan, force, dryRun }: { plan?: string; force?: boolean; dryRun?: boolean },
+  {
+    plan,
+    force,
+    dryRun,
+    overrideEdits,
+  }: { plan?: string; overrideEdits?: boolean; force?: boolean; dryRun?: boolean },
 ): void {
   if (plan !== undefined && plan !== answer.hash) {
     throw new AppError("conflict", `the inventory or the file has changed since plan ${plan} was created`, {
       hint: "create a new plan, review it and apply that one",
     });
+  }
+  if (answer.overriddenEdits !== undefined && overrideEdits !== true && dryRun !== true) {
+    throw new AppError(
+      "conflict",
+      `this change would override the head's own ${answer.overriddenEdits.join(", ")}`,
+      {
+        hint: "copy those edits to the site's directory, or confirm that they are overridden",
+      },
+    );
   }
   if (force === true || dryRun === true) return;
   const refuse = (what: string, names: readonly string[] = []): void => {
@@ -167,7 +184,8 @@ export function linesOf({
   groups,
   nodes,
   services = [],
-}: Pick<PlanResponse, "groups" | "nodes" | "services">): string[] {
+  siteFiles = [],
+}: Pick<PlanResponse, "siteFiles" | "groups" | "nodes" | "services">): string[] {
   const linesFor =
     (kind: string) =>
     (each: PlannedChange): string[] => {
@@ -182,6 +200,7 @@ export function linesOf({
   return [
     ...groups.flatMap(linesFor("group ")),
     ...services.flatMap(linesFor("service ")),
+    ...siteFiles.map(({ path, change }) => `${path}: ${change}`),
     ...nodes.slice(0, linesKept).flatMap(linesFor("")),
   ];
 }

@@ -16,6 +16,9 @@ import { diffGroup, diffNode, isEmptyDiff } from "./diff.ts";
 import { planServices, type ServiceChange } from "./service-change.ts";
 import { validateChange } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
+import { parseReference } from "../model/image-reference.ts";
+import { definedImages } from "../model/site-files.ts";
+import { siteFileUpdates } from "./site-file-change.ts";
 
 /** The change that leads to a desired state, and the resulting inventory. */
 export type Target = Change &
@@ -56,7 +59,16 @@ export function* planTarget(
       : changedNode(withSettings(desired, before, leftOut), before, ips[at]),
   );
   const target = yield* targetOf({ groups, nodes, matches, secret, view });
-  const found = yield* validateChange(target, view, target.directory, described.isFormer);
+  const { siteFiles = directory.siteFiles() } = described;
+  target.directory.applySiteFiles(siteFiles);
+  target.siteFiles = siteFileUpdates(directory.siteFiles(), siteFiles);
+  // An image can be built only after its definition has been applied.
+  const defined = new Set(definedImages(siteFiles));
+  const hasImage = (reference: string): boolean => {
+    const { name = "", version } = parseReference(reference) ?? {};
+    return (version === undefined && defined.has(name)) || view.hasImage(reference);
+  };
+  const found = yield* validateChange(target, { ...view, hasImage }, target.directory, described.isFormer);
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   const services = planServices(described, { stored: directory, proposed: target.directory }, errors.report);
   return { target: { ...target, ...services }, faults: [...errors.list(), ...found] };

@@ -1,12 +1,15 @@
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { DescribedService } from "./http-service.ts";
 import type { ClusterNode, Group, SshHostKey } from "./node.ts";
+import type { SiteFiles } from "./site-files.ts";
 
 /** The desired state of the inventory: every group, node and service. Values that the head generates may be absent. */
 export type Description = {
   groups: readonly Group[];
   nodes: readonly DescribedNode[];
   services?: readonly DescribedService[];
+  /** If absent, the stored files are kept. */
+  siteFiles?: SiteFiles;
   /** True if the input includes secrets. Otherwise, a secret file that has no content in the input keeps its stored content. */
   hasSecrets?: true;
   /** True if this is an earlier state of the same inventory, as in a rollback. */

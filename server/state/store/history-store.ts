@@ -8,6 +8,7 @@ import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
 import type { Serial } from "../model/serial-number.ts";
 import type { Database } from "./database.ts";
 import { insertInto, type SqlValue, type Write } from "./statements.ts";
+import type { StoredEntry } from "../model/site-files.ts";
 
 /** The user and command behind a change or an action. */
 export type Author = { user: string; command: string };
@@ -24,6 +25,7 @@ export type Before = {
   groups: readonly (readonly [name: string, group: Group | undefined])[];
   /** The previous values of HTTP services. History records from earlier releases do not have this field. */
   services?: readonly (readonly [name: string, service: HttpService | undefined])[];
+  siteFiles?: readonly (readonly [path: string, entry: StoredEntry | undefined])[];
 };
 
 export type HistoryRecord = Author & {
@@ -180,6 +182,7 @@ export class HistoryStore {
     nodes: Map<string, FormerNode | undefined>;
     groups: Map<string, Group | undefined>;
     services: Map<string, HttpService | undefined>;
+    siteFiles: Map<string, StoredEntry | undefined>;
     learned: Map<Serial, LearnedMachine>;
   }> {
     const rows = await this.#database.db
@@ -192,6 +195,7 @@ export class HistoryStore {
     const nodes = new Map<string, FormerNode | undefined>();
     const groups = new Map<string, Group | undefined>();
     const services = new Map<string, HttpService | undefined>();
+    const siteFiles = new Map<string, StoredEntry | undefined>();
     const learned = new Map<Serial, LearnedMachine>();
     for (const row of rows) {
       const before = await inSlices(parseBefore(row.before)).catch((error: unknown) => {
@@ -201,6 +205,7 @@ export class HistoryStore {
       for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
       for (const [name, group] of before.groups) groups.set(name, group ?? undefined);
       for (const [name, service] of before.services ?? []) services.set(name, service ?? undefined);
+      for (const [path, entry] of before.siteFiles ?? []) siteFiles.set(path, entry ?? undefined);
       if (row.lines.includes("found by serial number")) {
         const lines = this.#database.parse(row.lines) as string[];
         const changed = before.nodes.flatMap(([, node]) => node ?? []);
@@ -209,17 +214,17 @@ export class HistoryStore {
       }
       await pause();
     }
-    return { nodes, groups, services, learned };
+    return { nodes, groups, services, siteFiles, learned };
   }
 
-  /** Returns the number of the first change after `sinceMs` to this node or one of these groups, or undefined if there is none. */
+  /** Returns the number of the first change after `sinceMs` to this node or one of these groups and site files, or undefined if there is none. */
   async firstChangeOf(
     machineId: string,
-    groups: readonly string[],
+    names: readonly string[],
     sinceMs: number,
   ): Promise<number | undefined> {
     // The undo data has a pair of key and former value for each changed object. Searching its text avoids parsing all changes.
-    const marks = [machineId, ...groups].flatMap((key) =>
+    const marks = [machineId, ...names].flatMap((key) =>
       ["{", "null"].map((value) => `[${JSON.stringify(key)},${value}`),
     );
     const row = await this.#database.db
@@ -249,11 +254,12 @@ function reportValues({ summary, error }: ActionReport): SqlValue[] {
 }
 
 /** Serializes the undo data as JSON. Each batch of nodes has its own line, so that the event loop can run between batches. */
-async function beforeText({ nodes, groups, services = [] }: Before): Promise<string> {
+async function beforeText({ nodes, groups, services = [], siteFiles = [] }: Before): Promise<string> {
   const lines = await mapInSlices(inBatches(nodes, 50), (batch) =>
     JSON.stringify(batch, asJson).slice(1, -1),
   );
-  return `{"groups":${JSON.stringify(groups, asJson)},"services":${JSON.stringify(services)},"nodes":[\n${lines.join(",\n")}\n]}`;
+  const files = siteFiles.length === 0 ? "" : `"siteFiles":${JSON.stringify(siteFiles)},`;
+  return `{${files}"groups":${JSON.stringify(groups, asJson)},"services":${JSON.stringify(services)},"nodes":[\n${lines.join(",\n")}\n]}`;
 }
 
 /** Parses the result of `beforeText` in steps. It also accepts the single-line JSON that earlier releases wrote. */

@@ -12,6 +12,7 @@ import type { Database } from "./database.ts";
 import { pagesOf } from "./pages.ts";
 import { insertInto, onConflict, type SqlValue, type Write } from "./statements.ts";
 import type { Tables } from "./tables.ts";
+import type { StoredEntry } from "../model/site-files.ts";
 
 /** A node that has no database ID yet. */
 export type NewNode = Omit<ClusterNode, "id" | "sshPublicKey"> & { sshHostKey: SshHostKey };
@@ -28,6 +29,8 @@ export type InventoryChange = {
   removedGroups?: readonly string[];
   savedServices?: readonly HttpService[];
   removedServices?: readonly string[];
+  /** An entry without `after` is removed. */
+  siteFiles?: readonly { path: string; after: StoredEntry | undefined }[];
   /** The SQL writes that add this change to the history. They run in the same transaction as the change. */
   record?: readonly Write[];
 };
@@ -73,8 +76,10 @@ const saveGroup = `${insertInto("groups", ["name", ...groupColumns])} ${onConfli
 const removeGroup = "delete from groups where name = ?";
 const saveService = `${insertInto("services", ["name", "value"])} ${onConflict("name", ["value"])}`;
 const removeService = "delete from services where name = ?";
+const saveSiteFile = `${insertInto("site_files", ["path", "value"])} ${onConflict("path", ["value"])}`;
+const removeSiteFile = "delete from site_files where path = ?";
 
-/** Stores nodes, groups and services. Writes are on disk when their promise resolves. */
+/** Stores nodes, groups, services and the site's files. Writes are on disk when their promise resolves. */
 export class NodeStore {
   readonly #database: Database;
 
@@ -97,6 +102,11 @@ export class NodeStore {
     return rows.map(({ value }) => JSON.parse(value) as HttpService);
   }
 
+  async loadSiteFiles(): Promise<StoredEntry[]> {
+    const rows = await this.#database.db.selectFrom("site_files").select("value").execute();
+    return rows.map(({ value }) => JSON.parse(value) as StoredEntry);
+  }
+
   /** @returns the added nodes with their IDs, in the order given. */
   async apply(change: InventoryChange): Promise<ClusterNode[]> {
     const {
@@ -107,6 +117,7 @@ export class NodeStore {
       removedGroups = [],
       savedServices = [],
       removedServices = [],
+      siteFiles = [],
       record = [],
     } = change;
     const after = updated.map((pair) => pair.after);
@@ -137,6 +148,11 @@ export class NodeStore {
       { sql: removeGroup, rows: removedGroups.map((name) => [name]) },
       { sql: saveService, rows: savedServices.map((service) => [service.name, JSON.stringify(service)]) },
       { sql: removeService, rows: removedServices.map((name) => [name]) },
+      {
+        sql: saveSiteFile,
+        rows: siteFiles.flatMap((file) => (file.after ? [[file.path, JSON.stringify(file.after)]] : [])),
+      },
+      { sql: removeSiteFile, rows: siteFiles.flatMap((file) => (file.after ? [] : [[file.path]])) },
     ]);
     const ids = returned.flat() as { id: number }[];
     return mapInSlices(added, ({ sshHostKey, ...node }, index) => ({

@@ -144,5 +144,7 @@ export type Tables = {
     expires_at_ms: number;
     last_used_at_ms: number | null;
   };
+  /** `value` is a StoredEntry as JSON. */
+  site_files: { path: string; value: string };
   settings: { key: string; value: string };
 };

@@ -1,4 +1,4 @@
-import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { maxGossipSlowdown } from "../../../common/membership.ts";
 import { type ConfigValues, renderConfigFile } from "../../state/config/template.ts";
@@ -46,7 +46,6 @@ export type HeadSettings = {
   addresses: LabAddresses;
   rootJobs?: boolean;
   machineCount: number;
-  templates?: string;
 };
 
 /** An emulated machine spends a tenth of a core on gossip, so many idle machines would leave no time for those that boot. */
@@ -93,7 +92,6 @@ export async function prepareSite(paths: LabPaths, options: HeadSettings): Promi
     accounts: true,
     liveUpdates: true,
     ...(options.rootJobs === true ? { rootJobs: true } : {}),
-    ...(options.templates === undefined ? {} : { templates: copyTemplates(options.templates, paths) }),
     ...gossipSlowdownFor(options),
     // All of them act within the lab's namespace, from which the host's DNS servers are unreachable.
     networkServices: {
@@ -105,14 +103,6 @@ export async function prepareSite(paths: LabPaths, options: HeadSettings): Promi
       logMebibytes: 64,
     },
   };
-}
-
-/** The head gets a copy, because a standby head and `provision restore` write to the template directory. */
-function copyTemplates(directory: string, paths: LabPaths): string {
-  // Templates may hold secrets.
-  mkdirSync(paths.templates, { mode: 0o700 });
-  cpSync(directory, paths.templates, { recursive: true, dereference: true });
-  return paths.templates;
 }
 
 /** `ip netns exec` hides the cgroup file system, which the head's agent needs. The head also runs without it. */

@@ -24,7 +24,6 @@ import { type LabPaths, labPaths, type MemberName, nameFlag } from "./paths.ts";
 import { identify, isRunning, startDetached } from "../../base/os/processes.ts";
 import { type Accelerator, qemuProgram } from "./qemu.ts";
 import { type LabRemoval, removeLab } from "./removal.ts";
-import { copySiteFiles } from "./site.ts";
 import { changeState, hasRunningHead, openState, readState, stateVersion, writeState } from "./state.ts";
 import { type LabStatus, readStatus } from "./status.ts";
 import { type WaitContext, watchUntilUp } from "./waiting.ts";
@@ -42,10 +41,6 @@ export type LabUpOptions = {
   accelerator: "auto" | Accelerator;
   /** Tells the head of the nodes; absent: the machines are its nodes. */
   describeNodes?: (head: LabHead) => Promise<void>;
-  /** The absolute path of the site's template directory. */
-  templates?: string;
-  /** The directory with the site's slurm.conf and the other files that a head reads beside its configuration. */
-  siteDirectory?: string;
   /** Builds the site's images. */
   buildImages?: () => Promise<void>;
   /** False: come back as soon as the machines run. */
@@ -180,7 +175,7 @@ async function makeLab(
     machines: [],
   });
   const hasPair = options.heads === 2;
-  const { addresses, siteDirectory } = options;
+  const { addresses } = options;
   await makeNetwork(
     paths.namespace,
     hasPair ? { ...addresses, address: pairAddresses(addresses).host } : addresses,
@@ -200,13 +195,11 @@ async function makeLab(
   const values = await prepareSite(paths, settings);
   if (hasPair) {
     await preparePair(paths, settings, values);
-    if (siteDirectory !== undefined) copySiteFiles(siteDirectory, paths.config);
     await startMembers(paths, context);
     say(`the heads pc1 and pc2 and the witness are running in the network namespaces ${paths.namespace}.*`);
   } else {
     if (options.bmc === true) await makeManagementNetwork(paths.namespace);
     prepareHead(paths, { ...values, ...(options.bmc === true && { management: labManagement }) });
-    if (siteDirectory !== undefined) copySiteFiles(siteDirectory, paths.config);
     await bringUpHead(paths, context);
     say(`the head is running in network namespace ${paths.namespace}`);
   }

@@ -28,8 +28,6 @@ export type LabPaths = {
   knownHosts: string;
   /** The /etc of the lab's head, with its accounts. */
   etc: string;
-  /** The head's copy of a site's templates. */
-  templates: string;
 };
 
 const base = "provision-lab";
@@ -64,7 +62,6 @@ export function labPaths(name: string): LabPaths {
     key: `${directory}/key`,
     knownHosts: `${directory}/known_hosts`,
     etc: `${directory}/etc`,
-    templates: `${directory}/templates`,
   };
 }
 

@@ -24,9 +24,10 @@ import { withRestrictedLogins } from "./logins.ts";
 import { newMungeKey } from "./munge-key.ts";
 import { slurmNodeFiles } from "./node-files.ts";
 import { lastController } from "./pinned-images.ts";
-import { type Site, type SiteFile, textFile } from "./site.ts";
+import { readConf, type Site, type SiteFile, siteOrError, textFile } from "./site.ts";
 import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
 import { submitFiles } from "./submit-files.ts";
+import { orUndefined } from "../../base/lib/errors.ts";
 
 export type SlurmClusterDeps = {
   config: Config;
@@ -166,8 +167,21 @@ export class SlurmCluster {
   }
 
   /** Returns the reference of the image that a node boots. */
-  imageOf(node: ClusterNode): string {
-    return inherited("image", node, this.#deps.directory, this.#deps.config).value;
+  imageOf(node: ClusterNode, directory = this.#deps.directory): string {
+    return inherited("image", node, directory, this.#deps.config).value;
+  }
+
+  /** Returns the site's files, or why they cannot be read. */
+  site(directory = this.#deps.directory): Site | string {
+    return siteOrError(this.layout, directory.siteFiles());
+  }
+
+  /** Returns the site's slurm.conf, or another such file, with its name for messages. An unreadable file counts as empty. */
+  siteConf({ file = this.layout.siteConf, directory = this.#deps.directory } = {}): {
+    text: string;
+    name: string;
+  } {
+    return orUndefined(() => readConf(file, directory.siteFiles())) ?? { text: "", name: file };
   }
 
   /** Returns a node's rules for mexec. Slurm assumes that it has the node to itself, so the node is blocked unless it allows remote jobs. */

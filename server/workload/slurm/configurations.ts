@@ -60,10 +60,11 @@ export class ControllerConfigurations {
       typeof site === "string" ? { error: `the site's files for Slurm were not applied: ${site}` } : {};
     const error = await errorIn(input);
     if (error === undefined) return { input, ...unreadable };
+    const { name } = this.#deps.cluster.siteConf();
     const [withGoodSite, ...others] = await this.fallbacks(input);
     if (withGoodSite !== undefined && (await errorIn(withGoodSite)) === undefined)
-      return { input: withGoodSite, error: `${layout.siteConf} is invalid and was not applied: ${error}` };
-    const message = `the setting slurm.parameters or ${layout.siteConf} is invalid and was not applied: ${error}`;
+      return { input: withGoodSite, error: `${name} is invalid and was not applied: ${error}` };
+    const message = `the setting slurm.parameters or ${name} is invalid and was not applied: ${error}`;
     if (others[0] !== undefined) return { input: others[0], error: message };
     this.#deps.cluster.confError = message;
     throw new Error(message);

@@ -3,7 +3,6 @@ import { AppError } from "../../base/lib/errors.ts";
 import type { ImageCatalog } from "../../state/model/image.ts";
 import type { SlurmImage } from "../../state/model/responses/slurm.ts";
 import type { SlurmOptions } from "../../state/model/slurm.ts";
-import { readOrEmpty } from "../../base/os/files.ts";
 import { parseConf } from "./conf-syntax.ts";
 import {
   controllerImage,
@@ -13,7 +12,6 @@ import {
   versionProblems,
   withAccountingPackages,
 } from "./images.ts";
-import type { SlurmLayout } from "./layout.ts";
 
 /** The references of the images that the nodes in the request boot, and of those that the present Slurm nodes boot. */
 type References = { joining: readonly string[]; present: readonly string[] };
@@ -43,15 +41,19 @@ export function plannedImages(
   return options.accounting === true ? withAccountingPackages(images, others, catalog) : images;
 }
 
-type Cluster = { layout: SlurmLayout; catalog: ImageCatalog; references: readonly string[] };
+type Cluster = {
+  siteConf: { text: string; name: string };
+  catalog: ImageCatalog;
+  references: readonly string[];
+};
 
 /** @throws AppError("conflict") if an option that is being turned on cannot work in this cluster */
-export function checkOptions({ layout, catalog, references }: Cluster, options: SlurmOptions): void {
-  const { settings } = parseConf(readOrEmpty(layout.siteConf));
+export function checkOptions({ siteConf, catalog, references }: Cluster, options: SlurmOptions): void {
+  const { settings } = parseConf(siteConf.text);
   const refuseIfSet = (purpose: string, ...keys: string[]): void => {
     const found = keys.filter((key) => settings.has(key.toLowerCase()));
     if (found.length > 0)
-      throw new AppError("conflict", `${layout.siteConf} already configures ${purpose}`, {
+      throw new AppError("conflict", `${siteConf.name} already configures ${purpose}`, {
         hint: `remove ${found.join(" and ")} from that file first`,
       });
   };

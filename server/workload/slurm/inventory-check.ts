@@ -6,7 +6,6 @@ import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import type { ImageCatalog } from "../../state/model/image.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
-import { readOrEmpty } from "../../base/os/files.ts";
 import { syntaxError } from "./client.ts";
 import type { SlurmCluster } from "./cluster.ts";
 import { expandHostList, isDefaultsName, parseConf } from "./conf-syntax.ts";
@@ -41,8 +40,9 @@ export async function checkSlurmInventory(deps: Deps, propose: () => Promise<Dir
     each.nodes().filter((node) => cluster.roleOf(node, each) === "compute");
   const [before, after] = [enabledIn(directory), enabledIn(proposed)];
   const names = (nodes: readonly ClusterNode[]): Set<string> => new Set(nodes.map(({ name }) => name));
-  checkJoining(cluster, names(after).difference(names(before)));
-  checkLeaving(cluster, names(before).difference(names(after)));
+  const conf = cluster.siteConf({ directory: proposed });
+  checkJoining(cluster, names(after).difference(names(before)), conf);
+  checkLeaving(cluster, names(before).difference(names(after)), conf);
   const known = new Set(before.flatMap((node) => parametersOf(node, directory)));
   const unknown = new Set(after.flatMap((node) => parametersOf(node, proposed))).difference(known);
   if (unknown.size > 0) await checkParameters(deps, [...unknown]);
@@ -72,13 +72,17 @@ export function checkDirectories(nodes: readonly ClusterNode[], directory: Direc
 }
 
 /** @throws AppError("conflict") if Slurm cannot have nodes with these names */
-export function checkJoining(cluster: SlurmCluster, names: ReadonlySet<string>): void {
+export function checkJoining(
+  cluster: SlurmCluster,
+  names: ReadonlySet<string>,
+  conf = cluster.siteConf(),
+): void {
   const hint = "choose another name, or give the node the setting slurm.enabled=false";
   const reserved = [...names].find(isDefaultsName);
   if (reserved !== undefined) throw new AppError("conflict", reservedNameProblem(reserved), { hint });
-  const taken = namedInSite(cluster, names, ["nodename", "nodeset"]);
+  const taken = namedInSite(cluster, conf.text, names, ["nodename", "nodeset"]);
   if (taken === undefined) return;
-  const message = `${cluster.layout.siteConf} already defines ${taken} with NodeName or NodeSet, so the Slurm controller would not start`;
+  const message = `${conf.name} already defines ${taken} with NodeName or NodeSet, so the Slurm controller would not start`;
   throw new AppError("conflict", message, { hint: `remove that line, ${hint}` });
 }
 
@@ -86,11 +90,14 @@ export function reservedNameProblem(name: string): string {
   return `the node ${name} cannot be a Slurm node, because Slurm reserves that name`;
 }
 
-function checkLeaving(cluster: SlurmCluster, names: ReadonlySet<string>): void {
-  const named = namedInSite(cluster, names, ["nodes", "downnodes", "suspendexcnodes"]);
+function checkLeaving(
+  cluster: SlurmCluster,
+  names: ReadonlySet<string>,
+  conf: { text: string; name: string },
+): void {
+  const named = namedInSite(cluster, conf.text, names, ["nodes", "downnodes", "suspendexcnodes"]);
   if (named === undefined) return;
-  const { layout, confError } = cluster;
-  const files = `${layout.siteConf}${confError === undefined ? "" : " or its last good version"}`;
+  const files = `${conf.name}${cluster.confError === undefined ? "" : " or its last good version"}`;
   throw new AppError("conflict", `cannot take ${named} out of Slurm while ${files} names it`, {
     hint: `remove ${named} from that file first, and check provision slurm status`,
   });
@@ -99,11 +106,12 @@ function checkLeaving(cluster: SlurmCluster, names: ReadonlySet<string>): void {
 /** Returns those of `names` that the site lists under one of these keys, as a range. */
 function namedInSite(
   { layout, confError }: SlurmCluster,
+  conf: string,
   names: ReadonlySet<string>,
   keys: readonly string[],
 ): string | undefined {
   if (names.size === 0) return undefined;
-  const texts = [readOrEmpty(layout.siteConf), confError === undefined ? "" : lastGoodSite(layout).conf];
+  const texts = [conf, confError === undefined ? "" : lastGoodSite(layout).conf];
   const lists = texts
     .map(parseConf)
     .flatMap(({ settings, records }) => [settings, ...records])

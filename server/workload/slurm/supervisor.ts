@@ -29,7 +29,7 @@ import { PowerSaving, type SwitchPower } from "./power-saving.ts";
 import { hasQueue } from "./queue.ts";
 import { AccountingRegistration } from "./registration.ts";
 import { type RosterDeps, SlurmRoster } from "./roster.ts";
-import { type Site, siteOrError } from "./site.ts";
+import type { Site } from "./site.ts";
 import type { Source } from "./source.ts";
 
 export type SupervisorDeps = RosterDeps & {
@@ -273,11 +273,18 @@ export class SlurmSupervisor {
     await this.#roster.pin(source);
     this.#writeAccounts(source.image.root, accounts() ?? noAccounts);
     this.#writeHosts();
-    this.accounting.apply(setup, source.accountingRoot);
+    this.accounting.apply(
+      setup,
+      source.accountingRoot,
+      cluster.siteConf({ file: cluster.layout.accounting.siteConf }).text,
+    );
     this.#registration.noteOutage();
     if (pauses) return;
     const site = this.#settledSite();
-    const isDue = site !== this.#appliedSite || performance.now() - this.#appliedAtMs >= restartIntervalMs;
+    // One change can remove a node from both the inventory and slurm.conf, so the inventory waits for files that are changing.
+    const isCurrent = isDeepStrictEqual(site, this.#readSite);
+    const isDue =
+      site !== this.#appliedSite || (isCurrent && performance.now() - this.#appliedAtMs >= restartIntervalMs);
     const restarts = isDue && (await this.#apply(setup, source, site));
     const { state, rejection } = this.#controller.status();
     if (!restarts && state === "running") {
@@ -319,7 +326,7 @@ export class SlurmSupervisor {
   /** Returns the site's files once they were the same twice. A half-written file could lack a partition, whose jobs Slurm then ends. */
   #settledSite(): Site | string {
     const previous = this.#readSite;
-    this.#readSite = siteOrError(this.#deps.cluster.layout);
+    this.#readSite = this.#deps.cluster.site();
     const isSettled = isDeepStrictEqual(this.#readSite, previous);
     const isNew = isSettled && !isDeepStrictEqual(this.#readSite, this.#appliedSite);
     return isNew ? this.#readSite : (this.#appliedSite ?? this.#readSite);

@@ -90,7 +90,7 @@ export class SlurmUseCases {
     const joining = response.images.map(({ reference }) => reference);
     const present = hosts.map((node) => slurm.imageOf(node));
     const images = plannedImages({ joining, present }, options, catalog);
-    checkOptions({ layout: slurm.layout, catalog, references: [...joining, ...present] }, asked);
+    checkOptions({ siteConf: slurm.siteConf(), catalog, references: [...joining, ...present] }, asked);
     await checkExternal(this.#deps, asked, { nodes, present: hosts });
     const lines = range === undefined ? [] : await this.#setEnabled(range, true, { author, dryRun });
     const before = new Set(describeOptions(slurm.setup ?? {}));

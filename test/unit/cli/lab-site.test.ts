@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { planClusterLab } from "../../../server/cli/commands/lab/lab-cluster.ts";
 import { readSite } from "../../../server/cli/site-directory.ts";
 import { readDerivedDefinition } from "../../../server/nodes/image/edit/derived-definition.ts";
-import { copySiteFiles, enableSlurm } from "../../../server/testbed/lab/site.ts";
+import { enableSlurm } from "../../../server/testbed/lab/site.ts";
 import { missingSlurmPackages } from "../../../server/workload/slurm/installation.ts";
-import { writeImageVersions } from "../../support/image-versions.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
 import { headDirectory } from "./fake-head.ts";
 import { provision } from "./in-process.ts";
 
@@ -28,12 +26,10 @@ test("the example site needs one image, which has Slurm for all its nodes", asyn
   );
 });
 
-test("a head accepts the example site with its templates", async (t) => {
-  const { config, directory } = headDirectory(t);
-  writeImageVersions(join(directory, "images"), ["20260101-00000001"], "amd64", "site");
-  symlinkSync("20260101-00000001", join(directory, "images/site/current"));
+test("a new head accepts the example site before its image is built", async (t) => {
+  const { config } = headDirectory(t);
   const text = readFileSync(config, "utf8").replaceAll("10.9.0.", "10.77.0.");
-  writeFileSync(config, `${text}templates: ${example}/templates\n`);
+  writeFileSync(config, text);
   const { status, stdout, stderr } = await provision(["plan", example, "--json", "--config", config]);
   assert.deepEqual([status, stderr], [0, ""]);
   assert.equal(JSON.parse(stdout).nodes.length, 3);
@@ -54,23 +50,6 @@ nodes:
     [undefined, "work", "work:canary"],
   );
   assert.deepEqual(slurmNodes, ["n2"]);
-});
-
-test("the lab's head gets the site's Slurm files, but not its power programs or its configuration", (t) => {
-  const site = temporaryDirectory(t);
-  const lab = temporaryDirectory(t);
-  for (const name of ["slurm.d", "power", "images.d", "common"]) mkdirSync(join(site, name));
-  for (const name of ["slurm.d/prolog.sh", "power/pdu"])
-    writeFileSync(join(site, name), "#!/bin/sh\n", { mode: 0o755 });
-  writeFileSync(join(site, "common/slurm.conf"), "ClusterName=site\n");
-  symlinkSync("common/slurm.conf", join(site, "slurm.conf"));
-  writeFileSync(join(site, "provision.yaml"), "interface: eth1\n");
-  writeFileSync(join(lab, "provision.yaml"), "interface: br0\n");
-  copySiteFiles(site, join(lab, "provision.yaml"));
-  assert.deepEqual(readdirSync(lab), ["provision.yaml", "slurm.conf", "slurm.d"]);
-  assert.equal(readFileSync(join(lab, "provision.yaml"), "utf8"), "interface: br0\n");
-  assert.equal(readFileSync(join(lab, "slurm.conf"), "utf8"), "ClusterName=site\n");
-  assert.equal(statSync(join(lab, "slurm.d/prolog.sh")).mode & 0o100, 0o100);
 });
 
 test("Slurm is not enabled on an image that lacks it", async () => {

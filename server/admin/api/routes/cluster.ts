@@ -13,6 +13,7 @@ import {
   clusterSchema,
   historyEntrySchema,
   planSchema,
+  siteFilesSchema,
 } from "../../../state/model/responses/changes.ts";
 import { cursorPage, cursorPageSchema } from "../cursor-page.ts";
 
@@ -25,6 +26,13 @@ export const clusterRoutes = {
     }),
     response: clusterSchema,
     handler: async ({ secrets = false }, { cluster }) => ({ text: await cluster.export({ secrets }) }),
+  }),
+  "GET /api/v1/cluster/files": jsonRoute({
+    summary: "Export the applied templates, Slurm files and image definitions",
+    role: "admin",
+    request: z.strictObject({}),
+    response: siteFilesSchema,
+    handler: (_request, { sitePlanner }) => sitePlanner.stored(),
   }),
   "POST /api/v1/cluster/plan": jsonRoute({
     summary: "Show what applying a cluster file would change",
@@ -39,8 +47,7 @@ export const clusterRoutes = {
     role: "admin",
     request: applySchema,
     response: planSchema,
-    handler: ({ text, file, merge = false, sources = [], ...options }, { cluster, author }) =>
-      cluster.apply(clusterFile({ text, file, merge, sources }), options, author),
+    handler: (request, { cluster, author }) => cluster.apply(clusterFile(request), request, author),
   }),
   "POST /api/v1/cluster/rollback": jsonRoute({
     summary: "Restore the inventory to its state after an earlier change",

@@ -3,12 +3,15 @@ import { carryOut, type CarryOutFlags } from "./carry-out.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { readSite } from "../../site-directory.ts";
+import { sendSite } from "../../stored-site.ts";
 
 const text: CommandText = {
-  summary: "update the inventory to match a cluster file",
+  summary: "apply a cluster file or site directory",
   description: `Shows the same differences as provision plan, then applies them. The change is atomic and is saved to disk before it is acknowledged: if the command is interrupted, the inventory is either unchanged or fully updated.
 
 The file describes the whole inventory, so nodes, groups and services that are not in it are removed. Removal needs confirmation or --yes, and removing nodes that are up also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
+
+With a directory, the same change stores its templates, Slurm's files and image definitions, and removes the stored ones that it lacks. A single file leaves them as they are. The head's own files are never written; if one of them has an edit that would no longer be used, the command asks.
 
 With --merge, the file may describe a part of the inventory. Its nodes and groups are added or updated, and a field that it omits keeps its value.
 
@@ -33,14 +36,22 @@ export function addApply(program: Command, context: CliContext): void {
       "fail if the inventory or the file has changed since provision plan printed this hash",
     )
     .option("--merge", "add and update only: keep the nodes, groups and fields that are not in the file")
-    .option("--yes", "remove nodes, groups and services that are not in the file without asking")
+    .option("--yes", "remove nodes, groups, services and files that the site lacks without asking")
+    .option(
+      "--override-edits",
+      "take precedence over templates, Slurm files and image definitions that were edited on the head, without asking",
+    )
     .option("--force", "also remove nodes that are up, or give their machines to other nodes");
   act<CarryOutFlags & { merge?: boolean }>(command, text, "changes", context, async (run, file = "") => {
-    const request = { ...(await readSite(file)), merge: run.options.merge };
+    const request = {
+      ...(await readSite(file, (message) => run.log().warn({}, message))),
+      ...(run.options.merge === true && { merge: true }),
+    };
     await carryOut(
       run,
-      (head) => head.call("POST /api/v1/cluster/plan", request),
-      (head, confirmed) => head.call("POST /api/v1/cluster/apply", { ...request, ...confirmed }),
+      (head) => sendSite(request, (site) => head.call("POST /api/v1/cluster/plan", site)),
+      (head, confirmed) =>
+        sendSite(request, (site) => head.call("POST /api/v1/cluster/apply", { ...site, ...confirmed })),
     );
   });
 }

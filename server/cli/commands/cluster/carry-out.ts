@@ -6,13 +6,16 @@ import type { Run } from "../../run.ts";
 import { withFlagWording } from "../../../admin/api/inventory-flags.ts";
 import { ask } from "../../prompt.ts";
 
-export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean };
+export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean; overrideEdits?: boolean };
 
 /** Computes and prints a plan, asks for confirmation if it removes anything, then applies exactly that plan. */
 export async function carryOut(
   run: Run<CarryOutFlags>,
   plan: (head: HeadClient) => Promise<PlanResponse>,
-  apply: (head: HeadClient, confirmed: { plan: string; force: boolean | undefined }) => Promise<PlanResponse>,
+  apply: (
+    head: HeadClient,
+    confirmed: { plan: string; force: boolean | undefined; overrideEdits?: boolean },
+  ) => Promise<PlanResponse>,
 ): Promise<void> {
   const { json = false, dryRun = false, force } = run.options;
   await run.head(async (head) => {
@@ -20,25 +23,61 @@ export async function carryOut(
     if (!json) reportPlan(run, planned);
     if (dryRun) {
       if (json) run.json(planned);
-      else run.terminal.out(`plan ${planned.hash}`);
+      else {
+        reportRemaining(run, planned);
+        run.terminal.out(`plan ${planned.hash}`);
+      }
       return;
     }
     await confirm(run, planned);
+    const { overriddenEdits } = planned;
+    // Scripts routinely pass --yes, which must not undo a repair that was made on the head.
+    if (overriddenEdits !== undefined && run.options.overrideEdits !== true)
+      await askOrRequire(
+        run,
+        "--override-edits",
+        `this change overrides the head's own ${overriddenEdits.join(", ")}`,
+      );
     // With the hash, the head refuses the change if it would differ from the printed plan.
-    const done = await withFlagWording(apply(head, { plan: run.options.plan ?? planned.hash, force }));
-    if (json) run.json(done);
-    else if (done.number !== undefined)
+    const done = await withFlagWording(
+      apply(head, {
+        plan: run.options.plan ?? planned.hash,
+        force,
+        ...(overriddenEdits && { overrideEdits: true }),
+      }),
+    );
+    if (json) return run.json(done);
+    for (const warning of new Set(done.warnings).difference(new Set(planned.warnings)))
+      run.log().warn({}, warning);
+    if (done.number !== undefined)
       run.terminal.out(`applied as change ${done.number}; to undo: provision rollback ${done.number - 1}`);
+    reportRemaining(run, done);
   });
+}
+
+/** Prints what the administrator still has to do. */
+export function reportRemaining(
+  { terminal }: Run,
+  { applied, overriddenEdits = [], remaining = [] }: PlanResponse,
+): void {
+  for (const place of overriddenEdits)
+    terminal.out(
+      applied
+        ? `the head's own ${place} is no longer used; delete it`
+        : terminal.paint("red", `overriding the head's own ${place} requires --override-edits`),
+    );
+  if (remaining.length > 0) terminal.out("remaining steps:");
+  for (const { command, reason } of remaining) terminal.out(`  ${command}  # ${reason}`);
 }
 
 async function confirm(
   run: Run<CarryOutFlags>,
-  { nodes, groups, services = [], secrets = [] }: PlanResponse,
+  { nodes, groups, services = [], secrets = [], siteFiles = [] }: PlanResponse,
 ): Promise<void> {
   const removed = [
     ...removedText([...nodes, ...groups], "node or group", "nodes or groups"),
     ...removedText(services, "service", "services"),
+    ...removedText(siteFiles, "site file", "site files"),
   ];
   const verbs = { removed: "removes", replaced: "replaces", published: "publishes" };
   const effects = [
@@ -47,18 +86,29 @@ async function confirm(
       ([change, some]) =>
         `${verbs[change]} ${some.length === 1 ? `the secret ${some[0]?.path}` : `${some.length} secrets`}`,
     ),
+    // Git does not record that a file is private, so a new clone would publish it.
+    ...siteFiles
+      .filter(({ mode }) => mode?.before.endsWith("0") === true && !mode.after.endsWith("0"))
+      .map(({ path }) => `lets all users read ${path}`),
   ];
   if (effects.length === 0 || run.options.yes === true) return;
-  const what = `this change ${effects.join(", and ")}`;
+  await askOrRequire(run, "--yes", `this change ${effects.join(", and ")}`);
+}
+
+async function askOrRequire(run: Run, flag: string, what: string): Promise<void> {
   // After `apply -` has read the file from the terminal, no answer can be read from it.
   if (run.terminal.interactive && run.options.json !== true && !process.stdin.readableEnded) {
     if (await ask(`Warning: ${what}. Continue? [y/N] `, run.context.interrupt())) return;
     throw usageError("", "cancelled; nothing was changed");
   }
-  throw usageError("--yes", `required because ${what}`);
+  throw usageError(flag, `required because ${what}`);
 }
 
-function removedText(changes: readonly PlannedChange[], singular: string, plural: string): string[] {
+function removedText(
+  changes: readonly Pick<PlannedChange, "change">[],
+  singular: string,
+  plural: string,
+): string[] {
   const count = changes.filter(({ change }) => change === "removed").length;
   return count === 0 ? [] : [`${count} ${count === 1 ? singular : plural}`];
 }

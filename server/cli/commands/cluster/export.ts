@@ -4,12 +4,17 @@ import { usageError } from "../../output/problem.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { writeOutput } from "../../output-file.ts";
 import { fileInventory, scriptInventory } from "./ansible-inventory.ts";
+import { isSiteDirectory } from "../../site-directory.ts";
+import { storedSiteFiles } from "../../stored-site.ts";
+import { writeSite } from "./export-site.ts";
 
 const text: CommandText = {
   summary: "export the inventory as a cluster file, as CSV or for Ansible",
   description: `Writes all groups and nodes as one YAML file, with consecutive nodes folded into ranges. The same inventory always produces the same text. Use the file with provision plan and provision apply, on this head or another.
 
 By default the content of secret files is omitted, and applying the file leaves that content unchanged. --secrets includes it, along with the machine ID and SSH host key of every node. That is enough to recreate the same nodes on another head.
+
+With an empty directory, or a new name that ends in a slash, it writes cluster.yaml and the applied templates, Slurm files and image definitions.
 
 With --format csv, each node is a row, and each group is a row named @GROUP. provision import converts the table back to a cluster file.
 
@@ -25,7 +30,7 @@ With --format ansible, it prints the JSON of a dynamic inventory, for a script t
 
 export function addExport(program: Command, context: CliContext): void {
   const command = define(program, "export", text)
-    .argument("[file]", "output file (default: standard output)")
+    .argument("[file]", "output file or directory (default: standard output)")
     .addOption(
       new Option("--format <format>", "output format").choices(["yaml", "csv", "ansible"]).default("yaml"),
     )
@@ -38,7 +43,17 @@ export function addExport(program: Command, context: CliContext): void {
     async (run, file?: string) => {
       const { secrets = false, json = false } = run.options;
       if (run.options.format === "ansible") return exportForAnsible(run, file);
-      const cluster = await run.head((head) => head.call("GET /api/v1/cluster", { secrets }));
+      const [cluster, stored] = await run.head((head) =>
+        Promise.all([head.call("GET /api/v1/cluster", { secrets }), storedSiteFiles(head)]),
+      );
+      if (run.options.format === "yaml" && file !== undefined && file !== "-") {
+        if (file.endsWith("/") || isSiteDirectory(file))
+          return writeSite(run, file, cluster.text, stored, secrets);
+        if (stored.files.length > 0)
+          run.terminal.err(
+            "provision: note: to include the applied templates, Slurm files and image definitions, export to DIRECTORY/",
+          );
+      }
       const answer = run.options.format === "csv" ? { text: await asTable(cluster.text) } : cluster;
       if (file === undefined && json) run.json(answer);
       else if (file === undefined || file === "-") run.terminal.out(answer.text.replace(/\n$/, ""));

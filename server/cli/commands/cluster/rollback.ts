@@ -6,7 +6,7 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "restore the inventory to an earlier state",
-  description: `Restores the inventory to its state after the given change (see provision history). Number 0 is the state before the first change. Like apply, the command shows the differences first and applies them atomically. Restored nodes get back their IP addresses, machine IDs and SSH host keys. MAC addresses that the head has learned at a first boot stay with their serial numbers.
+  description: `Restores the inventory, and the applied templates, Slurm files and image definitions, to their state after the given change (see provision history). Number 0 is the state before the first change. Like apply, the command shows the differences first and applies them atomically. Restored nodes get back their IP addresses, machine IDs and SSH host keys. MAC addresses that the head has learned at a first boot stay with their serial numbers.
 
 A rollback is recorded as a new change, so it can be undone with another rollback.`,
   examples: [
@@ -18,7 +18,11 @@ A rollback is recorded as a new change, so it can be undone with another rollbac
 export function addRollback(program: Command, context: CliContext): void {
   const command = define(program, "rollback", text)
     .argument("<number>", "number of the last change to keep (see provision history)")
-    .option("--yes", "remove nodes and groups that were added later without asking")
+    .option("--yes", "remove nodes, groups and files that were added later without asking")
+    .option(
+      "--override-edits",
+      "take precedence over templates, Slurm files and image definitions that were edited on the head, without asking",
+    )
     .option("--force", "also remove nodes that are up, or give their machines to other nodes");
   act<CarryOutFlags>(command, text, "changes", context, async (run, number = "") => {
     if (!/^\d{1,9}$/.test(number))

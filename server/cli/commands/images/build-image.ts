@@ -10,7 +10,8 @@ import { AppError } from "../../../base/lib/errors.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { formatDuration } from "../../../../common/time.ts";
 import { referenceOf } from "../../../state/model/image.ts";
-import { siteDefinitionsOf } from "./image-store.ts";
+import type { SiteDefinitions } from "../../../nodes/image/find-definition.ts";
+import { openSiteDefinitions } from "./site-definitions.ts";
 import {
   addNodeImageFlags,
   type NodeImageFlags,
@@ -82,16 +83,17 @@ export function addBuildImage(program: Command, context: CliContext): void {
     )
     .option(
       "--definition <directory>",
-      "directory that contains image.yaml (default: images.d/NAME beside the configuration file)",
+      "directory that contains image.yaml (default: images.d/NAME of the applied site, or beside the configuration file)",
     )
     .option("--update", "rebuild the image and its bases with the latest packages")
     .option("--force", "build even if the definition has not changed; pulls a container image again");
   addNodeImageFlags(command);
   act<Options>(command, text, "changes", context, async (run, name = "") => {
     const request = requestOf(run, name);
+    using definitions = await openSiteDefinitions(run);
     const settings = {
       ...flagSettings(run),
-      siteDirectory: siteDefinitionsOf(run),
+      ...definitions.directories,
       force: run.options.force === true,
     };
     const result =
@@ -137,7 +139,7 @@ function requestOf({ options }: Run<Options>, name: string): BuildRequest {
   };
 }
 
-type Settings = NodeImageSettings & { siteDirectory: string; force: boolean };
+type Settings = NodeImageSettings & SiteDefinitions & { force: boolean };
 
 async function build(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
   const { buildRequested } = await import("../../../nodes/image/build-recipe.ts");

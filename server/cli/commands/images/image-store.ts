@@ -4,7 +4,6 @@ import { AppError } from "../../../base/lib/errors.ts";
 import type { ImageArchitecture } from "../../../state/model/image-architecture.ts";
 import type { ImageVersion } from "../../../state/model/image.ts";
 import { defaultConfigFile } from "../../../state/config/load.ts";
-import { siteDefinitions } from "../../../nodes/image/find-definition.ts";
 import { chooseConfigFile } from "../../config-file.ts";
 import type { Run } from "../../run.ts";
 
@@ -33,11 +32,6 @@ export async function findStored(
   throw new AppError("not-found", `image ${reference}${which} not found in ${store}`, {
     hint: "provision list-images",
   });
-}
-
-/** Returns the directory of the site's image definitions. A running lab does not change it. */
-export function siteDefinitionsOf(run: Run): string {
-  return siteDefinitions(siteConfigFile(run));
 }
 
 /** Returns the site's configuration file, even while a lab is running. It need not exist. */

@@ -46,9 +46,9 @@ const upText: CommandText = {
   summary: "create a lab and wait until its nodes are up",
   description: `Creates a network namespace with a bridge, starts a head in it, registers the nodes n001, n002, ... and powers on their virtual machines. Shows the boot progress until all nodes are up, then prints when each node reached each boot step. KVM is used if a test boot shows that it works; otherwise QEMU emulates the CPU, as it always does for machines of another architecture.
 
-With a cluster file (see provision export), the lab uses the file's inventory and the subnet of its node addresses. Each machine gets the hardware that the file specifies: NICs (interfaces by card and port; a ZNYX card is four DEC 21143 NICs behind a PCI bridge), MAC addresses in NIC order, and SCSI disks (disks by count and size). If there is not enough memory for all nodes, machines are chosen evenly from each combination of groups, and the omitted nodes are listed. The directory templates beside the cluster file becomes the head's template directory.
+With a cluster file (see provision export), the lab uses the file's inventory and the subnet of its node addresses. Each machine gets the hardware that the file specifies: NICs (interfaces by card and port; a ZNYX card is four DEC 21143 NICs behind a PCI bridge), MAC addresses in NIC order, and SCSI disks (disks by count and size). If there is not enough memory for all nodes, machines are chosen evenly from each combination of groups, and the omitted nodes are listed. The directory templates beside the cluster file is applied with it.
 
-With a site's directory, the lab uses its cluster.yaml in that way. It also builds the nodes' images if they are missing or their definitions in images.d have changed, gives the head the site's slurm.conf and other Slurm files, and enables Slurm on the nodes that have the setting slurm.enabled.
+With a site's directory, the lab uses its cluster.yaml in that way. It also builds the nodes' images if they are missing or their definitions in images.d have changed, applies the whole directory, and enables Slurm on the nodes that have the setting slurm.enabled.
 
 The lab keeps running after this command exits; remove it with \`provision lab down\`. On failure or Ctrl-C, its processes, namespace, interfaces and files are removed.`,
   examples: [
@@ -163,10 +163,7 @@ function patienceSeconds(machines: number, processors: number): number {
   return Math.max(600, Math.ceil((120 * machines) / processors));
 }
 
-type Wanted = Pick<
-  LabUpOptions,
-  "machines" | "addresses" | "describeNodes" | "templates" | "siteDirectory" | "buildImages"
->;
+type Wanted = Pick<LabUpOptions, "machines" | "addresses" | "describeNodes" | "buildImages">;
 
 async function plainLab(options: UpOptions): Promise<Wanted> {
   const { plainMachine } = await import("../../../testbed/lab/machines.ts");
@@ -193,7 +190,7 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
   const { planClusterLab } = await import("./lab-cluster.ts");
   const { availableMiB } = await import("../../../testbed/lab/checks.ts");
   const site = await readSite(file);
-  const templates = templatesBeside(site.file);
+  site.siteFiles ??= await templatesBeside(site.file);
   const { nodes, architecture, firmware, memory, cpus, tpm } = options;
   const plan = planClusterLab(site.text, site.file, {
     ...(nodes === undefined ? {} : { nodes }),
@@ -210,7 +207,6 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
     machines: plan.machines,
     addresses: plan.addresses,
     describeNodes: async (head) => void (await head.apply(site)),
-    ...(templates === undefined ? {} : { templates }),
   };
   if (!isSiteDirectory(file)) return lab;
   const { enableSlurm } = await import("../../../testbed/lab/site.ts");
@@ -224,7 +220,6 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
   const images = { wanted, siteDirectory: resolve(file, "images.d"), store };
   return {
     ...lab,
-    siteDirectory: file,
     buildImages: async () => {
       if (options.imageStore !== undefined) createLabStore(store);
       await buildSiteImages(run, images);

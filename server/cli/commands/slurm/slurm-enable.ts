@@ -112,7 +112,7 @@ export function addSlurmEnable(slurm: Command, context: CliContext): void {
       const { additionBuilds, firstBuilds, isForNodes, runBuilds } = await import("./slurm-images.ts");
       let plan = await readPlan();
       // The names of Slurm's packages depend on the distribution, which is known only when the image exists.
-      const first = firstBuilds(run, plan.images);
+      const first = await firstBuilds(run, plan.images);
       await runBuilds(run, first);
       if (first.length > 0) plan = await readPlan();
       const builds = additionBuilds(plan.images);

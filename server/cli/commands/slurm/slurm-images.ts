@@ -1,5 +1,5 @@
 import { buildRequested } from "../../../nodes/image/build-recipe.ts";
-import { findDefinition } from "../../../nodes/image/find-definition.ts";
+import { findDefinition, findSiteDefinition } from "../../../nodes/image/find-definition.ts";
 import type { BuildRequest } from "../../../nodes/image/recipe.ts";
 import { createImageCatalog, manifestOf } from "../../../nodes/image/versions.ts";
 import { AppError } from "../../../base/lib/errors.ts";
@@ -10,7 +10,7 @@ import { imageDefinitions } from "../../../paths.ts";
 import { isAccountingPackage, slurmPackagesAmong } from "../../../workload/slurm/installation.ts";
 import { createVersion } from "../images/new-version.ts";
 import type { Run } from "../../run.ts";
-import { siteDefinitionsOf } from "../images/image-store.ts";
+import { openSiteDefinitions } from "../images/site-definitions.ts";
 import { flagSettings } from "../images/node-image-flags.ts";
 
 /** A build that adds Slurm's packages to the image that `reference` selects, or removes them. */
@@ -25,7 +25,8 @@ export type ImageBuild = {
  * Returns the builds of images that are defined, but not in the store for the wanted architecture.
  * @throws AppError if the controller needs an image for the head's architecture that cannot be built
  */
-export function firstBuilds(run: Run, images: readonly SlurmImage[]): ImageBuild[] {
+export async function firstBuilds(run: Run, images: readonly SlurmImage[]): Promise<ImageBuild[]> {
+  using definitions = await openSiteDefinitions(run);
   const catalog = createImageCatalog(flagSettings(run).store);
   return images
     .filter(({ version }) => version === undefined)
@@ -34,7 +35,8 @@ export function firstBuilds(run: Run, images: readonly SlurmImage[]): ImageBuild
       const other = catalog.find(reference);
       const from = other === undefined ? undefined : manifestOf(other)?.additions?.from;
       const isDefined =
-        [siteDefinitionsOf(run), imageDefinitions].some((each) => findDefinition(each, name) !== undefined) ||
+        (findSiteDefinition(definitions.directories, name) ?? findDefinition(imageDefinitions, name)) !==
+          undefined ||
         (from !== undefined && parseReference(from)?.version === undefined);
       if (isDefined && version === undefined) return [{ reference, tag, architecture, request: { name } }];
       if (other === undefined) return [];
@@ -106,7 +108,8 @@ export async function runBuilds(run: Run, builds: readonly ImageBuild[]): Promis
     const { tag, architecture, request } = build;
     if (!json) run.terminal.out(describe(build, dryRun));
     if (dryRun) continue;
-    const settings = { ...flagSettings(run), architecture, tag, siteDirectory: siteDefinitionsOf(run) };
+    using definitions = await openSiteDefinitions(run);
+    const settings = { ...flagSettings(run), architecture, tag, ...definitions.directories };
     await createVersion(run, { ...settings, verb: "build", name: request.name }, (controls) =>
       buildRequested(request, { ...settings, ...controls, force: false }),
     );

@@ -71,7 +71,7 @@ function bytesOf(
 ): Buffer {
   if (template === undefined) return sharedBytes(content ?? "");
   if (templates !== undefined) return Buffer.from(renderOwnTemplate(templates, { template, secret }, view));
-  throw noTemplateDirectory(template);
+  throw missingTemplate(template);
 }
 
 /** Renders a file's template. For a secret file, errors give only the line, because a name between braces may be part of the secret. */
@@ -91,10 +91,14 @@ export function renderOwnTemplate(
   }
 }
 
-export function noTemplateDirectory(template: string): AppError {
-  return new AppError("invalid", `cannot render template ${template}: no template directory is configured`, {
-    hint: `add "templates: /etc/provision/templates" to the head's configuration`,
-  });
+export function missingTemplate(template: string): AppError {
+  return new AppError(
+    "invalid",
+    `cannot render template ${template}: the site has no templates/${template}.hbs, and no template directory is configured`,
+    {
+      hint: `apply a directory that has the template, or add "templates: /etc/provision/templates" to the head's configuration`,
+    },
+  );
 }
 
 /** Large contents that were used recently. All nodes with the same content share one buffer, which is then hashed once. */

@@ -12,6 +12,7 @@ import {
   texts,
 } from "./fields.ts";
 import { reason } from "./problems.ts";
+import { siteEntrySchema } from "../site-files.ts";
 
 const failures = "The nodes that were not changed, although the change succeeded for the rest of the range.";
 
@@ -49,6 +50,15 @@ export const changeResultSchema = named("ChangeResult", "The result of a change 
 export type ChangeResult = z.output<typeof changeResultSchema>;
 
 export const clusterSchema = z.strictObject({ text: text.describe("The inventory as a cluster file.") });
+
+export const siteFilesSchema = z.strictObject({
+  files: z.array(siteEntrySchema).describe("The stored templates, Slurm files and image definitions."),
+  outranked: texts.describe(
+    "The paths that are not in effect, because the head's own file has been edited since.",
+  ),
+  secret: texts.describe("The paths of the files that hold secrets."),
+});
+export type SiteFilesResponse = z.output<typeof siteFilesSchema>;
 
 const siteFileChanges = rows({
   path: text.describe("The path in the site's directory."),

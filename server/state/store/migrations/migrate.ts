@@ -31,6 +31,7 @@ import * as nodeInitrds from "./0022-node-initrds.ts";
 import * as bmcAccounts from "./0023-bmc-accounts.ts";
 import * as oneTimeBoots from "./0024-one-time-boots.ts";
 import * as nodeNics from "./0025-node-nics.ts";
+import * as siteFiles from "./0026-site-files.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -59,6 +60,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0023-bmc-accounts": bmcAccounts,
     "0024-one-time-boots": oneTimeBoots,
     "0025-node-nics": nodeNics,
+    "0026-site-files": siteFiles,
   };
 }
 

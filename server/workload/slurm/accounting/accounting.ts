@@ -3,7 +3,6 @@ import pLimit from "p-limit";
 import { hostArchitecture } from "../../../state/model/image-architecture.ts";
 import type { AccountingStatus } from "../../../state/model/responses/slurm.ts";
 import type { SlurmSetup } from "../../../state/model/slurm.ts";
-import { readOrEmpty } from "../../../base/os/files.ts";
 import { Supervisor } from "../../../base/os/supervisor.ts";
 import { type MariadbDeps, mariadbProgram, writeDump } from "./mariadb.ts";
 import { type SlurmdbdInput, slurmdbdProgram } from "./slurmdbd.ts";
@@ -33,8 +32,8 @@ export class Accounting {
     this.#slurmdbd = new Supervisor(slurmdbdProgram(deps), deps.log);
   }
 
-  /** Starts, restarts or stops the programs in the background. `root` is that of the image that has them. Call it repeatedly. */
-  apply({ accounting = false, mungeKey }: SlurmSetup, root: string | undefined): void {
+  /** Starts, restarts or stops the programs in the background. `root` is that of the image that has them, and `site` is the site's slurmdbd.conf. Call it repeatedly. */
+  apply({ accounting = false, mungeKey }: SlurmSetup, root: string | undefined, site: string): void {
     this.#lacksPackages = accounting && root === undefined;
     const wantedRoot = accounting ? root : undefined;
     if (wantedRoot !== this.#root) {
@@ -45,9 +44,7 @@ export class Accounting {
     }
     // Without its database, slurmdbd accepts connections and then fails them. The controller handles its absence better.
     const input =
-      wantedRoot !== undefined && this.#hasDatabase()
-        ? { root: wantedRoot, mungeKey, site: readOrEmpty(this.#deps.layout.accounting.siteConf) }
-        : undefined;
+      wantedRoot !== undefined && this.#hasDatabase() ? { root: wantedRoot, mungeKey, site } : undefined;
     if (isDeepStrictEqual(input, this.#slurmdbdInput)) return;
     this.#slurmdbdInput = input;
     this.#isInputApplied = false;

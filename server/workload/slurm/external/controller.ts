@@ -10,7 +10,7 @@ import type { RunSlurm } from "../client.ts";
 import type { SlurmCluster } from "../cluster.ts";
 import type { DrainedNode } from "../drains.ts";
 import { newerThanController } from "../images.ts";
-import { type Site, siteOrError } from "../site.ts";
+import type { Site } from "../site.ts";
 import { unlistedText } from "./checks.ts";
 import { commandImage, type Link, linkProgram } from "./link.ts";
 import { type ControllerFacts, readFacts } from "./probe.ts";
@@ -70,7 +70,7 @@ export class ExternalController {
   /** Gives the nodes the site's further files. They need neither the controller nor the head's connection to it for that. */
   publish(): void {
     const { cluster } = this.#deps;
-    const site = siteOrError(cluster.layout);
+    const site = cluster.site();
     if (isDeepStrictEqual(site, this.#site)) return;
     // The nodes must get their key even if the site's files are unreadable from the start.
     if (typeof site !== "string" || this.#site === undefined)
@@ -110,9 +110,9 @@ export class ExternalController {
     const site = this.#site;
     if (typeof site === "string") return `the site's files for Slurm were not applied: ${site}`;
     const hasUnused = site !== undefined && (site.conf.trim() !== "" || site.controllerFiles !== undefined);
-    const { siteConf, controllerDirectory } = this.#deps.cluster.layout;
+    const { cluster } = this.#deps;
     return hasUnused
-      ? `${siteConf} and ${controllerDirectory} have no effect on an existing controller; remove them`
+      ? `${cluster.siteConf().name} and ${cluster.layout.controllerDirectory} have no effect on an existing controller; remove them`
       : undefined;
   }
 

@@ -75,7 +75,7 @@ export class SlurmUpgradeUseCases {
         "conflict",
         `Slurm of ${to.controller.reference} rejects the configuration: ${error}`,
         {
-          hint: `correct ${layout.siteConf} first`,
+          hint: `correct ${this.#deps.slurm.siteConf().name} first`,
         },
       );
   }

@@ -1,0 +1,63 @@
+import { AppError, type ValidationError } from "../../base/lib/errors.ts";
+import { exceedsLimit, limits } from "../../base/lib/limits.ts";
+import { atOnce, mapInSteps, type Steps } from "../../base/lib/steps.ts";
+import { compileTemplate, templateText } from "../../base/template/engine.ts";
+import { definitionFaults } from "../../nodes/image/definition-faults.ts";
+import { siteDialect } from "../../nodes/overlay/files/site-dialect.ts";
+import {
+  bytesOf,
+  definedImages,
+  kindOf,
+  type SiteEntry,
+  type SiteFiles,
+} from "../../state/model/site-files.ts";
+import { pathFaults, unpackDefinitions } from "../../state/site-files/tree.ts";
+import { slurmFileFaults } from "../../workload/slurm/site-check.ts";
+
+/** Returns the errors in templates, Slurm's files and image definitions that can be found without a head or an image. */
+export function siteFileFaults(files: SiteFiles): ValidationError[] {
+  const faults = layoutFaults(files);
+  return faults.length > 0 ? faults : atOnce(contentFaults(files));
+}
+
+/** Returns the errors in the paths and the total size. Nothing else may use files that have such errors. */
+export function layoutFaults(files: SiteFiles): ValidationError[] {
+  const bytes = files
+    .values()
+    .reduce((sum, { base64 = "", link = "" }) => sum + Buffer.byteLength(base64, "base64") + link.length, 0);
+  const path = ["templates, Slurm's files and image definitions"];
+  if (bytes > limits.siteBytes)
+    return [{ path, message: `their size ${exceedsLimit(limits.siteBytes, "bytes")}` }];
+  if (files.size > limits.siteFiles)
+    return [{ path, message: `their number ${exceedsLimit(limits.siteFiles, "files")}` }];
+  return pathFaults(files);
+}
+
+export function* contentFaults(files: SiteFiles): Steps<ValidationError[]> {
+  const templates = [...files.values()].filter(({ path }) => kindOf(path) === "template");
+  return [
+    ...(yield* mapInSteps(templates, templateFaults)).flat(),
+    ...slurmFileFaults(files),
+    ...imageFaults(files),
+  ];
+}
+
+function templateFaults(entry: SiteEntry): readonly ValidationError[] {
+  try {
+    compileTemplate(templateText(bytesOf(entry), entry.path), entry.path, siteDialect);
+    return [];
+  } catch (error) {
+    if (error instanceof AppError) return error.faults;
+    throw error;
+  }
+}
+
+function imageFaults(files: SiteFiles): ValidationError[] {
+  const misnamed = [...files.keys()]
+    .filter((path) => /^images\.d\/(?:[^/]+\/image\.yml|image\.ya?ml)$/.test(path))
+    .map((source) => ({ source, path: [], message: "a definition must be named images.d/NAME/image.yaml" }));
+  const names = definedImages(files);
+  if (names.length === 0) return misnamed;
+  using definitions = unpackDefinitions(files.values());
+  return [...misnamed, ...names.flatMap((name) => definitionFaults(definitions.path, name))];
+}

@@ -1,0 +1,150 @@
+import { foldNames } from "../../../common/fold-names.ts";
+import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
+import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
+import type { Config } from "../../state/config/config.ts";
+import type { Target } from "../../state/inventory/target.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { imageNameOf } from "../../state/model/image-reference.ts";
+import type { ImageCatalog } from "../../state/model/image.ts";
+import { inherited } from "../../state/model/inherited.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { PlanResponse, RemainingStep, SiteFilesResponse } from "../../state/model/responses/changes.ts";
+import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
+import { bytesOf, itemOf, kindOf, type SiteEntry, siteFilesOf } from "../../state/model/site-files.ts";
+import { entriesInEffect, readOwnItem } from "../../state/site-files/own-files.ts";
+import { type Proposal, proposeFiles, type WantedFiles } from "../../state/site-files/proposal.ts";
+import type { SlurmCluster } from "../../workload/slurm/cluster.ts";
+import { checkSlurmSite } from "../../workload/slurm/site-check.ts";
+import { type Build, pendingBuilds } from "./builds.ts";
+import { contentFaults, layoutFaults } from "./faults.ts";
+import { isSecretEntry, shownChange, templateUses, withoutPasswords } from "./shown-changes.ts";
+
+type Deps = {
+  config: Config;
+  catalog: ImageCatalog;
+  slurm: SlurmCluster;
+  directory: Directory;
+  inventory: { isUp: (node: ClusterNode) => boolean };
+};
+
+/** `rebuilt` has the nodes whose image is among the builds. */
+export type SiteReview = {
+  faults: ValidationError[];
+  warnings: string[];
+  builds: Build[];
+  rebuilt: ClusterNode[];
+};
+
+export function siteError(faults: readonly ValidationError[]): AppError {
+  const count = faults.length === 1 ? "1 error" : `${faults.length} errors`;
+  return new AppError("invalid", `the site has ${count}`, { faults: limitErrors(faults) });
+}
+
+/** Plans the part of a change that concerns templates, Slurm's files and image definitions. */
+export class SitePlanner {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the stored files, for an export or a build. */
+  async stored(): Promise<SiteFilesResponse> {
+    const { config, directory } = this.#deps;
+    const entries = [...directory.siteFiles().values()];
+    const inEffect = new Set(entriesInEffect(config, directory.siteFiles(), () => true));
+    const uses = await inSlices(
+      templateUses([directory], secretPathsOf([...directory.groups(), ...directory.nodes()])),
+    );
+    const hasPassword = (entry: SiteEntry, text = bytesOf(entry).toString()): boolean =>
+      kindOf(entry.path) === "slurm" && withoutPasswords(text) !== text;
+    return {
+      files: entries.map(({ overrides: _overrides, ...entry }) => entry),
+      outranked: entries.filter((entry) => !inEffect.has(entry)).map(({ path }) => path),
+      secret: entries
+        .filter((entry) => isSecretEntry(entry, uses) || hasPassword(entry))
+        .map(({ path }) => path),
+    };
+  }
+
+  /** @throws AppError("invalid") if the files have invalid paths or exceed a limit */
+  propose(wanted: WantedFiles | undefined): Proposal {
+    const { config, directory } = this.#deps;
+    if (wanted !== undefined && "entries" in wanted) {
+      const kept = wanted.merge ? directory.siteFiles().values() : [];
+      const faults = layoutFaults(new Map([...siteFilesOf(kept), ...siteFilesOf(wanted.entries)]));
+      if (faults.length > 0) throw siteError(faults);
+    }
+    return proposeFiles(directory.siteFiles(), wanted, (item) => readOwnItem(config, item));
+  }
+
+  /** Validates the files together with the proposed inventory. The inventory itself renders the templates. */
+  async review({ files, changes, warnings }: Proposal, proposed: Directory): Promise<SiteReview> {
+    const { config, catalog, slurm: cluster } = this.#deps;
+    const paths = changes.map(({ path }) => path);
+    const faults = paths.length === 0 ? [] : await inSlices(contentFaults(files));
+    const isSound = (kind: string): boolean => faults.every(({ source = "" }) => kindOf(source) !== kind);
+    const ofSlurm = paths.filter((path) => kindOf(path) === "slurm");
+    const slurm =
+      ofSlurm.length > 0 && isSound("slurm")
+        ? await checkSlurmSite({ cluster, catalog }, proposed, ofSlurm)
+        : undefined;
+    const nodes = files.size === 0 ? [] : proposed.nodes();
+    const images = await mapInSlices(nodes, (node) => inherited("image", node, proposed, config).value);
+    const builds = isSound("image") ? await pendingBuilds(this.#deps, files, new Set(images)) : [];
+    const items = new Set(paths.map(itemOf));
+    // A problem of an unchanged definition must not block other changes.
+    const ofBuilds = builds.flatMap(({ name, fault }) =>
+      fault && items.has(`images.d/${name}`) ? [fault] : [],
+    );
+    return {
+      faults: [...faults, ...(slurm?.faults ?? []), ...ofBuilds],
+      warnings: [...warnings, ...(slurm?.warnings ?? [])],
+      builds,
+      rebuilt: nodes.filter((_, at) => builds.some(({ reference }) => reference === images[at])),
+    };
+  }
+
+  /** Adds the changed files and the remaining steps to a plan. */
+  async complete(
+    answer: PlanResponse,
+    target: Target,
+    { changes, overridden }: Proposal,
+    review: SiteReview,
+  ): Promise<PlanResponse> {
+    const directories = changes.length === 0 ? [] : [this.#deps.directory, target.directory];
+    const uses = await inSlices(templateUses(directories, target.secret));
+    const warnings = [...(answer.warnings ?? []), ...review.warnings];
+    const remaining = this.#remaining(answer, review);
+    return {
+      ...answer,
+      ...(changes.length > 0 && { siteFiles: changes.map((change) => shownChange(change, uses)) }),
+      ...(overridden.length > 0 && { overriddenEdits: overridden.map(({ place }) => place) }),
+      ...(warnings.length > 0 && { warnings }),
+      ...(remaining.length > 0 && { remaining }),
+    };
+  }
+
+  #remaining({ reboots }: PlanResponse, { builds, rebuilt }: SiteReview): RemainingStep[] {
+    const { slurm, inventory } = this.#deps;
+    const steps = builds.map(({ command, reason }): RemainingStep => ({ action: "build", command, reason }));
+    const controller = slurm.pinned?.controller.reference;
+    if (controller !== undefined && builds.some(({ name }) => name === imageNameOf(controller)))
+      steps.push({
+        action: "slurm-upgrade",
+        command: "provision slurm upgrade",
+        reason: `the controller runs from ${controller}`,
+      });
+    const names = new Set([
+      ...reboots.filter(({ up }) => up).map(({ node }) => node),
+      ...rebuilt.filter((node) => node.id > 0 && inventory.isUp(node)).map(({ name }) => name),
+    ]);
+    if (names.size > 0)
+      steps.push({
+        action: "reboot",
+        command: `provision reboot '${foldNames([...names])}'`,
+        reason: "these nodes get a part of the site only at boot",
+      });
+    return steps;
+  }
+}

@@ -1,0 +1,97 @@
+import { readFileSync, realpathSync } from "node:fs";
+import { basename, join, relative } from "node:path";
+import { messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
+import { exceedsLimit, limits } from "../base/lib/limits.ts";
+import { definitionFaults } from "../nodes/image/definition-faults.ts";
+import { contentFault, contentUnavailable } from "../state/inventory/file/source-content.ts";
+import { bytesOf, itemOf, kindOf, type SiteEntry, storedNames } from "../state/model/site-files.ts";
+import { type Listed, listEntries, withContent } from "../state/site-files/listing.ts";
+import { PrivateFiles } from "./private-files.ts";
+
+type Found = { entries: SiteEntry[]; faults: ValidationError[]; warnings: string[] };
+
+/**
+ * Reads the templates, Slurm's files and the image definitions of a site, whose real path is `directory`.
+ * It never leaves that directory, because root may apply a checkout that other people have written.
+ */
+export function readSiteEntries(directory: string, names: readonly string[] = storedNames): Found {
+  const found: Found = { entries: [], faults: [], warnings: [] };
+  const onError = (source: string, error: unknown): void =>
+    void found.faults.push({ source, path: [], message: messageOf(error) });
+  const checkLink = (place: string): void => {
+    const target = realpathSync(place);
+    if (/^\.\.(?:\/|$)/.test(relative(directory, target)))
+      throw new Error("is a link that leads out of the site's directory");
+  };
+  const listed = names.flatMap((name) => [
+    ...listEntries(join(directory, name), name, { checkLink, onError }),
+  ]);
+  const privateFiles = new PrivateFiles(directory);
+  for (const each of storable(directory, listed, found)) {
+    const { path } = each.entry;
+    try {
+      const entry = withContent(each);
+      const fault = contentFault(path, bytesOf(entry));
+      const isPrivate = each.file !== undefined && privateFiles.has(each.file.place, each.file.mode);
+      if (fault === undefined) found.entries.push({ ...entry, ...(isPrivate && { private: true }) });
+      else {
+        const source = fault.line === undefined ? path : `${path}:${fault.line}`;
+        const message = fault.message.replace(`${source} `, "");
+        found.faults.push({
+          source,
+          path: [],
+          message,
+          ...(fault.isUnavailable && { reason: contentUnavailable }),
+        });
+      }
+    } catch (error) {
+      onError(path, error);
+    }
+  }
+  return found;
+}
+
+/** Leaves out the largest image definitions until the rest is within the limits. Those are still parsed, and can be built from the directory. */
+function storable(directory: string, listed: readonly Listed[], { faults, warnings }: Found): Listed[] {
+  const items = [...Map.groupBy(listed, ({ entry }) => itemOf(entry.path))]
+    .map(([item, parts]) => ({
+      item,
+      parts,
+      isImage: kindOf(item) === "image",
+      size: parts.reduce((sum, { entry, file }) => sum + (file?.size ?? entry.link?.length ?? 0), 0),
+    }))
+    .sort((one, other) => Number(one.isImage) - Number(other.isImage) || one.size - other.size);
+  const kept: Listed[] = [];
+  let bytes = 0;
+  for (const { item, parts, isImage, size } of items) {
+    const definition = parts.find(({ entry }) => entry.path === `${item}/image.yaml`)?.file?.place;
+    const obstacle =
+      limitError(bytes + size, kept.length + parts.length) ?? (definition && layoutError(definition));
+    if (obstacle === undefined) {
+      kept.push(...parts);
+      bytes += size;
+    } else if (!isImage) faults.push({ source: item, path: [], message: obstacle });
+    else if (definition === undefined) warnings.push(`${item} is not stored: ${obstacle}`);
+    else {
+      const name = basename(item);
+      faults.push(...definitionFaults(join(directory, "images.d"), name));
+      warnings.push(
+        `${item} is not stored: ${obstacle}; build it with provision build-image ${name} --definition ${join(directory, item)}`,
+      );
+    }
+  }
+  return kept;
+}
+
+function limitError(bytes: number, files: number): string | undefined {
+  if (bytes > limits.siteBytes) return `with it, the site ${exceedsLimit(limits.siteBytes, "bytes")}`;
+  return files > limits.siteFiles
+    ? `with it, the site ${exceedsLimit(limits.siteFiles, "files")}`
+    : undefined;
+}
+
+/** A relative path to a container image would lead nowhere from a stored definition. */
+function layoutError(definition: string): string | undefined {
+  const text = orUndefined(() => readFileSync(definition, "utf8")) ?? "";
+  return /^from:\s*["']?oci:[^/]/m.test(text) ? "its base is a local container image" : undefined;
+}

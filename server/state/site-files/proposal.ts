@@ -1,0 +1,88 @@
+import { isDeepStrictEqual } from "node:util";
+import {
+  itemOf,
+  type SiteEntry,
+  type SiteFiles,
+  siteFilesOf,
+  type StoredEntry,
+} from "../model/site-files.ts";
+import { digestOf, itemsOf, outranks, type OwnItem } from "./own-files.ts";
+
+/** The files of a directory, or for a rollback the former value of each path that has changed since. */
+export type WantedFiles =
+  | { entries: readonly SiteEntry[]; merge: boolean }
+  | { former: ReadonlyMap<string, StoredEntry | undefined> };
+
+export type EntryChange = { path: string; before: SiteEntry | undefined; after: SiteEntry | undefined };
+
+export type Proposal = {
+  /** The files to store. This is the stored map itself if nothing changes. */
+  files: SiteFiles;
+  /** Compares what is in effect before and after, which may be a file of the head. */
+  changes: EntryChange[];
+  /** The head's own files that are in use, differ from the site's, and would be overridden. */
+  overridden: OwnItem[];
+  warnings: string[];
+};
+
+/** Decides what to store, and which of the head's own files that overrides. */
+export function proposeFiles(
+  stored: SiteFiles,
+  wanted: WantedFiles | undefined,
+  ownItem: (item: string) => OwnItem | undefined,
+): Proposal {
+  const proposal: Proposal = { files: stored, changes: [], overridden: [], warnings: [] };
+  if (wanted === undefined) return proposal;
+  const edits = editsOf(stored, wanted);
+  const present = itemsOf(stored.values());
+  const next = itemsOf(new Map([...stored, ...edits]).values().filter((entry) => entry !== undefined));
+  for (const item of [...new Set(edits.keys().map(itemOf))].sort()) {
+    const [before, given, own] = [present.get(item) ?? [], next.get(item) ?? [], ownItem(item)];
+    const overrides = own && overrideOf(own, before, given, "former" in wanted);
+    const after = given.map(({ overrides: _former, ...entry }) => ({
+      ...entry,
+      ...(overrides && { overrides }),
+    }));
+    const [usesOwn, willUseOwn] = [before, after].map((entries) =>
+      own && outranks(own, entries) ? own : undefined,
+    );
+    if (usesOwn && !willUseOwn && overrides?.isEdit === true) proposal.overridden.push(usesOwn);
+    if (willUseOwn)
+      proposal.warnings.push(`the head's own ${willUseOwn.place} will be used; delete it if it is obsolete`);
+    const effects = differences(usesOwn?.entries ?? before, willUseOwn?.entries ?? after);
+    const changes = effects.length > 0 ? effects : differences(before, after);
+    proposal.changes.push(...changes);
+    next.set(item, changes.length > 0 ? after : before);
+  }
+  if (proposal.changes.length > 0) proposal.files = siteFilesOf([...next.values()].flat());
+  return proposal;
+}
+
+function editsOf(stored: SiteFiles, wanted: WantedFiles): ReadonlyMap<string, StoredEntry | undefined> {
+  if ("former" in wanted) return wanted.former;
+  const removed = wanted.merge ? [] : stored.keys().map((path) => [path, undefined] as const);
+  return new Map<string, StoredEntry | undefined>([...removed, ...siteFilesOf(wanted.entries)]);
+}
+
+function overrideOf(
+  { digest }: OwnItem,
+  before: readonly StoredEntry[],
+  after: readonly StoredEntry[],
+  isRollback: boolean,
+): StoredEntry["overrides"] {
+  if (digest === digestOf(after) || digest === digestOf(before)) return { digest, isEdit: false };
+  const present = before[0]?.overrides;
+  if (present?.digest !== digest) return { digest, isEdit: true };
+  // A rollback also undoes the decision to override an edit.
+  return isRollback && present.isEdit ? after[0]?.overrides : present;
+}
+
+function differences(former: readonly SiteEntry[], next: readonly SiteEntry[]): EntryChange[] {
+  const [one, other] = [siteFilesOf(former), siteFilesOf(next)];
+  const valueOf = (entry: SiteEntry | undefined): unknown =>
+    entry && [entry.base64, entry.link, entry.executable === true, entry.private === true];
+  return [...new Set([...one.keys(), ...other.keys()])]
+    .sort()
+    .map((path) => ({ path, before: one.get(path), after: other.get(path) }))
+    .filter(({ before, after }) => !isDeepStrictEqual(valueOf(before), valueOf(after)));
+}

@@ -1,0 +1,268 @@
+import assert from "node:assert/strict";
+import { appendFileSync, chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { clusterFile } from "../../../server/admin/use-cases/cluster.ts";
+import { limits } from "../../../server/base/lib/limits.ts";
+import { derivationDigest } from "../../../server/nodes/image/edit/derive.ts";
+import { readDerivedDefinition } from "../../../server/nodes/image/edit/derived-definition.ts";
+import { createImageCatalog } from "../../../server/nodes/image/versions.ts";
+import { writeImageVersions } from "../../support/image-versions.ts";
+import { editDatabase, offlineHead } from "../../support/offline-head.ts";
+import { siteVersion, writeSiteFiles } from "../../support/site-checkout.ts";
+import { provision } from "./in-process.ts";
+
+function scene(t: TestContext) {
+  const head = offlineHead(t);
+  const site = writeSiteFiles(join(head.directory, "checkout"), siteVersion(1));
+  const store = join(head.directory, "images");
+  writeImageVersions(store, ["20260101-00000001"]);
+  symlinkSync("20260101-00000001", join(store, "debian-13/current"));
+  /** Returns the node's motd and the partition's time limit. */
+  const inEffect = (): Promise<string> =>
+    head.withCore(async ({ nodeFiles, directory, slurm }) => {
+      // The agent's programs take seconds to bundle, and are not looked at here.
+      nodeFiles.programs = async () =>
+        Object.fromEntries(
+          ["agent", "storage", "mon", "migration", "hardware"].map((name) => [name, Buffer.alloc(0)]),
+        );
+      const { files } = await nodeFiles.current(directory.byName("n1"), directory, {
+        privateKey: "",
+        publicKey: "",
+      });
+      const motd = String(files.find(({ path }) => path === "/etc/motd")?.content).trim();
+      return `${motd}, ${/MaxTime=(\S+)/.exec(slurm.site().conf)?.[1]}`;
+    });
+  const refusal = async (...words: string[]): Promise<string> => {
+    const { status, stderr } = await provision([...words, "--config", head.config]);
+    assert.notEqual(status, 0);
+    return stderr;
+  };
+  /** Records an image as built from the checkout's definition. */
+  const markBuilt = (): void => {
+    writeImageVersions(store, ["20260101-00000002"], "amd64", "work");
+    symlinkSync("20260101-00000002", join(store, "work/current"));
+    const definition = readDerivedDefinition(join(site, "images.d/work"), "work", "amd64");
+    const digest = derivationDigest({ base: createImageCatalog(store).find("debian-13"), definition });
+    const manifest = "work/current/manifest.json";
+    writeSiteFiles(store, {
+      [manifest]: readFileSync(join(store, manifest), "utf8").replace('"abc"', `"${digest}"`),
+    });
+  };
+  const build = async (): Promise<string> => (await head.run("build-image", "work", "--dry-run")).stdout;
+  return { ...head, site, inEffect, refusal, markBuilt, build };
+}
+
+test("one apply changes a variable, its template, slurm.conf and an image, and one rollback undoes them", async (t) => {
+  const { site, run, json, inEffect, markBuilt, build } = scene(t);
+  writeSiteFiles(
+    site,
+    { "images.d/work/rootfs/mnt/.gitkeep": "", "images.d/work/customize.sh": "true\n" },
+    0o755,
+  );
+  symlinkSync("/usr/bin/vi", join(site, "images.d/work/rootfs/etc/editor"));
+  const first = await run("apply", site);
+  assert.match(first.stdout, /remaining steps:\n {2}provision build-image work .*not built.*\n$/);
+  assert.match(first.stderr, /slurm\.conf was not checked/);
+  markBuilt();
+  assert.match((await run("plan", site)).stdout, /^no changes\nplan \w+\n$/);
+
+  const { remaining, siteFiles } = await json("apply", writeSiteFiles(site, siteVersion(2)));
+  assert.deepEqual(
+    remaining.map(({ command }) => command),
+    ["provision build-image work"],
+  );
+  assert.deepEqual(siteFiles[0], {
+    path: "images.d/work/rootfs/etc/version",
+    change: "changed",
+    before: "1\n",
+    after: "2\n",
+  });
+  rmSync(site, { recursive: true });
+  assert.equal(await inEffect(), "Lab 2, 2-0");
+  assert.match(await build(), /would build/);
+
+  assert.equal((await json("rollback", "1")).remaining, undefined);
+  assert.equal(await inEffect(), "Lab 1, 1-0");
+  assert.match(await build(), /nothing to build/);
+});
+
+test("each fault is reported with its file and line, and nothing changes", async (t) => {
+  const { site, run, refusal, inEffect } = scene(t);
+  await run("apply", site);
+  const all = await refusal(
+    "apply",
+    writeSiteFiles(site, {
+      "templates/motd.hbs": "\n{{variables.nmae}}\n",
+      "templates/unused.hbs": "\n\n{{#if}\n",
+      "slurm.conf": "# comment\nSlurmUser=slurm\n",
+      "images.d/work/image.yaml": "from: debian-13\npackges: []\n",
+    }),
+  );
+  for (const fault of [
+    /motd\.hbs:2: .*nmae/,
+    /unused\.hbs:3: /,
+    /slurm\.conf:2: SlurmUser/,
+    / images\.d\/work\/image\.yaml:2 packges/,
+  ])
+    assert.match(all, fault);
+  for (const [path, content, fault] of [
+    ["slurm.conf", "\nPartitionName=a \\\n Nodes=n[1-2]\n", /slurm\.conf:2: Slurm has no compute node n2/],
+    ["slurmdbd.conf", "DbdPort=1\n", /slurmdbd\.conf:1: DbdPort/],
+    ["slurmctld.d/passwd", "", /slurmctld\.d\/passwd: Provision generates/],
+    ["images.d/work/image.yaml", "\nfrom: debain-13\n", /image\.yaml:2: the base image debain-13/],
+    ["images.d/work/image.yaml", "from: [\n", /image\.yaml:\d/],
+    ["templates/motd.hbs", "\n<<<<<<< a\n=======\n>>>>>>> b\n", /motd\.hbs:2: .*merge conflict/],
+  ] as const) {
+    rmSync(site, { recursive: true });
+    assert.match(await refusal("apply", writeSiteFiles(site, { ...siteVersion(2), [path]: content })), fault);
+  }
+  rmSync(join(site, "templates/motd.hbs"));
+  assert.match(await refusal("apply", site, "--yes"), /the site has no templates\/motd\.hbs/);
+  symlinkSync("../../provision.yaml", join(site, "templates/motd.hbs"));
+  assert.match(await refusal("apply", site), /motd\.hbs: is a link that leads out/);
+  assert.equal(await inEffect(), "Lab 1, 1-0");
+});
+
+test("only a whole directory removes stored files, after a question", async (t) => {
+  const { site, run, refusal, inEffect } = scene(t);
+  await run("apply", site);
+  rmSync(join(site, "slurm.conf"));
+  appendFileSync(join(site, "cluster.yaml"), "  n2: {}\n");
+  assert.match(
+    (await run("apply", join(site, "cluster.yaml"))).stderr,
+    /give its directory to include templates/,
+  );
+  await run("apply", writeSiteFiles(site, { "templates/motd.hbs": "merged" }), "--merge");
+  assert.match(await refusal("apply", site), /--yes.*removes 1 site file/);
+  assert.equal(await inEffect(), "merged, 1-0");
+  await run("apply", site, "--yes");
+  assert.equal(await inEffect(), "merged, undefined");
+});
+
+test("an edit on the head takes effect, and is overridden only on request", async (t) => {
+  const { site, directory, run, json, refusal, inEffect, markBuilt, build } = scene(t);
+  // Copies of the site's files are not edits.
+  writeSiteFiles(directory, siteVersion(1));
+  await run("apply", site);
+  await run("apply", writeSiteFiles(site, siteVersion(2)));
+  markBuilt();
+  assert.equal(await inEffect(), "Lab 2, 2-0");
+
+  writeSiteFiles(directory, siteVersion(7));
+  assert.equal(await inEffect(), "Lab 2, 7-0");
+  assert.match(await build(), /would build/);
+  assert.match(await refusal("apply", site, "--yes"), /--override-edits.*images\.d\/work, .*slurm\.conf/);
+  const { hash } = await json("plan", site);
+  writeSiteFiles(directory, siteVersion(8));
+  assert.match(await refusal("apply", site, "--override-edits", "--plan", hash), /has changed since plan/);
+
+  await run("apply", site, "--override-edits");
+  assert.equal(await inEffect(), "Lab 2, 2-0");
+  assert.match(await build(), /nothing to build/);
+  await run("rollback", "2");
+  assert.equal(await inEffect(), "Lab 2, 8-0");
+});
+
+test("a head whose template directory is the checkout follows its edits, and can roll back a renamed variable", async (t) => {
+  const { site, config, run, inEffect } = scene(t);
+  appendFileSync(config, `templates: ${site}/templates\n`);
+  for (const version of [1, 2, 3]) await run("apply", writeSiteFiles(site, siteVersion(version)));
+  for (const version of [2, 1]) {
+    await run("rollback", String(version));
+    assert.equal(await inEffect(), `Lab ${version}, ${version}-0`);
+  }
+  writeSiteFiles(site, { "templates/motd.hbs": "edited" });
+  assert.equal(await inEffect(), "edited, 1-0");
+});
+
+test("secrets are in no plan or history, and a private file stays private", async (t) => {
+  const { site, directory, run, refusal, withCore } = scene(t);
+  appendFileSync(
+    join(site, "cluster.yaml"),
+    "  n2: {settings: {files: {/etc/key: {template: key, secret: true}}}}\n",
+  );
+  writeSiteFiles(site, { "slurm.d/token": "hunter2" }, 0o600);
+  writeSiteFiles(site, {
+    "templates/key.hbs": "hunter2",
+    "templates/unused.hbs": "hunter2",
+    "slurm.d/token.bak": "hunter2",
+    "slurmctld.d/msmtprc": "hunter2",
+    "slurm.conf": "JobCompPass=hunter2\n",
+    "power/pdu": "hunter2",
+  });
+  for (const words of [["apply", site], ["history"], ["rollback", "0", "--dry-run"]])
+    assert.doesNotMatch((await run(...words, "--json")).stdout, /hunter2|aHVudGVy/);
+  assert.deepEqual(await withCore(({ slurm }) => slurm.site().files), [
+    { name: "token", base64: btoa("hunter2"), mode: 0o600 },
+  ]);
+  chmodSync(join(site, "slurm.d/token"), 0o644);
+  assert.match(await refusal("apply", site), /lets all users read slurm\.d\/token/);
+  assert.match(await refusal("export", `${directory}/copy/`), /--secrets/);
+});
+
+test("an exported directory recreates the site on another head", async (t) => {
+  const [one, other] = [scene(t), scene(t)];
+  mkdirSync(join(one.site, "images.d/work/rootfs/empty"));
+  await one.run("apply", writeSiteFiles(one.site, { "slurm.d/prolog": "#!/bin/sh\n" }, 0o755));
+  assert.match(await one.refusal("export", one.site), /is not empty/);
+  await one.run("export", `${one.directory}/copy/`);
+  await other.run("apply", `${one.directory}/copy`);
+  assert.match((await other.run("plan", one.site)).stdout, /^no changes/);
+});
+
+test("a definition that is too large is still parsed, and its former version is not built instead", async (t) => {
+  const { site, run, refusal } = scene(t);
+  await run("apply", site);
+  writeSiteFiles(site, { "images.d/work/driver.run": Buffer.alloc(limits.siteBytes) });
+  assert.match(
+    (await run("apply", site, "--yes")).stderr,
+    /images\.d\/work is not stored: .*8 MiB.*--definition/,
+  );
+  assert.match(await refusal("build-image", "work", "--dry-run"), /definition work not found/);
+  assert.match(
+    await refusal("plan", writeSiteFiles(site, { "images.d/work/image.yaml": "form: x\n" })),
+    /image\.yaml:1/,
+  );
+});
+
+test("the head refuses paths that are not part of a site", async (t) => {
+  await scene(t).withCore(async ({ useCases }) => {
+    for (const path of ["images.d/../x", "power/pdu", "slurm.conf/x", "templates", "images.d/a/link/x"]) {
+      const siteFiles = [
+        { path, base64: "" },
+        { path: "images.d/a/link", link: "." },
+      ];
+      const plan = useCases.cluster.plan(clusterFile({ text: "version: 1\n", file: "", siteFiles }));
+      await assert.rejects(plan, ({ faults }) => faults[0].source === path);
+    }
+  });
+});
+
+test("a failure of the last write leaves the whole old site", async (t) => {
+  const { site, database, run, json, refusal, inEffect } = scene(t);
+  await run("apply", site);
+  editDatabase(
+    database,
+    "create trigger stop before update on site_files when new.path like 'templates/%' begin select raise(abort, 'stop'); end",
+  );
+  await refusal("apply", writeSiteFiles(site, siteVersion(2)));
+  assert.equal(await inEffect(), "Lab 1, 1-0");
+  assert.equal((await json("history")).changes.length, 1);
+});
+
+test("a database from before the stored files is migrated, and a backup has the files with their history", async (t) => {
+  const { site, database, run, json, inEffect } = scene(t);
+  await run("add-node", "n1");
+  editDatabase(
+    database,
+    "drop table site_files; delete from kysely_migration where name = '0026-site-files'",
+  );
+  for (const version of [1, 2]) await run("apply", writeSiteFiles(site, siteVersion(version)));
+  const { file } = await json("backup");
+  await run("rollback", "0", "--yes");
+  await run("restore", file);
+  assert.equal(await inEffect(), "Lab 2, 2-0");
+  await run("rollback", "2");
+  assert.equal(await inEffect(), "Lab 1, 1-0");
+});
