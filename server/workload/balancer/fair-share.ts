@@ -7,7 +7,10 @@ import type { ServerStatus } from "./runtime-api.ts";
 /** The accounts of one service in one HAProxy worker. */
 export type Shares = {
   /** By server. `excess` counts the requests that it got beyond its tolerated share. */
-  servers: ReadonlyMap<string, { requests: number; leastconnRequests: number; excess: number }>;
+  servers: ReadonlyMap<
+    string,
+    { requests: number; failures: number; leastconnRequests: number; excess: number }
+  >;
   /** The requests that went by `leastconn` in the last round. */
   used: number;
   /** The requests that may go by `leastconn` until the next round. */
@@ -26,8 +29,8 @@ const leastQuota = 16;
 /** Accounts for the requests since the last round, and decides the next quota. */
 export function nextShares(before: Shares | undefined, running: readonly ServerStatus[]): Shares {
   const limit = before?.quota === 0 ? limits.skewed : limits.normal;
-  const rounds = running.map(({ name, health, weight, requests, leastconn }) => {
-    const now = { requests, leastconnRequests: leastconn?.requests ?? 0 };
+  const rounds = running.map(({ name, health, weight, requests, failures, leastconn }) => {
+    const now = { requests, failures, leastconnRequests: leastconn?.requests ?? 0 };
     const last = before?.servers.get(name) ?? { ...now, excess: 0 };
     return {
       name,
@@ -35,17 +38,22 @@ export function nextShares(before: Shares | undefined, running: readonly ServerS
       excess: last.excess,
       weight: health === "down" ? 0 : weight,
       got: Math.max(0, requests - last.requests),
+      failed: failures - last.failures,
       used: Math.max(0, now.leastconnRequests - last.leastconnRequests),
     };
   });
   const total = sum(rounds.map(({ got }) => got));
   const weights = rounds.map(({ weight }) => weight).filter((weight) => weight > 0);
   const totalWeight = sum(weights);
+  // Two or more servers that respond correctly may take over the share of one that hangs.
+  const standInShare =
+    limit === limits.normal && weights.length > 2 ? (1.1 * weights.length) / (weights.length - 1) : 0;
   const servers = new Map(
-    rounds.map(({ name, now, excess, weight, got }) => {
+    rounds.map(({ name, now, excess, weight, got, failed }) => {
       if (weight === 0) return [name, { ...now, excess: 0 }];
+      const share = Math.max(limit.share, failed > got / 2 ? 0 : standInShare);
       // Idle servers take turns whatever their weights are, so an equal share is always fair.
-      const tolerated = limit.share * total * Math.max(weight / totalWeight, 1 / weights.length);
+      const tolerated = share * total * Math.max(weight / totalWeight, 1 / weights.length);
       return [name, { ...now, excess: Math.min(mostExcess, Math.max(0, excess + got - tolerated)) }];
     }),
   );

@@ -22,6 +22,8 @@ export type ServerStatus = {
   connections: number;
   requestsPerSecond: number;
   requests: number;
+  /** The requests that got a 4xx or 5xx status, or no complete response. */
+  failures: number;
   /** The server's copy in the service's `leastconn` proxy. */
   leastconn?: ServerStatus;
 };
@@ -124,6 +126,7 @@ function withCopies(rows: readonly ServerRow[]): ServerStatus[] {
       connections: server.connections + copy.connections,
       requestsPerSecond: server.requestsPerSecond + copy.requestsPerSecond,
       requests: server.requests + copy.requests,
+      failures: server.failures + copy.failures,
       leastconn: { ...copy, service },
     };
   });
@@ -155,6 +158,7 @@ function parseServers(response: string): ServerRow[] {
       connections: Number(cell("scur")),
       requestsPerSecond: Number(cell("rate")),
       requests: Number(cell("stot")),
+      failures: Number(cell("hrsp_4xx")) + Number(cell("hrsp_5xx")) + Number(cell("eresp")),
     };
   });
 }

@@ -59,6 +59,20 @@ test("set-service changes and unsets single values, and a dry run changes nothin
   assert.match(await refuse("remove-service", "other"), /there is no service other/);
 });
 
+test("trusted proxies are validated, exported and unset", async (t) => {
+  const { run, refuse } = await headWithNodes(t);
+  await run("add-service", ...web, "--trusted-proxies", "192.0.2.1, 2001:db8::/32");
+  assert.match(await run("export"), /trustedProxies:\W+192\.0\.2\.1\W+2001:db8::\/32/);
+  assert.match(await run("set-service", "web", "--trusted-proxies", "192.0.2.1,2001:db8::/32"), /^unchanged/);
+  for (const invalid of ["proxy", "192.0.2.0/33", "192.0.2", "fe80::1%eth0", "192.0.2.1 -f x", ""])
+    assert.match(
+      await refuse("set-service", "web", "--trusted-proxies", invalid),
+      /--trusted-proxies: expected an IP/,
+    );
+  await run("set-service", "web", "--no-trusted-proxies");
+  assert.doesNotMatch(await run("export"), /trustedProxies/);
+});
+
 test("all errors of a command are reported together, at their flags", async (t) => {
   const { run, refuse } = await headWithNodes(t);
   assert.match(

@@ -10,7 +10,7 @@ import {
 import type { ServerStatus } from "../../../../server/workload/balancer/runtime-api.ts";
 
 function status(name: string, fields: Partial<ServerStatus> = {}): ServerStatus {
-  const counters = { connections: 0, requestsPerSecond: 0, requests: 0 };
+  const counters = { connections: 0, requestsPerSecond: 0, requests: 0, failures: 0 };
   return { service: "web", name, health: "up", checkResult: "", weight: 100, ...counters, ...fields };
 }
 
