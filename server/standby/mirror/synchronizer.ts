@@ -186,14 +186,12 @@ export class Synchronizer {
       if (!applied.includes(name)) differences.push({ name, reason, isOwn: true });
     const { confirmationFile } = this.#sources;
     this.differences = [
-      ...held
-        .entries()
-        .map(([name, reason]): Difference => ({
-          name,
-          reason,
-          confirmationFile,
-          ...(mayPublish && { isOwn: true }),
-        })),
+      ...held.entries().map(([name, reason]): Difference => ({
+        name,
+        reason,
+        confirmationFile,
+        ...(mayPublish && { isOwn: true }),
+      })),
       ...differences.map((each) => ({ ...each, name: local.describe(each.name) })),
     ];
     if (!isAllMissing(shared, missing)) this.#writeBase(base);
