@@ -76,7 +76,7 @@ function changeState(node: State, state: string): boolean {
   const clear = (...flags: string[]): boolean => flags.filter((flag) => node.flags.delete(flag)).length > 0;
   if (["UNDRAIN", "RESUME"].includes(state) && node.flags.has("invalid_reg")) return false;
   if (state === "DOWN") node.base = "down";
-  if (state === "UNDRAIN") clear("drain");
+  if (state === "UNDRAIN") clear("drain", ...(node.base === "idle" ? ["fail"] : []));
   if (state === "DRAIN" || state === "FAIL") {
     clear("drain", "fail");
     node.flags.add(state.toLowerCase());

@@ -181,11 +181,13 @@ export class SlurmDrains {
     return ["State=UNDRAIN", ...(shown.state.startsWith("draining") ? [reasonArgument(silenceReason)] : [])];
   }
 
-  /** Returns the arguments that keep another party's hold, where a boot would end it or has replaced its reason. */
+  /** Returns the arguments that keep another party's hold, where Slurm would end it or has replaced its reason. */
   #protection(node: Observed): string[] {
     const { name, shown, isUp } = node;
     const reason = this.#seen.get(name)?.reason ?? shown.reason ?? "none";
-    if (this.#isOpen(node) && (wantsDrain(node) || !isUp)) return ["State=DRAIN", reasonArgument(reason)];
+    // ReturnToService=2 is the default of Provision's controller. On another, it is the site's choice, so only drains and boots count.
+    const isResponsible = !this.#isExternal || wantsDrain(node) || !isUp;
+    if (this.#isOpen(node) && isResponsible) return ["State=DRAIN", reasonArgument(reason)];
     const isReplaced = isMismatch(shown) && reason !== shown.reason && !shown.flags.includes("invalid_reg");
     return isReplaced && !this.#isExternal ? [reasonArgument(reason)] : [];
   }

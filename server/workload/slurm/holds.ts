@@ -26,14 +26,14 @@ const crashReason = "Node unexpectedly rebooted";
 /** Slurm appends its reason for DOWN to an existing one, as in "bad fan : Not responding" (set_node_reason in node_mgr.c). */
 export const reasonSeparator = " : ";
 
-const outageReasons = [
+const outageReasons = new Set([
   silenceReason,
   crashReason,
   "ResumeTimeout reached",
   "reboot issued",
   "reboot timed out",
   powerFailureReason,
-];
+]);
 
 const maxReasonLength = 200;
 
@@ -49,14 +49,14 @@ export function holderOf(node: SlurmNodeDetails, seen?: SeenHold, wanted?: strin
   if (!isDrained(node) && !node.flags.includes("down")) return undefined;
   if (node.flags.includes("fail")) return "other";
   const [first = "", ...appended] = reasonsOf(node);
-  const isUnedited = appended.every((each) => outageReasons.includes(each));
+  const isUnedited = appended.every((each) => outageReasons.has(each));
   const isLastSet = seen === undefined || first === wanted || (seen.isOwn && first === seen.reason);
   const isOwn = first === drainReason || (first.startsWith(healthPrefix) && isLastSet);
   if (isDrained(node) && isOwn && isUnedited) return "provision";
   if (seen?.isOwn === false) return "other";
   if (isMismatch(node)) return "mismatch";
   // Only the last part counts, because the reason of a hold that is over can precede it.
-  return !isDrained(node) && outageReasons.includes(appended.at(-1) ?? first) ? "outage" : "other";
+  return !isDrained(node) && outageReasons.has(appended.at(-1) ?? first) ? "outage" : "other";
 }
 
 /** Returns why a node's state in Slurm forbids a power cycle. Provision's own drains, and Slurm's reactions to a silence, do not. */
@@ -85,7 +85,7 @@ export function isMismatch(node: SlurmNodeDetails): boolean {
   const [first = "", ...appended] = reasonsOf(node);
   return (
     first.split(", ").every((part) => mismatch.test(part)) &&
-    appended.every((each) => outageReasons.includes(each))
+    appended.every((each) => outageReasons.has(each))
   );
 }
 

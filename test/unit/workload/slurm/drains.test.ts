@@ -312,3 +312,10 @@ it("drains nodes while the database cannot be written", async () => {
   await slurm.apply(node("n1", failing("stopped")));
   assert.match(`${slurm.nodes["n1"]} ${slurm.drains.problem}`, /^idle\+drain.*disk full$/);
 });
+
+it("keeps its own controller from returning a running node that an administrator has set down", async () => {
+  const commands = (isExternal: boolean) =>
+    slurmWith({ n1: "down|bad memory" }, "", { isExternal }).restart();
+  assert.deepEqual(await commands(false), ["scontrol update NodeName=n1 State=DRAIN Reason=bad memory"]);
+  assert.deepEqual(await commands(true), []);
+});
