@@ -73,6 +73,10 @@ test("promtool accepts the metrics and rules, every alert fires for its fault, a
       ["NodeUnhealthy"],
     ],
     ['provision_image_outdated{image="work",reason="old"} 1', ["ImageOutdated"]],
+    [
+      'provision_service_certificate_renewal_due_time_seconds{service="web"} 0',
+      ["ServiceCertificateExpiring"],
+    ],
     ["up 0", ["HeadUnreachable"]],
     ['provision_component_up{component="schedules"} 0', ["ScheduledTaskFailed"]],
     ['provision_component_up{component="caches"} 0\nprovision_rack_cache_up{cache="a"} 0', ["RackCacheDown"]],

@@ -1,3 +1,6 @@
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { writeCertificate } from "./certificates.ts";
 import assert from "node:assert/strict";
 import type { Core } from "../../server/wiring/core.ts";
 import type { Ipv4 } from "../../server/base/lib/ipv4.ts";
@@ -17,6 +20,11 @@ export async function fillMetrics(core: Core): Promise<void> {
   await useCases.metrics.start();
   await useCases.nodes.add({ range: "n[1-3]", macs: [{ start: mac }] }, { user: "anna", command: "test" });
   await useCases.jobRules.change({ range: "n3", change: { kind: "drain", now: false } }, "anna");
+  // An earlier head process has left the certificate that HAProxy last loaded.
+  const frontend = join(core.config.stateDirectory, "frontend");
+  mkdirSync(frontend, { recursive: true });
+  writeCertificate(frontend, "web");
+  writeFileSync(join(frontend, "listeners.json"), JSON.stringify([{ name: "web", pemFile: "web.pem" }]));
   await useCases.frontend.add(
     { name: "web", nodes: "n[1-2]", port: 80, listen: ":8000" },
     { user: "anna", command: "test" },

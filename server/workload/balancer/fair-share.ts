@@ -58,6 +58,8 @@ export function nextShares(before: Shares | undefined, running: readonly ServerS
     }),
   );
   const used = sum(rounds.map((each) => each.used));
-  const isSkewed = servers.values().some(({ excess }) => excess > limit.excess);
-  return { servers, used, quota: isSkewed ? 0 : leastQuota + 2 * used };
+  const excess = servers.values().reduce((most, each) => Math.max(most, each.excess), 0);
+  if (excess > limit.excess) return { servers, used, quota: 0 };
+  // The quota grows more slowly at the first sign of a skew.
+  return { servers, used, quota: leastQuota + Math.round(used * (excess > limit.excess / 4 ? 1.2 : 2)) };
 }

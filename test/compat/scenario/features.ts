@@ -94,6 +94,8 @@ const services: Step[] = [
   ),
   cli("set-service web --check-host shop.example.org --json"),
   cli("set-service web --no-check-host --json"),
+  cli("set-service web --trusted-proxies 192.0.2.1,2001:db8::/32 --json"),
+  cli("set-service web --no-trusted-proxies --json"),
   fails(cli("set-service missing --port 80")),
   cli("remove-service web --dry-run --json"),
   apiAs("admin", "POST /api/v1/services", {
