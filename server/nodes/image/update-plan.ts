@@ -74,7 +74,9 @@ function whyNotRebuilt(image: ImageVersion, options: Options): string | undefine
     const recipe = resolveRecipe({ name: image.name }, { ...options, onNote: undefined });
     const from = baseReferenceOf(recipe);
     if (from === referenceOf(image)) return missing;
-    if (from !== undefined) findBase(image.name, from, options, []);
+    // An unknown base in a definition is an error that the administrator can correct.
+    if (from !== undefined && recipe.derived?.directory === undefined)
+      findBase(image.name, from, options, []);
     const startsFromNothing = recipe.derived === undefined && !isDerivedDefinition(recipe.bootstrap ?? "");
     return startsFromNothing && image.source !== undefined ? missing : undefined;
   } catch (error) {

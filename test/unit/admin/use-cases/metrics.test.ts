@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { limits } from "../../../../server/base/lib/limits.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
+import { addVersion } from "../../../support/image-versions.ts";
 import { fillMetrics } from "../../../support/metrics-scene.ts";
 import { serveHead } from "../../../support/served-head.ts";
 import { serveApi } from "../api/api-fixture.ts";
@@ -103,6 +104,7 @@ test("a family of many nodes has one header, and above the limit only nodes with
 
 test("the manual lists exactly the metrics that exist, and the rules and the dashboard use only those", async (t) => {
   const { core } = await serveApi(t);
+  addVersion(core.config.imageStore, "debian-13", 1, "current");
   await fillMetrics(core);
   const text = await core.useCases.metrics.scrape();
   const documented =

@@ -196,3 +196,10 @@ test("diff-images lists the packages that differ, and refuses a version without 
   assert.equal(status, 1);
   assert.match(stderr, /has no package database/);
 });
+
+test("an update refuses a definition with an unknown base", (t) => {
+  const { add, steps, options } = storeOf(t);
+  add("work", 1, "current", { source: `from ${add("debian-13", 2, "current")}` });
+  writeFiles(options.siteDirectory, { "work/image.yaml": "from: debain-13\n" });
+  assert.throws(() => steps("work"), /base image debain-13 of work was not found/);
+});

@@ -99,3 +99,19 @@ test("the nodes get the controller's address and key, which the head does not re
   assert.match(await refuse("rotate", "munge-key", "--dry-run"), /belongs to the controller ctl1/);
   assert.match(await refuse("slurm", "upgrade"), /does not run the controller ctl1/);
 });
+
+test("undrain names a node that stays out, and its reason is stored", async (t) => {
+  const { core, run } = await serveSlurmHead(t);
+  await core.useCases.slurm.enable({ range: "all" }, anna);
+  for (const reason of ["bad fan", "Low CPUs"]) {
+    // After a reset, only the database has the earlier reason.
+    core.slurm.drains.reset({ hasController: true });
+    await core.slurm.drains.apply(
+      [{ name: "n1", rules: {}, isUp: true }],
+      async () => `n1|drained|idle+drain|${reason}`,
+      0,
+    );
+    const expected = `stays out of service in Slurm (drain: ${reason})`;
+    assert.ok((await run("undrain", "all", "--json")).includes(`n1: ${expected}`));
+  }
+});
