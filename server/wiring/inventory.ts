@@ -47,6 +47,7 @@ export function createInventory(deps: Deps): Inventory {
       const conflicts = await newImageConflicts(images, nodes, proposed);
       return [...conflicts, ...(await programChecks.errors(nodes, proposed, warn))];
     },
+    storedFileErrors: () => programChecks.storedErrors(),
     checkServers: (proposed) => checkSlurmInventory({ cluster: slurm, directory, catalog }, proposed),
     isUp: (node) => tracker.stateOf(node).phase === "up",
     view: () => ({

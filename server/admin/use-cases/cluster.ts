@@ -31,9 +31,9 @@ import { type Caller, hasRole } from "../../state/model/access.ts";
 import type { PlanRequest, RollbackRequest } from "../../state/model/requests.ts";
 import type { HistoryEntryResponse, PlanResponse } from "../../state/model/responses/changes.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
-import { historyWithoutFileContents } from "./redaction.ts";
 import type { Proposal } from "../../state/site-files/proposal.ts";
 import { siteError, type SitePlanner } from "../site-plan/site-planner.ts";
+import { historyWithoutFileContents, historyWithoutSecrets } from "./redaction.ts";
 
 /** `plan` is the hash of the plan to apply. Without it, the current plan is applied. */
 type ApplyOptions = Omit<RollbackRequest, "to">;
@@ -124,8 +124,9 @@ export class ClusterUseCases {
     { before, caller }: { before?: number | undefined; caller?: Caller } = {},
   ): Promise<HistoryEntryResponse[]> {
     const entries = await this.#history.list(limit, before);
+    const secretPaths = this.#inventory.secretPaths();
     return caller === undefined || hasRole(caller, "admin")
-      ? entries
+      ? mapInSlices(entries, (entry) => historyWithoutSecrets(entry, secretPaths))
       : mapInSlices(entries, historyWithoutFileContents);
   }
 

@@ -31,6 +31,18 @@ export function historyWithoutFileContents(entry: HistoryEntryResponse): History
   return { ...entry, summary: cut(entry.summary), lines: entry.lines.map(cut) };
 }
 
+/** Hides the content of the files that were marked as secret only after a plan had recorded it. */
+export function historyWithoutSecrets(
+  entry: HistoryEntryResponse,
+  secretPaths: ReadonlySet<string>,
+): HistoryEntryResponse {
+  const cut = (line: string): string => {
+    const [start = "", path = ""] = /^[^:]*: settings\.files\.(.*?)\.content /s.exec(line) ?? [];
+    return secretPaths.has(path) && !line.includes(hiddenText) ? start + hiddenText : line;
+  };
+  return { ...entry, lines: entry.lines.map(cut) };
+}
+
 /** Errors that quote a file, or the journal of a unit that may have quoted one. Each comes with its replacement. */
 const quotations: readonly { pattern: RegExp; replacement: string; readableBy: Role }[] = [
   { pattern: /(\.hbs(?::\d+)?): .*/s, replacement: "$1: the template has an error", readableBy: "admin" },

@@ -30,7 +30,8 @@ ssh-keygen -q -t ed25519 -N '' -f $key; /usr/sbin/sshd -t -h $key`,
     program: "chronyd",
     paths: /^\/etc\/chrony(?:\/.*)?\.conf$/,
     script: "/usr/sbin/chronyd -p",
-    inconclusive: /Could not (?:open|search)/,
+    // chronyd resolves the host names of allow and deny while it parses them.
+    inconclusive: /Could not (?:open|search|parse (?:cmd)?(?:allow|deny))/,
   },
 ];
 

@@ -61,11 +61,29 @@ export class ProgramChecks {
     proposed: Directory,
     warn: (message: string) => void,
   ): Promise<ValidationError[]> {
+    return this.#errorsOf(
+      await this.#newVariants(nodes, proposed, this.#deps.directory, warn),
+      proposed,
+      warn,
+    );
+  }
+
+  /** Returns the errors of the stored inventory, which a new version of an image or an edited template can cause. */
+  async storedErrors(): Promise<ValidationError[]> {
+    const { directory } = this.#deps;
+    return this.#errorsOf(await this.#newVariants(directory.nodes(), directory, undefined), directory);
+  }
+
+  async #errorsOf(
+    uses: readonly Use[],
+    proposed: Directory,
+    warn?: (message: string) => void,
+  ): Promise<ValidationError[]> {
     if (this.#verdicts.size > mostVerdicts) this.#verdicts.clear();
     const errors: ValidationError[] = [];
     const unchecked = new Map<string, string[]>();
     const budget = { runs: mostRuns };
-    for (const { variant, users } of await this.#newVariants(nodes, proposed, warn)) {
+    for (const { variant, users } of uses) {
       const verdict = this.#verdicts.get(variant.key) ?? (await this.#verdictOn(variant, budget));
       if (verdict.rejection !== undefined) errors.push(errorOf(variant, verdict.rejection, users, proposed));
       if (verdict.unchecked === undefined) continue;
@@ -76,17 +94,17 @@ export class ProgramChecks {
       );
       for (const { name } of users) names.push(name);
     }
-    for (const [message, names] of unchecked) warn(`${message} (${namesText(names)})`);
+    for (const [message, names] of unchecked) warn?.(`${message} (${namesText(names)})`);
     return errors;
   }
 
   async #newVariants(
     nodes: readonly ClusterNode[],
     proposed: Directory,
-    warn: (message: string) => void,
+    former: Directory | undefined,
+    warn?: (message: string) => void,
   ): Promise<Use[]> {
-    const { directory, catalog } = this.#deps;
-    const find = cachedFind(catalog);
+    const find = cachedFind(this.#deps.catalog);
     const uses = new Map<string, Use>();
     const skipped: string[] = [];
     let spentMs = 0;
@@ -95,8 +113,8 @@ export class ProgramChecks {
         if (this.#pathsOf(node, proposed).length === 0) return;
         if (spentMs > renderingMs) return void skipped.push(node.name);
         const startMs = performance.now();
-        const stored = directory.byId(node.id);
-        const existing = stored === undefined ? [] : this.#variantsOf(stored, directory, find);
+        const stored = former?.byId(node.id);
+        const existing = stored && former ? this.#variantsOf(stored, former, find) : [];
         for (const variant of this.#variantsOf(node, proposed, find)) {
           if (existing.some(({ key }) => key === variant.key)) continue;
           const use = uses.get(variant.key);
@@ -107,7 +125,7 @@ export class ProgramChecks {
       }),
     );
     if (skipped.length > 0)
-      warn(
+      warn?.(
         `the files of ${namesText(skipped)} were not checked by the image's programs, because rendering them takes too long`,
       );
     // The first variant of each shape comes before the second of any.

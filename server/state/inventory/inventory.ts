@@ -7,6 +7,7 @@ import { rejection, similarityKey } from "../model/inventory-errors.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, SshHostKey } from "../model/node.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
+import { secretPathsOf } from "../model/settings/secret-files.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
 import type { NodeStore } from "../store/node-store.ts";
@@ -48,6 +49,8 @@ export type InventoryDeps = {
     proposed: Directory,
     warn: Warn,
   ) => Promise<readonly ValidationError[]>;
+  /** Returns the errors that the programs of the nodes' present images find in the stored files. */
+  storedFileErrors?: () => Promise<readonly ValidationError[]>;
   /** Rejects if a server of the head could not run with a proposed inventory, which `proposed` builds on demand. */
   checkServers?: (proposed: () => Promise<Directory>) => Promise<void>;
 };
@@ -101,6 +104,12 @@ export class Inventory {
     );
   }
 
+  /** Returns the paths of the files and fields that are secret now. */
+  secretPaths(): ReadonlySet<string> {
+    const { directory } = this.#deps;
+    return secretPathsOf([...directory.groups(), ...directory.nodes()]);
+  }
+
   /** Returns the whole inventory, including secrets. */
   async describe(): Promise<Description> {
     const { directory, store } = this.#deps;
@@ -145,6 +154,7 @@ export class Inventory {
       ...found,
       ...refused,
       ...(await this.#deps.renderFaults(rendered, directory)),
+      ...((await this.#deps.storedFileErrors?.()) ?? []),
     ];
   }
 

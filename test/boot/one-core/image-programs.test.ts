@@ -123,9 +123,22 @@ test("a change is refused if a program of the image rejects a file", async (t) =
   );
   assert.match(await warnings(...file({ content: "k" }, "/etc/krb5.keytab")), /holds Kerberos keys/);
 
+  assert.match(
+    await warnings(...file({ content: "allow n1" }, "/etc/chrony/conf.d/a.conf")),
+    /not checked by chronyd/,
+  );
+
   // The one node that differs in more than its address is found, although few nodes are checked.
   head.write("sshd.hbs", "ListenAddress {{node.ip}}\n{{#if variables.old}}Ciphers arcfour{{/if}}\n");
   const cluster = `version: 1\ngroups: {a: {settings: {files: {${site}: {template: sshd}}}}}
 nodes: {"c[01-40]": {groups: [a]}, c41: {groups: [a], settings: {variables: {old: true}}}}`;
   assert.match(await head.failure("plan", head.write("c.yaml", cluster)), /arcfour.*\(c41\)/);
+
+  // A file that has become invalid is reported, and blocks no other change.
+  head.write("later.hbs", "Port 22");
+  await head.run("add-node", "n3", ...file({ template: "later" }));
+  head.write("later.hbs", content);
+  await head.run("set-node", "n3", "--kernel-argument", "quiet");
+  const [fault] = await head.withCore(({ useCases }) => useCases.cluster.check());
+  assert.match(fault.message, /Bad key types.*\(n3\)/);
 });

@@ -22,6 +22,7 @@ groups:
     image: work
     settings:
       slurm: { enabled: true }
+      bmc: { password: { from: password.txt } }
       variables: { rack: r1, row: null, driver: 12.40, licenses: [matlab, ansys] }
       files:
         /etc/motd: { template: variables }
@@ -99,6 +100,7 @@ export const setupSite: Step[] = [
     "site/linux": kernel,
     "site/initrd": "the installer",
     "site/preseed": "{{node.name}} in {{variables.rack}}\n",
+    "site/password.txt": "from a file\n",
     "site/tasks.txt": tasks,
     "templates/variables.hbs": template,
     ...Object.fromEntries(images.map(([file, text]) => [`site/${file}`, text])),

@@ -158,4 +158,8 @@ test("apply keeps BMC secrets, and asks before it loses or publishes another sec
   await head.run("set-node", "n2", "--unset", "bmc.password");
   await head.run("apply", file(), "--yes");
   assert.doesNotMatch((await stored()) + (await head.run("history", "--json")).stdout, /Pear-|Plum-/);
+
+  await head.run("apply", file("/late: {content: Lime-9}"));
+  await head.run("set-node", "n2", "--setting", "files./late.secret=true");
+  assert.doesNotMatch((await head.run("history", "--json")).stdout, /Lime-9/);
 });

@@ -9,7 +9,7 @@ const text: CommandText = {
   summary: "apply a cluster file or site directory",
   description: `Shows the same differences as provision plan, then applies them. The change is atomic and is saved to disk before it is acknowledged: if the command is interrupted, the inventory is either unchanged or fully updated.
 
-The file describes the whole inventory, so nodes, groups and services that are not in it are removed. Removal needs confirmation or --yes, and removing nodes that are up also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
+The file describes the whole inventory, so nodes, groups and services that are not in it are removed. Removal needs confirmation or --yes, as does the loss of a secret file or its mark, and removing nodes that are up also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
 
 With a directory, the same change stores its templates, Slurm's files and image definitions, and removes the stored ones that it lacks. A single file leaves them as they are. The head's own files are never written; if one of them has an edit that would no longer be used, the command asks.
 
