@@ -1,10 +1,10 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, normalize } from "node:path";
 import { AppError, limitErrors, messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
 import type { PlanRequest } from "../state/model/requests.ts";
 import type { SourceFile } from "../state/model/source-file.ts";
 import { readTextFile } from "./text-file.ts";
-import { type SiteEntry, storedNames } from "../state/model/site-files.ts";
+import { kindOf, type SiteEntry, storedNames } from "../state/model/site-files.ts";
 
 /** Reads a cluster file, with the files that it refers to, or a whole site directory. @throws AppError */
 export async function readSite(
@@ -17,12 +17,26 @@ export async function readSite(
   const sources = /\bfrom\b/.test(text) ? await readSources(text, file) : [];
   const site = { text, file, ...(sources.length === 0 ? {} : { sources }) };
   if (file !== argument)
-    return { ...site, siteFiles: await readEntries(realpathSync(argument), storedNames, warn) };
+    return {
+      ...site,
+      siteFiles: await readEntries(realpathSync(argument), namesToStore(sources, warn), warn),
+    };
   const directory = basename(file) === "cluster.yaml" ? directoryOf(file) : undefined;
-  const ignored = storedNames.filter((name) => directory !== undefined && existsSync(join(directory, name)));
+  const ignored = namesToStore(sources).filter(
+    (name) => directory !== undefined && existsSync(join(directory, name)),
+  );
   if (ignored.length > 0)
     warn?.(`only the cluster file is read; give its directory to include ${ignored.join(", ")}`);
   return site;
+}
+
+/** Leaves out Slurm's files if `from` installs them, as it does for a site that runs Slurm by itself. */
+function namesToStore(sources: readonly SourceFile[], warn?: (message: string) => void): string[] {
+  const installed = new Set(sources.map(({ from }) => normalize(from).split("/")[0]));
+  const skipped = storedNames.filter((name) => kindOf(name) === "slurm" && installed.has(name));
+  for (const name of skipped)
+    warn?.(`${name} is not given to the head's Slurm, because the cluster file refers to it`);
+  return storedNames.filter((name) => !skipped.includes(name));
 }
 
 export function isSiteDirectory(argument: string): boolean {

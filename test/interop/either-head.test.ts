@@ -1,5 +1,6 @@
 /** The commands that need more than the API, on the standby of two real heads. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { existsSync, globSync, readFileSync, readlinkSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -18,6 +19,8 @@ import { copyStoreToHeads } from "../support/pair-stores.ts";
 import { privateStore } from "../support/private-store.ts";
 import { scaled, timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
+import { writeSiteFiles } from "../support/site-checkout.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
 
 // The test injects no fault, so a busy machine must not cause a takeover.
 process.env["PROVISION_TEST_TAKEOVER_MS"] ??= "15000";
@@ -105,6 +108,16 @@ test("mexec, backup FILE and builds work on the standby", timeLimit(600), async 
     },
   );
 
+  const site = writeSiteFiles(temporaryDirectory(t), {
+    "cluster.yaml": "version: 1\n",
+    "templates/motd.hbs": "{{node.name}}\n",
+    "slurm.conf": "ClusterName=pair\n",
+    "images.d/work/image.yaml": "from: debian-13\n",
+    // The change is larger than one value in etcd.
+    "images.d/work/driver.run": randomBytes(2 * 2 ** 20),
+  });
+  await provision(first, "apply", site, "--merge");
+
   await t.test("mexec runs a job on a node from either head, also after a handover", async () => {
     const agent = await startCertifiedAgent(t, rack, host, { name: "n1", head: first.member.directory });
     const namespace = (await rack.exec(host, ["readlink", "/proc/self/ns/net"])).stdout;
@@ -133,6 +146,14 @@ test("mexec, backup FILE and builds work on the standby", timeLimit(600), async 
     await until("the roles to swap", () => second.state === "active" && first.state === "standby");
     await runJobs();
   });
+
+  await t.test(
+    "the former standby has the applied files, and a build on the new standby finds them",
+    async () => {
+      assert.match(await provision(second, "plan", site, "--merge"), /^no changes/);
+      assert.match(await provision(first, "build-image", "work", "--dry-run"), /would build/);
+    },
+  );
 });
 
 longTest("build-image works on the standby", timeLimit(1200), async (t) => {

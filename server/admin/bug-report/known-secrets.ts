@@ -12,6 +12,8 @@ import { secretsInArguments } from "./kernel-arguments.ts";
 import { isPublicValue, mapTexts, secretKey } from "./public-fields.ts";
 import { evidentSecretsIn, fragmentsOf, Redactor } from "./redactor.ts";
 import { visitStoredValues } from "./stored-values.ts";
+import { bytesOf, kindOf, type SiteEntry } from "../../state/model/site-files.ts";
+import type { Before } from "../../state/store/history-store.ts";
 
 /** `gap` is set if some secrets could not be read. The redactor cannot be trusted with logs then. */
 export type KnownSecrets = { redactor: Redactor; gap: string | undefined };
@@ -39,6 +41,23 @@ class Texts {
       return text;
     };
     mapTexts(data, add, at);
+  }
+
+  /** Adds a value of the database. */
+  addStored(data: unknown, at: readonly string[]): void {
+    if (typeof data === "object" && at.join() === "site_files,value") this.#addSiteFile(data as SiteEntry);
+    else if (typeof data === "object" && at.join() === "history,before") {
+      const { siteFiles = [], ...inventory } = data as Before;
+      for (const [, entry] of siteFiles) if (entry) this.#addSiteFile(entry);
+      this.addData(inventory, at, false);
+    } else this.addData(data, at, at[0] === "services");
+  }
+
+  /** An applied file counts like the same file on the head, so that the names of packages and partitions stay readable. */
+  #addSiteFile(entry: SiteEntry): void {
+    const isOpen =
+      entry.private !== true && kindOf(entry.path) !== "template" && !entry.path.startsWith("slurmctld.d/");
+    this.addContent(bytesOf(entry).toString(), isOpen ? evidentSecretsIn : fragmentsOf);
   }
 
   addContent(content: string, partsOf = fragmentsOf): void {
@@ -83,9 +102,7 @@ export async function readKnownSecrets(
   if (config === undefined) return { redactor: texts.redactor(), gap: "the configuration is unusable" };
   let gap: string | undefined;
   try {
-    visitStoredValues(config.stateDirectory, (data, path) =>
-      texts.addData(data, path, path[0] === "services"),
-    );
+    visitStoredValues(config.stateDirectory, (data, path) => texts.addStored(data, path));
   } catch (error) {
     if (errnoOf(error) === "EACCES") throw needsRoot(config.stateDirectory);
     gap = `cannot read the database: ${messageOf(error)}`;

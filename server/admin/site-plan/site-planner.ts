@@ -79,12 +79,14 @@ export class SitePlanner {
   }
 
   /** Validates the files together with the proposed inventory. The inventory itself renders the templates. */
-  async review({ files, changes, warnings }: Proposal, proposed: Directory): Promise<SiteReview> {
+  async review({ files, requested, changes, warnings }: Proposal, proposed: Directory): Promise<SiteReview> {
     const { config, catalog, slurm: cluster } = this.#deps;
     const paths = changes.map(({ path }) => path);
     const faults = paths.length === 0 ? [] : await inSlices(contentFaults(files));
     const isSound = (kind: string): boolean => faults.every(({ source = "" }) => kindOf(source) !== kind);
     const ofSlurm = paths.filter((path) => kindOf(path) === "slurm");
+    // An unchanged slurm.conf may have been applied before an image could check it.
+    if (requested.includes("slurm.conf") && files.has("slurm.conf")) ofSlurm.push("slurm.conf");
     const slurm =
       ofSlurm.length > 0 && isSound("slurm")
         ? await checkSlurmSite({ cluster, catalog }, proposed, ofSlurm)

@@ -68,7 +68,7 @@ export const bootKeys = {
   ),
   templates: optional(
     absolutePath,
-    "The directory with your own Handlebars templates (NAME.hbs), for the `files` setting of nodes and groups. If unset, files can only have inline content.",
+    "The directory with your own Handlebars templates (NAME.hbs), for the `files` setting of nodes and groups. Templates that `apply` has stored do not need it.",
     "/etc/provision/templates",
   ),
   boot: section({

@@ -18,6 +18,8 @@ export type EntryChange = { path: string; before: SiteEntry | undefined; after: 
 export type Proposal = {
   /** The files to store. This is the stored map itself if nothing changes. */
   files: SiteFiles;
+  /** The items that the request has, whether or not they change. */
+  requested: string[];
   /** Compares what is in effect before and after, which may be a file of the head. */
   changes: EntryChange[];
   /** The head's own files that are in use, differ from the site's, and would be overridden. */
@@ -31,12 +33,13 @@ export function proposeFiles(
   wanted: WantedFiles | undefined,
   ownItem: (item: string) => OwnItem | undefined,
 ): Proposal {
-  const proposal: Proposal = { files: stored, changes: [], overridden: [], warnings: [] };
+  const proposal: Proposal = { files: stored, requested: [], changes: [], overridden: [], warnings: [] };
   if (wanted === undefined) return proposal;
   const edits = editsOf(stored, wanted);
   const present = itemsOf(stored.values());
   const next = itemsOf(new Map([...stored, ...edits]).values().filter((entry) => entry !== undefined));
-  for (const item of [...new Set(edits.keys().map(itemOf))].sort()) {
+  proposal.requested = [...new Set(edits.keys().map(itemOf))].sort();
+  for (const item of proposal.requested) {
     const [before, given, own] = [present.get(item) ?? [], next.get(item) ?? [], ownItem(item)];
     const overrides = own && overrideOf(own, before, given, "former" in wanted);
     const after = given.map(({ overrides: _former, ...entry }) => ({
@@ -49,6 +52,10 @@ export function proposeFiles(
     if (usesOwn && !willUseOwn && overrides?.isEdit === true) proposal.overridden.push(usesOwn);
     if (willUseOwn)
       proposal.warnings.push(`the head's own ${willUseOwn.place} will be used; delete it if it is obsolete`);
+    else if (own?.digest === digestOf(before) && own.digest !== digestOf(after))
+      proposal.warnings.push(
+        `${own.place} is a copy of the former version; the head uses it again only if it is edited`,
+      );
     const effects = differences(usesOwn?.entries ?? before, willUseOwn?.entries ?? after);
     const changes = effects.length > 0 ? effects : differences(before, after);
     proposal.changes.push(...changes);

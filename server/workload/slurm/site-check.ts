@@ -1,5 +1,4 @@
-import { foldNames } from "../../../common/fold-names.ts";
-import { messageOf, orUndefined, type ValidationError } from "../../base/lib/errors.ts";
+import { messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import type { ImageCatalog } from "../../state/model/image.ts";
@@ -8,7 +7,7 @@ import { bytesOf, kindOf, type SiteFiles } from "../../state/model/site-files.ts
 import { slurmdbdConf } from "./accounting/slurmdbd.ts";
 import { syntaxError } from "./client.ts";
 import type { SlurmCluster } from "./cluster.ts";
-import { expandHostList, type Pairs, parseConf } from "./conf-syntax.ts";
+import { lineFaults, logicalLines, nameFaults, pluginFaults } from "./conf-faults.ts";
 import { findPinned, headImages } from "./pinned-images.ts";
 import { checkStoredFiles } from "./site.ts";
 import { reservedKeysIn, slurmConf } from "./slurm-conf.ts";
@@ -31,7 +30,7 @@ export function slurmFileFaults(files: SiteFiles): ValidationError[] {
   ];
 }
 
-/** Checks Slurm's files of a proposed site, of which the `changed` paths differ from the present ones. The warnings name what was not checked. */
+/** Checks Slurm's files of a proposed site, as far as they are among `changed`. The warnings name what was not checked. */
 export async function checkSlurmSite(
   { cluster, catalog }: Deps,
   proposed: Directory,
@@ -43,18 +42,20 @@ export async function checkSlurmSite(
   const others = changed.filter((path) => path !== "slurm.conf" && proposed.siteFiles().has(path));
   const warnings = others.length === 0 ? [] : [`not checked until Slurm loads them: ${others.join(", ")}`];
   const unchecked = (warning: string) => ({ faults: [], warnings: [...warnings, warning] });
-  if (!changed.includes("slurm.conf") || site.conf === "") return { faults: [], warnings };
+  const isRelevant = cluster.runsController || proposed.siteFiles().has("slurm.conf");
+  if (!isRelevant || !changed.includes("slurm.conf") || site.conf === "") return { faults: [], warnings };
   if (cluster.setup?.controller !== undefined)
     return unchecked("slurm.conf has no effect on an existing controller");
 
   const members = proposed.nodes().filter((node) => cluster.roleOf(node, proposed) === "compute");
   // Before Slurm is enabled, any node may become a member.
   const candidates = members.length > 0 ? members : proposed.nodes();
-  const unknown = unknownNodeFaults(
+  const names = nameFaults(
     site.conf,
     candidates.map(({ name }) => name),
+    members.map(({ name }) => name),
   );
-  if (unknown.length > 0) return { faults: unknown, warnings };
+  if (names.length > 0) return { faults: names, warnings };
   const references = new Set(candidates.map((node) => cluster.imageOf(node, proposed)));
   const ofNodes = [...references].flatMap((each) => catalog.find(each, hostArchitecture) ?? []);
   const image = headImages(pinned, [...findPinned(pinned, catalog), ...ofNodes])?.controller;
@@ -68,24 +69,12 @@ export async function checkSlurmSite(
     parameters: effectiveSettings(node, proposed).slurm?.parameters ?? [],
   }));
   const faults = await firstRejectedLine(site.conf, (text) =>
-    syntaxError(layout, image, slurmConf({ head, nodes, site: text })),
+    // This message names a line of the temporary file.
+    syntaxError(layout, image, slurmConf({ head, nodes, site: text })).then((error) =>
+      error?.replace(/^Parse error in file .*/, "expected Key=Value"),
+    ),
   );
-  return { faults, warnings };
-}
-
-/** Slurm's parser accepts any name in a partition, but the controller does not start with an unknown one. */
-function unknownNodeFaults(conf: string, members: readonly string[]): ValidationError[] {
-  const namesIn = (records: readonly Pairs[], ...keys: string[]): string[] =>
-    records
-      .flatMap((pairs) => keys.flatMap((key) => pairs.get(key) ?? []))
-      .flatMap((list) => (/[{}]/.test(list) ? [] : (orUndefined(() => expandHostList(list)) ?? [])));
-  const known = new Set([...members, ...namesIn(parseConf(conf).records, "nodename", "nodeset")]);
-  return lineFaults("slurm.conf", conf, (line) => {
-    const unknown = namesIn(parseConf(line).records, "nodes").filter(
-      (name) => !known.has(name) && name.toUpperCase() !== "ALL",
-    );
-    return unknown.length === 0 ? undefined : `Slurm has no compute node ${foldNames(unknown)}`;
-  });
+  return { faults: [...faults, ...pluginFaults(site.conf, [image, ...ofNodes])], warnings };
 }
 
 /** Finds the line by bisection, because many of Slurm's errors have none. */
@@ -118,33 +107,6 @@ async function firstRejectedLine(
       message: cause,
     },
   ];
-}
-
-function lineFaults(
-  file: string,
-  conf: string,
-  errorIn: (line: string) => string | undefined,
-): ValidationError[] {
-  return logicalLines(conf).flatMap(({ number, text }) => {
-    const message = errorIn(text);
-    return message === undefined ? [] : [{ source: `${file}:${number}`, path: [], message }];
-  });
-}
-
-/** A line that ends with a backslash continues on the next one. */
-function logicalLines(conf: string): { number: number; text: string }[] {
-  const lines: { number: number; text: string }[] = [];
-  let continues = false;
-  for (const [index, text] of conf.split("\n").entries()) {
-    const last = lines.at(-1);
-    if (continues && last !== undefined) last.text += `\n${text}`;
-    else lines.push({ number: index + 1, text });
-    continues = text
-      .replace(/(?<!\\)#.*/, "")
-      .trimEnd()
-      .endsWith("\\");
-  }
-  return lines;
 }
 
 function errorOf(check: () => unknown): string | undefined {

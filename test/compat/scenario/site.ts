@@ -97,6 +97,8 @@ export const setupSite: Step[] = [
   write({
     "site/cluster.yaml": clusterFile,
     "site/key.txt": "from a file\n",
+    "site/templates/applied.hbs": "{{node.name}}\n",
+    "site/images.d/applied/image.yaml": "from: work\n",
     "site/linux": kernel,
     "site/initrd": "the installer",
     "site/preseed": "{{node.name}} in {{variables.rack}}\n",
@@ -110,7 +112,7 @@ export const setupSite: Step[] = [
   start(),
   api("POST /api/v1/slurm/enable", { range: "@compute" }),
   write({ [lastGoodFile]: JSON.stringify(lastGood) }),
-  change(cli("apply site --yes --json")),
+  change(cli("apply site --yes --override-edits --json")),
   // The head writes the controller's accounts after it has stored the image in the database, which is then the only record of it.
   { kind: "wait", file: "site/state/slurm/etc/passwd" },
   { kind: "remove", files: [lastGoodFile] },
@@ -136,6 +138,8 @@ export const storedSite: Step[] = [
   start(),
   api("GET /api/cluster"),
   cli("plan site --json"),
+  api("GET /api/v1/cluster/files"),
+  shapeOnly(cli("rollback 0 --override-edits --dry-run --json")),
   api("GET /api/render/n001"),
   api("GET /api/v1/rack-check"),
   shapeOnly(cli("health notify --json")),

@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { appendFileSync, chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { clusterFile } from "../../../server/admin/use-cases/cluster.ts";
+import { readKnownSecrets } from "../../../server/admin/bug-report/known-secrets.ts";
+import { formatError } from "../../../server/base/lib/errors.ts";
+import { readSite } from "../../../server/cli/site-directory.ts";
+import { loadConfig } from "../../../server/state/config/load.ts";
 import { limits } from "../../../server/base/lib/limits.ts";
 import { derivationDigest } from "../../../server/nodes/image/edit/derive.ts";
 import { readDerivedDefinition } from "../../../server/nodes/image/edit/derived-definition.ts";
@@ -88,7 +91,7 @@ test("one apply changes a variable, its template, slurm.conf and an image, and o
 });
 
 test("each fault is reported with its file and line, and nothing changes", async (t) => {
-  const { site, run, refusal, inEffect } = scene(t);
+  const { site, run, refusal, inEffect, withCore } = scene(t);
   await run("apply", site);
   const all = await refusal(
     "apply",
@@ -112,11 +115,20 @@ test("each fault is reported with its file and line, and nothing changes", async
     ["slurmctld.d/passwd", "", /slurmctld\.d\/passwd: Provision generates/],
     ["images.d/work/image.yaml", "\nfrom: debain-13\n", /image\.yaml:2: the base image debain-13/],
     ["images.d/work/image.yaml", "from: [\n", /image\.yaml:\d/],
-    ["templates/motd.hbs", "\n<<<<<<< a\n=======\n>>>>>>> b\n", /motd\.hbs:2: .*merge conflict/],
+    ["slurm.conf", "PartitionName=a\nPartitionName=a\n", /slurm\.conf:2: a is already defined/],
   ] as const) {
     rmSync(site, { recursive: true });
-    assert.match(await refusal("apply", writeSiteFiles(site, { ...siteVersion(2), [path]: content })), fault);
+    const { siteFiles: entries } = await readSite(
+      writeSiteFiles(site, { ...siteVersion(2), [path]: content }),
+    );
+    const { faults } = await withCore(({ useCases: { sitePlanner }, directory }) => {
+      const proposal = sitePlanner.propose({ entries, merge: false });
+      return sitePlanner.review(proposal, { ...directory, siteFiles: () => proposal.files });
+    });
+    assert.match(faults.map(formatError).join(), fault);
   }
+  writeSiteFiles(site, { "templates/motd.hbs": "\n<<<<<<< a\n=======\n>>>>>>> b\n" });
+  assert.match(await refusal("apply", site), /motd\.hbs:2: .*merge conflict/);
   rmSync(join(site, "templates/motd.hbs"));
   assert.match(await refusal("apply", site, "--yes"), /the site has no templates\/motd\.hbs/);
   symlinkSync("../../provision.yaml", join(site, "templates/motd.hbs"));
@@ -145,7 +157,10 @@ test("an edit on the head takes effect, and is overridden only on request", asyn
   // Copies of the site's files are not edits.
   writeSiteFiles(directory, siteVersion(1));
   await run("apply", site);
-  await run("apply", writeSiteFiles(site, siteVersion(2)));
+  assert.match(
+    (await run("apply", writeSiteFiles(site, siteVersion(2)))).stderr,
+    /slurm\.conf is a copy of the former/,
+  );
   markBuilt();
   assert.equal(await inEffect(), "Lab 2, 2-0");
 
@@ -177,7 +192,7 @@ test("a head whose template directory is the checkout follows its edits, and can
 });
 
 test("secrets are in no plan or history, and a private file stays private", async (t) => {
-  const { site, directory, run, refusal, withCore } = scene(t);
+  const { site, directory, config, run, refusal, withCore } = scene(t);
   appendFileSync(
     join(site, "cluster.yaml"),
     "  n2: {settings: {files: {/etc/key: {template: key, secret: true}}}}\n",
@@ -196,6 +211,8 @@ test("secrets are in no plan or history, and a private file stays private", asyn
   assert.deepEqual(await withCore(({ slurm }) => slurm.site().files), [
     { name: "token", base64: btoa("hunter2"), mode: 0o600 },
   ]);
+  const { redactor } = await readKnownSecrets(config, loadConfig(config));
+  assert.match(redactor.redact("from: debian-13 hunter2"), /^from: debian-13 \(secret/);
   chmodSync(join(site, "slurm.d/token"), 0o644);
   assert.match(await refusal("apply", site), /lets all users read slurm\.d\/token/);
   assert.match(await refusal("export", `${directory}/copy/`), /--secrets/);
@@ -233,8 +250,10 @@ test("the head refuses paths that are not part of a site", async (t) => {
         { path, base64: "" },
         { path: "images.d/a/link", link: "." },
       ];
-      const plan = useCases.cluster.plan(clusterFile({ text: "version: 1\n", file: "", siteFiles }));
-      await assert.rejects(plan, ({ faults }) => faults[0].source === path);
+      assert.throws(
+        () => useCases.sitePlanner.propose({ entries: siteFiles, merge: false }),
+        ({ faults }) => faults[0].source === path,
+      );
     }
   });
 });
@@ -265,4 +284,13 @@ test("a database from before the stored files is migrated, and a backup has the 
   assert.equal(await inEffect(), "Lab 2, 2-0");
   await run("rollback", "2");
   assert.equal(await inEffect(), "Lab 1, 1-0");
+});
+
+test("a slurm.conf that the cluster file installs on nodes is not the head's", async (t) => {
+  const { site } = scene(t);
+  appendFileSync(
+    join(site, "cluster.yaml"),
+    "  n2: {settings: {files: {/etc/slurm/slurm.conf: {from: ./slurm.conf}}}}\n",
+  );
+  assert.ok(!(await readSite(site)).siteFiles.some(({ path }) => path === "slurm.conf"));
 });

@@ -65,7 +65,7 @@ const fileContent = checkedBy(
 export const nodeFile = thing({
   template: optional(
     words(/^[A-Za-z0-9_][\w.@+-]*(?:\/[A-Za-z0-9_][\w.@+-]*)*$/, "a path relative to the template directory"),
-    "The path of a template in the head's `templates` directory, without `.hbs`.",
+    "The path of a template in the `templates` directory of the site or the head, without `.hbs`.",
   ),
   content: optional(
     fileContent,
