@@ -55,7 +55,7 @@ export const reasons = {
   pattern: lost(
     "is a pattern that cannot be evaluated, or that exceeds the limit of 200 characters; import the output of lsdef -z or nodeattrib, which has the values",
   ),
-  unsupported: lost("Provision has no equivalent"),
+  unsupported: lost("is not imported; see provision help settings for what a node can have"),
 } as const;
 
 /** Returns true for a key or column whose value must not be printed. */

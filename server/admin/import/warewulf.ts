@@ -10,10 +10,14 @@ import { readTags } from "./warewulf-tags.ts";
 import { parseYaml } from "./yaml.ts";
 
 const fromImage = lost("nodes boot the kernel and the init program of their image");
+const fstab = lost("mounts are not imported; define them under settings.mounts");
+const resource = lost(
+  "the data of overlays is not imported; define it under settings.variables or settings.files",
+);
 
 const profileKeys: KeyRules = [
   [
-    /^(?:container name|image name|kernel args|kernel|profiles|network devices|primary network|tags|ipmi|ipmi (?:ipaddr|username|port))$/,
+    /^(?:container name|image name|kernel args|kernel|profiles|network devices|primary network|tags|resources|ipmi|ipmi (?:ipaddr|username|port))$/,
   ],
   [/^ipmi password$/, reasons.bmcPassword],
   [/^ipmi /, reasons.bmc],
@@ -100,6 +104,10 @@ export function importWarewulf(sources: readonly Source[], draft: Draft): void {
 function readCommon(entry: Entry, draft: Draft): string | undefined {
   reportKeys(entry, profileKeys, draft);
   const [kernel, ipmi] = [entry.entry("kernel"), entry.entry("ipmi")];
+  const resources = entry.entry("resources");
+  if (resources !== undefined) reportKeys(resources, [[/^fstab$/, fstab]], draft, resource);
+  else if (entry.texts("resources").length + entry.entries("resources").length > 0)
+    draft.note(entry.placeOf("resources"), "resources", resource);
   if (kernel !== undefined) reportKeys(kernel, [[/^args$/]], draft, fromImage);
   if (ipmi !== undefined)
     reportKeys(

@@ -282,3 +282,10 @@ describe("a site's own variables", () => {
     );
   });
 });
+
+it("names the setting for Warewulf's mounts", () => {
+  const { notes } = importTexts(
+    "nodes:\n  n1:\n    resources:\n      fstab:\n        - {spec: 'nas:/data', file: /data}\n",
+  );
+  assert.match(notes.find(({ what }) => what === "fstab")?.why ?? "", /settings\.mounts/);
+});
