@@ -4,7 +4,13 @@ import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import { changed, type ImportReport, lost, type Place, syntaxError } from "./report.ts";
 
 /** A text file. `name` is its name in messages, and `path` is absolute. */
-export type Source = { name: string; path: string; text: string };
+export type Source = {
+  name: string;
+  path: string;
+  text: string;
+  /** The directories that the user has named and that contain this file of an Ansible inventory. Default: its own directory. */
+  inventories?: readonly string[];
+};
 
 /** Access to the files that a source refers to. */
 export type FileSystem = {

@@ -1,3 +1,4 @@
+import { basename, dirname, join } from "node:path";
 import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
 import { type Draft, newMachine } from "../draft.ts";
 import { Entry, reportKeys } from "../entry.ts";
@@ -33,7 +34,13 @@ export function importAnsible(sources: readonly Source[], draft: Draft): void {
     if (isTree) readTree(parseYaml(source), source.name, inventory);
     else readIni(source, inventory);
   });
-  const onePerDirectory = new Map(sources.map((source) => [source.path.replace(/[^/]*$/, ""), source]));
+  const onePerDirectory = new Map(
+    sources.flatMap((source) =>
+      (source.inventories ?? [dirname(source.path)]).map(
+        (directory) => [directory, { ...source, path: join(directory, basename(source.path)) }] as const,
+      ),
+    ),
+  );
   draft.includes.readAll([...onePerDirectory.values()], ({ name, path }) => {
     // Standard input has no directory.
     if (path.endsWith("/-")) return;

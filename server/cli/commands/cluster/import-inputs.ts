@@ -1,6 +1,7 @@
-import { accessSync, constants, readdirSync, readFileSync, statSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { accessSync, constants, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { naturalOrder } from "../../../../common/natural-order.ts";
+import { detectFormat } from "../../../admin/import/detect.ts";
 import type { Workbook } from "../../../admin/import/import-files.ts";
 import { type FileSystem, isBackupName, type Source } from "../../../admin/import/includes.ts";
 import { decodeText } from "../../../base/lib/decode-text.ts";
@@ -45,7 +46,61 @@ export async function readInputs(
   }
   if (sheet !== undefined && inputs.every((input) => "text" in input))
     throw usageError("--sheet", "none of the files is a workbook");
+  const named = new Map(inputs.flatMap((input) => ("text" in input ? [[input.path, input] as const] : [])));
+  for (const directory of names.filter((name) => mayBeInventory(name, named)))
+    for (const source of nestedInventories(directory, limits.inputFileBytes - total)) {
+      const known = named.get(source.path);
+      if (known === undefined) {
+        inputs.push(source);
+        named.set(source.path, source);
+        total += source.text.length;
+      } else known.inventories = [resolve(directory), ...(known.inventories ?? [dirname(known.path)])];
+    }
   return inputs;
+}
+
+/** Returns true for a directory that has files of Ansible at its top, or no file of any other format. */
+function mayBeInventory(name: string, sources: ReadonlyMap<string, Source>): boolean {
+  const entries = entriesOf(name) ?? [];
+  if (!entries.some(isDirectory)) return false;
+  const found = entries.flatMap((path) =>
+    /(?:^|\/)(?:group|host)_vars$/.test(path)
+      ? "ansible"
+      : (detectFormat(sources.get(resolve(path))?.text ?? "")?.format ?? []),
+  );
+  return found.length === 0 || found.includes("ansible");
+}
+
+/** Matches the names that Ansible skips when it searches a directory for hosts. */
+const notInventory =
+  /(?:^|\/)(?:group_vars|host_vars|vars_plugins)$|\.(?:orig|bak|swp|cfg|retry|py[co]|rpm|md|txt|rst)$/;
+
+/** Finds the Ansible inventories in the subdirectories of a directory. The import reports the files that are left as lost. */
+function nestedInventories(directory: string, mostBytes: number): Source[] {
+  const visited = new Set([realpathSync(directory)]);
+  let bytes = 0;
+  const visit = (name: string): Source[] => {
+    const found = notInventory.test(name) || bytes > mostBytes ? undefined : localFiles.inspect(name);
+    if (found === undefined || visited.has(realpathSync(name))) return [];
+    visited.add(realpathSync(name));
+    if (typeof found === "object") return (entriesOf(name) ?? []).flatMap(visit);
+    bytes += found;
+    const text = bytes > mostBytes ? "" : textOf(name);
+    return detectFormat(text)?.format === "ansible"
+      ? [{ name, path: resolve(name), text, inventories: [resolve(directory)] }]
+      : [];
+  };
+  return subdirectoriesOf([directory]).flatMap(({ name }) => visit(name));
+}
+
+/** Returns no text for a binary file. */
+function textOf(name: string): string {
+  try {
+    return decodeText(localFiles.read(name), name, { exact: false });
+  } catch (error) {
+    if (error instanceof AppError) return "";
+    throw error;
+  }
 }
 
 /** Returns the subdirectories of the directories that are named on the command line. */
