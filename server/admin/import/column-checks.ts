@@ -1,7 +1,7 @@
 import { type Column, distinct, mostly } from "./column.ts";
 import { isBmcName } from "./node-names.ts";
 import { changed, isSecretName, lost } from "./report.ts";
-import { cellValue, holdsMac, type Row } from "./table-cells.ts";
+import { cellValue, holdsAddress, holdsMac, type Row } from "./table-cells.ts";
 import { serialRanks } from "./table-headers.ts";
 
 // A header only suggests what a column holds. These rules compare it with the cells, and with the other columns.
@@ -63,16 +63,53 @@ export function chooseSerial(columns: readonly Column[], rows: readonly Row[]): 
   if (best?.basis === "header" && best.rank === serialRanks.unknown) best.doubt = guessedSerial;
 }
 
-const sharedNames = lost("several serial numbers share each value, so these are not host names");
+const sharedNames = lost("several machines share each value, so these are not host names");
+const ofChassis = lost("several machines share each serial number, so these are those of their chassis");
 
-/** A column such as "System" or "Node" may hold the model, or the position in a chassis. */
-export function checkNames(column: Column, columns: readonly Column[], rows: readonly Row[]): void {
+/** Finds the names and serial numbers that several machines share. "System" or "Node" may be the model, or the position in a chassis. */
+export function checkSharedValues(columns: readonly Column[], given: readonly Row[]): void {
   const serial = columns.find(({ field }) => field === "serial");
-  if (serial === undefined || column.values.length === 0) return;
-  const isShared = distinct(rows, column, serial) >= distinct(rows, column) * 1.5;
-  const areHostNames =
-    /host/i.test(column.title) || mostly(column, (value) => /^[a-z][a-z\d.-]*\d[a-z\d.-]*$/.test(value));
-  if (isShared && !areHostNames) Object.assign(column, { field: undefined, doubt: sharedNames });
+  const rows = serial === undefined ? given : filledDown(given, serial);
+  const isSharedBy = (column: Column, key: Column): boolean =>
+    column.values.length > 0 && distinct(rows, column, key) >= distinct(rows, column) * 1.5;
+  const bmcs = columns.filter(({ field }) => field === "bmc-mac" || field === "bmc-address").slice(0, 4);
+  const names = columns.filter(({ field }) => field === "name");
+  for (const column of names.filter(({ basis, title }) => basis !== "choice" && !/host/i.test(title))) {
+    const areHostNames = mostly(column, (value) => /^[a-z][a-z\d.-]*\d[a-z\d.-]*$/.test(value));
+    const keys =
+      serial === undefined || (areHostNames && serial.rank !== serialRanks.enclosure)
+        ? bmcs
+        : [serial, ...bmcs];
+    if (keys.some((key) => isSharedBy(column, key)))
+      Object.assign(column, { field: undefined, doubt: sharedNames });
+  }
+  if (serial?.basis !== "header") return;
+  const slots = columns.filter(
+    ({ title, doubt }) => doubt === sharedNames || /^(?:sled|blade|bay)\b/i.test(title),
+  );
+  // Under any other header, an empty cell may as well be a serial number that is not known yet.
+  const keys =
+    serial.rank === serialRanks.enclosure ? [...slots, ...names, ...bmcs] : slots.length > 0 ? bmcs : [];
+  const sleds = keys.find((key) => isSharedBy(serial, key));
+  if (sleds !== undefined) Object.assign(serial, { sleds, doubt: ofChassis });
+}
+
+/** Repeats each value of a column in the empty cells below it. */
+function filledDown(rows: readonly Row[], { index }: Column): Row[] {
+  let above = "";
+  return rows.map(({ line, cells }) => {
+    above = cells[index]?.trim() || above;
+    return { line, cells: Object.assign([...cells], { [index]: above }) };
+  });
+}
+
+/** Ranks a BMC's IP addresses above its names, because DNS seldom has the name that the factory has set. The BMC of a chassis comes last. */
+export function preferBmcAddresses(columns: readonly Column[]): void {
+  for (const column of columns)
+    if (column.field === "bmc-address" && column.basis !== "choice")
+      column.rank =
+        Number(mostly(column, (value) => holdsAddress(value) || value.includes("://"))) -
+        Number(/chassis|enclosure/i.test(column.title)) * 2;
 }
 
 /** In a list with one row for each NIC, any column that calls some of the NICs a BMC names the interfaces. */
@@ -88,30 +125,6 @@ export function findInterfaces(columns: readonly Column[], rows: readonly Row[])
     return bmcs.length > 0 && bmcs.length < labels.filter((label) => label !== "").length;
   });
   if (column !== undefined) Object.assign(column, { field: "interface", basis: "content" });
-}
-
-const unclearMac = lost(
-  "may be the BMC's or the boot NIC's, so the machines are identified by their serial numbers; assign it to bmc-mac or mac",
-  "column",
-);
-const guessedBoot = changed(
-  "is read as the node's own; if it is the BMC's, assign it to bmc-mac or bmc-address",
-  "column",
-);
-
-/** Some sites mean the boot network by "management", and others the BMC. A wrong boot MAC address keeps a machine from booting. */
-export function checkManagementPorts(columns: readonly Column[]): void {
-  const has = (field: Column["field"]): boolean =>
-    columns.some((column) => column.field === field && column.values.length > 0);
-  const hasOtherMacs = columns.some(({ field, rank }) => field === "mac" && rank > 0);
-  for (const column of columns.filter(({ rank, basis }) => rank === 0 && basis === "header")) {
-    if (column.field === "ip" && !has("bmc-address")) column.doubt = guessedBoot;
-    if (column.field !== "mac") continue;
-    if (hasOtherMacs) column.field = "other-address";
-    else if (has("bmc-mac")) continue;
-    else if (has("serial")) Object.assign(column, { field: undefined, doubt: unclearMac });
-    else column.doubt = guessedBoot;
-  }
 }
 
 /** A password whose header names no owner is the BMC's only in a list of BMCs or of new machines. */

@@ -1,4 +1,4 @@
-import type { ColumnChoice } from "./formats.ts";
+import type { ColumnChoice, ColumnField } from "./formats.ts";
 import type { Reason } from "./report.ts";
 import { cellValue, type Row } from "./table-cells.ts";
 import { type HeaderMeaning, headerKey } from "./table-headers.ts";
@@ -15,11 +15,22 @@ export type Column = {
   values: readonly string[];
   /** Why the column is not read as its header suggests, or which guess the user should check. */
   doubt?: Reason;
+  /** The fields among which the user must choose, if the owner of the column is unclear. */
+  candidates?: readonly ColumnField[];
+  /** Set if this column has the serial numbers of chassis: the column that distinguishes the machines in each. */
+  sleds?: Column;
 };
 
 export const widestTable = 1000;
 
+/** Returns true for a choice of the form `HEADER@NUMBER`, which affects no other column. */
+export function isPositioned({ header }: Pick<ColumnChoice, "header">): boolean {
+  return /@\d+$/.test(header);
+}
+
 export function matchesChoice({ index, title }: Column, { header }: Pick<ColumnChoice, "header">): boolean {
+  if (isPositioned({ header }) && header !== title)
+    return header.endsWith(`@${index + 1}`) && headerKey(header.replace(/@\d+$/, "")) === headerKey(title);
   return (
     header === String(index + 1) ||
     header === title ||

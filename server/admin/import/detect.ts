@@ -38,6 +38,8 @@ const lineSigns: readonly (readonly [Format | "cluster", RegExp])[] = [
     /^[ \t]*[^\s:]+:[ \t]+(?:groups|(?:net|hardwaremanagement|deployment|console|id|secret)\.[\w.-]+):(?:\s|$)/m,
   ],
   ["kea", keaLeaseHeader],
+  // Every table of xCAT ends with the column `disable`.
+  ["csv", /^\s*#\w+,[\w,]*\bdisable[ \t]*(?:\n|$)/],
   ["warewulf", /^(?:nodeprofiles|nodes|WW_INTERNAL| {2,4}network devices):/m],
   ["xcat", /^[ \t]*objtype *=|^Object name: |^# <xCAT data object stanza file>/m],
   ["cobbler", /^Interface =+ +: /m],

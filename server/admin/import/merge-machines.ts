@@ -11,7 +11,7 @@ const nicSuffix = /[-_.](?:(?:eth|em|nic|lan|wlan|port|net|bond|pxe)\d*|en[ops]\
 const merged = changed("several entries describe this machine, and became one node");
 const repeatedSerial = lost("two machines have this serial number, so it identifies neither");
 const repeatedName = lost(
-  "two machines with different serial numbers have this name, so the second gets another",
+  "two machines with different serial numbers or BMCs have this name, so the second gets another",
 );
 const duplicate = lost("already belongs to another node");
 
@@ -46,12 +46,18 @@ class Merger {
 
   add(entry: Machine): void {
     const namesake = this.#sameName(entry);
-    const isOther = namesake !== undefined && hasOtherSerial(namesake, entry);
-    if (isOther) this.#report.add(entry.place, itemOf(entry, entry.serial ?? ""), repeatedName);
+    const isOther =
+      namesake !== undefined && (hasOtherSerial(namesake, entry) || hasOtherBmc(namesake, entry));
     const known =
       (entry.continues && this.#byEntry.get(entry.continues)) ??
       (isOther ? undefined : namesake) ??
       this.#sameHardware(entry);
+    if (isOther && known !== namesake)
+      this.#report.add(
+        entry.place,
+        itemOf(entry, entry.serial ?? entry.bmc.mac ?? entry.bmc.address ?? ""),
+        repeatedName,
+      );
     const machine = known ?? newMachine(entry.place, entry.name);
     this.#byEntry.set(entry, machine);
     machine.position = Math.min(machine.position ?? Infinity, entry.position ?? Infinity);
@@ -199,16 +205,24 @@ function hasOtherSerial(machine: Machine, { serial }: Machine): boolean {
   return serial !== undefined && (machine.serial ?? serial) !== serial;
 }
 
-/** A machine has one BMC and one UUID. Rows that differ in those have the serial number of a chassis, or a copying error. */
-function hasOtherHardware(machine: Machine, entry: Machine): boolean {
+/** Returns true if two entries of one file have different BMCs. A name and an IP address may be those of the same BMC. */
+export function hasOtherBmc(machine: Machine, entry: Pick<Machine, "place" | "bmc" | "isBmcRow">): boolean {
   const differs = (own: string | undefined, value: string | undefined): boolean =>
-    own !== undefined && value !== undefined && comparable(own) !== comparable(value);
-  const hasOtherBmc =
-    differs(machine.bmc.mac, entry.bmc.mac) || differs(machine.bmc.address, entry.bmc.address);
+    own !== undefined &&
+    value !== undefined &&
+    comparable(own) !== comparable(value) &&
+    (readIpv4(own).value === undefined) === (readIpv4(value).value === undefined);
   return (
     machine.place.file === entry.place.file &&
-    (differs(machine.uuid, entry.uuid) || (hasOtherBmc && entry.isBmcRow !== true))
+    entry.isBmcRow !== true &&
+    (differs(machine.bmc.mac, entry.bmc.mac) || differs(machine.bmc.address, entry.bmc.address))
   );
+}
+
+/** A machine has one BMC and one UUID. Rows that differ in those have the serial number of a chassis, or a copying error. */
+function hasOtherHardware(machine: Machine, entry: Machine): boolean {
+  const hasOtherUuid = entry.uuid !== undefined && (machine.uuid ?? entry.uuid) !== entry.uuid;
+  return hasOtherBmc(machine, entry) || (hasOtherUuid && machine.place.file === entry.place.file);
 }
 
 /** Two entries without names that share only an address, and have different MACs, may be a typing error. */

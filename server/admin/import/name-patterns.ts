@@ -60,10 +60,13 @@ export function xcatValue(pattern: string, node: string): string | undefined {
     return undefined;
   }
   if (match === null) return undefined;
-  const text = template.replaceAll(
-    /\$(?:(\d)|\{(\d)\})/g,
-    (_, plain?: string, braced?: string) => match[Number(plain ?? braced)] ?? "",
-  );
+  const captured = (reference: string): string => match[Number(/\d/.exec(reference)?.[0])] ?? "";
+  // Parentheses around captured text, as in `($1)-bmc`, have nothing to calculate.
+  const text = template
+    .replaceAll(/\(\$(?:\d|\{\d\})\)/g, (whole) =>
+      pattern.startsWith("|") && !/^\d+$/.test(captured(whole)) ? captured(whole) : whole,
+    )
+    .replaceAll(/\$(?:\d|\{\d\})/g, captured);
   const value = pattern.startsWith("|") ? withArithmetic(text) : text;
   return value && node.slice(0, match.index) + value + node.slice(match.index + match[0].length);
 }

@@ -6,7 +6,8 @@ import { nameError } from "../../state/model/node.ts";
 import type { Machine } from "./draft.ts";
 import { changed, type ImportReport } from "./report.ts";
 
-const bmcWords = "bmc|ipmi|i?drac|ilom?|imm|xcc|cimc|irmc|oob|redfish";
+/** The vendors' names for a BMC, as alternatives of a regular expression. */
+export const bmcWords = "i?bmc|ipmi|i?drac|ilom?|imm|xcc|cimc|irmc|oob|redfish";
 const bmcWithin = new RegExp(`(?:^|[^a-z])(?:${bmcWords})(?:[^a-z]|$)`, "i");
 const bmcAlone = new RegExp(`^(?:${bmcWords})\\d*$`, "i");
 const bmcAffix = new RegExp(`^(?:${bmcWords})[-_](.+)$|^(.+?)(?:[-_]|(?<=\\d))(?:${bmcWords})\\d?$`);

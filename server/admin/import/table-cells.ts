@@ -1,4 +1,5 @@
 import { plainValue, readIpv4, readMac } from "../../base/lib/read-address.ts";
+import type { ColumnField } from "./formats.ts";
 import type { Reason } from "./report.ts";
 
 export type Row = { line: number; cells: readonly string[] };
@@ -7,6 +8,8 @@ export type Row = { line: number; cells: readonly string[] };
 export type Table = {
   name: string;
   rows: readonly Row[];
+  /** The field of each column, if the program that wrote the table defines them. */
+  fields?: readonly (ColumnField | undefined)[];
   omitted?: readonly { line: number; what: string; reason: Reason }[];
 };
 

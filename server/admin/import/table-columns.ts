@@ -2,22 +2,28 @@ import { readIpv4 } from "../../base/lib/read-address.ts";
 import { readHostName } from "../../state/model/host-name.ts";
 import {
   checkByContent,
-  checkManagementPorts,
-  checkNames,
   checkPasswords,
+  checkSharedValues,
   chooseSerial,
   findInterfaces,
+  preferBmcAddresses,
 } from "./column-checks.ts";
-import { type Column, distinct, matchesChoice, mostly, widestTable } from "./column.ts";
+import { settleOwners } from "./column-owners.ts";
+import { type Column, distinct, isPositioned, matchesChoice, mostly, widestTable } from "./column.ts";
 import type { ColumnChoice } from "./formats.ts";
+import { mentionsAddress, ownerIn } from "./header-owners.ts";
 import { isBmcWord } from "./node-names.ts";
 import { isSecretName } from "./report.ts";
-import { cellValue, holdsAddress, holdsMac, type Row } from "./table-cells.ts";
-import { classifyHeader, headerKey, isBmcHeader } from "./table-headers.ts";
+import { cellValue, holdsAddress, holdsMac, type Row, type Table } from "./table-cells.ts";
+import { addressRanks, classifyHeader } from "./table-headers.ts";
 import type { Section } from "./table-sections.ts";
 
 /** Decides what each column holds: by the user's choice, then by its header, then by its content. */
-export function assignColumns({ header, rows }: Section, choices: readonly ColumnChoice[]): Column[] {
+export function assignColumns(
+  { header, rows }: Section,
+  choices: readonly ColumnChoice[],
+  known: Table["fields"],
+): Column[] {
   const values: string[][] = (header?.cells ?? []).slice(0, widestTable).map(() => []);
   for (const { cells } of rows) {
     if (/^#\s/.test(cells[0] ?? "")) continue;
@@ -27,7 +33,9 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
       if (value !== "") column.push(value);
     }
   }
-  const chosenFields = new Set<string | undefined>(choices.map(({ field }) => field));
+  const chosenFields = new Set<string | undefined>(
+    choices.filter((each) => !isPositioned(each)).map(({ field }) => field),
+  );
   const columns = values.map((cells, index): Column => {
     const text = header?.cells[index]?.trim() ?? "";
     const column: Column = {
@@ -39,8 +47,10 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
       values: cells,
     };
     const choice = choices.find((each) => matchesChoice(column, each));
-    if (choice !== undefined) return { ...column, field: choice.field, basis: "choice" };
-    const meaning = classifyHeader(text);
+    // An assigned column outranks the others, except that a node's MAC addresses add up.
+    const rank = choice?.field === "mac" ? addressRanks.node : addressRanks.boot + 1;
+    if (choice !== undefined) return { ...column, field: choice.field, rank, basis: "choice" };
+    const meaning = known === undefined ? classifyHeader(text) : { field: known[index] };
     // In some countries, "S/N" and "Serial No." are the numbers of the rows.
     if (
       meaning?.field === "serial" &&
@@ -50,8 +60,8 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
       return column;
     return chosenFields.has(meaning?.field) ? column : { ...column, ...meaning };
   });
+  if (known !== undefined) return columns;
   for (const column of columns) if (column.basis === "header") checkByContent(column);
-  chooseSerial(columns, rows);
   for (const field of ["mac", "ip"] as const)
     if (!chosenFields.has(field)) findByContent(columns, field, rows);
   const has = (field: Column["field"]): boolean => columns.some((column) => column.field === field);
@@ -61,22 +71,10 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
     !columns.some(({ basis, field }) => basis === "header" && field !== undefined)
   )
     findNames(columns);
-  for (const column of columns) {
-    if (
-      column.basis === "header" &&
-      has("switch") &&
-      !has("relay-port") &&
-      headerKey(column.title) === "port"
-    )
-      column.field = "relay-port";
-  }
-  // In a table of BMCs, such as xCAT's `ipmi`, the user is that of the BMC.
-  if (has("bmc-address") && !has("bmc-user") && !has("mac") && !has("ip"))
-    for (const column of columns)
-      if (column.basis === "header" && /^user(?:name)?$/.test(headerKey(column.title)))
-        column.field = "bmc-user";
-  for (const column of columns)
-    if (column.field === "name" && column.basis !== "choice") checkNames(column, columns, rows);
+  settleOwners(columns, rows);
+  chooseSerial(columns, rows);
+  preferBmcAddresses(columns);
+  checkSharedValues(columns, rows);
   // NetBox lists interfaces under "Name", and their machines under "Device".
   const names = columns.filter(({ field, values }) => field === "name" && values.length > 0);
   const nics = names.filter((column) => column.basis === "header" && mostly(column, isNicName));
@@ -85,7 +83,6 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
   keepBest(columns, "name", undefined);
   keepBest(columns, "ip", "other-address");
   if (!has("interface") && !chosenFields.has("interface")) findInterfaces(columns, rows);
-  checkManagementPorts(columns);
   checkPasswords(columns);
   return columns;
 }
@@ -110,32 +107,41 @@ function areOwnAddresses(column: Column): boolean {
 function findByContent(columns: readonly Column[], field: "mac" | "ip", rows: readonly Row[]): void {
   const keys = columns.filter((column) => column.field === "serial" || column.field === "name");
   const machines = Math.max(0, ...keys.map((key) => distinct(rows, key)));
-  const isMissing = !columns.some((column) => column.field === field && column.values.length > 0);
+  const holds = field === "mac" ? holdsMac : holdsAddress;
+  const isMissing = !columns.some(
+    (column) => column.field === field && column.basis !== "choice" && column.values.length > 0,
+  );
   for (const column of columns) {
-    if (
-      column.basis === "choice" ||
-      column.field === field ||
-      !mostly(column, field === "mac" ? holdsMac : holdsAddress)
-    )
-      continue;
+    if (column.basis === "choice" || column.field === field || !mostly(column, holds)) continue;
     const isNic = /^(?:eth|em|en[ops]|nic|lan|port|pxe)/i.test(column.title);
     const isMislabelled = column.field === "name" || column.field === "ip" || column.field === "mac";
     const isCandidate = column.field === undefined || column.field === "interface";
+    const owner = ownerIn(column.title);
     const isOther =
-      /gateway|\bgw\b|dns|router|mask|subnet|network|switch|pdu|serial|\bs\/?n\b|version|\bver\b|\brev|firmware|\bfw\b|bios|driver/i.test(
+      owner === "device" ||
+      owner === "fabric" ||
+      /gateway|dns|mask|subnet|network|serial|\bs\/?n\b|version|\bver\b|\brev|firmware|\bfw\b|bios|driver/i.test(
         column.title.replaceAll("_", " "),
-      ) || isSecretName(column.title);
+      ) ||
+      isSecretName(column.title);
     // A value that several machines share is a version or a server's address.
     const isShared = new Set(column.values).size * 2 <= Math.min(machines, column.values.length);
     const isVersion =
       field === "ip" && keys.some((key) => key.field === "serial") && !areOwnAddresses(column);
     if (isCandidate && (isOther || isShared || isVersion)) continue;
-    if (isCandidate && isBmcHeader(column.title)) {
+    if (isCandidate && owner === "bmc") {
       const own = field === "mac" ? "bmc-mac" : "bmc-address";
-      if (!columns.some((each) => each.field === own))
+      if (!columns.some((each) => each.field === own && mostly(each, holds)))
         Object.assign(column, { field: own, basis: "content" });
-    } else if (isMislabelled || (isCandidate && (isMissing || (isNic && field === "mac"))))
-      Object.assign(column, { field, rank: 1, basis: "content" });
+    } else if (
+      isMislabelled ||
+      (isCandidate && (isMissing || mentionsAddress(column.title) || (isNic && field === "mac")))
+    )
+      Object.assign(column, {
+        field,
+        rank: owner === "boot" || owner === "node" ? addressRanks.node : addressRanks.secondary,
+        basis: "content",
+      });
   }
 }
 

@@ -6,8 +6,8 @@ import { parseRelayPort, parseUuid } from "../../state/model/machine-identity.ts
 import { readSettings } from "../../state/model/settings/settings.ts";
 import { sshHostKeySchema } from "../../state/inventory/file/cluster-schema.ts";
 import { type Draft, itemOf, type Machine, type SharedValues, splitWords } from "./draft.ts";
-import { changed, lost, type Place } from "./report.ts";
-import { isPlaceholder } from "./table-cells.ts";
+import { changed, irrelevant, lost, type Place } from "./report.ts";
+import { holdsAddress, isPlaceholder } from "./table-cells.ts";
 import type { HeaderMeaning } from "./table-headers.ts";
 
 /** Returns the cells of a row that hold a field, with the titles of their columns. `isLiteral` marks a leading apostrophe. */
@@ -18,6 +18,7 @@ export type RowValues = (
 type Owner = SharedValues & { name: string };
 
 const conflicting = lost("conflicts with an earlier column");
+const bmcName = irrelevant("the BMC is reached by its IP address");
 
 /** Reads the columns that both nodes and groups have. */
 export function readSharedValues(owner: Owner, values: RowValues, place: Place, draft: Draft): void {
@@ -73,7 +74,11 @@ export function readIdentity(machine: Machine, values: RowValues, draft: Draft):
   const first = (field: Parameters<RowValues>[0]): string | undefined => {
     const [own, ...others] = values(field);
     for (const { text, title } of others)
-      if (text !== own?.text) draft.note(place, itemOf(machine, title), conflicting);
+      if (text !== own?.text) {
+        const isName =
+          field === "bmc-address" && holdsAddress(own?.text ?? "") && /^[a-z][\w.-]*$/i.test(text);
+        draft.note(place, itemOf(machine, title), isName ? bmcName : conflicting);
+      }
     return own?.text;
   };
   const reject = (item: string, why: string): void => draft.note(place, itemOf(machine, item), lost(why));

@@ -1,4 +1,5 @@
 import type { ColumnField } from "./formats.ts";
+import { type NamedOwner, ownerIn, qualifierOf, wordsOf } from "./header-owners.ts";
 import { isBmcName, isBmcWord } from "./node-names.ts";
 import { isSecretName } from "./report.ts";
 
@@ -35,7 +36,7 @@ export const serialRanks = { unknown: 0, enclosure: 1, system: 2, node: 3 } as c
 
 const serialOwners: readonly (readonly [RegExp, number | undefined])[] = [
   [
-    /disk|drive|hdd|ssd|nvme|dimm|mem|\bram|cpu|proc|gpu|nic|hca|hba|card|adapter|raid|controller|board|\bmb|psu|power|\bfan|\bsub|part|component|module|switch|pdu|cable|rack|pallet|monitor|licen|software|old|previous|bmc|ipmi|drac|\bilo/,
+    /disk|drive|hdd|ssd|nvme|dimm|mem|\bram|cpu|proc|gpu|nic|hca|hba|card|adapter|raid|controller|board|\bmb|psu|power|\bfan|\bsub|part|component|module|cable|rack|pallet|monitor|licen|software|old|previous/,
     undefined,
   ],
   [/node|sled|blade/, serialRanks.node],
@@ -57,19 +58,8 @@ const nameHeaders: readonly RegExp[] = [
   /^(?:nodes?|server|machine|computer|system|device|rechner|knoten)$/,
 ];
 
-/** Splits `ADMIN_MAC`, `MainMACAddress` and `IPv4 Address` into lower-case words. */
-function wordsOf(header: string): string {
-  return header
-    .normalize("NFKD")
-    .replaceAll(/\p{M}/gu, "")
-    .replaceAll(/(?<=^|[^a-z]|ip|mac)(?:i?drac|bmc|ipmi|ilo)(?=$|[^a-z]|ip|mac)/gi, " $& ")
-    .replaceAll(/ipv([46])/gi, " ipv$1 ")
-    .replaceAll(/idrac|ipoib|infiniband|macs\b|ips\b/gi, (word) => word.toLowerCase())
-    .replaceAll(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z]{2})(?=[A-Z][a-z])/g, " ")
-    .toLowerCase()
-    .replaceAll(/[^a-z0-9]+/g, " ")
-    .trim();
-}
+/** The ranks of a column of the node's addresses by the owner that its header names. */
+export const addressRanks = { secondary: 1, unknown: 2, management: 3, node: 4, none: 5, boot: 6 } as const;
 
 /** Returns the form in which a header is compared with the one that the user names. */
 export function headerKey(header: string): string {
@@ -89,9 +79,11 @@ export function classifyHeader(header: string): HeaderMeaning | undefined {
   const owner = serialHeader.exec(wordsOf(header.replace(/\(.*\)/, "")))?.groups?.["owner"]?.trim();
   if (owner !== undefined) {
     const rank = serialOwners.find(([pattern]) => pattern.test(owner))?.[1];
-    return rank === undefined ? undefined : { field: "serial", rank };
+    const isOthers = /^(?:bmc|device|fabric)$/.test(ownerIn(owner)) && !/chassis|enclosure/.test(owner);
+    return rank === undefined || isOthers ? undefined : { field: "serial", rank };
   }
-  const isBmc = isBmcHeader(header);
+  const named = ownerIn(header);
+  const isBmc = named === "bmc";
   if (isSecretName(words)) return passwordMeaning(words, isBmc);
   if (/^(?:num )?(?:def|default|factory) ?(?:usr|user)(?: ?name)?$/.test(words))
     return { field: "bmc-user", rank: 0 };
@@ -100,22 +92,13 @@ export function classifyHeader(header: string): HeaderMeaning | undefined {
       words,
     );
   const isIp =
-    /\b(?:(?:bmc|ipmi|idrac|ilo|ib|mgmt|admin|host|node|pxe)?ip(?:s|v4|add?r[a-z]*)?)\d*\b|^(?:fixed )?add?ress?e?\d*$/.test(
+    /\b(?:(?:ib|mgmt|admin|host|node|pxe)?ip(?:s|v4|add?r[a-z]*)?)\d*\b|^(?:fixed )?add?ress?e?\d*$/.test(
       words,
     );
   if (isBmc) return bmcMeaning(words, isMac, isIp);
-  if (isMac || isIp) return addressMeaning(words, isMac ? "mac" : "ip");
+  if (isMac || isIp) return addressMeaning(words, named, isMac ? "mac" : "ip");
   const rank = nameHeaders.findIndex((pattern) => pattern.test(joined));
   return rank === -1 ? undefined : { field: "name", rank: nameHeaders.length - rank };
-}
-
-/** Returns true for the header of any value of a BMC. MAAS, Cobbler and Ironic call those `power_address` or `pm_user`. */
-export function isBmcHeader(header: string): boolean {
-  const words = wordsOf(header);
-  return (
-    isBmcName(words) ||
-    /^(?:bmc|ipmi|idrac|ilo)|\b(?:power|pm) (?:add?r|ip\b|user|pass)|\bout of band\b/.test(words)
-  );
 }
 
 /** A password without an owner has the rank 0. In a delivery list it is the BMC's, because a new machine has no other. */
@@ -130,8 +113,8 @@ function passwordMeaning(words: string, isBmc: boolean): HeaderMeaning | undefin
 function bmcMeaning(words: string, isMac: boolean, isIp: boolean): HeaderMeaning | undefined {
   if (isMac) return { field: "bmc-mac", rank: 0 };
   if (/user|login/.test(words)) return { field: "bmc-user", rank: 0 };
-  if (/gateway|mask/.test(words)) return undefined;
-  if (words.endsWith("port") && !/switch/.test(words)) return { field: "bmc-port", rank: 0 };
+  if (/mask|subnet/.test(words)) return undefined;
+  if (words.endsWith("port")) return { field: "bmc-port", rank: 0 };
   if (/system(?: ?id)?$/.test(words)) return { field: "bmc-system", rank: 0 };
   const isAddress =
     isIp ||
@@ -140,19 +123,16 @@ function bmcMeaning(words: string, isMac: boolean, isIp: boolean): HeaderMeaning
   return isAddress ? { field: "bmc-address", rank: 0 } : undefined;
 }
 
-function addressMeaning(words: string, field: "mac" | "ip"): HeaderMeaning | undefined {
-  if (/\b(?:gateway|gw|dns|router|(?:net)?mask|subnet|switch|pdu|ipv6|type|mode|vendor|count)\b/.test(words))
+function addressMeaning(
+  words: string,
+  owner: Exclude<NamedOwner, "bmc">,
+  field: "mac" | "ip",
+): HeaderMeaning | undefined {
+  if (owner === "device" || /\b(?:dns|(?:net)?mask|subnet|ipv6|type|mode|vendor|count)\b/.test(words))
     return undefined;
-  if (/\b(?:ib(?:ip|mac)?\d*|infiniband|ipoib|opa|hsn|old|previous|wifi|wlan)\b/.test(words))
-    return { field: "other-address", rank: 0 };
-  if (/\b(?:pxe|boot|admin|provision[a-z]*|primary)/.test(words)) return { field, rank: 4 };
-  // Some sites mean the boot network by "management", and others the BMC.
-  if (/\b(?:mgmt|mgt|management)/.test(words)) return { field, rank: 0 };
-  const qualifier = words
-    .replaceAll(/\b(?:mac|ip|hw|add?r|hardware|physical|fixed|static)[a-z]*4?/g, "")
-    .trim();
-  if (qualifier === "") return { field, rank: 3 };
-  return { field, rank: /public|external|storage|data/.test(qualifier) ? 1 : 2 };
+  if (owner === "fabric") return { field: "other-address", rank: 0 };
+  const isNumbered = owner === "none" && qualifierOf(words) !== "";
+  return { field, rank: addressRanks[isNumbered ? "node" : owner] };
 }
 
 /** Counts how many of name, MAC address, IP address and serial number these headers provide. */

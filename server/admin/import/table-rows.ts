@@ -4,6 +4,7 @@ import { readHostName } from "../../state/model/host-name.ts";
 import { readSerial } from "../../state/model/serial-number.ts";
 import { type Draft, itemOf, type Machine, newMachine } from "./draft.ts";
 import { linkKind } from "./links.ts";
+import { hasOtherBmc } from "./merge-machines.ts";
 import { isBmcName } from "./node-names.ts";
 import { changed, irrelevant, lost, type Place, reasons } from "./report.ts";
 import type { SerialCell } from "./serial-cells.ts";
@@ -47,6 +48,8 @@ export class RowReader {
   #listsParts = false;
   #columns: readonly Column[] = [];
   #serials: SerialColumn;
+  /** The chassis and the position of the last machine, in a list of chassis with several machines. */
+  #sled = { chassis: "", position: "" };
 
   constructor(file: string, draft: Draft) {
     this.#file = file;
@@ -60,7 +63,7 @@ export class RowReader {
     this.#serials = new SerialColumn(serials, this.#draft);
     this.#columns = columns;
     this.#listsParts = (serials?.values.length ?? 0) > 2 * new Set(serials?.values).size;
-    this.#hasBlocks = serials !== undefined && hasBlocks(rows, serials);
+    this.#hasBlocks = serials !== undefined && (serials.sleds !== undefined || hasBlocks(rows, serials));
     const byField = Map.groupBy(
       columns.toSorted((one, other) => other.rank - one.rank),
       ({ field }) => field,
@@ -95,6 +98,16 @@ export class RowReader {
       if (group !== undefined) readSharedValues(group, values, place, draft);
       return;
     }
+    const sleds = columns.get("serial")?.[0]?.sleds;
+    if (
+      sleds !== undefined &&
+      !name.includes("[") &&
+      !isTotal(row) &&
+      (holdsData(row) ||
+        describesMachine(row, name, values, undefined) ||
+        (cellValue(row.cells[sleds.index]) !== "" && filledCells(row).length > 1))
+    )
+      return this.#addSled(cellValue(row.cells[sleds.index]), values, place);
     const serial = this.#serials.read(values);
     const isAlone =
       filledCells(row).length === 1 &&
@@ -139,6 +152,15 @@ export class RowReader {
     }
   }
 
+  /** Adds a machine without the serial number of its chassis. A row with the same position, or with none, has a further NIC. */
+  #addSled(position: string, values: RowValues, place: Place): void {
+    const chassis = values("serial")[0]?.text ?? this.#sled.chassis;
+    const isNew = chassis !== this.#sled.chassis || (position !== "" && position !== this.#sled.position);
+    if (isNew) [this.#sled, this.#previous] = [{ chassis, position }, undefined];
+    const own: RowValues = (field) => (field === "serial" ? [] : values(field));
+    this.#addMachine({ ...this.#machineOf(own, place), isDelivered: isNew || undefined }, own);
+  }
+
   #machineOf(values: RowValues, place: Place): Machine {
     const machine = newMachine(place, plainValue(values("name")[0]?.text ?? ""));
     readSharedValues(machine, values, place, this.#draft);
@@ -175,7 +197,11 @@ export class RowReader {
     const draft = this.#draft;
     const nic = values("interface")[0]?.text ?? "";
     const [mac, address] = [values("mac")[0]?.text, values("ip")[0]?.text];
-    const previous = this.#previous;
+    const bmc = { mac: values("bmc-mac")[0]?.text, address: values("bmc-address")[0]?.text };
+    const isOther =
+      this.#previous !== undefined && hasOtherBmc(this.#previous, { place: machine.place, bmc });
+    if (isOther) machine.isDelivered ??= this.#previous?.isDelivered;
+    const previous = isOther ? undefined : this.#previous;
     const serial = values("serial")[0]?.text;
     const isSameSerial =
       machine.isDelivered !== true ||

@@ -1,5 +1,6 @@
 import type { ColumnChoice } from "./formats.ts";
-import { isBmcName } from "./node-names.ts";
+import { ownerIn } from "./header-owners.ts";
+import { isBmcWord } from "./node-names.ts";
 import { looksLikeSerial } from "./serial-cells.ts";
 import { cellValue, filledCells, holdsAddress, holdsData, holdsMac, type Row } from "./table-cells.ts";
 import { classifyHeader, countKeyColumns, headerKey } from "./table-headers.ts";
@@ -55,8 +56,8 @@ function isSubheader(row: Row, needed: number): boolean {
   const fields = row.cells.flatMap((cell) =>
     /^(?:node|host)\d+$/i.test(cell) ? [] : (classifyHeader(cell)?.field ?? []),
   );
-  const isSpecific = row.cells.some((cell) =>
-    /^(?:fqdn|short|mac|ip|bmc|ipmi|i?drac|ilo)$/i.test(cell.trim()),
+  const isSpecific = row.cells.some(
+    (cell) => /^(?:fqdn|short|mac|ip)$/i.test(cell.trim()) || (isBmcWord(cell.trim()) && !/\d/.test(cell)),
   );
   return (
     fields.length > 0 && isSpecific && row.cells.every((cell) => !/^[a-z][\w-]*\d\d$/i.test(cell.trim()))
@@ -71,6 +72,7 @@ function joinHeaders(upper: Row, lower: Row): Row {
     caption = above || caption;
     if (own === "") return above;
     const joined = `${caption} ${own}`.trim();
+    if (ownerIn(caption) === "device") return joined;
     return [joined, `${own} ${caption}`, own].find((text) => classifyHeader(text) !== undefined) ?? joined;
   });
   return { line: upper.line, cells };
@@ -81,7 +83,9 @@ const searchedRows = 200;
 
 /** Returns the index of the row that is most like a header, or -1. */
 function findHeader(rows: readonly Row[], choices: readonly ColumnChoice[]): number {
-  const chosen = new Set(choices.map(({ header }) => headerKey(header)).filter((key) => !/^\d*$/.test(key)));
+  const chosen = new Set(
+    choices.map(({ header }) => headerKey(header.replace(/@\d+$/, ""))).filter((key) => !/^\d*$/.test(key)),
+  );
   const top = rows.slice(0, searchedRows);
   const dataIndex = top.findIndex(holdsData);
   const width = filledCells(top[dataIndex] ?? { line: 0, cells: [] }).length;
@@ -101,7 +105,15 @@ function findHeader(rows: readonly Row[], choices: readonly ColumnChoice[]): num
     );
   });
   const best = Math.max(0, ...scores);
-  if (best > 0) return scores.indexOf(best);
+  const first = scores.indexOf(best);
+  // A row of captions such as "Host" and "BMC" starts further right than the repeated headers below it.
+  const below = filledCells(top[first + 1] ?? { line: 0, cells: [] });
+  const isCaptions =
+    top[first]?.cells[0] === "" &&
+    countKeyColumns(top[first + 1]?.cells.slice(0, 1) ?? []) > 0 &&
+    (scores[first + 1] ?? 0) > 0 &&
+    new Set(below).size < below.length;
+  if (best > 0) return isCaptions ? first + 1 : first;
   // Headers in another language: a full row of text directly above the data.
   const above = top[dataIndex - 1];
   return above !== undefined && width > 1 && filledCells(above).length >= width ? dataIndex - 1 : -1;
@@ -134,16 +146,26 @@ function isConfirmed(rows: readonly Row[], index: number): boolean {
 
 /** Prefixes headers with a merged cell above them, as in "BMC" over "MAC" and "IP". */
 function withCaptions(header: Row, above: Row | undefined): Row {
-  const isOtherNetwork = (text: string): boolean => isBmcName(text) || /^(?:ib|infiniband)\b/i.test(text);
-  if (above === undefined || !above.cells.slice(1).some(isOtherNetwork)) return header;
+  const isOtherNetwork = (text: string): boolean =>
+    ownerIn(text) === "bmc" || /^(?:ib|infiniband)\b/i.test(text);
+  const byText = Map.groupBy(header.cells, headerKey);
+  const isRepeated = (cell: string): boolean => cell !== "" && (byText.get(headerKey(cell))?.length ?? 0) > 1;
+  const isCaption = (text: string, index: number): boolean =>
+    isOtherNetwork(text) ||
+    (text.trim() !== "" && isRepeated(header.cells[index] ?? "") && ownerIn(text) !== "unknown");
+  if (above === undefined || !above.cells.some((text, index) => index > 0 && isCaption(text, index)))
+    return header;
   let caption = "";
   const cells = header.cells.map((cell, index) => {
     const own = above.cells[index]?.trim() ?? "";
     if (own !== "" && index > 0) caption = own;
     const field = classifyHeader(cell)?.field;
-    return isOtherNetwork(caption) && (field === "mac" || field === "ip")
-      ? `${caption} ${cell}`
-      : cell || own;
+    const isCable = field === "switch" || field === "relay-port" || headerKey(cell) === "port";
+    const isOwned =
+      field === "mac" ||
+      field === "ip" ||
+      (isRepeated(cell) && (isCable || field === "name") && /^(?:bmc|device|fabric)$/.test(ownerIn(caption)));
+    return isOwned && isCaption(caption, index) ? `${caption} ${cell}` : cell || own;
   });
   return { line: header.line, cells };
 }

@@ -1,5 +1,6 @@
 import { AppError } from "../../base/lib/errors.ts";
 import { exceedsLimit } from "../../base/lib/limits.ts";
+import { checkRepeatedHeader, questionsAbout, UnclearColumns } from "./column-questions.ts";
 import { type Column, matchesChoice, widestTable } from "./column.ts";
 import type { Draft } from "./draft.ts";
 import type { ColumnChoice, ColumnField } from "./formats.ts";
@@ -11,10 +12,10 @@ import { splitSections } from "./table-sections.ts";
 import type { RowSelection } from "./table-selection.ts";
 import { splitSideBySide, withLabelsAsColumns, withLabelsOnTop } from "./table-shapes.ts";
 
-/** Which column of a table was taken for which field. `column` counts from 1. */
+/** Which column of a table was taken for which field. `column` counts from 1, and `repeated` marks a header that another column has too. */
 export type TableUse = {
   file: string;
-  columns: { column: number; title: string; field: ColumnField; basis: Column["basis"] }[];
+  columns: { column: number; title: string; field: ColumnField; basis: Column["basis"]; repeated?: true }[];
 };
 
 const unknownColumn = lost(
@@ -34,18 +35,30 @@ const notFiltered = changed(
   "where",
 );
 
-function analyze(tables: readonly Table[], choices: readonly ColumnChoice[], selection: RowSelection) {
-  return tables.flatMap(({ name, rows }) => {
+/** Removes the name of this table from a choice of the form `FILE:HEADER`. */
+function within(file: string, { field, header }: ColumnChoice): ColumnChoice {
+  return { field, header: header.startsWith(`${file}:`) ? header.slice(file.length + 1) : header };
+}
+
+function analyze(tables: readonly Table[], all: readonly ColumnChoice[], selection: RowSelection) {
+  return tables.flatMap(({ name, rows, fields }) => {
+    const choices = all
+      .map((choice) => within(name, choice))
+      .filter(({ header }) => !tables.some((other) => header.startsWith(`${other.name}:`)));
     if (!rows.some((row) => filledCells(row).length > 0)) return [];
     const { preamble, sections } = splitSections(withLabelsOnTop(rows), choices);
     const parts = sections.flatMap(splitSideBySide).map((given) => {
       const section = withLabelsAsColumns(given, choices);
-      const columns = assignColumns(section, choices);
+      const columns = assignColumns(section, choices, fields);
       const rejected = selection.rejected(section.rows, columns);
       const selected = section.rows.filter((row) => !rejected.has(row));
       if (rejected.size === 0 || selected.every((row) => filledCells(row).length === 0))
         return { ...section, columns, rejected };
-      return { ...section, columns: assignColumns({ ...section, rows: selected }, choices), rejected };
+      return {
+        ...section,
+        columns: assignColumns({ ...section, rows: selected }, choices, fields),
+        rejected,
+      };
     });
     const columns = parts.flatMap((part) => part.columns);
     const isUsable = columns.some(({ field }) => ["name", "mac", "ip", "serial"].includes(field ?? ""));
@@ -71,7 +84,9 @@ export function importTables(
   const all = trial.flatMap(({ columns }) => columns);
   const titles = [...new Set(all.map(({ title }) => title))];
   // A choice that names a variable of another file must not keep the tables from using their own columns.
-  const choices = draft.choices.filter((choice) => all.some((column) => matchesChoice(column, choice)));
+  const choices = draft.choices.filter((choice) =>
+    trial.some(({ name, columns }) => columns.some((column) => matchesChoice(column, within(name, choice)))),
+  );
   for (const choice of choices) draft.usedChoices.add(choice);
   if (areAlone) checkChoices(draft, titles);
   const analyzed = choices.length === draft.choices.length ? trial : analyze(tables, choices, selection);
@@ -85,6 +100,20 @@ export function importTables(
       `found no column of names, MAC addresses or IP addresses, and none of serial numbers; the first row has ${seen.join(", ")}; see provision help import for how to assign columns`,
     );
   }
+  const questions = analyzed
+    .filter(({ isUsable }) => isUsable)
+    .flatMap(({ name: file, parts }) =>
+      parts.flatMap(({ header, rows, columns }) => {
+        const place = { file, line: header?.line ?? rows[0]?.line ?? 1 };
+        for (const choice of choices) checkRepeatedHeader(within(file, choice), columns, place);
+        return questionsAbout(columns, place, analyzed.length === 1);
+      }),
+    );
+  // A table may repeat its header on each page.
+  const unique = [...Map.groupBy(questions, ({ header }) => header).values()].flatMap((same) =>
+    same.slice(0, 1),
+  );
+  if (unique.length > 0) throw new UnclearColumns(unique);
   const uses: TableUse[] = [];
   for (const { name: file, preamble, parts, isUsable } of analyzed) {
     if (!isUsable) {
@@ -97,7 +126,7 @@ export function importTables(
     }
     reportPreamble(preamble, file, draft);
     const reader = new RowReader(file, draft);
-    const used: Column[] = [];
+    const used: TableUse["columns"] = [];
     for (const { header, rows, columns: found, rejected } of parts) {
       const place = { file, line: header?.line ?? rows[0]?.line ?? 1 };
       const columns = draft.readsSecrets ? found : found.map((column) => withoutPassword(column));
@@ -112,7 +141,7 @@ export function importTables(
         const isBare = filledCells(row).length === 1 && /\d/.test(row.cells[serials?.index ?? -1] ?? "");
         draft.note({ file, line: row.line }, `row ${row.line}`, isBare ? unclassified : notSelected);
       }
-      used.push(...columns);
+      used.push(...usedColumns(columns));
       const wide = rows.find(({ cells }) => cells.slice(widestTable).some((cell) => cell.trim() !== ""));
       if (wide !== undefined)
         draft.note(
@@ -122,7 +151,8 @@ export function importTables(
         );
       reader.read(rows, columns, rejected);
     }
-    uses.push({ file, columns: usedColumns(used) });
+    const byUse = new Map(used.map((each) => [`${each.column} ${each.field} ${each.title}`, each]));
+    uses.push({ file, columns: [...byUse.values()] });
   }
   return { titles, uses };
 }
@@ -135,13 +165,21 @@ function withoutPassword(column: Column): Column {
 }
 
 function usedColumns(columns: readonly Column[]): TableUse["columns"] {
-  const used = columns.flatMap(({ index, title, field, basis, values }) =>
+  return columns.flatMap(({ index, title, field, basis, values }) =>
     field === undefined || field === "other-address" || field === "ignore" || values.length === 0
       ? []
-      : { column: index + 1, title, field, basis },
+      : {
+          column: index + 1,
+          title,
+          field,
+          basis,
+          ...(isRepeated(title, index, columns) ? { repeated: true as const } : {}),
+        },
   );
-  // A table may repeat its header on each page.
-  return [...new Map(used.map((each) => [`${each.column} ${each.field} ${each.title}`, each])).values()];
+}
+
+function isRepeated(title: string, index: number, columns: readonly Column[]): boolean {
+  return columns.some((other) => other.index !== index && other.title === title);
 }
 
 function reportPreamble(rows: readonly Row[], file: string, draft: Draft): void {
@@ -175,10 +213,11 @@ function reportColumns(
   draft: Draft,
 ): void {
   const hasPort = columns.some(({ field }) => field === "relay-port");
-  for (const { title, field, basis, values, doubt } of columns) {
+  for (const { index, title: header, field, basis, values, doubt } of columns) {
     if (values.length === 0) continue;
+    const title = isRepeated(header, index, columns) ? `${header} (column ${index + 1})` : header;
     if (doubt !== undefined) draft.note(place, title, doubt);
-    if (basis === "content")
+    if (basis === "content" && field !== undefined)
       draft.note(place, `${title} -> ${field}`, changed("the column was recognized by its content"));
     if (doubt !== undefined) continue;
     if (field !== undefined && (field !== "switch" || hasPort)) continue;

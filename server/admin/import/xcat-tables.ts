@@ -1,4 +1,5 @@
 import { type Draft, splitWords } from "./draft.ts";
+import type { ColumnField } from "./formats.ts";
 import { isXcatPattern, xcatValue } from "./name-patterns.ts";
 import { irrelevant, lost, type Reason, reasons } from "./report.ts";
 import { filledCells, holdsData, type Row, type Table } from "./table-cells.ts";
@@ -11,6 +12,24 @@ const otherTables: Readonly<Record<string, Reason>> = {
   "#routename": reasons.unsupported,
 };
 
+/** The columns that describe a node. Some do so only in the table that also has the second column named here. */
+const nodeColumns = new Map<string, readonly [field: ColumnField, beside?: string]>([
+  ["#node", ["name"]],
+  ["groups", ["groups"]],
+  ["ip", ["ip"]],
+  ["mac", ["mac"]],
+  ["interface", ["interface"]],
+  ["serial", ["serial"]],
+  ["uuid", ["uuid"]],
+  ["switch", ["switch"]],
+  ["port", ["relay-port", "switch"]],
+  ["bmc", ["bmc-address"]],
+  ["username", ["bmc-user", "bmc"]],
+  ["password", ["bmc-password", "bmc"]],
+]);
+
+const emptyGroup = irrelevant("is a group without nodes");
+const notListed = lost("is not a node or a group of the table nodelist");
 const withoutMembers = lost("is a group whose nodes are not known; import the table nodelist too");
 
 /**
@@ -38,20 +57,26 @@ export function resolveXcatTables(tables: readonly Table[], draft: Draft): Table
   const nodes = nodesOf(dumps);
   return [
     ...others,
-    ...dumps.filter(({ rows }) => rows.length > 0).map((dump) => resolve(dump, nodes, draft)),
+    ...dumps
+      .filter(({ rows }) => rows.length > 0)
+      .map((dump) => resolve(dump, nodes, dumps.some(isNodelist), draft)),
   ];
 }
 
-/** Returns the groups of each node. A name that `nodelist` lacks is a node if one of its rows has an address. */
+function isNodelist({ header }: Dump): boolean {
+  return header.cells[1] === "groups";
+}
+
+/** Returns the groups of each node. Without `nodelist`, a name is a node if one of its rows has an address. */
 function nodesOf(dumps: readonly Dump[]): Map<string, string[]> {
   const nodes = new Map<string, string[]>();
-  for (const { rows } of dumps.filter(({ header }) => header.cells[1] === "groups"))
+  for (const { rows } of dumps.filter(isNodelist))
     for (const { cells } of rows) nodes.set(cells[0] ?? "", splitWords(cells[1]?.replaceAll(",", " ") ?? ""));
-  const groups = new Set(["all", ...[...nodes.values()].flat()]);
+  if (dumps.some(isNodelist)) return nodes;
   for (const { line, cells } of dumps.flatMap(({ rows }) => rows)) {
     const [name = "", ...values] = cells;
     const isNode = !values.some(isXcatPattern) && (holdsData({ line, cells }) || /\d$/.test(name));
-    if (isNode && !nodes.has(name) && !groups.has(name)) nodes.set(name, ["all"]);
+    if (isNode && name !== "all") nodes.set(name, ["all"]);
   }
   return nodes;
 }
@@ -59,6 +84,7 @@ function nodesOf(dumps: readonly Dump[]): Map<string, string[]> {
 function resolve(
   { name: file, header, rows }: Dump,
   nodes: ReadonlyMap<string, string[]>,
+  hasNodelist: boolean,
   draft: Draft,
 ): Table {
   const byName = Map.groupBy(rows, ({ cells }) => cells[0] ?? "");
@@ -82,7 +108,17 @@ function resolve(
       return { line: own.line, cells };
     });
   });
-  for (const row of rows)
-    if (!used.has(row)) draft.note({ file, line: row.line }, row.cells[0] ?? "", withoutMembers);
-  return { name: file, rows: [header, ...resolved] };
+  const fields = header.cells.map((title) => {
+    const [field, beside = title] = nodeColumns.get(title) ?? [];
+    return header.cells.includes(beside) ? field : undefined;
+  });
+  for (const { line, cells } of rows.filter((row) => !used.has(row))) {
+    const own = cells.filter(
+      (cell, index) =>
+        /^(?:ip|mac|serial|uuid|relay-port|bmc-address)$/.test(fields[index] ?? "") && cell !== "",
+    );
+    const reason = own.every(isXcatPattern) ? emptyGroup : notListed;
+    draft.note({ file, line }, cells[0] ?? "", hasNodelist ? reason : withoutMembers);
+  }
+  return { name: file, rows: [header, ...resolved], fields };
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, it } from "node:test";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -94,6 +94,38 @@ describe("provision import", () => {
       { file: join(directory, "rack9.csv"), columns, nodes: ["a"] },
       { file: join(directory, "rack10.csv"), columns, nodes: ["b"] },
     ]);
+  });
+
+  it("refuses an unclear column, and prints flags that settle it in its own table only", async (t) => {
+    const directory = temporaryDirectory(t);
+    writeFileSync(join(directory, "a.csv"), "Name,iDRAC IP,MAC\nn1,10.2.0.1,02:00:00:00:0b:01\n");
+    writeFileSync(
+      join(directory, "b.csv"),
+      "Name,Host IP,MAC,PDU,Port,Switch,Port\nn2,10.1.0.2,02:00:00:00:0a:02,pdu1,7,sw1,2\n",
+    );
+    const refused = await provision(["import", directory]);
+    assert.deepEqual([refused.status, refused.stdout], [2, ""]);
+    assert.match(refused.stderr, /a\.csv:1: column 3 \("MAC"\) could belong to/);
+    const [, choice = ""] = /--column (\S+) +if it is the BMC's/.exec(refused.stderr) ?? [];
+    const { stdout, stderr } = await provision(["import", directory, "--column", choice]);
+    assert.match(stdout, /mac: 02:00:00:00:0b:01[^]*macs: \[02:00:00:00:0a:02\]/);
+    assert.match(stderr, /"Port" \(column 7\) -> relay-port[^]*lost: Port \(column 5\)/);
+  });
+
+  it("reads an Ansible inventory with its subdirectories, and the variables at its top", async (t) => {
+    const directory = temporaryDirectory(t);
+    for (const name of ["site/nodes", "host_vars"]) mkdirSync(join(directory, name), { recursive: true });
+    writeFileSync(join(directory, "site/nodes/rack.yml"), "all:\n  hosts:\n    n1: {ip: 10.1.0.1}\n");
+    writeFileSync(join(directory, "site/roles"), "[compute]\nn1\n");
+    writeFileSync(join(directory, "host_vars/n1.yml"), "xcc_ip: 10.2.0.1\n");
+    const whole = await provision(["import", directory, "--strict"]);
+    assert.match(whole.stdout, /ip: 10\.1\.0\.1[^]*compute[^]*address: 10\.2\.0\.1/);
+    writeFileSync(join(directory, "site/roles.bak"), "[compute]\nn2\n");
+    symlinkSync("..", join(directory, "site/loop"));
+    assert.equal(
+      (await provision(["import", directory, join(directory, "site/nodes")])).stdout,
+      whole.stdout,
+    );
   });
 
   it("prints both as JSON", async () => {

@@ -4,7 +4,7 @@ import { type Draft, itemOf, type Machine } from "../draft.ts";
 import { Entry, type KeyRules, reportKeys, type Value } from "../entry.ts";
 import { newLink, withPrefix } from "../link-settings.ts";
 import { applyLinks, linkKind } from "../links.ts";
-import { isBmcName } from "../node-names.ts";
+import { bmcWords, isBmcName } from "../node-names.ts";
 import { irrelevant, lost, reasons } from "../report.ts";
 
 // Ansible defines only `ansible_host`. The other names are conventions of sites, and `network_interfaces` is BlueBanquise's.
@@ -13,7 +13,7 @@ const boot = "(?:pxe|boot|admin|provision(?:ing)?|primary)_?";
 const own = "(?:(?:host|node|eth0)_?)?";
 const ip = "(?:ip(?:v?4)?(?:_?addr(?:ess)?)?)";
 const mac = "(?:mac(?:_?addr(?:ess)?)?|hw_?addr(?:ess)?)";
-const bmc = "(?:bmc|ipmi|i?drac|ilo|redfish|oob)";
+const bmc = `(?:${bmcWords})`;
 
 const named = (...patterns: string[]): RegExp[] => patterns.map((pattern) => new RegExp(`^${pattern}$`, "i"));
 
@@ -47,7 +47,7 @@ export const variableKeys: KeyRules = [
   ...bmcPassword.map((pattern) => [pattern, reasons.bmcPassword] as const),
   [/^ansible_(?:ssh_)?port$/, lost("SSH on the nodes listens on port 22"), /^22$/],
   [/^ansible_/, irrelevant("configures Ansible's connection to the host")],
-  [new RegExp(`^${bmc}`, "i"), reasons.bmc],
+  [new RegExp(`^(?!imm[a-z])${bmc}`, "i"), reasons.bmc],
 ];
 
 const nicKeys = {

@@ -46,7 +46,7 @@ export function noteLines(notes: readonly Note[], verbose: boolean): string[] {
 export function tableLines({ tables, inputs }: Imported): string[] {
   const lines = tables.flatMap(({ file, columns, nodes }) => [
     `${file}: ${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}${nodes.length === 0 ? "" : ` (${namesText(nodes)})`}`,
-    `  ${[...new Set(columns.map(({ title, field }) => `${JSON.stringify(title.slice(0, 60))} -> ${field}`))].join(", ")}`,
+    `  ${[...new Set(columns.map(({ column, title, field, repeated }) => `${JSON.stringify(title.slice(0, 60))}${repeated ? ` (column ${column})` : ""} -> ${field}`))].join(", ")}`,
   ]);
   const sheetsOf = (workbook: string): number =>
     tables.filter(({ file, nodes }) => file.startsWith(`${workbook}[`) && nodes.length > 0).length;

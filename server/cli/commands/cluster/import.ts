@@ -8,6 +8,7 @@ import {
 } from "../../../admin/import/formats.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { act, type CommandText, define } from "../../define.ts";
+import { ask } from "../../prompt.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { inputName } from "../../text-file.ts";
 import { ImportOutput } from "./import-output.ts";
@@ -31,9 +32,11 @@ const text: CommandText = {
     ethers     /etc/ethers
     hosts      /etc/hosts, which also resolves the names in the other files
 
-A file in any other format is refused. If it is a table, add --from csv. A host with a name such as cn01-ipmi or bmc-cn01 becomes the BMC of cn01, if that node exists. The order of the files matters only for --names. Subdirectories are not read, and are reported as lost.
+A file in any other format is refused. If it is a table, add --from csv. A host with a name such as cn01-ipmi or bmc-cn01 becomes the BMC of cn01, if that node exists. The order of the files matters only for --names. Subdirectories are read only in an Ansible inventory; others are reported as lost.
 
 Columns are recognized by their header or content. Assign others with --column FIELD=HEADER, where HEADER may also be the column's number, or the name of a variable of Ansible or of an attribute of Warewulf, xCAT, Confluent or Cobbler. The fields are: ${columnFields.join(", ")}.
+
+If a column could belong to the node, its BMC or another device, import asks on a terminal. Otherwise it fails, and prints the --column flags to choose from. These have the form FIELD=HEADER@NUMBER, which assigns one column and leaves the others as they are.
 
 Rows with the same serial number are one machine. To leave out switches or accessories, select rows with --where HEADER=VALUE or HEADER!=VALUE. Case is ignored, and * stands for any text. A row needs one of the values that you give for a column, and must meet the conditions on all columns.
 
@@ -67,7 +70,7 @@ The report on standard error shows which column was taken for which field, lists
   exitStatus: [
     "0  success, even if something was lost",
     "1  failure, or no nodes were found; with --strict, also if anything was lost",
-    "2  usage error, or a file cannot be parsed",
+    "2  usage error, a file cannot be parsed, or a column must be assigned",
   ],
 };
 
@@ -140,18 +143,23 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const { secretPathsOf } = await import("../../../state/model/settings/secret-files.ts");
   const sources = await readInputs(files, sheet);
   const target = output === undefined ? undefined : new ImportOutput(run, output, sources);
-  const imported = withSelectionHint(() =>
-    importFiles(sources, {
-      format: from,
-      columns: column,
-      where,
-      secrets,
-      names,
-      group,
-      subdirectories: subdirectoriesOf(files),
-      files: target?.observing(localFiles) ?? localFiles,
-    }),
-  );
+  const { withAnswers } = await import("./import-questions.ts");
+  const canAsk = run.terminal.interactive && !json && !files.includes("-");
+  const dialog = canAsk ? { ask, print: (line: string) => run.terminal.err(line) } : undefined;
+  const convert = (answers: readonly ColumnChoice[]): ReturnType<typeof importFiles> =>
+    withSelectionHint(() =>
+      importFiles(sources, {
+        format: from,
+        columns: [...(column ?? []), ...answers],
+        where,
+        secrets,
+        names,
+        group,
+        subdirectories: subdirectoriesOf(files),
+        files: target?.observing(localFiles) ?? localFiles,
+      }),
+    );
+  const imported = await withAnswers(convert, dialog);
   const { description, notes, inputs, tables } = imported;
   const counts = countImported(imported);
   const print = (lines: readonly string[]): void => {

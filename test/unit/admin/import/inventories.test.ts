@@ -199,6 +199,20 @@ describe("xCAT's tables", () => {
     assert.ok(lostItems(imported).includes("compute"));
   });
 
+  it("are identified by their headers, and have only the nodes of nodelist", () => {
+    const imported = importTexts([
+      '#node,groups,comments,disable\n"cn25","24perleaf",,\n',
+      '#node,switch,port,comments,disable\n"24perleaf","|leaf(($1-1)/24+1)|","|(($1-1)%24+1)|",,\n',
+      '#node,bmc,comments,disable\n"24perleaf","|(.+)|($1)-oob|",,\n',
+      '#node,mgt,comments,disable\n"x3650","ipmi",,\n',
+      '#node,xcatmaster,comments,disable\n"cn25","10.0.1.1",,\n',
+      `#node,mac,comments,disable\n"cn99","${a}",,\n`,
+    ]);
+    assert.deepEqual(nodeLines(imported), ["cn25 @24perleaf"]);
+    check(imported, "relayPort: leaf2/1", "address: cn25-oob");
+    assert.deepEqual(lostItems(imported).sort(), ["cn99", "xcatmaster"]);
+  });
+
   it("have the address and the user of a BMC", () => {
     const ipmi =
       '#node,bmc,bmcport,bmcid,username,password,comments,disable\n"cn01","10.0.9.11","0",,"admin","hunter2",,\n"cn02",,"0",,"admin",,,\n';

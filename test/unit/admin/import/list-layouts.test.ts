@@ -121,15 +121,6 @@ describe("a cell of serial numbers", () => {
 });
 
 describe("a column is judged by its cells", () => {
-  it("leaves a management MAC address out if serial numbers identify the machines, and otherwise names the guess", () => {
-    const imported = importTexts(`Serial,MGMT MAC\nAAA111,${mac(1)}\n`);
-    assert.deepEqual([machines(imported), lostItems(imported)], [["AAA111"], ["MGMT MAC"]]);
-    assert.match(
-      reasonsOf(importTexts(`Name,MGMT MAC\nn1,${mac(1)}\n`)),
-      /MGMT MAC: is read as the node's own/,
-    );
-  });
-
   it("takes the column with IPv4 addresses, and does not report their repetition", () => {
     const imported = importTexts(
       "Name,IP Address,IPv4 Address\nn1,10.0.1.1/24,10.0.1.1/24\nn2,fd00::2/64,10.0.1.2/24\n",
