@@ -37,6 +37,7 @@ const allowed = {
     "server/admin/schedules/cron.ts",
     "server/admin/use-cases/heads.ts",
     "server/admin/use-cases/logins.ts",
+    "server/standby/mirror/kept-copies.ts",
   ],
   "They compare with the clock of another machine.": [
     "agent/migration/supervisor.ts",

@@ -120,12 +120,6 @@ export const limits = {
   backupBytes: 128 * mebibyte,
   /** The compressed size of a file that is copied to the standby head. */
   mirroredFileBytes: mebibyte,
-  /** The age and the total size of the deleted and replaced files that the standby keeps. */
-  keptFileDays: 30,
-  keptFileBytes: 256 * mebibyte,
-  /** The same for image versions and tags. */
-  keptImageDays: 7,
-  keptImageBytes: 32 * 1024 * mebibyte,
   /** The time for reading the files of a backup, besides the database. */
   backupSeconds: 60,
   /** Nodes whose details a bug report has, and BMCs whose responses it has. */

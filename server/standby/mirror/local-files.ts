@@ -6,7 +6,6 @@ import { parseDocument } from "yaml";
 import type { Config } from "../../state/config/config.ts";
 import { loadConfig, parseConfig } from "../../state/config/load.ts";
 import { errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
-import { limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { readOrEmpty } from "../../base/os/files.ts";
 import { ancestorsOf, collectHeadFiles, contains, hungPath } from "../../state/store/backups/collect.ts";
@@ -16,13 +15,15 @@ import { programsLink, siteFileNames, sitePlaces } from "../../state/store/head-
 import { memberFiles } from "../membership.ts";
 import { DirectoryWatch } from "./directory-watch.ts";
 import { isOnFileServer, whyForeign } from "./foreign-storage.ts";
-import { KeptCopies } from "./kept-copies.ts";
+import { KeptCopies, type Retention } from "./kept-copies.ts";
 import type { Item } from "./shared-items.ts";
 import type { Location } from "./sources.ts";
 import type { LocalItems, Outcome } from "./synchronizer.ts";
 
 /** Each head keeps its own values of these keys of the configuration. */
 const machineKeys = ["interface", "stateDirectory", "imageStore", "socket"];
+
+const retention: Retention = { days: 30, bytes: 256 * 1024 ** 2 };
 
 const configuration = "configuration/";
 
@@ -48,7 +49,6 @@ export class LocalFiles implements LocalItems {
     this.config = config;
     this.#services = services;
     this.#log = log;
-    const retention = { days: limits.keptFileDays, bytes: limits.keptFileBytes };
     this.#kept = new KeptCopies(() => join(config.stateDirectory, "standby-kept"), retention, log);
   }
 

@@ -7,14 +7,13 @@ import { versionFiles } from "../../nodes/image/manifest.ts";
 import { historyFile } from "../../nodes/image/tags.ts";
 import { createImageCatalog, tagOfLink } from "../../nodes/image/versions.ts";
 import { messageOf, orUndefined } from "../../base/lib/errors.ts";
-import { limits } from "../../base/lib/limits.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { isImageName, isTagName, isVersionName } from "../../state/model/image-reference.ts";
 import { listOrEmpty, replaceFile, replaceWith } from "../../base/os/files.ts";
 import { DirectoryWatch } from "./directory-watch.ts";
 import { whyForeign } from "./foreign-storage.ts";
 import { receiveVersion, type VersionName } from "./image-copy.ts";
-import { KeptCopies } from "./kept-copies.ts";
+import { KeptCopies, type Retention } from "./kept-copies.ts";
 import type { Item } from "./shared-items.ts";
 import type { Location } from "./sources.ts";
 import type { LocalItems, Outcome } from "./synchronizer.ts";
@@ -26,6 +25,8 @@ export type LocalImagesDeps = {
   signal: AbortSignal;
   log: Log;
 };
+
+const retention: Retention = { days: 7, bytes: 32 * 1024 ** 3 };
 
 /** The time after which a copy that has failed is tried again. */
 const retryMs = 10_000;
@@ -47,7 +48,6 @@ export class LocalImages implements LocalItems {
 
   constructor(deps: LocalImagesDeps) {
     this.#deps = deps;
-    const retention = { days: limits.keptImageDays, bytes: limits.keptImageBytes };
     this.#kept = new KeptCopies(() => join(deps.store(), ".standby-kept"), retention, deps.log);
   }
 
