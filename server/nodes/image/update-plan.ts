@@ -43,6 +43,11 @@ function stepsFor(
     throw new AppError("environment", unreadable.message, { hint: unreadable.hint });
   const context = { ...options, tag: sourceTag };
   const previous = previousVersion(name, context);
+  const replaced = catalog.find(`${name}:${tag ?? currentTag}`, architecture);
+  if (replaced !== undefined && replaced.version !== previous?.version && originOf(replaced) === "shell")
+    options.onNote?.(
+      `the new ${name}:${tag} lacks the changes that shell-image made in ${referenceOf(replaced)}`,
+    );
   if (previous?.architecture === architecture) {
     const reason = whyNotRebuilt(previous, context);
     const changesRecipe =

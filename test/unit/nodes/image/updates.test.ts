@@ -115,7 +115,7 @@ test("doctor, the dashboard and the metrics name an outdated image", async (t) =
 });
 
 test("an update rebuilds the chain with its added packages, and ignores a base's canary", (t) => {
-  const { add, steps } = storeOf(t);
+  const { add, steps, options } = storeOf(t);
   const base = add("debian-13", 9, "current", { additions: { packages: ["slurmd"] } });
   add("debian-13", 1, "canary", { source: `shell in ${base}` });
   add("top", 7, "current", on(add("middle", 8, "current", on(base))));
@@ -124,6 +124,9 @@ test("an update rebuilds the chain with its added packages, and ignores a base's
     "build middle canary gcc",
     "build top canary gcc",
   ]);
+  const notes: string[] = [];
+  planUpdate({ name: "top" }, { ...options, onNote: (note) => notes.push(note) });
+  assert.match(notes.join("\n"), /^the new debian-13:canary lacks the changes that shell-image made/);
   assert.deepEqual(steps("busybox"), ["build debian-13 canary slurmd", "build busybox canary"]);
   assert.deepEqual(steps("el", { from: "rocky-9" }), ["build rocky-9 canary", "build el canary"]);
   assert.deepEqual(steps("pinned", { from: base }), [`upgrade ${base}`, "build pinned canary"]);
