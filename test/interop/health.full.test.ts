@@ -125,6 +125,13 @@ test("a node that loses a GPU takes no jobs and no requests, and returns with th
     await cluster.run("why", "n1"),
     /hardware gpus: 1 instead of 2, missing or unusable: 0000:e1:00.0/,
   );
+  // The service takes the node back while it has no other, but mexec does not.
+  await cluster.run("drain", "n[2-3]");
+  await untilDrained("n2", "n3");
+  await until("n1 serves", async () => (await cluster.run("why", "n1")).includes("still gets requests"));
+  await untilMexec("n1", /drained/);
+  await cluster.run("undrain", "n[2-3]");
+  await untilDrained("n1");
   await on("n1", script, "2");
   await untilMexec("n1", /^ran$/);
   await untilDrained();
