@@ -1,7 +1,9 @@
 // The members have a certificate authority of their own, so that no node's certificate is valid here. The certificates
 // never expire: the roster decides who is a member, and a wrong clock must not stop the cluster.
 import { createHash, createPublicKey, generateKeyPairSync, type KeyObject } from "node:crypto";
-import { mkdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { stateArea } from "../state/store/head-areas.ts";
+import { claim } from "../base/os/ownership.ts";
 import type { Authority } from "../state/model/trust.ts";
 import { replaceFile } from "../base/os/files.ts";
 import { certifyMachine, makeAuthority } from "../nodes/trust/authority.ts";
@@ -67,7 +69,7 @@ export function writeCredentials(stateDirectory: string, key: string, credential
   const files = memberFiles(stateDirectory);
   const { authority, certificate, secrets } = credentials;
   const mode = 0o600;
-  mkdirSync(files.directory, { recursive: true, mode: 0o700 });
+  claim(stateArea(files.directory));
   replaceFile(files.key, key, { mode });
   replaceFile(files.authority, authority, { mode });
   replaceFile(files.certificate, certificate, { mode });

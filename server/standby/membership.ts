@@ -1,7 +1,8 @@
 // A machine is a member if its state directory has a membership file. A single head has none.
-import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
+import { stateArea } from "../state/store/head-areas.ts";
+import { claim } from "../base/os/ownership.ts";
 import { parseJson } from "../../common/parse-json.ts";
 import { AppError } from "../base/lib/errors.ts";
 import { type Ipv4, parseIpv4 } from "../base/lib/ipv4.ts";
@@ -111,7 +112,7 @@ export function readMembership(stateDirectory: string): Membership | undefined {
 
 export function writeMembership(stateDirectory: string, membership: Membership): void {
   const files = memberFiles(stateDirectory);
-  mkdirSync(files.directory, { recursive: true, mode: 0o700 });
+  claim(stateArea(files.directory));
   replaceFile(files.membership, `${JSON.stringify({ format, ...membership }, null, 2)}\n`, { mode: 0o600 });
 }
 

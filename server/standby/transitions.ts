@@ -1,7 +1,8 @@
 // The changes between a single head, a member and a removed member. Each writes the files while `provision serve` is
 // between two runs. The membership file is the point of no return, so an interruption leaves one state or the other.
 import { rmSync } from "node:fs";
-import { removeTreeSync } from "../../common/remove-tree.ts";
+import { stateArea } from "../state/store/head-areas.ts";
+import { release } from "../base/os/ownership.ts";
 import type { Config } from "../state/config/config.ts";
 import { run } from "../base/os/processes.ts";
 import { generateIssuer, issueCredentials, publicKeyOf, writeCredentials } from "./certificates.ts";
@@ -54,7 +55,7 @@ export function continueAlone(stateDirectory: string, membership: Membership): v
 export async function dissolve(config: Config): Promise<void> {
   const files = memberFiles(config.stateDirectory);
   rmSync(files.membership);
-  removeTreeSync(files.directory);
+  release(stateArea(files.directory));
   removeSourceMarker(config.stateDirectory);
   for (const address of movingAddresses(config))
     await run(["ip", "address", "replace", address, "dev", config.interface]);

@@ -1,5 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { adoptState, claimNewState, isUsedState } from "../state/store/head-areas.ts";
+import { checkPresent } from "../state/store/database-file.ts";
 import { sequenceOf } from "../netboot/boot/boot-number.ts";
 import { bootUrls } from "../netboot/boot/boot-urls.ts";
 import type { Config } from "../state/config/config.ts";
@@ -12,7 +14,7 @@ import { createImageCatalog } from "../nodes/image/versions.ts";
 import { LiveDirectory } from "../state/inventory/live-directory.ts";
 import { labOfConfig } from "../testbed/lab/paths.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
-import { AppError, messageOf } from "../base/lib/errors.ts";
+import { AppError, messageOf, orUndefined } from "../base/lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../base/lib/log.ts";
 import { JournalStore } from "../site/logs/store.ts";
 import { UnknownBmcs } from "../site/management/unknown-bmcs.ts";
@@ -73,11 +75,17 @@ export async function openCore(config: Config, options: CoreOptions): Promise<Co
   const creation = purpose === "init" ? "explicitly" : isKnown ? "never" : "if-unused";
   const isMember = readMembership(config.stateDirectory) !== undefined;
   const replication = active?.publisher ?? (isMember && purpose !== "serve" ? withoutActiveHead : undefined);
+  if (!isUsedState(config.stateDirectory)) {
+    checkPresent(config.stateDirectory, creation);
+    claimNewState(config.stateDirectory);
+  }
   const database = await openDatabase(config.stateDirectory, creation, replication);
   try {
     database.checkKeys();
     const core = await compose(config, database, options);
     if (purpose === "serve") core.inventory.checkServable();
+    // A full disk must not stop the head. Until the next attempt, the rules for releases without records apply.
+    orUndefined(() => adoptState(config.stateDirectory, core.directory.nodes));
     return core;
   } catch (error) {
     await database.close();

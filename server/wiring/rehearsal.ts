@@ -1,6 +1,8 @@
 // The standby runs each step of a head's start that depends on its machine and that nodes cannot notice.
 import { accessSync, closeSync, constants, statSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { stateArea } from "../state/store/head-areas.ts";
+import { obstaclesIn, refuseObstacles } from "../base/os/ownership.ts";
 import type { Config } from "../state/config/config.ts";
 import { readMachineNetwork } from "../state/config/machine.ts";
 import { isOnSharedStorage } from "../standby/mirror/machine-checks.ts";
@@ -62,6 +64,7 @@ export async function rehearse(config: Config, stage: Stage): Promise<PairProble
     ["dhcp", () => checkPools(config, membership)],
     ["state", () => checkSpace(stateDirectory, startBytes, "a takeover")],
     ...[...directories].map((directory): Step => ["state", () => checkWritable(directory)]),
+    ["state", () => refuseObstacles(obstaclesToStart(config))],
     ["nfs", () => checkNfsTakeover(config, searchPath, isOnSharedStorage)],
     ...[...listenersOf(config), ...services].map((each): Step => [
       each.server,
@@ -166,4 +169,12 @@ function checkQueue(directory: string | undefined): void {
         hint: "mount it as on the active head",
       },
     );
+}
+
+/** `checkWritable` reports a path that is not a directory. */
+function obstaclesToStart({ stateDirectory, nfs }: Config): string[] {
+  const paths = ["loaders", "native", ...(nfs.backend === "none" ? [] : ["nfs"])].map((name) =>
+    join(stateDirectory, name),
+  );
+  return paths.flatMap((path) => obstaclesIn(stateArea(path))).filter((path) => !paths.includes(path));
 }

@@ -111,7 +111,7 @@ const pairFaults = "test/interop/pair-faults/";
 const slurmInNamespaces = "test/boot/one-core/slurm-";
 
 /** The long scenarios of these files use the images, although their folder does not. */
-const pairsWithImages = /^test\/interop\/(?:either-head|slurm-takeover)\./;
+const pairsWithImages = /^test\/interop\/(?:either-head|foreign-files|slurm-takeover)\./;
 
 /** Returns the job of a test file, with its exceptions from the suite. */
 function testJob(name: string, suite: Omit<Job, "name">, long: boolean): Job {

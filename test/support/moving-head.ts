@@ -11,7 +11,14 @@ import {
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import type { TestContext } from "node:test";
-import { runtimeFiles, stateFileAt, stateFiles } from "../../server/state/store/head-files.ts";
+import {
+  slurmRuntimeArea,
+  stateArea,
+  stateRoot,
+  stateSubdirectories,
+} from "../../server/state/store/head-areas.ts";
+import { survey } from "../../server/base/os/ownership.ts";
+import { runtimeFiles } from "../../server/state/store/head-files.ts";
 import { writeCertificate } from "./certificates.ts";
 import { createHeadProcess } from "./head-process.ts";
 import { createRack, type Rack } from "./netns.ts";
@@ -133,9 +140,11 @@ export async function movingHead(t: TestContext, imageStore: string, slurmConf?:
     unlistedFiles: (): string[] => {
       const known = Object.values(runtimeFiles).flat();
       return [
-        ...readdirSync(state, { recursive: true, encoding: "utf8" })
-          .filter((name) => !stateFiles.some(({ directory }) => directory === name))
-          .filter((name) => stateFileAt(state, join(state, name)) === undefined),
+        ...[stateRoot(state), ...stateSubdirectories.map((name) => stateArea(join(state, name)))]
+          .flatMap((area) => survey(area).foreign)
+          .map((path) => relative(state, path))
+          .filter((name) => !stateSubdirectories.includes(name)),
+        ...survey(slurmRuntimeArea(join(runtime, "slurm"))).foreign,
         ...readdirSync(runtime)
           .filter((name) => name !== "api.sock" && !known.some((each) => each === name))
           .map((name) => relative(state, join(runtime, name))),

@@ -187,6 +187,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "database.ts",
     "database-file.ts",
     "database-health.ts",
+    "head-areas.ts",
     "key-check.ts",
     "migrations/migrate.ts",
     "state-files.ts",

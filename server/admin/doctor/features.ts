@@ -1,3 +1,4 @@
+import { foreignFileChecks } from "./foreign-file-checks.ts";
 import { initrdChecks, ipxeAgeChecks } from "../../netboot/boot/doctor.ts";
 import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { switchChecks } from "../../nodes/discovery/doctor.ts";
@@ -44,6 +45,7 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   ({ config, searchPath }) => firewallChecks(config, searchPath),
   () => selinuxChecks(),
   imageUpdateChecks,
+  ({ config }) => foreignFileChecks(config),
   slurmChecks,
   serviceChecks,
   standbyChecks,

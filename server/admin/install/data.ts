@@ -1,22 +1,48 @@
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { dirname, join, normalize } from "node:path";
+import { lstatSync, readFileSync } from "node:fs";
+import { dirname, join, normalize, relative } from "node:path";
+import { mountPoints } from "../../base/os/mounts.ts";
+import { imageArea, storeArea } from "../../nodes/image/store-areas.ts";
+import { databaseFile } from "../../state/store/state-files.ts";
+import { listOrEmpty } from "../../base/os/files.ts";
+import {
+  isProgramsLink,
+  isUsedState,
+  slurmRuntimeArea,
+  stateArea,
+  stateRoot,
+  stateSubdirectories,
+} from "../../state/store/head-areas.ts";
+import {
+  type Area,
+  hasRecord,
+  isClaimed,
+  listedPaths,
+  survey,
+  type Survey,
+  surveyEntry,
+} from "../../base/os/ownership.ts";
+import { type OwnName, recordName } from "../../base/lib/own-names.ts";
 import { initializedMarker } from "../../state/config/load.ts";
-import { mountsBelow } from "../../nodes/image/workspace.ts";
-import { AppError } from "../../base/lib/errors.ts";
+import { AppError, orUndefined } from "../../base/lib/errors.ts";
 import { parseConfigYaml } from "../../state/config/syntax.ts";
-import { isImageName, isVersionName } from "../../state/model/image-reference.ts";
-import { pathsOf, runtimeFiles, stateFiles } from "../../state/store/head-files.ts";
-import { isBelow, type SystemRoot } from "./system-root.ts";
+import { isImageName } from "../../state/model/image-reference.ts";
+import { runtimeFiles, stateFileAt } from "../../state/store/head-files.ts";
+import { type SystemRoot } from "./system-root.ts";
 
-// Finds the data that Provision has created. The configured directories can be shared with other programs, so only
-// names that Provision uses count, never a whole configured directory.
+// Finds the data that Provision has created. The configured directories can be shared with other programs.
 
+/** All paths are those inside the system's root, with the links in the configured directories resolved. */
 export type Data = {
   /** Files, and directories with everything in them. The configuration is last, so an interrupted purge can be repeated. */
   trees: string[];
   /** Directories to remove if they end up empty, innermost first. */
   directories: string[];
+  /** Foreign files and mounts in Provision's subdirectories, or under its names. */
+  foreign: string[];
+  /** The configured directories and their parents, which are never shown in place of their contents. */
+  configured: string[];
   socket: string;
+  stateDirectory: string;
 };
 
 const defaults = {
@@ -29,56 +55,124 @@ const defaults = {
 /** Caches of commands that run without a configuration. */
 const cacheDirectory = "/var/cache/provision";
 
+const cacheFiles: readonly OwnName[] = [
+  { name: /^disks$/, trees: /^[0-9a-f]{8,}$/ },
+  { name: /^node$/, trees: /^(?:v?[\d.]+-(?:amd64|arm64)|\.download-\w{6})$/ },
+];
+
 /** @throws AppError if the configuration file exists but does not show where the data is */
 export function findData(root: SystemRoot, configFile: string): Data {
-  const { stateDirectory, imageStore, sharedDirectory, socket } = configuredPaths(root, configFile);
-  const backups = join(stateDirectory, "backups");
-  const images = list(root, imageStore)
-    .filter(isImageName)
-    .map((name) => join(imageStore, name))
-    .filter((directory) => isImageDirectory(root, directory));
-  const besideSocket = (names: readonly string[]): string[] =>
-    names.map((name) => join(dirname(socket), name));
-  const trees = [
-    ...images.flatMap((directory) => imageFiles(root, directory)),
-    ...matching(root, imageStore, /^\.building-\d+(?:-\d+)?$/),
-    ...matching(root, imageStore, /^\.(?:copying|mirror\.json|other-head\.json)$/),
-    ...matching(root, cacheDirectory, /^(?:disks|node)$/),
-    ...stateTrees(root, stateDirectory),
-    ...[socket, ...besideSocket(runtimeFiles.sockets)].filter((path) => root.lstat(path)?.isSocket()),
-    ...besideSocket(runtimeFiles.links).filter((path) => root.lstat(path)?.isSymbolicLink()),
-    ...besideSocket(runtimeFiles.directories).filter((path) => isDedicated(path) && root.exists(path)),
-    ...[initializedMarker(configFile), configFile].filter((path) => root.exists(path)),
+  const { stateDirectory, imageStore, sharedDirectory, socket, siteDirectories } = configuredPaths(
+    root,
+    configFile,
+  );
+  const spared = [sharedDirectory, ...siteDirectories].map((path) => root.follow(path));
+  const marker = surveyEntry(root.locate(initializedMarker(configFile)), {
+    text: /^(?:This head has a database|$)/,
+  });
+  const surveys = [
+    ...surveyStore(root.follow(imageStore), spared),
+    {
+      ...survey({ path: root.follow(cacheDirectory), names: cacheFiles, isSelfEvident: true }, spared),
+      foreign: [],
+    },
+    ...surveyRuntime(root.locate(socket), spared),
+    ...surveyState(root.follow(stateDirectory), isDedicated(stateDirectory), spared),
+    marker,
   ];
-  const named = [
-    backups,
-    join(stateDirectory, "logs"),
+  const all = (kind: keyof Survey): string[] =>
+    [...new Set(surveys.flatMap((each) => each[kind]))].map((path) =>
+      join("/", relative(root.directory, path)),
+    );
+  const configured = [
     imageStore,
     stateDirectory,
     sharedDirectory,
     cacheDirectory,
     dirname(socket),
     dirname(configFile),
-  ];
-  const directories = [...new Set([...images, ...named.flatMap(dedicatedDirectories)])]
+  ].flatMap(dedicatedDirectories);
+  const trees = [...all("trees"), ...(root.exists(configFile) ? [configFile] : [])];
+  const directories = [...new Set([...all("directories"), ...configured])]
     .filter((path) => root.exists(path))
     .toSorted((left, right) => right.length - left.length);
-  const shared = root.follow(sharedDirectory);
-  return { trees: trees.filter((path) => !holdsOtherFiles(root.locate(path), shared)), directories, socket };
+  // The configured directories can overlap, so one survey can call foreign what another has found.
+  const own = new Set([...trees, ...directories]);
+  return {
+    trees,
+    directories,
+    foreign: all("foreign").filter((path) => !own.has(path)),
+    configured,
+    socket,
+    stateDirectory,
+  };
 }
 
-/** A subdirectory is deleted as a whole if a name in it identifies it. The administrator may keep other files in `backups`. */
-function stateTrees(root: SystemRoot, stateDirectory: string): string[] {
-  const trees = stateFiles.flatMap((entry) => {
-    const paths = entry.isCommonName ? [] : pathsOf(entry, stateDirectory, (path) => list(root, path));
-    return ["", "backups"].includes(entry.directory) ? paths : paths.map((path) => dirname(path));
-  });
-  return [...new Set(trees)];
+/** Surveys a subdirectory with its record. A link or a mount is not entered, because it may lead to the files of another head. */
+function surveySubdirectory(area: Area, spared: readonly string[], wasCreated?: boolean): Survey {
+  const { path } = area;
+  const status = orUndefined(() => lstatSync(path));
+  if (status?.isDirectory() !== true || mountPoints().includes(path))
+    return { trees: [], directories: [], foreign: status === undefined ? [] : [path] };
+  const found = withRecord(path, survey(area, spared));
+  if (!spared.includes(path) && (wasCreated ?? found.trees.length + found.directories.length > 0))
+    found.directories.push(path);
+  return found;
+}
+
+function withRecord(directory: string, found: Survey): Survey {
+  return hasRecord(directory) ? { ...found, trees: [...found.trees, join(directory, recordName)] } : found;
+}
+
+function surveyState(state: string, isNamedAfterProvision: boolean, spared: readonly string[]): Survey[] {
+  if (!isNamedAfterProvision && !isUsedState(state)) return [];
+  const created = hasRecord(state) ? listedPaths(state) : undefined;
+  const top = survey(stateRoot(state), spared);
+  const isDatabase = (path: string): number => Number(path === databaseFile(state));
+  return [
+    ...stateSubdirectories.map((name) =>
+      surveySubdirectory(stateArea(join(state, name)), spared, isNamedAfterProvision || created?.has(name)),
+    ),
+    withRecord(state, {
+      trees: top.trees.toSorted((left, right) => isDatabase(left) - isDatabase(right)),
+      directories: top.directories,
+      foreign: top.foreign.filter((path) => stateFileAt(state, path) !== undefined),
+    }),
+  ];
+}
+
+function surveyStore(store: string, spared: readonly string[]): Survey[] {
+  const images = listOrEmpty(store)
+    .filter(isImageName)
+    .map((name) => imageArea(join(store, name)));
+  // An import that fails leaves an empty directory.
+  const isOwn = (area: Area): boolean =>
+    isClaimed(area) || (isDedicated(store) && listOrEmpty(area.path).length === 0);
+  const top = survey(storeArea(store), spared);
+  return [
+    ...images.filter(isOwn).map((area) => surveySubdirectory(area, spared, true)),
+    { ...top, foreign: top.foreign.filter((path) => dirname(path) !== store) },
+  ];
+}
+
+function surveyRuntime(socket: string, spared: readonly string[]): Survey[] {
+  const beside = (name: string): string => join(dirname(socket), name);
+  const sockets = [socket, ...runtimeFiles.sockets.map(beside)].filter((path) =>
+    orUndefined(() => lstatSync(path))?.isSocket(),
+  );
+  const trees = [...sockets, ...runtimeFiles.links.map(beside).filter(isProgramsLink)];
+  return [
+    { trees, directories: [], foreign: [] },
+    surveySubdirectory(slurmRuntimeArea(beside("slurm")), spared),
+  ];
 }
 
 /** Reads only the paths, so that a configuration with other errors can be purged. */
-function configuredPaths(root: SystemRoot, configFile: string): typeof defaults {
-  if (!root.exists(root.canonical(configFile))) return defaults;
+function configuredPaths(
+  root: SystemRoot,
+  configFile: string,
+): typeof defaults & { siteDirectories: string[] } {
+  if (!root.exists(root.canonical(configFile))) return { ...defaults, siteDirectories: [] };
   const { value, faults } = parseConfigYaml(readFileSync(root.follow(configFile), "utf8"), configFile);
   const settings = new Map<string, unknown>(Object.entries(value ?? {}));
   const pathOf = (key: keyof typeof defaults): string => {
@@ -95,41 +189,11 @@ function configuredPaths(root: SystemRoot, configFile: string): typeof defaults 
     imageStore: pathOf("imageStore"),
     sharedDirectory: pathOf("sharedDirectory"),
     socket: pathOf("socket"),
+    siteDirectories: [settings.get("templates"), settings.get("exports")]
+      .flat()
+      .map((each): unknown => Object(each).path ?? each)
+      .filter((path) => typeof path === "string"),
   };
-}
-
-/** An image whose first build failed has only a log. */
-function isImageDirectory(root: SystemRoot, directory: string): boolean {
-  if (root.lstat(directory)?.isDirectory() !== true) return false;
-  const names = list(root, directory);
-  if (names.some((name) => isVersion(root, directory, name))) return true;
-  return isDedicated(dirname(directory)) && names.every((name) => imageLogs.test(name));
-}
-
-const imageLogs = /^(?:build\.log|history\.jsonl|\.removing-.*)$/;
-
-function isVersion(root: SystemRoot, directory: string, name: string): boolean {
-  return (
-    isVersionName(name) && ["rootfs", "initrd.img"].some((file) => root.exists(join(directory, name, file)))
-  );
-}
-
-/** Returns an image's logs, tags and versions. The versions are last, because they identify the directory. */
-function imageFiles(root: SystemRoot, directory: string): string[] {
-  const names = list(root, directory);
-  const isTag = (name: string): boolean => {
-    const path = join(directory, name);
-    return root.lstat(path)?.isSymbolicLink() === true && isVersionName(readlinkSync(root.locate(path)));
-  };
-  return [
-    ...names.filter((name) => imageLogs.test(name) || isTag(name)),
-    ...names.filter((name) => isVersion(root, directory, name)),
-  ].map((name) => join(directory, name));
-}
-
-/** Returns true if deleting `tree` would reach into the shared directory or into a mount. */
-function holdsOtherFiles(tree: string, shared: string): boolean {
-  return [shared, ...mountsBelow(dirname(tree))].some((path) => path === tree || isBelow(path, tree));
 }
 
 /** Returns true if a directory is named after Provision or is inside one that is. Others may have existed before. */
@@ -139,17 +203,4 @@ function isDedicated(directory: string): boolean {
 
 function dedicatedDirectories(directory: string): string[] {
   return isDedicated(directory) ? [directory, ...dedicatedDirectories(dirname(directory))] : [];
-}
-
-function matching(root: SystemRoot, directory: string, pattern: RegExp): string[] {
-  return list(root, directory)
-    .filter((name) => pattern.test(name))
-    .map((name) => join(directory, name));
-}
-
-function list(root: SystemRoot, directory: string): string[] {
-  if (root.lstat(root.canonical(directory))?.isDirectory() !== true) return [];
-  return readdirSync(root.follow(directory))
-    .filter((name) => !name.includes("\n"))
-    .toSorted();
 }

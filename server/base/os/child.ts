@@ -129,7 +129,8 @@ function findSurvivor(survival: Survival): { child: Child; digest: string | unde
 }
 
 function forgetSurvivor({ record }: Survival): void {
-  rmSync(record, { force: true });
+  // The head may never have used the directory, so a file with another content is not its own.
+  if (readRecord(record) !== undefined) rmSync(record, { force: true });
 }
 
 /** Returns the record of a program that no head has stopped. Its process may be gone, as after a power cut. */

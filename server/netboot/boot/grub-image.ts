@@ -1,5 +1,7 @@
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { stateArea } from "../../state/store/head-areas.ts";
+import { claim } from "../../base/os/ownership.ts";
 import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { grub, grubModuleDirectory } from "../../state/model/arch.ts";
@@ -29,7 +31,7 @@ const firstCommands = `${"source $cmdpath/grub.cfg\nsource (http,$net_default_se
  * prompt. If GRUB is not installed on the head, nothing is built, and requests for the image report it as missing.
  */
 export async function makeGrubImages(directory: string, log: Log): Promise<void> {
-  mkdirSync(directory, { recursive: true });
+  claim(stateArea(directory, "loaders"), 0o755);
   const commands = join(directory, "grub-first.cfg");
   writeFileSync(commands, firstCommands);
   for (const { format, file } of images) {

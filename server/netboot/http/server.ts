@@ -6,6 +6,8 @@ import { connect } from "node:net";
 import { dirname } from "node:path";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
+import { obstaclesToSocket } from "../../state/store/head-areas.ts";
+import { refuseObstacles } from "../../base/os/ownership.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { type DeviceAddress, deviceTcpListener } from "../../base/net/device-socket.ts";
 
@@ -142,6 +144,7 @@ async function close(server: Server): Promise<void> {
 
 /** A head that was killed leaves its socket behind; one that answers is another head's. */
 async function removeDeadSocket(path: string): Promise<void> {
+  refuseObstacles(obstaclesToSocket(path));
   const alive = await new Promise<boolean>((resolve) => {
     const probe = connect(path);
     probe.once("connect", () => {

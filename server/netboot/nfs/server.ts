@@ -1,6 +1,8 @@
 import { chmodSync, existsSync, mkdirSync, readlinkSync, realpathSync, rmSync, statSync } from "node:fs";
 import path from "node:path";
-import { removeTreeSync } from "../../../common/remove-tree.ts";
+import { stateArea } from "../../state/store/head-areas.ts";
+import { claim, removeFound, surveyEntry } from "../../base/os/ownership.ts";
+import { nfsRecovery } from "../../state/store/head-files.ts";
 import type { Config } from "../../state/config/config.ts";
 import { exportObstacle } from "../../state/config/export-directory.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
@@ -114,8 +116,9 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       }
       if (omitted !== undefined) log.error({ problem: omitted }, "some directories are not exported");
       prepareDirectories(exports);
+      claim(stateArea(directory));
       // Ganesha would otherwise refuse to open files until the clients of this head's last term are back.
-      if (isMember) removeTreeSync(recoveryDirectory(directory));
+      if (isMember) removeFound(directory, surveyEntry(recoveryDirectory(directory), nfsRecovery));
       // The mounts come first, because a server without them would tell the nodes that their root no longer exists.
       const mountsRoots = roots !== undefined && needsRootMounts(roots.mounts, nodes, directory);
       if (mountsRoots) await roots.mounts.start({ wanted: roots.wanted, exports, run, log });

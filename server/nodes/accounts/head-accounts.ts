@@ -3,6 +3,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import pLimit from "p-limit";
+import { refuseObstacles, surveyEntry } from "../../base/os/ownership.ts";
+import { accountsCache } from "../../state/store/head-files.ts";
 import { type Accounts, noAccounts } from "../../../common/accounts.ts";
 import type { Config } from "../../state/config/config.ts";
 import { errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
@@ -260,6 +262,7 @@ export class HeadAccounts {
   async #saveCache(): Promise<void> {
     const rows = [...this.#services].flatMap(([name, { accounts }]) => (accounts ? [[name, accounts]] : []));
     try {
+      refuseObstacles(surveyEntry(this.#cacheFile, accountsCache).foreign);
       const write = (draft: string): Promise<void> => writeFile(draft, JSON.stringify(rows), { mode: 0o600 });
       await replaceWithAsync(this.#cacheFile, write, `${this.#cacheFile}.new`);
     } catch (error) {

@@ -4,6 +4,7 @@ import { appendFile, open, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import pLimit from "p-limit";
+import { oneTimeFile } from "../../state/store/head-files.ts";
 import { formatBytes } from "../../../common/sizes.ts";
 import { systemClock } from "../../base/lib/clock.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
@@ -128,7 +129,9 @@ export class OneTimeFiles {
   }
 
   #paths(): string[] {
-    return listOrEmpty(this.#directory).map((name) => join(this.#directory, name));
+    return listOrEmpty(this.#directory)
+      .filter((name) => oneTimeFile.test(name))
+      .map((name) => join(this.#directory, name));
   }
 
   #pathsOf({ id, program, initrds, answerFile }: OneTimeOrder): string[] {

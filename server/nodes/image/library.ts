@@ -275,7 +275,7 @@ export class ImageLibrary {
 
   async #removeAll(images: readonly ImageVersion[], dryRun: boolean): Promise<ImageChange> {
     const { store } = this.#deps;
-    if (!dryRun) await removeVersions(store, images);
+    await removeVersions(store, images, dryRun);
     const freedBytes = images.reduce((sum, { bytes, squashfsBytes = 0 }) => sum + bytes + squashfsBytes, 0);
     return { dryRun, lines: images.map(nameOf), changed: images.map(nameOf), freedBytes };
   }

@@ -1,5 +1,6 @@
 import { type WriteStream, createWriteStream } from "node:fs";
 import path from "node:path";
+import { buildLogHeader } from "./store-areas.ts";
 import { removeTreeSync } from "../../../common/remove-tree.ts";
 import { Tree } from "./foreign-tree.ts";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
@@ -70,6 +71,7 @@ async function runWith(
   const log = createWriteStream(run.logFile);
   // On a full disk the log is lost, and mmdebstrap says itself what it lacks.
   log.on("error", () => undefined);
+  log.write(buildLogHeader);
   const lines: string[] = [];
   const child = execa(file, args, {
     all: true,

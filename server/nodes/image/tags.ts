@@ -1,6 +1,7 @@
-import { appendFileSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { z } from "zod";
+import { refuseObstacles } from "../../base/os/ownership.ts";
 import { parseJson } from "../../../common/parse-json.ts";
 import { AppError, errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import { newerFormatError } from "../../base/lib/newer-format.ts";
@@ -73,6 +74,8 @@ function moveLink(store: string, name: string, move: TagMove & { version: string
   const directory = path.join(store, name);
   const now = taggedVersion(store, name, move.tag);
   if (now === move.version) return;
+  const link = path.join(directory, move.tag);
+  if (existsSync(link) && !isVersionName(path.basename(now ?? ""))) refuseObstacles([link]);
   try {
     // A link that is older than the history, or that another hand has moved.
     const recorded = readHistory(store, name).findLast(({ tag }) => tag === move.tag)?.version;
@@ -80,7 +83,7 @@ function moveLink(store: string, name: string, move: TagMove & { version: string
       remember(directory, { atMs: move.atMs, tag: move.tag, version: now });
     }
     remember(directory, move);
-    replaceWith(path.join(directory, move.tag), (draft) => symlinkSync(move.version, draft));
+    replaceWith(link, (draft) => symlinkSync(move.version, draft));
   } catch (error) {
     throw new AppError(
       "environment",

@@ -1,5 +1,8 @@
-import { mkdirSync, readdirSync, readFileSync, realpathSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
 import path from "node:path";
+import { mountPoints, withRealParent } from "../../base/os/mounts.ts";
+import { refuseObstacles } from "../../base/os/ownership.ts";
+import { obstaclesToImage, workspaceName } from "./store-areas.ts";
 import { removeTree } from "../../../common/remove-tree.ts";
 import { AppError, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
@@ -29,7 +32,8 @@ export async function openWorkspace(
 ): Promise<string> {
   await checkOffer(store);
   makeStore(store, name);
-  for (const entry of readdirSync(store).filter((each) => each.startsWith(prefix))) {
+  refuseObstacles(obstaclesToImage(path.join(store, name)));
+  for (const entry of readdirSync(store).filter((each) => workspaceName.test(each))) {
     if (partOf !== undefined && entry === path.basename(partOf)) continue;
     const builder = livingBuilder(entry);
     if (builder !== undefined) {
@@ -48,7 +52,7 @@ export async function openWorkspace(
 
 /** Returns true if the store has the workspace of a running or a killed build. */
 export function hasWorkspace(store: string): boolean {
-  return orUndefined(() => readdirSync(store))?.some((entry) => entry.startsWith(prefix)) === true;
+  return orUndefined(() => readdirSync(store))?.some((entry) => workspaceName.test(entry)) === true;
 }
 
 /** Checks for the programs that write the root file, because a build would otherwise miss them only at its end. */
@@ -121,15 +125,7 @@ function startTicksOf(pid: number): number | undefined {
   return parseProcessStat(readOrEmpty(`/proc/${pid}/stat`))?.startTicks;
 }
 
-export function mountsBelow(directory: string): string[] {
-  // The kernel lists real paths. The last part is not resolved, because what a link points to is not below the link.
-  const parent = orUndefined(() => realpathSync(path.dirname(directory))) ?? path.dirname(directory);
-  return readFileSync("/proc/self/mountinfo", "utf8")
-    .split("\n")
-    .map((line) =>
-      (line.split(" ")[4] ?? "").replaceAll(/\\(\d{3})/g, (_, octal: string) => {
-        return String.fromCharCode(Number.parseInt(octal, 8));
-      }),
-    )
-    .filter((mount) => mount.startsWith(path.join(parent, path.basename(directory), "/")));
+function mountsBelow(directory: string): string[] {
+  const real = withRealParent(directory);
+  return mountPoints().filter((mount) => mount.startsWith(`${real}/`));
 }

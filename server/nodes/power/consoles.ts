@@ -7,7 +7,7 @@ import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { ConsoleLink, ConsoleOptions } from "../../state/model/power.ts";
 import type { ConsoleOutput } from "../../state/model/responses/power.ts";
-import { appendConsoleLog, readConsoleLog } from "./console-log.ts";
+import { appendConsoleLog, claimConsoleLog, readConsoleLog } from "./console-log.ts";
 import { ConsoleSession } from "./console-session.ts";
 import { noResponse } from "./failures.ts";
 import { TimeLimit } from "./timing.ts";
@@ -110,12 +110,15 @@ export class ConsoleUseCases {
     if (this.#connections.size >= limits.consoles)
       throw new AppError("unavailable", `another console ${exceedsLimit(limits.consoles, "open consoles")}`);
     const session = new ConsoleSession();
+    let isLogClaimed = false;
     const onData = (bytes: Buffer): void => {
       session.receive(bytes);
       try {
+        if (!isLogClaimed) claimConsoleLog(this.#logFile(node));
+        isLogClaimed = true;
         appendConsoleLog(this.#logFile(node), bytes);
       } catch {
-        // A full disk must not take away the console that is needed to repair a node.
+        // A full disk or a foreign file must not take away the console that is needed to repair a node.
       }
     };
     const opened = this.#link(node, { onData, force }).then((link) => session.attach(link));

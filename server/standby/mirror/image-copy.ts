@@ -2,10 +2,12 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
+import { obstaclesToImage } from "../../nodes/image/store-areas.ts";
+import { refuseObstacles } from "../../base/os/ownership.ts";
 import { removeTree } from "../../../common/remove-tree.ts";
 import { formatBytes } from "../../../common/sizes.ts";
 import { type Manifest, versionFiles } from "../../nodes/image/manifest.ts";
-import { removeVersions } from "../../nodes/image/removal.ts";
+import { removePartialVersion, removeVersions } from "../../nodes/image/removal.ts";
 import { packVersion, storedBytes, unpackVersion } from "../../nodes/image/transfer/version-tar.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { isImageName, isVersionName } from "../../state/model/image-reference.ts";
@@ -49,7 +51,8 @@ export async function receiveVersion(
 ): Promise<void> {
   const { name, version, bytes, squashfsBytes = 0 } = JSON.parse(manifest.toString()) as Manifest;
   const [draft, directory] = [join(store, draftName), join(store, name, version)];
-  await removeTree(draft);
+  await removePartialVersion(draft);
+  refuseObstacles(obstaclesToImage(join(store, name)));
   mkdirSync(join(store, name), { recursive: true, mode: 0o755 });
   const neededBytes = storedBytes({ bytes, squashfsBytes }) + reservedBytes;
   await kept?.prune(neededBytes);

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { lstatSync, readFileSync, writeFileSync } from "node:fs";
 import { decodeText } from "../../base/lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import { newerFormatError } from "../../base/lib/newer-format.ts";
@@ -21,7 +21,9 @@ export function initializedMarker(configFile: string): string {
 export function markInitialized(configFile: string): void {
   const text =
     "This head has a database. If it is missing, Provision reports that instead of creating an empty one.\n";
-  writeFileSync(initializedMarker(configFile), text, { mode: 0o644, flush: true });
+  // Only the existence of the marker matters, so an existing file keeps its content.
+  if (lstatSync(initializedMarker(configFile), { throwIfNoEntry: false }) === undefined)
+    writeFileSync(initializedMarker(configFile), text, { mode: 0o644, flush: true });
 }
 
 /** Reads and validates the head's configuration. @throws AppError("invalid") with the line and key of every error */

@@ -1,6 +1,8 @@
 import { chmodSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { stateArea } from "../../state/store/head-areas.ts";
+import { claim } from "../../base/os/ownership.ts";
 import { followLog } from "../../base/os/child.ts";
 import { execa } from "../../base/os/execa.ts";
 import { readOrEmpty, replaceFile } from "../../base/os/files.ts";
@@ -32,6 +34,7 @@ export function haproxyProgram(
   const loadedDigest = async (): Promise<string> =>
     (await api.loadedConfig((await api.workers()).worker)).digest;
   const createChroot = (): void => {
+    claim(stateArea(directory, "frontend"));
     mkdirSync(join(directory, chrootDirectory), { recursive: true, mode: 0o700 });
     // The workers must reach their sockets whatever the head's umask is.
     chmodSync(join(directory, chrootDirectory), 0o711);

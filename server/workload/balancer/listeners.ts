@@ -1,7 +1,9 @@
 import { createHash } from "node:crypto";
-import { existsSync, globSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { stateArea } from "../../state/store/head-areas.ts";
+import { claim, isClaimed } from "../../base/os/ownership.ts";
 import { scratchDirectory } from "../../../common/remove-tree.ts";
 import { messageOf, type ValidationError } from "../../base/lib/errors.ts";
 import { endpointsOverlap, type HttpService, parseListen } from "../../state/model/http-service.ts";
@@ -70,7 +72,7 @@ export class Listeners {
 
   /** Returns the listeners to load, and the problem of each service that cannot be served as described. */
   async resolve(services: readonly HttpService[], state: HeadState): Promise<Resolved> {
-    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    claim(stateArea(this.#directory, "frontend"));
     const listeners: Listener[] = [];
     const problems = new Map<string, string>();
     const certificateProblems = new Map<string, string>();
@@ -132,7 +134,7 @@ export class Listeners {
 
   /** Records what HAProxy has loaded, and deletes the copies of other certificates and the sockets of other services. */
   loaded(listeners: readonly Listener[]): void {
-    if (!existsSync(this.#directory)) return;
+    if (!isClaimed(stateArea(this.#directory, "frontend"))) return;
     const stored = [
       ...listeners,
       ...this.#suspended.filter(({ name }) => !listeners.some((each) => each.name === name)),
@@ -140,7 +142,7 @@ export class Listeners {
     this.#write(lastGoodFile, JSON.stringify(stored));
     this.#served.clear();
     for (const name of readdirSync(this.#directory)) {
-      if (name.endsWith(".pem") && !stored.some(({ pemFile }) => pemFile === name))
+      if (/^[0-9a-f]{32}\.pem$/.test(name) && !stored.some(({ pemFile }) => pemFile === name))
         rmSync(join(this.#directory, name));
     }
     const chroot = join(this.#directory, chrootDirectory);

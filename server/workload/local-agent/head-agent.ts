@@ -1,8 +1,9 @@
 import { createHash, generateKeyPairSync } from "node:crypto";
-import { existsSync, mkdirSync, realpathSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { lstatSync, mkdirSync, realpathSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
 import { dirname, join } from "node:path";
-import { removeTreeSync } from "../../../common/remove-tree.ts";
+import { obstaclesToAgent, stateArea } from "../../state/store/head-areas.ts";
+import { refuseObstacles, release, survey } from "../../base/os/ownership.ts";
 import type { HeadLine } from "../../../agent/membership/head-role.ts";
 import { authoritiesVersion } from "../../../common/secrets.ts";
 import type { Config } from "../../state/config/config.ts";
@@ -67,6 +68,7 @@ async function prepare(deps: HeadAgentDeps): Promise<Launch> {
   const program = join(dirname(native), agentBundle);
   writeFileSync(program, head);
   writeFileSync(join(dirname(native), "migration.mjs"), migration);
+  refuseObstacles(obstaclesToAgent(config));
   linkBesideSocket(dirname(native), deps);
   const keyPair = newKeyPair();
   const identity = await certified(deps, keyPair);
@@ -104,9 +106,12 @@ function linkBesideSocket(directory: string, { config, log }: HeadAgentDeps): vo
   if (orUndefined(() => realpathSync(link)) !== realpathSync(directory)) {
     mkdirSync(dirname(link), { recursive: true, mode: 0o755 });
     // Earlier releases followed the link in backups and for the standby, which left a copy of the programs in its place.
-    const isCopy = existsSync(join(link, agentBundle));
-    if (isCopy) removeTreeSync(link);
-    else rmSync(link, { force: true });
+    const isCopy = lstatSync(link, { throwIfNoEntry: false })?.isDirectory() === true;
+    if (isCopy) {
+      const copy = { ...stateArea(link), isSelfEvident: true };
+      refuseObstacles(survey(copy).foreign);
+      release(copy);
+    } else rmSync(link, { force: true });
     symlinkSync(directory, link);
   }
   if ((statSync(config.stateDirectory).mode & 0o001) === 0)

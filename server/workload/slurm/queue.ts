@@ -2,6 +2,8 @@ import { randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { cp, readFile, rename, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { removeEntries } from "./own-files.ts";
+import { databaseFiles, queueFiles } from "../../state/store/head-files.ts";
 import { removeTree } from "../../../common/remove-tree.ts";
 import { AppError, errnoOf } from "../../base/lib/errors.ts";
 import { flush, readIfExists, replaceFile } from "../../base/os/files.ts";
@@ -12,7 +14,14 @@ import type { SlurmLayout } from "./layout.ts";
 const idFile = "provision-queue-id";
 
 /** A directory of which a cluster has one. `path` is `localPath`, or in `slurmDirectory`. `id` is the file that both heads have. */
-type Place = { path: string; localPath: string; id: string; description: string; content: string };
+type Place = {
+  path: string;
+  localPath: string;
+  id: string;
+  description: string;
+  content: string;
+  own: RegExp;
+};
 
 /**
  * Makes sure that the controller gets the cluster's current queue. With an empty queue it would end the running jobs, and with
@@ -24,7 +33,7 @@ export function prepareQueue(
   hasTwoHeads: boolean,
 ): Promise<void> {
   const names = { description: "Slurm's queue", content: "all jobs" };
-  return prepare({ path: queue, localPath: localQueue, id: queueId, ...names }, hasTwoHeads);
+  return prepare({ path: queue, localPath: localQueue, id: queueId, own: queueFiles, ...names }, hasTwoHeads);
 }
 
 /** Returns true if a controller has run with the queue, which may still have to be moved to `slurmDirectory`. Never rejects. */
@@ -40,7 +49,10 @@ export async function hasQueue({ queue, localQueue }: SlurmLayout): Promise<bool
 export function prepareDatabase({ accounting }: SlurmLayout, hasTwoHeads: boolean): Promise<void> {
   const { database, localDatabase, databaseId } = accounting;
   const names = { description: "the accounting database", content: "its records" };
-  return prepare({ path: database, localPath: localDatabase, id: databaseId, ...names }, hasTwoHeads);
+  return prepare(
+    { path: database, localPath: localDatabase, id: databaseId, own: databaseFiles, ...names },
+    hasTwoHeads,
+  );
 }
 
 /** Two heads mark the directory with an ID that both know. The calls are asynchronous, because a file server may not respond. */
@@ -59,7 +71,7 @@ async function prepare(place: Place, hasTwoHeads: boolean): Promise<void> {
 }
 
 /** Moves the directory from the state directory to `slurmDirectory`, unless one is there already. */
-async function moveToExternal({ path, localPath }: Place, expected: string | undefined): Promise<void> {
+async function moveToExternal({ path, localPath, own }: Place, expected: string | undefined): Promise<void> {
   if (!(await exists(dirname(path)))) {
     throw new AppError("environment", `slurmDirectory ${dirname(path)} does not exist`, {
       hint: `create or mount ${dirname(path)}`,
@@ -73,7 +85,7 @@ async function moveToExternal({ path, localPath }: Place, expected: string | und
   await run(["sync", "-f", draft]);
   await rename(draft, path);
   await flush(dirname(path));
-  await removeTree(localPath);
+  await removeEntries(localPath, own);
 }
 
 async function mark({ path, id }: Place, value: string): Promise<void> {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import pLimit from "p-limit";
-import { removeTree, removeTreeSync } from "../../../common/remove-tree.ts";
+import { claimDirectories, removeControllerFiles, removeRuntimeFiles } from "./own-files.ts";
 import { type Accounts, noAccounts } from "../../../common/accounts.ts";
 import { monotonicClock } from "../../base/lib/clock.ts";
 import { messageOf } from "../../base/lib/errors.ts";
@@ -155,7 +155,7 @@ export class SlurmSupervisor {
     await (await this.#loop)?.stop();
     await this.#stopController("the head has stopped");
     await this.#external.stop();
-    removeTreeSync(this.#deps.cluster.layout.runtime);
+    removeRuntimeFiles(this.#deps.cluster.layout);
   }
 
   status(): { running: boolean; detail: string } {
@@ -270,6 +270,7 @@ export class SlurmSupervisor {
     this.#imageProblem = source?.problem;
     if (source === undefined) return await this.#stopWithoutSource(nodes.length > 0);
     this.#lacksImage = false;
+    claimDirectories(cluster.layout);
     await this.#roster.pin(source);
     this.#writeAccounts(source.image.root, accounts() ?? noAccounts);
     this.#writeHosts();
@@ -367,9 +368,9 @@ export class SlurmSupervisor {
     if (!this.#hasFiles) return;
     const { layout } = this.#deps.cluster;
     await this.#stopController(disabled);
-    for (const directory of [layout.runtime, layout.state]) removeTreeSync(directory);
-    // The queue can be on a file server that does not respond.
-    await removeTree(layout.queue);
+    const kept = await removeControllerFiles(layout);
+    if (kept.length > 0)
+      this.#deps.log.warn({ kept }, "foreign files and mounts stay in Slurm's directories");
     this.#writeAccounts.invalidate();
     this.#lacksImage = false;
     this.#imageProblem = undefined;

@@ -1,3 +1,4 @@
+import { checkNewQueue, checkOwnDirectories } from "./own-files.ts";
 import { foldNames } from "../../../common/fold-names.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
@@ -91,6 +92,8 @@ export class SlurmUseCases {
     const present = hosts.map((node) => slurm.imageOf(node));
     const images = plannedImages({ joining, present }, options, catalog);
     checkOptions({ siteConf: slurm.siteConf(), catalog, references: [...joining, ...present] }, asked);
+    checkOwnDirectories(slurm.layout, { controller, accounting: options.accounting });
+    if (slurm.setup === undefined && controller === undefined) await checkNewQueue(slurm.layout);
     await checkExternal(this.#deps, asked, { nodes, present: hosts });
     const lines = range === undefined ? [] : await this.#setEnabled(range, true, { author, dryRun });
     const before = new Set(describeOptions(slurm.setup ?? {}));

@@ -121,7 +121,7 @@ for (const [what, spoil, state, message] of [
       [state, "ok"],
     );
     assert.match(await head.failure("restore", file), message);
-    assert.deepEqual(readdirSync(head.state).toSorted(), ["backups", "provision.db"]);
+    assert.deepEqual(readdirSync(head.state).toSorted(), [".provision-owned", "backups", "provision.db"]);
     assert.deepEqual(await head.nodeNames(), ["n1", "n2"]);
     const { stdout, stderr } = await head.run("restore");
     assert.ok(stderr.includes(`skipping ${file}`) && stdout.includes(older));

@@ -1,6 +1,9 @@
 import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
+import { obstaclesToNewState, obstaclesToSocket } from "../../../state/store/head-areas.ts";
+import { refuseObstacles } from "../../../base/os/ownership.ts";
+import { leaseFile } from "../../../state/store/state-files.ts";
 import { checkExportedDirectories } from "../../../state/config/export-directory.ts";
 import { markInitialized, parseConfig } from "../../../state/config/load.ts";
 import { checkMachine, readMachineNetwork } from "../../../state/config/machine.ts";
@@ -88,6 +91,7 @@ export function addInit(program: Command, context: CliContext): void {
     );
     const content = renderConfigFile({ ...settled, networkServices: services.switches });
     const config = check(content, file);
+    await checkForeignFiles(run, config);
     if (run.options.dryRun === true) run.terminal.out(content.trimEnd());
     else await write(run, config, content, services);
   });
@@ -257,6 +261,18 @@ function check(content: string, file: string): Config {
     const message = "cannot create the configuration: some values are invalid";
     throw new AppError(error.code, message, { faults, cause: error, ...hint });
   }
+}
+
+/** Refuses the foreign files with which the head cannot start, and warns about those that block a single feature. */
+async function checkForeignFiles(run: Run<Options>, config: Config): Promise<void> {
+  // With the leases of an earlier head, the error about its lost database is more useful.
+  const hasLeases = existsSync(leaseFile(config.stateDirectory));
+  refuseObstacles([
+    ...(hasLeases ? [] : obstaclesToNewState(config.stateDirectory)),
+    ...obstaclesToSocket(config.socket),
+  ]);
+  const { foreignFileChecks } = await import("../../../admin/doctor/foreign-file-checks.ts");
+  for (const { message } of foreignFileChecks(config)) run.terminal.err(`provision: warning: ${message}`);
 }
 
 async function write(

@@ -1,4 +1,4 @@
-import { basename, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { defaultConfigFile } from "../../../state/config/load.ts";
 import { stopHaproxy } from "../../../workload/balancer/haproxy-process.ts";
@@ -6,7 +6,7 @@ import { installedFeatures, undoFeature } from "../../../admin/install/changes.t
 import { type Data, findData } from "../../../admin/install/data.ts";
 import { headFeature } from "../../../admin/install/head-layout.ts";
 import { uninstallHead } from "../../../admin/install/head.ts";
-import { purgeData, savePurgeList } from "../../../admin/install/purge.ts";
+import { purgeData, savePurgeList, summaryOf } from "../../../admin/install/purge.ts";
 import { reloadUnits, stopUnit } from "../../../admin/install/unit.ts";
 import type { Session } from "../../../admin/install/session.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
@@ -104,16 +104,15 @@ async function uninstallAndPurge(run: Run<Options>, session: Session): Promise<s
     });
   }
   // HAProxy outlives a head that was not started by systemd, and could not be found without its directory.
-  const frontend = data.trees.find((path) => basename(path) === "frontend");
-  if (frontend !== undefined && !session.dryRun) await stopHaproxy(root.locate(frontend));
+  if (!session.dryRun) await stopHaproxy(join(root.directory, data.stateDirectory, "frontend"));
   await uninstallHead(session, { purge: true });
   // The head has removed and created files while it stopped.
   await purgeData(session, findData(root, configFile(run)));
   return packageNote();
 }
 
-async function confirm(run: Run<Options>, { trees }: Data): Promise<void> {
-  if (trees.length === 0 || run.options.yes === true || run.options.dryRun === true) return;
+async function confirm(run: Run<Options>, data: Data): Promise<void> {
+  if (data.trees.length === 0 || run.options.yes === true || run.options.dryRun === true) return;
   if (!canAsk(run)) {
     throw usageError(
       "--yes",
@@ -121,7 +120,11 @@ async function confirm(run: Run<Options>, { trees }: Data): Promise<void> {
       "provision uninstall --purge --dry-run to list it",
     );
   }
-  run.terminal.out(trees.map((path) => `  ${path}`).join("\n"));
+  run.terminal.out(
+    summaryOf(data)
+      .map((path) => `  ${path}`)
+      .join("\n"),
+  );
   if (!(await ask("Delete this data permanently? [y/N] ")))
     throw usageError("", "cancelled; nothing was changed");
 }

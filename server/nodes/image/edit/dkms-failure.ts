@@ -1,5 +1,7 @@
-import { lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { lstatSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import { removeFound, survey } from "../../../base/os/ownership.ts";
+import { dkmsLogs } from "../store-areas.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { lastWords } from "../failure.ts";
 import { resolveInside } from "../foreign-tree.ts";
@@ -7,12 +9,9 @@ import { resolveInside } from "../foreign-tree.ts";
 /** `module` is `NAME/VERSION`. */
 type FailedBuild = { module: string; log: string };
 
-const savedLog = /^dkms-.*\.log$/;
-
 /** Removes the compiler logs of an earlier build from an image's directory in the store. */
 export function removeDkmsLogs(directory: string): void {
-  for (const file of readdirSync(directory).filter((name) => savedLog.test(name)))
-    rmSync(path.join(directory, file));
+  removeFound(directory, survey({ path: directory, names: [dkmsLogs], isSelfEvident: true }));
 }
 
 /**

@@ -1,5 +1,6 @@
 import { createWriteStream, writeFileSync } from "node:fs";
 import path from "node:path";
+import { buildLogHeader } from "../store-areas.ts";
 import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { BuildOptions } from "../build.ts";
@@ -44,6 +45,7 @@ export async function editTree(
   removeDkmsLogs(logDirectory);
   const logFile = path.join(logDirectory, "build.log");
   const output = createWriteStream(logFile, { flags: mode === "customize" ? "a" : "w" });
+  output.write(buildLogHeader);
   // On a full disk the log is lost, and the build reports the cause itself.
   output.on("error", () => undefined);
   const startedAtMs = Date.now();

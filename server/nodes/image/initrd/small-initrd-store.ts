@@ -166,7 +166,7 @@ export class SmallInitrdStore {
     }
     await mkdir(this.#directory, { recursive: true });
     for (const name of await readdir(this.#directory)) {
-      const id = /^(\d+)\.img$/.exec(name)?.[1];
+      const id = /^(\d{15,25})\.img$/.exec(name)?.[1];
       if (id !== undefined && !this.#files.has(id)) await rm(join(this.#directory, name), { force: true });
     }
     const { bavail, bsize } = await statfs(this.#directory);

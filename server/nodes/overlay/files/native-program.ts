@@ -3,6 +3,8 @@ import { copyFile, mkdir, readdir, readFile, rm, symlink } from "node:fs/promise
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
+import { stateArea } from "../../../state/store/head-areas.ts";
+import { claim } from "../../../base/os/ownership.ts";
 import { scratchDirectory } from "../../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../../state/model/image-architecture.ts";
@@ -47,6 +49,7 @@ export async function nativeProgram(
   for (const file of inputs) digest.update(`${basename(file)}\0`).update(await readFile(file));
   const program = join(directory, `mexec-${digest.digest("hex").slice(0, 16)}`);
   if (existsSync(program) && existsSync(join(directory, "bin"))) return program;
+  claim(stateArea(parent, "native"), 0o755);
   await mkdir(directory, { recursive: true });
   await replaceWithAsync(program, (draft) =>
     prebuilt === undefined ? compileNativeProgram(draft, architecture) : copyFile(prebuilt, draft),

@@ -2,8 +2,10 @@
 import { closeSync, existsSync, mkdirSync, openSync, readSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { stateArea } from "../head-areas.ts";
+import { claim } from "../../../base/os/ownership.ts";
 import type { Steps } from "../../../base/lib/steps.ts";
-import { accountingDump } from "../../model/slurm-files.ts";
+import { accountingDirectory, accountingDump } from "../../model/slurm-files.ts";
 import { replaceWith } from "../../../base/os/files.ts";
 import { immutableUri } from "./integrity.ts";
 
@@ -39,6 +41,7 @@ export function restoreDump(backupFile: string, stateDirectory: string, dryRun: 
     backup.prepare("SELECT 1 FROM backup WHERE kind = ?").get(dumpKind) !== undefined;
   if (!hasDump || existsSync(file)) return undefined;
   if (dryRun) return file;
+  claim(stateArea(join(stateDirectory, accountingDirectory)));
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
   replaceWith(file, (draft) => {
     const parts = backup.prepare("SELECT value FROM backup WHERE kind = ? ORDER BY rowid");

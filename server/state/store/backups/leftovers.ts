@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync, lstatSync } from "node:fs";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { unfinishedBackup } from "../head-files.ts";
 import { removeTree } from "../../../../common/remove-tree.ts";
 import { freeBytes, listOrEmpty, memoryDirectory } from "../../../base/os/files.ts";
 import { backupDirectory } from "../state-files.ts";
@@ -22,7 +23,7 @@ const reservedBytes = 256 * 1024 ** 2;
 export async function removeLeftovers(directory: string): Promise<void> {
   for (const name of namesIn(directory)) {
     const file = join(directory, name);
-    if (name.includes(unfinished) || (name.endsWith(".tmp") && isStale(file)))
+    if (unfinishedBackup.test(name) && (name.includes(unfinished) || isStale(file)))
       await rm(file, { force: true });
   }
 }

@@ -1,8 +1,16 @@
 import { chmodSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, statSync } from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
+import { stateArea } from "../head-areas.ts";
+import { type Area, claim, obstaclesIn } from "../../../base/os/ownership.ts";
 import { orUndefined } from "../../../base/lib/errors.ts";
 import { replaceFile } from "../../../base/os/files.ts";
-import { type HeadPaths, isCopied, type SitePlaces, stateFileAt } from "../head-files.ts";
+import {
+  type HeadPaths,
+  isCopied,
+  recordedDirectories,
+  type SitePlaces,
+  stateFileAt,
+} from "../head-files.ts";
 import { ancestorsOf } from "./collect.ts";
 import type { StoredFile } from "./contents.ts";
 
@@ -38,7 +46,8 @@ export function planFiles(files: readonly StoredFile[], paths: HeadPaths, places
     if (taken.has(path)) continue;
     taken.add(path);
     if (file.content === undefined) directoryModes.set(path, file.mode);
-    if (isFree(base, path)) plan.missing.push({ ...file, path });
+    const isBlocked = areasOf({ ...file, path }).some((area) => obstaclesIn(area).length > 0);
+    if (!isBlocked && isFree(base, path)) plan.missing.push({ ...file, path });
     else if (file.content !== undefined && !hasContent(path, file.content))
       plan.differing.push({ ...file, path });
   }
@@ -70,6 +79,12 @@ function locate(
   return isAllowed ? { base: resolve(base), path } : undefined;
 }
 
+/** Returns the subdirectory of the state directory that needs a record before the file is written, if there is one. */
+function areasOf({ place, name, path }: Placed): Area[] {
+  const kind = basename(dirname(name));
+  return place === "state" && recordedDirectories.includes(kind) ? [stateArea(dirname(path), kind)] : [];
+}
+
 /** Returns true if nothing is at `path`, and creating it would follow no link below `base`. */
 function isFree(base: string, path: string): boolean {
   for (const directory of ancestorsOf(path)) {
@@ -99,6 +114,7 @@ export function createMissing(
       mkdirSync(directory, { mode: 0o700 });
       setMode(directory, directoryModes.get(directory) ?? 0o755);
     }
+    for (const area of areasOf(file)) claim(area);
     if (file.place === "configuration") beforeConfiguration();
     if (content === undefined) continue;
     replaceFile(path, content, { mode: mode & (losesProtection(path, directoryModes) ? 0o700 : 0o777) });

@@ -2,6 +2,9 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync } from "node:
 import { copyFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { claimNewState, obstaclesToNewState, stateRoot } from "../head-areas.ts";
+import { isClaimed, refuseObstacles } from "../../../base/os/ownership.ts";
+import { restoreStaging } from "../head-files.ts";
 import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
 import { newerFormatError } from "../../../base/lib/newer-format.ts";
@@ -48,9 +51,13 @@ export async function restoreBackup(
   const { dryRunIn } = options;
   let staging: string | undefined;
   try {
+    // A head of a release without records may have lost its database and its backups, but not its other files.
+    const isNew = !isClaimed(stateRoot(stateDirectory));
+    if (isNew) refuseObstacles(obstaclesToNewState(stateDirectory));
     if (dryRunIn === undefined) {
       checkNotInUse(stateDirectory);
       mkdirSync(stateDirectory, { recursive: true, mode: 0o711 });
+      if (isNew) claimNewState(stateDirectory);
       removeAbandoned(stateDirectory);
     }
     staging = mkdtempSync(join(dryRunIn ?? stateDirectory, `${stagingPrefix}${process.pid}-`));
@@ -143,7 +150,7 @@ async function install(staged: string, stateDirectory: string, nowMs: number): P
 
 /** Removes the staging directories of restores that were killed. */
 function removeAbandoned(stateDirectory: string): void {
-  for (const name of namesIn(stateDirectory).filter((each) => each.startsWith(stagingPrefix))) {
+  for (const name of namesIn(stateDirectory).filter((each) => restoreStaging.test(each))) {
     const pid = Number.parseInt(name.slice(stagingPrefix.length), 10);
     if (!existsSync(`/proc/${pid}`)) removeTreeSync(join(stateDirectory, name));
   }

@@ -3,9 +3,11 @@ import { createWriteStream } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { connect } from "node:net";
 import { totalmem } from "node:os";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { stateArea } from "../../../state/store/head-areas.ts";
+import { claim } from "../../../base/os/ownership.ts";
 import { removeTree } from "../../../../common/remove-tree.ts";
 import type { Log } from "../../../base/lib/log.ts";
 import { execa } from "../../../base/os/execa.ts";
@@ -94,6 +96,7 @@ export function mariadbProgram(deps: MariadbDeps): Program<string> {
   return {
     name: "MariaDB",
     command: async (root) => {
+      claim(stateArea(dirname(dumps)));
       await mkdir(dumps, { recursive: true, mode: 0o700 });
       await prepareDatabase(layout, hasTwoHeads);
       await mkdir(database, { recursive: true, mode: 0o700 });

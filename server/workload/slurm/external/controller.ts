@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { removeTreeSync } from "../../../../common/remove-tree.ts";
+import { removeRuntimeFiles } from "../own-files.ts";
 import { messageOf } from "../../../base/lib/errors.ts";
 import type { Log } from "../../../base/lib/log.ts";
 import { reconcile } from "../../../base/lib/reconcile.ts";
@@ -103,7 +103,7 @@ export class ExternalController {
     this.#link = this.#site = this.#facts = this.nodeProblem = undefined;
     this.#status = { running: false, detail: notStarted };
     await this.#munged.stop();
-    removeTreeSync(this.#deps.cluster.layout.runtime);
+    removeRuntimeFiles(this.#deps.cluster.layout);
   }
 
   #siteProblem(): string | undefined {

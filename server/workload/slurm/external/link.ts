@@ -1,5 +1,7 @@
 import { hash } from "node:crypto";
 import { join } from "node:path";
+import { slurmRuntimeArea } from "../../../state/store/head-areas.ts";
+import { claim } from "../../../base/os/ownership.ts";
 import type { Log } from "../../../base/lib/log.ts";
 import { replaceFile } from "../../../base/os/files.ts";
 import type { Program } from "../../../base/os/program.ts";
@@ -49,6 +51,7 @@ export function linkProgram({ layout, address, searchPath, log }: LinkDeps): Pro
         ...hosts.map((host) => `SlurmctldHost=${host}`),
         `SlurmctldPort=${port}`,
       ];
+      claim(slurmRuntimeArea(layout.runtime), 0o755);
       writeClient(layout, image, `${conf.join("\n")}\n`, []);
       const keys = join(layout.runtime, "munge-key");
       for (const directory of [keys, layout.sockets]) makeDirectory(directory, 0o700);

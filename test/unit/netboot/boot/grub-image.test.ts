@@ -14,7 +14,10 @@ test("GRUB images with HTTP are built reproducibly from the installed modules, w
   const expected = Object.entries(formats).flatMap(([format, file]) =>
     existsSync(join(grubModuleDirectory(format as keyof typeof formats), "http.mod")) ? [file] : [],
   );
-  assert.deepEqual(readdirSync(directory).toSorted(), ["grub-first.cfg", ...expected].toSorted());
+  assert.deepEqual(
+    readdirSync(directory).toSorted(),
+    [".provision-owned", "grub-first.cfg", ...expected].toSorted(),
+  );
   const first = expected.map((file) => readFileSync(join(directory, file)));
   for (const image of first) {
     assert.equal(image.subarray(0, 2).toString(), "MZ", "a program of UEFI");

@@ -309,7 +309,10 @@ describe("build that fails", () => {
       return true;
     });
     assert.deepEqual(leftovers(), []);
-    assert.match(readFileSync(path.join(bench.store, "tiny/build.log"), "utf8"), /^line 1\n/);
+    assert.match(
+      readFileSync(path.join(bench.store, "tiny/build.log"), "utf8"),
+      /^# Provision build log\nline 1\n/,
+    );
     assert.equal(readlinkSync(path.join(bench.store, "tiny/current")), before.version.version);
     const again = await build();
     assert.equal(again.cached, true);

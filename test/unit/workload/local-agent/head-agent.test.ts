@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import pino from "pino";
@@ -73,10 +73,12 @@ test("a restored copy of the programs gives way to the link, and another directo
   for (const each of [link, programs]) mkdirSync(each, { recursive: true });
   const command = startCommand(join(directory, "api.sock"), join(directory, "state"));
   writeFileSync(join(link, "notes"), "");
-  await assert.rejects(async () => command(), /is a directory/);
+  await assert.rejects(async () => command(), /in the way/);
   assert.ok(existsSync(join(link, "notes")));
 
   writeFileSync(join(link, "head.mjs"), "");
+  await assert.rejects(async () => command(), /in the way: .*notes$/);
+  rmSync(join(link, "notes"));
   await command();
   await command();
   assert.equal(readlinkSync(link), programs);
