@@ -94,6 +94,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
     history: async () => (await import("./commands/cluster/history.ts")).addHistory,
     rollback: async () => (await import("./commands/cluster/rollback.ts")).addRollback,
     import: async () => (await import("./commands/cluster/import.ts")).addImport,
+    "site check": async () => (await import("./commands/site/site-check.ts")).addSiteCheck,
     "site schema": async () => (await import("./commands/site/site-schema.ts")).addSiteSchema,
   },
   "Backups:": {

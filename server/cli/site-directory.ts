@@ -1,6 +1,13 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
-import { AppError, limitErrors, messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
+import {
+  AppError,
+  errnoOf,
+  limitErrors,
+  messageOf,
+  orUndefined,
+  type ValidationError,
+} from "../base/lib/errors.ts";
 import type { PlanRequest } from "../state/model/requests.ts";
 import type { SourceFile } from "../state/model/source-file.ts";
 import { readTextFile } from "./text-file.ts";
@@ -14,7 +21,7 @@ export async function readSite(
   const file = isSiteDirectory(argument) ? join(argument, "cluster.yaml") : argument;
   const text = await readTextFile(file);
   // Most files have no reference, and only the head needs to parse them.
-  const sources = /\bfrom\b/.test(text) ? await readSources(text, file) : [];
+  const sources = /\bfrom\b/.test(text) ? await requireSources(text, file) : [];
   const site = { text, file, ...(sources.length === 0 ? {} : { sources }) };
   if (file !== argument)
     return {
@@ -31,7 +38,7 @@ export async function readSite(
 }
 
 /** Leaves out Slurm's files if `from` installs them, as it does for a site that runs Slurm by itself. */
-function namesToStore(sources: readonly SourceFile[], warn?: (message: string) => void): string[] {
+export function namesToStore(sources: readonly SourceFile[], warn?: (message: string) => void): string[] {
   const installed = new Set(sources.map(({ from }) => normalize(from).split("/")[0]));
   const skipped = storedNames.filter((name) => kindOf(name) === "slurm" && installed.has(name));
   for (const name of skipped)
@@ -62,25 +69,43 @@ async function readEntries(
   return entries;
 }
 
-async function readSources(text: string, file: string): Promise<SourceFile[]> {
+async function requireSources(text: string, file: string): Promise<SourceFile[]> {
+  const { checkFaults } = await import("../state/inventory/file/read-cluster.ts");
+  const { sources, faults } = await readSources(text, file);
+  checkFaults(file, faults);
+  return sources;
+}
+
+/** Reads the files that a cluster file refers to. `shownAs` is its name in errors. */
+export async function readSources(
+  text: string,
+  file: string,
+  shownAs = file,
+): Promise<{ sources: SourceFile[]; faults: ValidationError[] }> {
   const { parseClusterYaml } = await import("../state/inventory/file/cluster-schema.ts");
   const { fileReferences } = await import("../state/inventory/file/file-references.ts");
-  const { checkFaults } = await import("../state/inventory/file/read-cluster.ts");
+  const { contentUnavailable } = await import("../state/inventory/file/source-content.ts");
   const { SourceReader } = await import("./source-reader.ts");
   const yaml = parseClusterYaml(text, file);
   const reader = new SourceReader(directoryOf(file));
   const faults: ValidationError[] = [];
-  for (const { path, from } of fileReferences(yaml.value)) {
+  for (const { path, from, isSecret } of fileReferences(yaml.value)) {
     try {
       reader.add(from);
     } catch (error) {
       const { line, column } = yaml.positionOf(path);
-      faults.push({ source: `${file}:${line}:${column}`, path, message: messageOf(error) });
+      const isWithheld =
+        isSecret && error instanceof Error && ["ENOENT", "EACCES"].includes(errnoOf(error.cause) ?? "");
+      faults.push({
+        source: `${shownAs}:${line}:${column}`,
+        path,
+        message: messageOf(error),
+        ...(isWithheld && { reason: contentUnavailable }),
+      });
       if (reader.isFull) break;
     }
   }
-  checkFaults(file, faults);
-  return reader.files;
+  return { sources: reader.files, faults };
 }
 
 /** Returns the real path of the directory that holds a file, or undefined for standard input and pipes. */

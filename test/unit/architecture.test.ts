@@ -73,6 +73,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
     "bug-report",
     "notifications",
     "site-plan",
+    "site-check",
     "use-cases",
     "schedules",
     "node-api",

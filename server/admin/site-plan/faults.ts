@@ -14,10 +14,10 @@ import {
 import { pathFaults, unpackDefinitions } from "../../state/site-files/tree.ts";
 import { slurmFileFaults } from "../../workload/slurm/site-check.ts";
 
-/** Returns the errors in templates, Slurm's files and image definitions that can be found without a head or an image. */
-export function siteFileFaults(files: SiteFiles): ValidationError[] {
+/** Returns the errors of a checkout that can be found without a head or an image. `checkedOut` is the place of its `images.d`. */
+export function siteFileFaults(files: SiteFiles, checkedOut: string): ValidationError[] {
   const faults = layoutFaults(files);
-  return faults.length > 0 ? faults : atOnce(contentFaults(files));
+  return faults.length > 0 ? faults : atOnce(contentFaults(files, checkedOut));
 }
 
 /** Returns the errors in the paths and the total size. Nothing else may use files that have such errors. */
@@ -33,12 +33,12 @@ export function layoutFaults(files: SiteFiles): ValidationError[] {
   return pathFaults(files);
 }
 
-export function* contentFaults(files: SiteFiles): Steps<ValidationError[]> {
+export function* contentFaults(files: SiteFiles, checkedOut?: string): Steps<ValidationError[]> {
   const templates = [...files.values()].filter(({ path }) => kindOf(path) === "template");
   return [
     ...(yield* mapInSteps(templates, templateFaults)).flat(),
     ...slurmFileFaults(files),
-    ...imageFaults(files),
+    ...imageFaults(files, checkedOut),
   ];
 }
 
@@ -52,12 +52,17 @@ function templateFaults(entry: SiteEntry): readonly ValidationError[] {
   }
 }
 
-function imageFaults(files: SiteFiles): ValidationError[] {
+function imageFaults(files: SiteFiles, checkedOut: string | undefined): ValidationError[] {
   const misnamed = [...files.keys()]
     .filter((path) => /^images\.d\/(?:[^/]+\/image\.yml|image\.ya?ml)$/.test(path))
     .map((source) => ({ source, path: [], message: "a definition must be named images.d/NAME/image.yaml" }));
   const names = definedImages(files);
   if (names.length === 0) return misnamed;
+  const faultsIn = (directory: string): ValidationError[] => [
+    ...misnamed,
+    ...names.flatMap((name) => definitionFaults(directory, name)),
+  ];
+  if (checkedOut !== undefined) return faultsIn(checkedOut);
   using definitions = unpackDefinitions(files.values());
-  return [...misnamed, ...names.flatMap((name) => definitionFaults(definitions.path, name))];
+  return faultsIn(definitions.path);
 }

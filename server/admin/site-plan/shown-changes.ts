@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
-import type { Directory } from "../../state/model/directory.ts";
+import type { Group } from "../../state/model/node.ts";
 import type { SiteFileChange } from "../../state/model/responses/changes.ts";
 import { hiddenText } from "../../state/model/settings/hidden.ts";
 import {
@@ -19,7 +19,7 @@ export type TemplateUses = ReadonlyMap<string, boolean>;
 
 /** `secret` has the paths of the nodes' secret files. */
 export function* templateUses(
-  directories: readonly Directory[],
+  directories: readonly Record<"groups" | "nodes", () => readonly Pick<Group, "settings">[]>[],
   secret: ReadonlySet<string>,
 ): Steps<TemplateUses> {
   const uses = new Map<string, boolean>();

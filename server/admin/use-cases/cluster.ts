@@ -29,8 +29,9 @@ import { AppError, type ValidationError } from "../../base/lib/errors.ts";
 import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
 import type { PlanRequest, RollbackRequest } from "../../state/model/requests.ts";
-import type { HistoryEntryResponse, PlanResponse } from "../../state/model/responses/changes.ts";
+import type { FileDiff, HistoryEntryResponse, PlanResponse } from "../../state/model/responses/changes.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
+import { filesOfChange } from "../site-plan/history-files.ts";
 import type { Proposal } from "../../state/site-files/proposal.ts";
 import { siteError, type SitePlanner } from "../site-plan/site-planner.ts";
 import { historyWithoutFileContents, historyWithoutSecrets } from "./redaction.ts";
@@ -128,6 +129,11 @@ export class ClusterUseCases {
     return caller === undefined || hasRole(caller, "admin")
       ? mapInSlices(entries, (entry) => historyWithoutSecrets(entry, secretPaths))
       : mapInSlices(entries, historyWithoutFileContents);
+  }
+
+  /** Returns the diffs of the files in one change. @throws AppError("not-found") */
+  changedFiles(number: number): Promise<FileDiff[]> {
+    return this.#inventory.exclusive(({ directory }) => filesOfChange(number, directory, this.#history));
   }
 
   /** Restores the state after change `to`. @throws AppError */

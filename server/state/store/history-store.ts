@@ -177,8 +177,11 @@ export class HistoryStore {
     return (row?.number ?? 1) - 1;
   }
 
-  /** Returns the combined data needed to undo all changes after change `number`, and the machines that they identified by serial number. */
-  async before(number: number): Promise<{
+  /** Returns the combined data needed to undo the changes after `number` up to `last`, and the machines that they identified by serial number. */
+  async before(
+    number: number,
+    last = Number.MAX_SAFE_INTEGER,
+  ): Promise<{
     nodes: Map<string, FormerNode | undefined>;
     groups: Map<string, Group | undefined>;
     services: Map<string, HttpService | undefined>;
@@ -189,6 +192,7 @@ export class HistoryStore {
       .selectFrom("history")
       .select(["before", "lines"])
       .where("number", ">", number)
+      .where("number", "<=", last)
       .orderBy("number", "desc")
       .execute();
     const pause = pacer();

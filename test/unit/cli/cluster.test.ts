@@ -187,6 +187,7 @@ describe("provision rollback and history", () => {
     };
     const head = await fakeHead(t, {
       "GET /api/v1/history": { items: [change] },
+      "GET /api/v1/history/:number/files": { files: [] },
       "GET /api/v1/history/actions": { items: [] },
     });
     const list = await provision(["history", "--config", head.config]);

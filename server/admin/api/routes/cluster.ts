@@ -11,6 +11,7 @@ import { defaultPageItems, jsonRoute, pageLimit, type RouteTable } from "../rout
 import {
   actionSchema,
   clusterSchema,
+  fileDiffsSchema,
   historyEntrySchema,
   planSchema,
   siteFilesSchema,
@@ -63,6 +64,13 @@ export const clusterRoutes = {
     response: cursorPageSchema(historyEntrySchema),
     handler: async ({ limit = defaultPageItems, before }, { cluster, caller }) =>
       cursorPage(await cluster.history(limit + 1, { before, caller }), limit, ({ number }) => number),
+  }),
+  "GET /api/v1/history/:number/files": jsonRoute({
+    summary: "Get the line diffs of the files in one change",
+    role: "admin",
+    request: z.strictObject({ number: z.string().regex(/^\d{1,9}$/, "expected the number of a change") }),
+    response: fileDiffsSchema,
+    handler: async ({ number }, { cluster }) => ({ files: await cluster.changedFiles(Number(number)) }),
   }),
   "GET /api/v1/history/actions": jsonRoute({
     summary: "List actions on nodes and images and who requested them, newest first",

@@ -1,7 +1,13 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { AppError } from "../../../base/lib/errors.ts";
-import type { ActionResponse, HistoryEntryResponse } from "../../../state/model/responses/changes.ts";
+import type {
+  ActionResponse,
+  FileDiff,
+  HistoryEntryResponse,
+} from "../../../state/model/responses/changes.ts";
+import { fileTitle } from "../../../state/model/file-diffs.ts";
+import { printDiffLines } from "../../output/diff-lines.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
@@ -15,7 +21,7 @@ const text: CommandText = {
 A second table lists actions, such as drains, reboots, power requests and image builds, and whether they failed. They have no number and cannot be rolled back.`,
   examples: [
     ["provision history", "list the last 20 changes and actions"],
-    ["provision history 42", "show the details of change 42"],
+    ["provision history 42", "show the details of change 42, with the diffs of its files"],
     ["provision history --limit 1000 --json", "print the last 1000 of each as JSON"],
   ],
 };
@@ -33,11 +39,11 @@ export function addHistory(program: Command, context: CliContext): void {
     const limit = number === undefined ? (run.options.limit ?? 20) : 100_000;
     const found = await run.head(async (head) => {
       const changes = await head.newest("GET /api/v1/history", limit);
-      return number === undefined
-        ? { changes, actions: await newestActions(head, limit) }
-        : { changes: changes.filter((change) => String(change.number) === number) };
+      if (number === undefined) return { changes, actions: await newestActions(head, limit) };
+      const wanted = changes.filter((change) => String(change.number) === number);
+      return { changes: wanted, files: wanted.length === 0 ? undefined : await filesOf(head, number) };
     });
-    const { changes, actions = [] } = found;
+    const { changes, actions = [], files = [] } = found;
     if (run.options.json === true) run.json(found);
     else if (changes.length + actions.length === 0)
       terminal.err(
@@ -49,7 +55,13 @@ export function addHistory(program: Command, context: CliContext): void {
         ...(actions.length === 0 ? [] : [renderTable(actionColumns, actions, terminal)]),
       ];
       terminal.out(tables.join("\n\n"));
-    } else for (const line of changes.flatMap(detail)) terminal.out(line);
+    } else {
+      for (const line of changes.flatMap(detail)) terminal.out(line);
+      for (const file of files) {
+        terminal.out(`\n${terminal.paint("bold", fileTitle(file))}`);
+        printDiffLines(terminal, file.lines, 2);
+      }
+    }
     return number !== undefined && changes.length === 0 ? 1 : 0;
   });
 }
@@ -60,6 +72,17 @@ async function newestActions(head: HeadClient, limit: number): Promise<readonly 
   } catch (error) {
     // The head of an earlier release records no actions.
     if (error instanceof AppError && error.reason?.code === "older-head") return [];
+    throw error;
+  }
+}
+
+async function filesOf(head: HeadClient, number: string): Promise<readonly FileDiff[] | undefined> {
+  try {
+    return (await head.call("GET /api/v1/history/:number/files", { number })).files;
+  } catch (error) {
+    // Only administrators may read files, and the head of an earlier release has no diffs.
+    if (error instanceof AppError && (error.code === "forbidden" || error.reason?.code === "older-head"))
+      return undefined;
     throw error;
   }
 }

@@ -148,6 +148,9 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   await call("POST /api/v1/job-rules", { range: "n1", change: { kind: "drain", now: false } });
   await call("POST /api/v1/accept-hardware", { range: "n1" });
   await call("POST /api/v1/nodes/:name/wipe-disks", { name: "n1", disks: ["sda"] });
+  // Once n1 has a TPM, it cannot boot these images, which lack TLS.
+  await call("POST /api/v1/rollouts", { range: "n1", batch: 1, fast: true });
+  await core.useCases.rollouts.advance();
   await call("POST /api/v1/identities", { range: "n1", fingerprint: `ecc:${"5a".repeat(32)}` });
   assert.equal((await call("GET /api/v1/identities")).tpm.names, "n1");
   const [node] = (await call("GET /api/v1/nodes")).items;
@@ -185,8 +188,7 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   await call("DELETE /api/v1/groups/:name", { name: "spare" });
 
   await call("POST /api/v1/job-rules", { range: "n1", change: { kind: "block" } });
-  await call("POST /api/v1/rollouts", { range: "n1", batch: 1, fast: true });
-  await core.useCases.rollouts.advance();
+  await call("GET /api/v1/history/:number/files", { number: "1" });
   assert.deepEqual((await call("GET /api/v1/rollouts/:number", { number: "1" })).current, ["n1"]);
   await call("POST /api/v1/nodes/:name/wipe-disks", { name: "n1", cancel: true });
   const kernel = programBytes();

@@ -121,6 +121,14 @@ test("a change in the history can be undone", async (t) => {
   assert.ok(core.directory.byName("n2"));
 });
 
+test("the plan of an undo shows a file's lines as text", async (t) => {
+  const { logIn, run } = await serveDashboard(t);
+  for (const text of ["<old>", "<new>"])
+    await run("set-node", "n[1-2]", "--setting", `files./etc/motd.content=${text}\n`);
+  const plan = await (await logIn()).post("/actions/rollback/open?to=2");
+  assert.match(plan.text, /\/etc\/motd of n\[1-2\].*<del>-&lt;new&gt;<\/del><ins>\+&lt;old&gt;<\/ins>/);
+});
+
 test("the history page shows an applied action with its user, and its text as text", async (t) => {
   const { logIn, core } = await serveDashboard(t);
   const operator = await logIn("operator");

@@ -1,0 +1,165 @@
+import { errorLocation, type ValidationError } from "../../base/lib/errors.ts";
+import { atOnce } from "../../base/lib/steps.ts";
+import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
+import { TimeZones } from "../../nodes/overlay/time-zones.ts";
+import type { Config } from "../../state/config/config.ts";
+import { readCluster } from "../../state/inventory/file/read-cluster.ts";
+import { contentUnavailable } from "../../state/inventory/file/source-content.ts";
+import { laneWarnings } from "../../state/inventory/port-ranges.ts";
+import { planTarget } from "../../state/inventory/target.ts";
+import { addressError } from "../../state/inventory/validate/change.ts";
+import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
+import { sizeErrors } from "../../state/inventory/validate/size.ts";
+import { sshdWarnings } from "../../state/inventory/validate/sshd.ts";
+import type { Description } from "../../state/model/description.ts";
+import type { Directory } from "../../state/model/directory.ts";
+import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
+import type { Settings } from "../../state/model/settings/settings.ts";
+import {
+  bytesOf,
+  kindOf,
+  type SiteEntry,
+  type SiteFiles,
+  siteFilesOf,
+} from "../../state/model/site-files.ts";
+import type { SourceFile } from "../../state/model/source-file.ts";
+import { nameFaults } from "../../workload/slurm/conf-faults.ts";
+import { siteFileFaults } from "../site-plan/faults.ts";
+import { templateUses } from "../site-plan/shown-changes.ts";
+import { assumedConfig, emptyHead } from "./assumed-head.ts";
+import { type Gap, gapsWithoutHead } from "./gaps.ts";
+
+/** A site as it was read from a checkout. All paths except `definitions` are relative to its directory. */
+export type Checkout = {
+  text: string;
+  file: string;
+  sources: readonly SourceFile[];
+  entries: readonly SiteEntry[];
+  /** The place of `images.d` on this machine. */
+  definitions: string;
+  /** The errors of the files that could not be read. */
+  faults: readonly ValidationError[];
+  warnings: readonly string[];
+};
+
+export type SiteCheck = { nodes: number; errors: ValidationError[]; warnings: string[]; notChecked: Gap[] };
+
+/** Plans a site for a head without nodes or images. It writes no file and starts no program. */
+export async function checkSite(checkout: Checkout, config: Config | undefined): Promise<SiteCheck> {
+  const { description, placed, ...read } = readCluster(checkout.text, checkout.file, checkout.sources);
+  const result: SiteCheck = {
+    nodes: description.nodes.length,
+    errors: [],
+    warnings: [...checkout.warnings, ...read.warnings],
+    notChecked: [],
+  };
+  const report = (faults: readonly ValidationError[], place = (fault: ValidationError) => fault): void => {
+    for (const fault of faults) {
+      if (isUnavailable(fault))
+        result.notChecked.push({ subject: errorLocation(place(fault)), reason: fault.message });
+      else result.errors.push(place(fault));
+    }
+  };
+  const files = siteFilesOf(checkout.entries);
+  const fileFaults = [...checkout.faults, ...siteFileFaults(files, checkout.definitions)];
+  report(fileFaults);
+  const fileErrors = result.errors.length;
+  // The cluster file reports each reference that could not be read a second time.
+  const unread = new Set(checkout.faults.map(errorLocation));
+  report(read.faults.filter((fault) => !unread.has(errorLocation(fault))));
+
+  const { view, nodeFiles } = emptyHead(config ?? assumedConfig(description));
+  const tooLarge = atOnce(sizeErrors(description));
+  report(tooLarge, placed);
+  if (tooLarge.length > 0) return result;
+  const { target, faults } = atOnce(planTarget(withKnownTimeZones(description, result.notChecked), view));
+  const { directory } = target;
+  const concernsAssumedNetwork = ({ path: [, name = ""], message }: ValidationError): boolean => {
+    const node = directory.byName(name);
+    return config === undefined && node !== undefined && message === addressError(node.ip, view.site);
+  };
+  report(
+    faults.filter((fault) => !concernsAssumedNetwork(fault) && !concernsUnreadFile(fault, checkout.faults)),
+    placed,
+  );
+
+  if (result.errors.length > fileErrors)
+    result.notChecked.push({
+      subject: "the files of the nodes",
+      reason: `they are rendered once ${checkout.file} has no errors`,
+    });
+  else {
+    const nodes = directory.nodes();
+    const absent = absentTemplates(directory, files, config).filter(({ subject }) => !unread.has(subject));
+    result.notChecked.push(...absent);
+    const faulty = fileFaults.map(({ source = "" }) => source.replace(/:\d+$/, ""));
+    directory.applySiteFiles(withEmptyTemplates(files, [...faulty, ...absent.map(({ subject }) => subject)]));
+    report(await nodeFiles.faults(nodes, directory), placed);
+    const slurmConf = files.get("slurm.conf");
+    if (slurmConf !== undefined)
+      report(
+        nameFaults(
+          bytesOf(slurmConf).toString(),
+          nodes.map(({ name }) => name),
+          [],
+        ),
+      );
+    result.warnings.push(
+      ...sshdWarnings(description),
+      ...laneWarnings(target.added.map((after) => ({ after }))),
+      ...atOnce(localBootWarnings(nodes, directory)),
+      ...(config === undefined ? [] : atOnce(bondWarnings(nodes, directory, config))),
+    );
+  }
+  result.notChecked.push(...gapsWithoutHead(description, files, config));
+  return result;
+}
+
+function isUnavailable({ reason }: ValidationError): boolean {
+  return reason?.code === contentUnavailable.code;
+}
+
+/** An entry that only sets the owner or the mode of an unread file seems to have no content. */
+function concernsUnreadFile({ path }: ValidationError, unread: readonly ValidationError[]): boolean {
+  const [section, target, field] = path.slice(3);
+  if (section !== "files" || field !== undefined) return false;
+  return unread.some((fault) => fault.path[3] === "files" && `${target}/`.startsWith(`${fault.path[4]}/`));
+}
+
+/** Returns the templates in use that the checkout lacks for a good reason. Any other missing template is an error. */
+function absentTemplates(directory: Directory, files: SiteFiles, config: Config | undefined): Gap[] {
+  const uses = atOnce(
+    templateUses([directory], secretPathsOf([...directory.groups(), ...directory.nodes()])),
+  );
+  const mayBeOnHead =
+    config === undefined
+      ? !files.keys().some((path) => kindOf(path) === "template")
+      : config.templates !== undefined;
+  return [...uses].flatMap(([subject, isSecret]) => {
+    if (files.has(subject)) return [];
+    if (isSecret) return { subject, reason: "this template of a secret file is not in the directory" };
+    return mayBeOnHead
+      ? { subject, reason: "it is not in the directory, so the head's template directory must have it" }
+      : [];
+  });
+}
+
+/** Templates that have been reported are replaced, so that they cause no further errors. */
+function withEmptyTemplates(files: SiteFiles, paths: readonly string[]): SiteFiles {
+  const templates = paths.filter((path) => kindOf(path) === "template");
+  return new Map([...files, ...siteFilesOf(templates.map((path) => ({ path, base64: "" })))]);
+}
+
+/** The small containers of CI systems often lack the time zone database, so every zone would be unknown. */
+function withKnownTimeZones(description: Description, gaps: Gap[]): Description {
+  const { groups, nodes } = description;
+  const hasZones = [...groups, ...nodes].some(({ settings }) => settings?.timezone !== undefined);
+  if (!hasZones || new TimeZones(undefined).error("Europe/Vienna") === undefined) return description;
+  gaps.push({ subject: "time zones", reason: "this machine has no time zone database" });
+  return { ...description, groups: groups.map(withoutTimeZone), nodes: nodes.map(withoutTimeZone) };
+}
+
+function withoutTimeZone<Owner extends { settings?: Settings }>(owner: Owner): Owner {
+  const { timezone, ...settings } = owner.settings ?? {};
+  return timezone === undefined ? owner : { ...owner, settings };
+}
