@@ -42,7 +42,7 @@ async function scene(t: TestContext) {
 test("a copy keeps owners, modes, times, links, devices and capabilities, and replaces another build", async (t) => {
   const { source, target, shell, archive, receive } = await scene(t);
   writeImageVersions(target, [image.version]);
-  writeFileSync(join(target, image.name, image.version, "other-build"), "");
+  writeFileSync(join(target, image.name, image.version, "rootfs/other-build"), "");
   await receive(archive);
   assert.match(await shell(target, describe), /cap_net_raw/);
   assert.equal(await shell(target, describe), await shell(source, describe));

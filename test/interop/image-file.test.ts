@@ -65,7 +65,7 @@ test("what a killed export or import has left on a full disk does not block the 
     // No process has this start time.
     const workspace = `.building-${process.pid}-0`;
     mkdirSync(join(small, workspace));
-    fill(`${workspace}/data`);
+    fill(`${workspace}/rootfs.squashfs`);
     const request = { file, name: "debian-13", architecture: "amd64", store: small, tag: "current" } as const;
     await importFile({ ...request, ...quiet, environment: process.env });
     assert.deepEqual(readdirSync(small), ["debian-13"]);

@@ -150,7 +150,7 @@ export async function liveAmongForeignFiles(
   site.files(...similarNames.map((name) => `srv/${name}`));
   site.files(
     ...words(
-      "conf/provision.yaml.initialized store/.building-plans/a store/.copying/a store/debian-13/.removing-soon/a store/www/build.log store/www/20200101-0123abcd/rootfs/a",
+      "conf/provision.yaml.initialized store/.building-12/a store/.copying/a store/debian-13/.removing-soon/a store/www/build.log store/www/20200101-0123abcd/rootfs/a",
     ),
   );
   const blockInit = words("srv/accounts.json srv/head-name srv/rack-check.json run/api.sock");

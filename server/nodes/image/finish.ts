@@ -5,9 +5,11 @@ import {
   readdirSync,
   realpathSync,
   renameSync,
+  rmSync,
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
+import { recordName } from "../../base/lib/own-names.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { ImageSystem } from "../../state/model/image-system.ts";
@@ -166,6 +168,8 @@ export function publishVersion(
   const text = `${JSON.stringify(manifest, undefined, 2)}\n`;
   // The tag is on the disk at once: what it names has to be there before.
   writeFileSync(path.join(workspace, versionFiles.manifest), text, { flush: true });
+  // From here on, the manifest is the record.
+  rmSync(path.join(workspace, recordName), { force: true });
   renameSync(workspace, path.join(directory, version));
   return storedVersion(store, { name: built.name, version });
 }

@@ -1,10 +1,11 @@
 // The table of Provision's files in the image store. Their contents are the record, so that a copied version needs no further file.
-import { statSync } from "node:fs";
+import { lstatSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { isVersionName } from "../../state/model/image-reference.ts";
 import { orUndefined } from "../../base/lib/errors.ts";
 import { listOrEmpty } from "../../base/os/files.ts";
 import { everything, type OwnName } from "../../base/lib/own-names.ts";
-import { type Area, obstaclesIn } from "../../base/os/ownership.ts";
+import { type Area, hasRecord, obstaclesIn } from "../../base/os/ownership.ts";
 
 const version = String.raw`\d{8}-[0-9a-f]{8}(?:\.\d+)?`;
 
@@ -16,7 +17,7 @@ export const versionContents = {
   trees: /^rootfs$/,
 };
 
-export const workspaceName = /^\.building-\d+(?:-\d+)?(?:-part)?$/;
+const workspaceName = /^\.building-\d+(?:-\d+)?(?:-part)?$/;
 
 export const removalName = new RegExp(String.raw`^\.removing-${version}`);
 
@@ -37,7 +38,6 @@ const imageFiles: readonly OwnName[] = [
 ];
 
 const storeFiles: readonly OwnName[] = [
-  { name: workspaceName, trees: everything },
   { name: /^\.(?:copying|receiving)$/, ...versionContents },
   { name: /^\.(?:mirror|other-head)\.json$/, text: /^[[{]/ },
   { name: /^\.lab-store$/, text: /^$/ },
@@ -62,7 +62,25 @@ export function obstaclesToImage(path: string): string[] {
   });
 }
 
+/** Returns the names of the builds' workspaces. One has no record just after its creation, just before its end, or in an earlier release. */
+export function workspacesIn(store: string): string[] {
+  return listOrEmpty(store).filter((name) => {
+    const path = join(store, name);
+    if (!workspaceName.test(name) || orUndefined(() => lstatSync(path))?.isDirectory() !== true) return false;
+    const names = listOrEmpty(path);
+    return (
+      hasRecord(path) ||
+      names.length === 0 ||
+      names.some((each) => /^(?:rootfs|initrd\.img|unpacking)/.test(each))
+    );
+  });
+}
+
 /** Returns the top of the store as an area. */
 export function storeArea(path: string): Area {
-  return { path, names: storeFiles, isSelfEvident: true };
+  const workspaces = workspacesIn(path).map((name) => ({
+    name: new RegExp(`^${RegExp.escape(name)}$`),
+    trees: everything,
+  }));
+  return { path, names: [...workspaces, ...storeFiles], isSelfEvident: true };
 }

@@ -1,10 +1,10 @@
-import { mkdirSync, readdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { mountPoints, withRealParent } from "../../base/os/mounts.ts";
-import { refuseObstacles } from "../../base/os/ownership.ts";
-import { obstaclesToImage, workspaceName } from "./store-areas.ts";
+import { refuseObstacles, writeRecord } from "../../base/os/ownership.ts";
+import { obstaclesToImage, workspacesIn } from "./store-areas.ts";
 import { removeTree } from "../../../common/remove-tree.ts";
-import { AppError, messageOf, orUndefined } from "../../base/lib/errors.ts";
+import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { execa } from "../../base/os/execa.ts";
 import { freeBytes, readOrEmpty } from "../../base/os/files.ts";
@@ -33,7 +33,7 @@ export async function openWorkspace(
   await checkOffer(store);
   makeStore(store, name);
   refuseObstacles(obstaclesToImage(path.join(store, name)));
-  for (const entry of readdirSync(store).filter((each) => workspaceName.test(each))) {
+  for (const entry of workspacesIn(store)) {
     if (partOf !== undefined && entry === path.basename(partOf)) continue;
     const builder = livingBuilder(entry);
     if (builder !== undefined) {
@@ -47,12 +47,13 @@ export async function openWorkspace(
   const own = `${prefix}${process.pid}-${startTicksOf(process.pid) ?? 0}`;
   const directory = path.join(store, partOf === undefined ? own : `${own}-part`);
   mkdirSync(directory, { mode: 0o755 });
+  writeRecord(directory, []);
   return directory;
 }
 
 /** Returns true if the store has the workspace of a running or a killed build. */
 export function hasWorkspace(store: string): boolean {
-  return orUndefined(() => readdirSync(store))?.some((entry) => workspaceName.test(entry)) === true;
+  return workspacesIn(store).length > 0;
 }
 
 /** Checks for the programs that write the root file, because a build would otherwise miss them only at its end. */
