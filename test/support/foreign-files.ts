@@ -94,7 +94,8 @@ export async function liveAmongForeignFiles(
   { isReal = false, parent = tmpdir() } = {},
 ): Promise<void> {
   const rack = await createRack({ clients: [] });
-  const site = plantedSite(t, () => head.stop().finally(() => rack.dispose()), parent);
+  const site = plantedSite(t, () => head.stop(), parent);
+  t.after(() => rack.dispose());
   const { at } = site;
   const head = createHeadProcess(rack, at("conf"));
   for (const name of fs.readdirSync(at("conf"))) fs.rmSync(at(`conf/${name}`), { recursive: true });

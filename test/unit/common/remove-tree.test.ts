@@ -24,7 +24,8 @@ for (const remove of [removeTree, removeTreeSync]) {
     fs.mkdirSync(invalid);
     fs.writeFileSync(Buffer.concat([invalid, Buffer.from([0x2f, 0xfe])]), "");
     fs.chmodSync(files.at("trée/locked"), 0);
-    for (const name of ["trée", "link/", "missing", "missing/below"]) await remove(files.at(name));
+    for (const name of ["trée", "link/", "missing", "missing/below"])
+      await Promise.try(remove, files.at(name));
     assert.deepEqual(files.list(), ["other", "other/file"]);
   });
 
@@ -35,7 +36,7 @@ for (const remove of [removeTree, removeTreeSync]) {
       fs.renameSync(files.at("tree"), files.at(`outer/${"d".repeat(50)}`));
       fs.renameSync(files.at("outer"), files.at("tree"));
     }
-    await remove(files.at("tree"));
+    await Promise.try(remove, files.at("tree"));
     assert.deepEqual(files.list(), []);
   });
 }
