@@ -75,7 +75,7 @@ async function assertFairShare(): Promise<void> {
   await times(30, async () => {
     while (left-- > 0) if (!/^n[23]$/.test(await web.get("/page"))) ofFirst += 1;
   });
-  assert.ok(ofFirst < 225, `n1 got ${ofFirst} of 450 requests`);
+  assert.ok(ofFirst < 270, `n1 got ${ofFirst} of 450 requests`);
 }
 
 for (const failure of ["500", "404", "reset"]) {

@@ -46,13 +46,13 @@ export function writeDatedCertificate(
     "[ca]\ndatabase=index\nrand_serial=yes\npolicy=any\n[any]\ncommonName=supplied\n",
   );
   const run = execaSync({ cwd: directory });
-  run`openssl req -new -key ${files.key} -subj /CN=${name} -out request`;
+  void run`openssl req -new -key ${files.key} -subj /CN=${name} -out request`;
   const signer = [
     "-keyfile",
     `${issuer}.key`,
     ...(issuer === name ? ["-selfsign"] : ["-cert", `${issuer}.crt`]),
   ];
-  run`openssl ca -batch -notext -config ca.cnf -name ca -md sha256 -outdir . ${signer} -startdate ${from} -enddate ${until} -in request -out ${files.certificate}`;
+  void run`openssl ca -batch -notext -config ca.cnf -name ca -md sha256 -outdir . ${signer} -startdate ${from} -enddate ${until} -in request -out ${files.certificate}`;
   writeFileSync(files.both, readFileSync(files.certificate, "utf8") + readFileSync(files.key, "utf8"));
   return files;
 }

@@ -17,8 +17,14 @@ export type Shares = {
   quota: number;
 };
 
-/** The multiple of its fair share that a server may get, and the excess that counts as chance. Both are lower until a skew is made up for. */
-const limits = { normal: { share: 1.3, excess: 12 }, skewed: { share: 1.1, excess: 6 } };
+/**
+ * The multiple of its fair share that a server may get, the same for one that fails most requests, and the excess that counts as chance.
+ * All are lower until a skew is made up for.
+ */
+const limits = {
+  normal: { share: 1.3, failingShare: 1.3, excess: 12 },
+  skewed: { share: 1.1, failingShare: 1.03, excess: 6 },
+};
 
 /** This limits for how long round robin continues after the cause has gone. */
 const mostExcess = 48;
@@ -51,7 +57,7 @@ export function nextShares(before: Shares | undefined, running: readonly ServerS
   const servers = new Map(
     rounds.map(({ name, now, excess, weight, got, failed }) => {
       if (weight === 0) return [name, { ...now, excess: 0 }];
-      const share = Math.max(limit.share, failed > got / 2 ? 0 : standInShare);
+      const share = failed > got / 2 ? limit.failingShare : Math.max(limit.share, standInShare);
       // Idle servers take turns whatever their weights are, so an equal share is always fair.
       const tolerated = share * total * Math.max(weight / totalWeight, 1 / weights.length);
       return [name, { ...now, excess: Math.min(mostExcess, Math.max(0, excess + got - tolerated)) }];
