@@ -1,5 +1,6 @@
-import { isIP } from "node:net";
 import { AppError } from "../../../base/lib/errors.ts";
+import { parseIpv4 } from "../../../base/lib/ipv4.ts";
+import { parseIpv6 } from "../../../base/lib/ipv6.ts";
 import { clipped } from "../../../base/lib/limits.ts";
 import type { Directory } from "../../model/directory.ts";
 import {
@@ -94,7 +95,8 @@ function proxiesError(networks: readonly string[]): string | undefined {
     return `expected up to ${maxTrustedProxies} entries, got ${networks.length}`;
   const invalid = networks.find((network) => {
     const [, address = "", bits = "0"] = /^([0-9a-f:.]+)(?:\/(0|[1-9]\d*))?$/i.exec(network) ?? [];
-    return isIP(address) === 0 || Number(bits) > (isIP(address) === 4 ? 32 : 128);
+    if (parseIpv4(address) === address) return Number(bits) > 32;
+    return parseIpv6(address) === undefined || Number(bits) > 128;
   });
   if (invalid === undefined) return undefined;
   return `expected an IP address or a subnet such as 192.0.2.0/24, got ${quoted(invalid)}`;
