@@ -106,10 +106,13 @@ longTest(
     }
     await rack.run("undrain", "n1");
     await rack.waitForStates(allUp);
-    await assertFairShare();
-    for (const { socket } of sockets) socket.destroy();
-    for (const node of nodes) await direct(node, "release");
-    await Promise.all(polls);
+    try {
+      await assertFairShare();
+    } finally {
+      for (const { socket } of sockets) socket.destroy();
+      for (const node of nodes) await direct(node, "release");
+      await Promise.all(polls);
+    }
   },
 );
 
