@@ -123,7 +123,7 @@ test("a file that is locked, not fetched or in conflict is refused", async (t) =
 
 test("a BMC password can come from a file, and is in no error", async (t) => {
   const bmc = (value: string) => `nodes:\n n1:\n  settings:\n   bmc:\n    password: ${value}`;
-  for (const text of [password, `${password}\n`, `\uFEFF${password}\r\n`])
+  for (const text of [password, `${password}\n \n`, `\uFEFF${password}\r\n`])
     assert.deepEqual((await read(t, bmc("{from: pw}"), { pw: text })).settings, { bmc: { password } });
   assert.match((await read(t, bmc("{from: pw}"), { pw: `${password}\nb\n` })).errors, /on one line/);
   assert.match((await read(t, bmc("{from: d}"), { "d/pw": password })).errors, /is a directory/);

@@ -100,7 +100,7 @@ export class FileReferences {
     }
     this.#secretNames.add(normalize(source.from));
     const content = usableContent(source, false, report);
-    return typeof content === "string" ? content.replaceAll(/^\uFEFF|\r?\n$/g, "") : content;
+    return typeof content === "string" ? content.replaceAll(/^\uFEFF|[\r\n]\s{0,256}$/g, "") : content;
   }
 
   #withFiles(settings: unknown, report: Report): unknown {
