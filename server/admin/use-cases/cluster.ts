@@ -157,7 +157,7 @@ export class ClusterUseCases {
     return outages.length === 0 ? answer : { ...answer, warnings: [...(answer.warnings ?? []), ...outages] };
   }
 
-  /** The hash also covers the head's own files that the plan overrides, so that a later edit needs a new confirmation. */
+  /** The hash also covers the head's local files that the plan overrides, so that a later edit needs a new confirmation. */
   #hash(text: string, { changes, overridden }: Proposal): string {
     const parts = [text, ...changes.map(({ path }) => path), ...overridden.map(({ digest }) => digest)];
     return planHash(this.#inventory.changeNumber, parts.join("\0"));

@@ -1,4 +1,4 @@
-// A head's own files are those beside its configuration and in its template directory. `apply` never writes them.
+// A head's local files are those beside its configuration and in its template directory. `apply` never writes them.
 // Such a file takes precedence over a stored one, unless the stored one overrides exactly that version of it.
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";

@@ -22,12 +22,12 @@ export type Proposal = {
   requested: string[];
   /** Compares what is in effect before and after, which may be a file of the head. */
   changes: EntryChange[];
-  /** The head's own files that are in use, differ from the site's, and would be overridden. */
+  /** The head's local files that are in use, differ from the site's, and would be overridden. */
   overridden: OwnItem[];
   warnings: string[];
 };
 
-/** Decides what to store, and which of the head's own files that overrides. */
+/** Decides what to store, and which of the head's local files that overrides. */
 export function proposeFiles(
   stored: SiteFiles,
   wanted: WantedFiles | undefined,

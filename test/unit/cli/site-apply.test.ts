@@ -203,7 +203,7 @@ test("secrets are in no plan or history, and a private file stays private", asyn
     "templates/unused.hbs": "hunter2",
     "slurm.d/token.bak": "hunter2",
     "slurmctld.d/msmtprc": "hunter2",
-    "slurm.conf": "JobCompPass=hunter2\n",
+    "slurm.conf": "JobCompPass=hunter2\nPartitionName=gpu-a100 Nodes=ALL\n",
     "power/pdu": "hunter2",
   });
   for (const words of [["apply", site], ["history"], ["rollback", "0", "--dry-run"]])
@@ -211,8 +211,9 @@ test("secrets are in no plan or history, and a private file stays private", asyn
   assert.deepEqual(await withCore(({ slurm }) => slurm.site().files), [
     { name: "token", base64: btoa("hunter2"), mode: 0o600 },
   ]);
+  rmSync(join(site, "power"), { recursive: true });
   const { redactor } = await readKnownSecrets(config, loadConfig(config));
-  assert.match(redactor.redact("from: debian-13 hunter2"), /^from: debian-13 \(secret/);
+  assert.match(redactor.redact("gpu-a100 hunter2"), /^gpu-a100 \(secret/);
   chmodSync(join(site, "slurm.d/token"), 0o644);
   assert.match(await refusal("apply", site), /lets all users read slurm\.d\/token/);
   assert.match(await refusal("export", `${directory}/copy/`), /--secrets/);

@@ -46,6 +46,8 @@ const rows: Record<keyof typeof limits, string> = {
   mirroredFileBytes: "A file that is copied to the standby",
   formBytes: "Size of a form",
   variableLength: "Value of a variable",
+  siteFiles: "Templates, Slurm's files and files",
+  siteBytes: "Size of those stored files",
   sourceFiles: "Files that the `from` fields",
   sourceBytes: "Total size of those files",
   templateBytes: "Size of a template",

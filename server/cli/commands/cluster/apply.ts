@@ -11,7 +11,7 @@ const text: CommandText = {
 
 The file describes the whole inventory, so nodes, groups and services that are not in it are removed. Removal needs confirmation or --yes, as does the loss of a secret file or its mark, and removing nodes that are up also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
 
-With a directory, the same change stores its templates, Slurm's files and image definitions, and removes the stored ones that it lacks. A single file leaves them as they are. The head's own files are never written; if one of them has an edit that would no longer be used, the command asks.
+With a directory, the same change stores its templates, Slurm's files and image definitions, and removes the stored ones that it lacks. A single file leaves them as they are. The head's local files are never written; if one of them has an edit that would no longer be used, the command asks.
 
 With --merge, the file may describe a part of the inventory. Its nodes and groups are added or updated, and a field that it omits keeps its value.
 

@@ -170,6 +170,7 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   await call("POST /api/v1/snapshots");
   await call("POST /api/v1/backups/temporary");
 
+  await call("GET /api/v1/cluster/files");
   const { text } = await call("GET /api/v1/cluster", { secrets: true });
   const edited = { text: text.replace("grub", "shim"), file: "cluster.yaml" };
   assert.equal((await call("POST /api/v1/cluster/plan", edited)).groups.length, 1);

@@ -16,6 +16,7 @@ import { writeImageVersions } from "../../../support/image-versions.ts";
 import { inventoryCommands } from "../../../support/inventory.ts";
 import { settableClock } from "../../../support/settable-clock.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
+import { clusterFile } from "../../../../server/admin/use-cases/cluster.ts";
 
 const [first, second] = ["20260101-00000001", "20260101-00000002"];
 const author = { user: "anna", command: "reboot" };
@@ -261,6 +262,23 @@ const changes: readonly [string, (head: Head) => Promise<unknown>, string[]][] =
     ["provision rollback 1", `provision promote-image debian-13@${first}`],
   ],
 ];
+
+test("the rollback commands undo a change of only a template", async (t) => {
+  const head = await rack(t);
+  const text = "version: 1\nnodes: {n1: {settings: {files: {/etc/motd: {template: motd}}}}}\n";
+  const apply = (template: string) => {
+    const siteFiles = [{ path: "templates/motd.hbs", base64: btoa(template) }];
+    return head.inventory.apply(clusterFile({ text, file: "cluster.yaml", merge: true, siteFiles }), {});
+  };
+  await apply("one");
+  await head.boot("n1");
+  await apply("two");
+  await head.start(1);
+  head.beginBoot("n1");
+  head.record("n1", { kind: "failed", message: "no root" });
+  await head.advance();
+  assert.equal(head.rollout().failure?.rollback[0]?.command, "provision rollback 2");
+});
 
 for (const [what, change, commands] of changes) {
   test(`the rollback commands undo what has changed since the previous boot: ${what}`, async (t) => {
