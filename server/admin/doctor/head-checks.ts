@@ -1,5 +1,6 @@
 import type { Config } from "../../state/config/config.ts";
 import { currentImages, loaderDirectories } from "../../netboot/boot/loader-directories.ts";
+import type { ServersFound } from "../../netboot/nfs/choice.ts";
 import {
   grub,
   loaderImage,
@@ -18,7 +19,7 @@ import type { UdpListener } from "../../base/net/udp-listeners.ts";
 import { installHint } from "../../base/os/system-packages.ts";
 import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 import { kernelArgumentChecks } from "./kernel-argument-checks.ts";
-import { exportChecks, nfsAccessChecks } from "./nfs-checks.ts";
+import { exportChecks, kernelServerAdvice, nfsAccessChecks } from "./nfs-checks.ts";
 import type { DhcpSearch } from "./other-servers.ts";
 
 /** A TCP or UDP port that the head listens on. `problem` is set if it could not be bound. */
@@ -28,7 +29,7 @@ export type PortFact = { server: string; port: number; problem?: AppError };
 export type HeadFacts = {
   network: MachineNetwork;
   /** Which NFS server would be used, or why none. `hasPort`: it is the machine's own, and has its port without the head. */
-  nfs: { backend: string; hasPort?: boolean } | { problem: AppError };
+  nfs: { backend: string; hasPort?: boolean; kernel?: ServersFound["kernel"] } | { problem: AppError };
   secureBootFault?: (image: ImageVersion, loaderPlaces: readonly string[]) => HeadFault | undefined;
   fileExists: (path: string) => boolean;
   /** Free bytes where a directory is or would be; undefined: unknown. */
@@ -64,7 +65,7 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     interfaceCheck(config, facts),
     ...loaderChecks(config, facts),
     ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
-    nfsCheck(facts),
+    ...nfsServerChecks(config, facts),
     ...exportChecks(config),
     ...nfsAccessChecks(config, nfsComponentOf(facts)),
     ...portChecks(config, facts),
@@ -177,16 +178,23 @@ function nfsComponentOf({ store }: HeadFacts): ComponentStatus | undefined {
   return "status" in store ? store.status.parts.find(({ name }) => name === "nfs") : undefined;
 }
 
-function nfsCheck(facts: HeadFacts): Check {
+function nfsServerChecks(config: Config, facts: HeadFacts): Check[] {
   const { nfs } = facts;
+  if ("problem" in nfs)
+    return [
+      fail(
+        "nfs server",
+        nfs.problem.message,
+        nfs.problem.hint ?? installHint("nfs-ganesha", "nfs-ganesha-vfs"),
+      ),
+    ];
   // With `auto`, a running head may have kept Ganesha for its nodes although the kernel server is available.
   const [inUse = ""] = nfsComponentOf(facts)?.detail.split(" ") ?? [];
-  if ("backend" in nfs) return ok("nfs server", nfsNames[inUse] ?? nfsNames[nfs.backend] ?? nfs.backend);
-  return fail(
-    "nfs server",
-    nfs.problem.message,
-    nfs.problem.hint ?? installHint("nfs-ganesha", "nfs-ganesha-vfs"),
-  );
+  const backend = inUse in nfsNames ? inUse : nfs.backend;
+  return [
+    ok("nfs server", nfsNames[backend] ?? backend),
+    ...(backend === "ganesha" ? kernelServerAdvice(config, nfs.kernel) : []),
+  ];
 }
 
 function portChecks(

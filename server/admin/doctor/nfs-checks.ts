@@ -1,3 +1,5 @@
+import { installHint } from "../../base/os/system-packages.ts";
+import type { ServersFound } from "../../netboot/nfs/choice.ts";
 import type { Config } from "../../state/config/config.ts";
 import { exportObstacle } from "../../state/config/export-directory.ts";
 import { maxNfsLeaseSeconds } from "../../state/config/exports.ts";
@@ -26,6 +28,28 @@ export function nfsAccessChecks({ nfs, file }: Config, component: ComponentStatu
     );
   }
   return checks;
+}
+
+/** Recommends the kernel's server to a head that uses NFS-Ganesha, if this machine could run it. */
+export function kernelServerAdvice(
+  { nfs, file }: Config,
+  kernel: ServersFound["kernel"] | undefined,
+): Check[] {
+  if (kernel === undefined || !kernel.module || kernel.namespaced) return [];
+  const steps = [
+    // The nodes' mounts do not survive a change of the server.
+    "shut down all nodes",
+    ...(kernel.missing.length > 0 ? [installHint("nfs-kernel-server")] : []),
+    ...(nfs.backend === "ganesha" ? [`set nfs.backend to auto in ${file}`] : []),
+    "restart the head",
+  ];
+  return [
+    warn(
+      "nfs speed",
+      "this machine could run the kernel's NFS server, with which builds are faster than with NFS-Ganesha",
+      steps.join("; then "),
+    ),
+  ];
 }
 
 /** Recommends the long lease, which a configuration from an earlier release does not have. */

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import type { Config } from "../../../state/config/config.ts";
 import { readWitnessDirectory } from "../../../state/config/load.ts";
@@ -109,8 +110,17 @@ async function nfsOf(config: Config, searchPath: string): Promise<HeadFacts["nfs
   const { backend } = config.nfs;
   if (backend === "none") return { backend, hasPort: true };
   try {
-    const chosen = chooseBackend(backend, await findServers(searchPath, runProgram));
-    return { backend: chosen, hasPort: chosen === "kernel" && kernelListensOn(config.ports.nfs) };
+    const found = await findServers(searchPath, runProgram);
+    const chosen = chooseBackend(backend, found);
+    // In a container, the kernel's server belongs to the host, so it is not recommended.
+    const isContainer = ["/.dockerenv", "/run/.containerenv", "/run/systemd/container"].some((file) =>
+      existsSync(file),
+    );
+    return {
+      backend: chosen,
+      ...(isContainer ? {} : { kernel: found.kernel }),
+      hasPort: chosen === "kernel" && kernelListensOn(config.ports.nfs),
+    };
   } catch (error) {
     if (error instanceof AppError) return { problem: error };
     throw error;

@@ -194,6 +194,25 @@ describe("doctor on a head", () => {
     assert.equal(find(slurmChecks({ hasOldSlurmLimits: true }), "Slurm's limits").state, "warn");
     assert.deepEqual(slurmChecks({}), []);
   });
+  it("recommends the kernel's NFS server only where Ganesha is used and the kernel's could run", () => {
+    const kernel = { module: true, missing: ["exportfs"], namespaced: false };
+    const check = find(head({ nfs: { backend: "ganesha", kernel } }), "nfs speed");
+    assert.equal(check.state, "warn");
+    assert.match(check.fix ?? "", /^shut down all nodes; then .*nfs-.*; then restart the head$/);
+    const usable = { backend: "kernel", kernel: { ...kernel, missing: [] } };
+    for (const nfs of [
+      usable,
+      { backend: "ganesha", kernel: { ...kernel, module: false } },
+      { backend: "ganesha", kernel: { ...kernel, namespaced: true } },
+    ])
+      assert.ok(!head({ nfs }).some(({ name }) => name === "nfs speed"));
+    const part = { name: "nfs", state: "running", detail: "ganesha", counters: {} } as const;
+    const store = { status: { ...status, running: true, parts: [part] }, images: [image], faults: [] };
+    assert.equal(
+      find(head({ nfs: usable, store }), "nfs speed").fix,
+      "shut down all nodes; then restart the head",
+    );
+  });
   it("no usable NFS server", () => {
     const problem = new AppError("environment", "no usable NFS server", {
       hint: "apt-get install nfs-ganesha",
