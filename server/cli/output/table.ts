@@ -1,4 +1,5 @@
 import { escapeControls } from "../../../common/escape-controls.ts";
+import { gap, layOut, wrap } from "./table-layout.ts";
 import type { Style, Terminal } from "./terminal.ts";
 
 export type Column<Row> = {
@@ -6,38 +7,49 @@ export type Column<Row> = {
   value: (row: Row) => string;
   style?: (row: Row) => Style | undefined;
   align?: "right";
-  /** Fewest characters it may be cut to on a narrow terminal; absent: it is never cut. */
-  least?: number;
+  /** Lets a narrow terminal leave out the column, unless it shows a problem. 1 is the most important of these columns. */
+  optional?: number;
+  /** Marks a cell as a problem. Red and yellow cells always count as problems. */
+  isProblem?: (row: Row) => boolean;
 };
 
-const gap = "  ";
-
-/** Renders aligned columns under a header. Columns are truncated to the terminal's width, and only on a terminal. */
+/** Renders aligned columns under a header. To fit a terminal, it leaves out optional columns and wraps the others. */
 export function renderTable<Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
   { columns: terminalWidth, paint }: Pick<Terminal, "columns" | "paint">,
 ): string {
-  const cells = rows.map((row) => columns.map((column) => escapeControls(column.value(row))));
-  const widths = columns.map(({ title }, index) =>
-    cells.reduce((widest, line) => Math.max(widest, line[index]?.length ?? 0), title.length),
-  );
-  const cut = terminalWidth === undefined ? widths : fit(widths, columns, terminalWidth);
-  const last = columns.length - 1;
-  const fill = (text: string, index: number): string => {
-    const shown = shorten(text, cut[index] ?? 0);
-    if (columns[index]?.align === "right") return shown.padStart(cut[index] ?? 0);
-    return index === last ? shown : shown.padEnd(cut[index] ?? 0);
-  };
-  const header = columns.map(({ title }, index) => paint("bold", fill(title, index)));
-  const lines = cells.map((line, rowIndex) =>
-    line.map((cell, index) => {
-      const row = rows[rowIndex];
-      const style = row === undefined ? undefined : columns[index]?.style?.(row);
-      return style === undefined ? fill(cell, index) : paint(style, fill(cell, index));
-    }),
-  );
-  return [header, ...lines].map((line) => line.join(gap)).join("\n");
+  const contents = columns.map(({ title, value, style, align, optional, isProblem }) => {
+    const styles: (Style | undefined)[] = ["bold", ...rows.map((row) => style?.(row))];
+    const hasProblem =
+      styles.includes("red") || styles.includes("yellow") || rows.some((row) => isProblem?.(row) === true);
+    const texts = [title, ...rows.map((row) => escapeControls(value(row)))];
+    return { title, texts, styles, align, optional: hasProblem ? undefined : optional };
+  });
+  const shown = layOut(contents, terminalWidth);
+  const lines: string[] = [];
+  for (let row = 0; row <= rows.length; row += 1) {
+    const cells = shown.map(({ column, width }) => wrap(column.texts[row] ?? "", width));
+    const height = Math.max(...cells.map(({ length }) => length));
+    for (let line = 0; line < height; line += 1) {
+      const parts = shown.map(({ column, width }, index) => {
+        const text = cells[index]?.[line] ?? "";
+        const padded =
+          column.align === "right"
+            ? text.padStart(width)
+            : text.padEnd(index === shown.length - 1 ? 0 : width);
+        const style = column.styles[row];
+        return style === undefined ? padded : paint(style, padded);
+      });
+      lines.push(parts.join(gap));
+    }
+  }
+  const hidden = contents.filter((each) => !shown.some(({ column }) => column === each));
+  if (terminalWidth !== undefined && hidden.length > 0) {
+    const note = `not shown: ${hidden.map(({ title }) => title).join(", ")}; add "| cat" to see all`;
+    lines.push(...wrap(note, terminalWidth).map((line) => paint("dim", line)));
+  }
+  return lines.join("\n");
 }
 
 /** Renders a list of names and values. A value can have several lines. */
@@ -55,28 +67,4 @@ export function renderFields(
       return paint("bold", name.padEnd(width)) + lines;
     })
     .join("\n");
-}
-
-function shorten(text: string, width: number): string {
-  return text.length > width ? `${text.slice(0, Math.max(0, width - 1))}…` : text;
-}
-
-/** Takes from the widest column that may be cut, until the table fits or nothing can be taken any more. */
-function fit<Row>(
-  widths: readonly number[],
-  columns: readonly Column<Row>[],
-  terminalWidth: number,
-): readonly number[] {
-  const cut = [...widths];
-  let excess = cut.reduce((sum, width) => sum + width + gap.length, -gap.length) - terminalWidth;
-  for (; excess > 0; excess -= 1) {
-    let widest = -1;
-    for (const [index, { least }] of columns.entries()) {
-      const width = cut[index] ?? 0;
-      if (least !== undefined && width > least && width > (cut[widest] ?? 0)) widest = index;
-    }
-    if (widest === -1) break;
-    cut[widest] = (cut[widest] ?? 0) - 1;
-  }
-  return cut;
 }

@@ -17,7 +17,7 @@ export type Terminal = {
    * `width`. Undefined where standard error is no terminal.
    */
   progress: { show: (text: string) => void; width: number } | undefined;
-  /** Width that tables are cut to; undefined where standard output is no terminal. */
+  /** Width that tables must fit; undefined where standard output is no terminal. */
   columns: number | undefined;
   /** True if the command can prompt the user. */
   interactive: boolean;
@@ -42,7 +42,8 @@ export function createTerminal(streams: Streams, choice: ColorChoice, noColor: b
     out: (text) => void stdout.write(`${safe(text)}\n`),
     err: (text) => void stderr.write(`${safe(text)}\n`),
     progress: stderr.isTTY === true ? overwriting(stderr, safe) : undefined,
-    columns: stdout.isTTY === true ? (stdout.columns ?? 80) : undefined,
+    // A serial console reports a width of 0.
+    columns: stdout.isTTY === true ? stdout.columns || 80 : undefined,
     interactive: stdin.isTTY === true && stdout.isTTY === true,
     paint: (style, text) =>
       mark === undefined

@@ -5,7 +5,7 @@ import { AppError } from "../../../server/base/lib/errors.ts";
 import { formatAge, formatDuration } from "../../../common/time.ts";
 import { describeError, exitStatusOfError } from "../../../server/cli/output/problem.ts";
 import { createProgressReport } from "../../../server/cli/output/progress.ts";
-import { renderFields, renderTable } from "../../../server/cli/output/table.ts";
+import { type Column, renderFields, renderTable } from "../../../server/cli/output/table.ts";
 import { createTerminal, type Streams } from "../../../server/cli/output/terminal.ts";
 
 const plain = (_: string, text: string): string => text;
@@ -53,7 +53,7 @@ describe("tables", () => {
   const columns = [
     { title: "NAME", value: (row: Row) => row.name },
     { title: "COUNT", value: (row: Row) => String(row.count), align: "right" as const },
-    { title: "TEXT", value: (row: Row) => row.text, least: 6 },
+    { title: "TEXT", value: (row: Row) => row.text },
   ];
 
   it("are aligned, and whole where there is no terminal", () => {
@@ -62,14 +62,45 @@ describe("tables", () => {
       "NAME  COUNT  TEXT\nn1        7  a rather long text about n1\nn10     123  short",
     );
   });
-  it("are cut to a terminal's width, but no column below its least", () => {
+  it("wrap the columns that cannot be left out", () => {
     assert.equal(
-      renderTable(columns, rows, { columns: 24, paint: plain }),
-      "NAME  COUNT  TEXT\nn1        7  a rather l…\nn10     123  short",
+      renderTable(columns, rows, { columns: 26, paint: plain }),
+      "NAME  COUNT  TEXT\nn1        7  a rather long\n             text about n1\nn10     123  short",
     );
-    assert.match(renderTable(columns, rows, { columns: 5, paint: plain }), /^n1 {8}7 {2}a rat…$/m);
   });
-  it("have colours outside of what is padded and cut", () => {
+  const ranked = (more: Partial<Column<Row>> = {}): Column<Row>[] => [
+    { title: "NAME", value: ({ name }) => name },
+    { title: "MINOR", optional: 2, value: () => "#".repeat(30), ...more },
+    { title: "TEXT", optional: 1, value: ({ text }) => text },
+  ];
+  it("leave out the least important column, and say how to see it", () => {
+    assert.equal(
+      renderTable(ranked(), rows, { columns: 64, paint: plain }),
+      'NAME  TEXT\nn1    a rather long text about n1\nn10   short\nnot shown: MINOR; add "| cat" to see all',
+    );
+    assert.equal(
+      renderTable(ranked(), rows, { columns: 65, paint: plain }),
+      renderTable(ranked(), rows, { columns: undefined, paint: plain }),
+    );
+  });
+  it("fit every width, and show the whole of a column with a problem", () => {
+    const problems: Partial<Column<Row>>[] = [
+      { style: () => "red" },
+      { style: () => "yellow" },
+      { isProblem: ({ name }) => name === "n10" },
+    ];
+    for (const problem of problems) {
+      for (let width = 5; width < 70; width += 1) {
+        const text = renderTable(ranked(problem), rows, { columns: width, paint: plain });
+        assert.ok(
+          text.split("\n").every(({ length }) => length <= width),
+          text,
+        );
+        assert.equal(text.match(/#/g)?.length, 60, text);
+      }
+    }
+  });
+  it("have colours outside of what is padded", () => {
     const styled = [{ title: "A", value: (row: Row) => row.name, style: () => "red" as const }];
     const paint = (style: string, text: string): string => `<${style}>${text}</>`;
     assert.equal(

@@ -46,16 +46,15 @@ export function addListBackups(program: Command, context: CliContext): void {
 function columns(nowMs: number): readonly Column<Backup>[] {
   return [
     { title: "FILE", value: ({ file }) => file },
-    { title: "CREATED", value: ({ createdAtMs }) => formatTime(createdAtMs) },
-    { title: "AGE", value: ({ createdAtMs }) => formatAge(createdAtMs, nowMs), align: "right" },
-    { title: "SIZE", value: ({ bytes }) => formatBytes(bytes), align: "right" },
-    { title: "NODES", value: ({ nodes }) => String(nodes ?? "-"), align: "right" },
-    { title: "CHANGE", value: ({ change }) => String(change ?? "-"), align: "right" },
+    { title: "CREATED", optional: 5, value: ({ createdAtMs }) => formatTime(createdAtMs) },
+    { title: "AGE", optional: 1, value: ({ createdAtMs }) => formatAge(createdAtMs, nowMs), align: "right" },
+    { title: "SIZE", optional: 4, value: ({ bytes }) => formatBytes(bytes), align: "right" },
+    { title: "NODES", optional: 2, value: ({ nodes }) => String(nodes ?? "-"), align: "right" },
+    { title: "CHANGE", optional: 3, value: ({ change }) => String(change ?? "-"), align: "right" },
     {
       title: "STATE",
       value: ({ state, problem }) => (problem === undefined ? state : `${state}: ${problem}`),
       style: ({ state }) => (state === "ok" ? "green" : "red"),
-      least: 7,
     },
   ];
 }

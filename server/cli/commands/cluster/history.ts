@@ -89,22 +89,21 @@ async function filesOf(head: HeadClient, number: string): Promise<readonly FileD
 
 const actionColumns: readonly Column<ActionResponse>[] = [
   { title: "RESULT", value: ({ error }) => (error === undefined ? "ok" : "failed") },
-  { title: "TIME", value: ({ atMs }) => formatTime(atMs) },
-  { title: "USER", value: ({ user }) => user },
-  { title: "COMMAND", value: ({ command }) => command },
+  { title: "TIME", optional: 1, value: ({ atMs }) => formatTime(atMs) },
+  { title: "USER", optional: 2, value: ({ user }) => user },
+  { title: "COMMAND", optional: 3, value: ({ command }) => command },
   {
     title: "ACTION",
     value: ({ summary, error }) => (error === undefined ? summary : `${summary} (${error})`),
-    least: 20,
   },
 ];
 
 const columns: readonly Column<HistoryEntryResponse>[] = [
   { title: "NUMBER", value: (change) => String(change.number), align: "right" },
-  { title: "TIME", value: (change) => formatTime(change.atMs) },
-  { title: "USER", value: (change) => change.user },
-  { title: "COMMAND", value: (change) => change.command },
-  { title: "SUMMARY", value: (change) => change.summary, least: 20 },
+  { title: "TIME", optional: 1, value: (change) => formatTime(change.atMs) },
+  { title: "USER", optional: 2, value: (change) => change.user },
+  { title: "COMMAND", optional: 3, value: (change) => change.command },
+  { title: "SUMMARY", value: (change) => change.summary },
 ];
 
 function detail({ number, atMs, user, command, summary, lines }: HistoryEntryResponse): string[] {

@@ -40,16 +40,17 @@ const stateStyles: Partial<Record<MemberResponse["state"], Style>> = {
 const columns: readonly Column<MemberResponse>[] = [
   { title: "NAME", value: ({ name }) => name },
   { title: "ROLE", value: ({ role }) => role },
-  { title: "ADDRESS", value: ({ address }) => address },
+  { title: "ADDRESS", optional: 1, value: ({ address }) => address },
   { title: "STATE", value: ({ state }) => state, style: ({ state }) => stateStyles[state] ?? "yellow" },
   { title: "VOTE", value: ({ votes }) => (votes ? "yes" : "no") },
   { title: "LAG", value: ({ lag }) => String(lag ?? "-"), align: "right" },
   {
     title: "ETCD",
+    optional: 3,
     value: ({ etcdBytes }) => (etcdBytes === undefined ? "-" : formatBytes(etcdBytes)),
     align: "right",
   },
-  { title: "VERSION", value: ({ version }) => version ?? "-" },
+  { title: "VERSION", optional: 2, value: ({ version }) => version ?? "-" },
 ];
 
 export function describeHeads(

@@ -46,16 +46,17 @@ function imageColumns(nowMs: number): readonly Column<ImageResponse>[] {
       value: (image) => image.tags.join(" ") || "-",
       style: (image) => (image.current ? "green" : "dim"),
     },
-    { title: "ARCH", value: (image) => image.architecture },
-    { title: "KERNEL", value: (image) => image.kernelVersion, least: 10 },
-    { title: "SIZE", value: (image) => formatBytes(image.bytes), align: "right" },
+    { title: "ARCH", optional: 3, value: (image) => image.architecture },
+    { title: "KERNEL", optional: 5, value: (image) => image.kernelVersion },
+    { title: "SIZE", optional: 4, value: (image) => formatBytes(image.bytes), align: "right" },
     {
       title: "IN RAM",
+      optional: 6,
       value: ({ squashfsBytes: bytes }) => (bytes === undefined ? "-" : formatBytes(bytes)),
       align: "right",
     },
-    { title: "BUILT", value: (image) => formatAge(image.builtAtMs, nowMs), align: "right" },
-    { title: "USED BY", value: (image) => usersText(image.users), least: 10 },
+    { title: "BUILT", optional: 2, value: (image) => formatAge(image.builtAtMs, nowMs), align: "right" },
+    { title: "USED BY", optional: 1, value: (image) => usersText(image.users) },
   ];
 }
 

@@ -34,7 +34,7 @@ It needs root, because it reads the head's secrets to search for them. If the da
 const columns: readonly Column<ArchiveListing["files"][number]>[] = [
   { title: "FILE", value: ({ name }) => name },
   { title: "SIZE", value: ({ bytes }) => formatBytes(bytes), align: "right" },
-  { title: "CONTENT", value: ({ description }) => description, least: 20 },
+  { title: "CONTENT", value: ({ description }) => description },
 ];
 
 export function addBugReport(program: Command, context: CliContext): void {

@@ -53,10 +53,10 @@ function noneOnOlderHead(error: unknown): DiscoveredBmcResponse[] {
 function bmcColumns(nowMs: number): readonly Column<DiscoveredBmcResponse>[] {
   return [
     { title: "BMC", value: (bmc) => bmc.mac },
-    { title: "NETWORK", value: (bmc) => bmc.network },
-    { title: "ADDRESS", value: (bmc) => bmc.ip ?? "-" },
-    { title: "VENDOR CLASS", value: (bmc) => bmc.vendorClass ?? "-", least: 12 },
-    { title: "LAST SEEN", value: (bmc) => formatAge(bmc.lastSeenMs, nowMs), align: "right" },
+    { title: "NETWORK", optional: 6, value: (bmc) => bmc.network },
+    { title: "ADDRESS", optional: 4, value: (bmc) => bmc.ip ?? "-" },
+    { title: "VENDOR CLASS", optional: 9, value: (bmc) => bmc.vendorClass ?? "-" },
+    { title: "LAST SEEN", optional: 1, value: (bmc) => formatAge(bmc.lastSeenMs, nowMs), align: "right" },
   ];
 }
 
@@ -67,24 +67,41 @@ function columnsFor(
 ): readonly Column<DiscoveredMachineResponse>[] {
   return [
     { title: "MAC", value: (machine) => machine.mac },
-    { title: "FIRMWARE", value: (machine) => machine.firmware ?? "-" },
-    { title: "ADDRESS", value: (machine) => machine.ip ?? "-" },
+    { title: "FIRMWARE", optional: 5, value: (machine) => machine.firmware ?? "-" },
+    { title: "ADDRESS", optional: 4, value: (machine) => machine.ip ?? "-" },
     ...(machines.some(({ serial }) => serial !== undefined)
-      ? [{ title: "SERIAL", value: (machine: DiscoveredMachineResponse) => machine.serial ?? "-" }]
+      ? [
+          {
+            title: "SERIAL",
+            optional: 3,
+            value: (machine: DiscoveredMachineResponse) => machine.serial ?? "-",
+          },
+        ]
       : []),
     ...(machines.some(({ uuid }) => uuid !== undefined)
-      ? [{ title: "UUID", value: (machine: DiscoveredMachineResponse) => machine.uuid ?? "-" }]
+      ? [{ title: "UUID", optional: 7, value: (machine: DiscoveredMachineResponse) => machine.uuid ?? "-" }]
       : []),
     ...(machines.some(({ relayPort, switchPort }) => (relayPort ?? switchPort) !== undefined)
       ? [
           {
             title: "SWITCH PORT",
+            optional: 2,
             value: (machine: DiscoveredMachineResponse) => machine.relayPort ?? machine.switchPort ?? "-",
           },
         ]
       : []),
-    { title: "VENDOR CLASS", value: (machine) => machine.vendorClass ?? "-", least: 12 },
-    { title: "FIRST SEEN", value: (machine) => formatAge(machine.firstSeenMs, nowMs), align: "right" },
-    { title: "LAST SEEN", value: (machine) => formatAge(machine.lastSeenMs, nowMs), align: "right" },
+    { title: "VENDOR CLASS", optional: 9, value: (machine) => machine.vendorClass ?? "-" },
+    {
+      title: "FIRST SEEN",
+      optional: 8,
+      value: (machine) => formatAge(machine.firstSeenMs, nowMs),
+      align: "right",
+    },
+    {
+      title: "LAST SEEN",
+      optional: 1,
+      value: (machine) => formatAge(machine.lastSeenMs, nowMs),
+      align: "right",
+    },
   ];
 }

@@ -35,15 +35,15 @@ function leaseColumns(nowMs: number): readonly Column<LeaseResponse>[] {
   const state = (lease: LeaseResponse): string => (lease.expired ? "expired" : lease.state);
   return [
     { title: "ADDRESS", value: (lease) => lease.ip },
-    { title: "MAC", value: (lease) => lease.mac },
+    { title: "MAC", optional: 1, value: (lease) => lease.mac },
     { title: "NODE", value: (lease) => lease.node ?? "-" },
-    { title: "ORIGIN", value: (lease) => lease.origin },
+    { title: "ORIGIN", optional: 3, value: (lease) => lease.origin },
     {
       title: "STATE",
       value: state,
       style: (lease) => (lease.state === "declined" ? "red" : state(lease) === "bound" ? "green" : "dim"),
     },
-    { title: "HOST NAME", value: (lease) => lease.hostname ?? "-", least: 9 },
-    { title: "EXPIRES", value: (lease) => formatAge(lease.expiresAtMs, nowMs), align: "right" },
+    { title: "HOST NAME", optional: 4, value: (lease) => lease.hostname ?? "-" },
+    { title: "EXPIRES", optional: 2, value: (lease) => formatAge(lease.expiresAtMs, nowMs), align: "right" },
   ];
 }

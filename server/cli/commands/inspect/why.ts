@@ -64,21 +64,24 @@ const stateStyles: Readonly<Record<WhyStep["state"], Style>> = {
 const stepColumns: readonly Column<WhyStep>[] = [
   { title: "STEP", value: (step) => step.step },
   { title: "STATE", value: (step) => step.state, style: (step) => stateStyles[step.state] },
-  { title: "TIME", value: (step) => (step.atMs === undefined ? "-" : formatTime(step.atMs)) },
+  { title: "TIME", optional: 2, value: (step) => (step.atMs === undefined ? "-" : formatTime(step.atMs)) },
   {
     title: "+SECONDS",
+    optional: 1,
     value: (step) => (step.sinceStartMs === undefined ? "-" : `+${(step.sinceStartMs / 1000).toFixed(1)}`),
     align: "right",
   },
   {
     title: "BYTES",
+    optional: 4,
     value: (step) => (step.bytes === undefined ? "-" : formatBytes(step.bytes)),
     align: "right",
   },
   {
     title: "DURATION",
+    optional: 3,
     value: (step) => (step.durationMs === undefined ? "-" : formatDuration(step.durationMs)),
     align: "right",
   },
-  { title: "DETAIL", value: (step) => step.text, least: 20 },
+  { title: "DETAIL", value: (step) => step.text },
 ];

@@ -109,6 +109,7 @@ const statusColumns: readonly Column<LabNode>[] = [
   ...nameColumns,
   ...bootSteps.map((step): Column<LabNode> => ({
     title: step.toUpperCase(),
+    optional: step === "up" ? 1 : 2,
     value: ({ phaseSeconds }) => phaseSeconds[step]?.toFixed(0) ?? "-",
     align: "right",
   })),

@@ -50,7 +50,7 @@ export function addCheckRack(program: Command, context: CliContext): void {
 
 const columns: readonly Column<RackFinding>[] = [
   { title: "NODE", value: ({ node }) => node },
-  { title: "SERIAL", value: ({ serial }) => serial ?? "-" },
+  { title: "SERIAL", optional: 1, value: ({ serial }) => serial ?? "-" },
   { title: "CHECK", value: ({ check, item }) => (item === undefined ? check : `${check}: ${item}`) },
   { title: "FOUND", value: ({ found }) => found },
   { title: "EXPECTED", value: ({ expected }) => expected },

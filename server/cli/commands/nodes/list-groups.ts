@@ -19,16 +19,16 @@ const text: CommandText = {
 
 const columns: readonly Column<GroupResponse & { nodes: readonly string[] }>[] = [
   { title: "NAME", value: (row) => row.name },
-  { title: "COUNT", value: (row) => String(row.nodes.length), align: "right" },
-  { title: "NODES", value: (row) => foldNames(row.nodes) || "-", least: 10 },
-  { title: "PARENTS", value: (row) => row.groups?.join(",") ?? "-", least: 7 },
-  { title: "IMAGE", value: (row) => row.image ?? "-", least: 9 },
-  { title: "LOADER", value: (row) => row.loader ?? "-" },
-  { title: "KERNEL ARGUMENTS", value: (row) => row.kernelArguments.join(" ") || "-", least: 16 },
+  { title: "COUNT", optional: 1, value: (row) => String(row.nodes.length), align: "right" },
+  { title: "NODES", value: (row) => foldNames(row.nodes) || "-" },
+  { title: "PARENTS", optional: 3, value: (row) => row.groups?.join(",") ?? "-" },
+  { title: "IMAGE", optional: 2, value: (row) => row.image ?? "-" },
+  { title: "LOADER", optional: 4, value: (row) => row.loader ?? "-" },
+  { title: "KERNEL ARGUMENTS", optional: 5, value: (row) => row.kernelArguments.join(" ") || "-" },
   {
     title: "DHCP OPTIONS",
+    optional: 6,
     value: (row) => row.options.map(({ name, value }) => `${name}=${value}`).join(" ") || "-",
-    least: 12,
   },
 ];
 

@@ -11,7 +11,7 @@ import { briefNodes } from "../../head-lists.ts";
 
 const text: CommandText = {
   summary: "list nodes: phase, addresses, image, hardware, heartbeat",
-  description: `Lists nodes, one per line.
+  description: `Lists nodes, one per line. A narrow terminal leaves out the less important columns, except those that show a problem. Piped output has all columns.
 
 PHASE is the state of the node. A node that has never booted is "new". A boot passes through offered, loader, script, kernel, initrd, overlay, starting, root and up. The other phases are "lost" (no heartbeat for more than 8 s), "down" (reported a shutdown, or was powered off), "local" (boots from its own disk), "once" (runs a one-time boot) and "failed" (the node reported an error; see provision why). "up, degraded" means that a bond member has no link, a configured interface is missing, or the node reports a problem such as a missing mount or a failed unit; see provision show-node.
 
@@ -73,38 +73,50 @@ function nodeColumns(
       value: (node) => (isDegraded(node) ? `${node.phase}, degraded` : node.phase),
       style: (node) => (isDegraded(node) ? "yellow" : phaseStyle(node.phase)),
     },
-    { title: "IP", value: (node) => node.ip },
-    { title: "MAC", value: (node) => node.macs.join(",") || "-", least: 17 },
-    { title: "GROUPS", value: (node) => node.groups.join(",") || "-", least: 7 },
-    { title: "IMAGE", value: (node) => node.effectiveImage, least: 9 },
-    { title: "CPU", value: cpuOf, least: 6 },
+    { title: "IP", optional: 1, value: (node) => node.ip },
+    { title: "MAC", optional: 5, value: (node) => node.macs.join(",") || "-" },
+    { title: "GROUPS", optional: 2, value: (node) => node.groups.join(",") || "-" },
+    { title: "IMAGE", optional: 3, value: (node) => node.effectiveImage },
+    { title: "CPU", optional: 11, value: cpuOf },
     {
       title: "MEMORY",
+      optional: 8,
       value: (node) => (node.hardware === undefined ? "-" : formatBytes(node.hardware.memoryBytes)),
       align: "right",
     },
     ...(nodes.some(({ hardware }) => hardware?.gpus !== undefined) ? [gpusColumn] : []),
-    { title: "NICS", value: nicsOf, least: 6 },
-    { title: "IDENTITY", value: (node) => node.identity ?? "-" },
+    { title: "NICS", optional: 10, value: nicsOf },
+    {
+      title: "IDENTITY",
+      optional: 9,
+      value: (node) => node.identity ?? "-",
+      isProblem: ({ identity }) => identity !== undefined && identity !== "TPM" && identity !== "address",
+    },
     ...(nodes.some(({ storage }) => storage !== undefined) ? [disksColumn] : []),
     ...(nodes.some(isOutdated) ? [updatesColumn] : []),
     ...(nodes.some(({ jobs }) => jobs !== undefined) ? [jobsColumn] : []),
     {
       title: "HEARTBEAT",
+      optional: 4,
       value: (node) => (node.lastHeartbeatMs === undefined ? "-" : formatAge(node.lastHeartbeatMs, nowMs)),
       align: "right",
     },
   ];
 }
 
-const gpusColumn: Column<BriefNodeResponse> = { title: "GPUS", value: gpusOf, least: 12 };
+const gpusColumn: Column<BriefNodeResponse> = {
+  title: "GPUS",
+  optional: 7,
+  value: gpusOf,
+  isProblem: ({ hardware }) => hardware?.gpus?.some(({ usable }) => !usable) === true,
+};
 
 /** Shown only if some node has storage configured. */
 const disksColumn: Column<BriefNodeResponse> = {
   title: "DISKS",
+  optional: 6,
   value: ({ storage }) => storage ?? "-",
   style: ({ storage }) => (storage === undefined || storage === "ok" ? "dim" : "yellow"),
-  least: 8,
 };
 
 /** Shown only if some node has a restriction on remote jobs. */
@@ -112,14 +124,12 @@ const jobsColumn: Column<BriefNodeResponse> = {
   title: "JOBS",
   value: ({ jobs }) => jobs ?? "-",
   style: ({ jobs }) => (jobs === undefined ? "dim" : "yellow"),
-  least: 8,
 };
 
 const updatesColumn: Column<BriefNodeResponse> = {
   title: "UPDATES",
   value: ({ updates }) => (updates === undefined ? "-" : updatesText(updates)),
   style: (node) => (isOutdated(node) ? "yellow" : "dim"),
-  least: 14,
 };
 
 function isOutdated({ updates }: BriefNodeResponse): boolean {

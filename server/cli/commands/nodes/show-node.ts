@@ -64,7 +64,7 @@ function showOrigins(run: Run, nodes: readonly NodeOriginsResponse[]): void {
   if (run.options.json === true) return run.json({ nodes });
   const columns = [
     { title: "PATH", value: ({ place }: OriginResponse) => place },
-    { title: "VALUE", value: ({ text }: OriginResponse) => oneLine(text) || "-", least: 12 },
+    { title: "VALUE", value: ({ text }: OriginResponse) => oneLine(text) || "-" },
     { title: "FROM", value: ({ from }: OriginResponse) => from },
   ];
   const { terminal } = run;

@@ -14,8 +14,8 @@ const statusText: CommandText = {
 const columns: readonly Column<BmcSetupResponse>[] = [
   { title: "NODE", value: ({ name }) => name },
   { title: "STATE", value: ({ state }) => state },
-  { title: "ADDRESS", value: ({ address }) => address ?? "-" },
-  { title: "MAC", value: ({ mac }) => mac ?? "-" },
+  { title: "ADDRESS", optional: 1, value: ({ address }) => address ?? "-" },
+  { title: "MAC", optional: 2, value: ({ mac }) => mac ?? "-" },
   { title: "DETAIL", value: ({ detail }) => detail ?? "-" },
 ];
 

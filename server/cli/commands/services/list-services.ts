@@ -36,17 +36,23 @@ const stateStyles: Partial<Record<BackendState, Style>> = {
 
 const columns: readonly Column<BackendResponse>[] = [
   { title: "NODE", value: ({ node }) => node },
-  { title: "ADDRESS", value: ({ address }) => address },
+  { title: "ADDRESS", optional: 4, value: ({ address }) => address },
   { title: "STATE", value: ({ state }) => state, style: ({ state }) => stateStyles[state] },
-  { title: "WEIGHT", value: ({ weight }) => String(weight), align: "right" },
-  { title: "REQ/S", value: ({ requestsPerSecond }) => String(requestsPerSecond), align: "right" },
-  { title: "CONNECTIONS", value: ({ connections }) => String(connections), align: "right" },
+  { title: "WEIGHT", optional: 3, value: ({ weight }) => String(weight), align: "right" },
+  {
+    title: "REQ/S",
+    optional: 1,
+    value: ({ requestsPerSecond }) => String(requestsPerSecond),
+    align: "right",
+  },
+  { title: "CONNECTIONS", optional: 2, value: ({ connections }) => String(connections), align: "right" },
   {
     title: "BATCH",
+    optional: 5,
     value: ({ batchLoad }) => (batchLoad === undefined ? "-" : `${batchLoad} %`),
     align: "right",
   },
-  { title: "HEALTH CHECK", value: ({ detail }) => detail ?? "-", least: 12 },
+  { title: "HEALTH CHECK", value: ({ detail }) => detail ?? "-" },
 ];
 
 export function addListServices(program: Command, context: CliContext): void {

@@ -100,7 +100,11 @@ function printMissing({ terminal }: Run<Options>, heading: string, missing: read
           title: readDistribution().family === "el" ? "PACKAGE" : "DEBIAN PACKAGE",
           value: ({ debianPackage }) => packageName(debianPackage) ?? "-",
         },
-        { title: "PROVIDES", value: ({ check }) => (check === undefined ? "-" : systemPath(check)) },
+        {
+          title: "PROVIDES",
+          optional: 1,
+          value: ({ check }) => (check === undefined ? "-" : systemPath(check)),
+        },
         { title: "USED FOR", value: ({ use }) => use },
       ],
       missing,

@@ -128,14 +128,14 @@ const stateStyles: Readonly<Record<ComponentStatus["state"], Style>> = {
 const componentColumns: readonly Column<ComponentStatus>[] = [
   { title: "SERVICE", value: (part) => part.name },
   { title: "STATE", value: (part) => part.state, style: (part) => stateStyles[part.state] },
-  { title: "DETAIL", value: (part) => part.detail || "-", least: 20 },
+  { title: "DETAIL", value: (part) => part.detail || "-" },
   {
     title: "COUNTERS",
+    optional: 1,
     value: ({ counters }) =>
       Object.entries(counters)
         .filter(([, count]) => count !== 0)
         .map(([name, count]) => `${name} ${count}`)
         .join(", ") || "-",
-    least: 10,
   },
 ];

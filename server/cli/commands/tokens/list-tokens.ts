@@ -38,9 +38,10 @@ function columns(nowMs: number): readonly Column<TokenResponse>[] {
     },
     {
       title: "LAST USED",
+      optional: 1,
       value: ({ lastUsedAtMs }) => (lastUsedAtMs === undefined ? "never" : formatAge(lastUsedAtMs, nowMs)),
     },
-    { title: "CREATED", value: ({ createdAtMs }) => formatAge(createdAtMs, nowMs) },
-    { title: "CREATED BY", value: ({ createdBy }) => createdBy, least: 10 },
+    { title: "CREATED", optional: 3, value: ({ createdAtMs }) => formatAge(createdAtMs, nowMs) },
+    { title: "CREATED BY", optional: 2, value: ({ createdBy }) => createdBy },
   ];
 }

@@ -56,10 +56,14 @@ function describe({ head, joiners = [], nodes }: VagrantMachines, terminal: Term
     [
       { title: "NODE", value: ({ name }) => name },
       { title: "IP", value: ({ ip }) => ip ?? "-" },
-      { title: "FIRMWARE", value: ({ firmware }) => firmware },
-      { title: "MEMORY", value: ({ memoryMiB }) => `${memoryMiB} MiB` },
-      { title: "NICS", value: ({ nics }) => counted(nics.map(({ model }) => model)) },
-      { title: "DISKS", value: ({ disks }) => counted(disks.map(({ bytes }) => formatDiskSize(bytes))) },
+      { title: "FIRMWARE", optional: 1, value: ({ firmware }) => firmware },
+      { title: "MEMORY", optional: 2, value: ({ memoryMiB }) => `${memoryMiB} MiB` },
+      { title: "NICS", optional: 3, value: ({ nics }) => counted(nics.map(({ model }) => model)) },
+      {
+        title: "DISKS",
+        optional: 4,
+        value: ({ disks }) => counted(disks.map(({ bytes }) => formatDiskSize(bytes))),
+      },
     ],
     nodes,
     terminal,
