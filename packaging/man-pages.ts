@@ -54,7 +54,7 @@ export function manPages(footer: string, date: string): Map<string, string> {
         ".nh",
         `.SH NAME\n${escape(name)} \\- ${escape(summary)}`,
         body,
-        `.SH "SEE ALSO"\n${name === "provision" ? "provision\\-COMMAND(1)" : "provision(1)"}, /usr/share/doc/provision/README.md\n`,
+        `.SH "SEE ALSO"\n${name === "provision" ? "provision\\-COMMAND(1)" : "provision(1)"}, /usr/share/doc/provision/docs/README.md\n`,
       ].join("\n"),
     ]),
   );
@@ -86,7 +86,8 @@ function blockToRoff(block: string): string {
       if (index === 0 && /^[A-Z][\w ,-]{0,40}:$/.test(line))
         return `.SH "${escape(line.slice(0, -1).toUpperCase())}"`;
       const indent = indents[index] ?? 0;
-      if (indent === 0) return `${index === 0 || indents[index - 1] !== 0 ? ".PP\n" : ""}${escape(line)}`;
+      const startsParagraph = indents[index - 1] !== 0 || /^[A-Z][a-z ]{0,15}: /.test(line);
+      if (indent === 0) return `${startsParagraph ? ".PP\n" : ""}${escape(line)}`;
       // Long options without a short form are indented further, like the continuation of a description.
       const startsItem = indent === 2 || (indent === 6 && /^ +--\S+(?: \S+)? {2,}/.test(line));
       if (!startsItem) return escape(line.trim());

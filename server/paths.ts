@@ -22,6 +22,13 @@ export const provisionVersion: string = (
   JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string }
 ).version;
 
+/** The index of the manual. The system packages install it below /usr/share, and the program in /usr/lib/provision. */
+export const manualIndex: string = join(
+  root,
+  installation === "deb" ? "../../share/doc/provision" : ".",
+  "docs/README.md",
+);
+
 const ownNode = join(root, ".node/bin/node");
 
 /** The pinned Node. Child processes run on it, and it is copied into node images. With npm, it is a dependency that runs this process. */

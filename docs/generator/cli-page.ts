@@ -5,6 +5,7 @@ import { bySubject, leavesOf } from "../../server/cli/help-overview.ts";
 import { helpTopics } from "../../server/cli/help-topics.ts";
 import { createProgram } from "../../server/cli/program.ts";
 import { fullName } from "../../server/cli/root-command.ts";
+import { manualIndex } from "../../server/paths.ts";
 import { codeBlock, page, table } from "./markdown.ts";
 
 /** Returns the command tree, detached from the terminal and the environment. */
@@ -108,7 +109,8 @@ function link(text: string, heading: string): string {
 export function helpOf(command: Command): string {
   let text = "";
   command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
-  return text;
+  // The reference and the manual pages must not depend on the location of the checkout.
+  return text.replace(manualIndex, "/usr/share/doc/provision/docs/README.md");
 }
 
 /** Reads a help text from the C source, so that generating the page needs no compiler. */

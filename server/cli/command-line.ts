@@ -1,18 +1,28 @@
-import { CommanderError } from "commander";
+import { type Command, CommanderError } from "commander";
 import { escapeControlsInLines } from "../../common/escape-controls.ts";
-import { commandOf, commandsNeeded, loadCommands } from "./command-table.ts";
+import { asksForOverview, commandOf, commandsNeeded, loadCommands } from "./command-table.ts";
 import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
-import { createRootCommand } from "./root-command.ts";
+import { createRootCommand, helpWidth } from "./root-command.ts";
 import type { CliContext } from "./run.ts";
 
 /** Loads the command that the arguments name, and runs it. @throws the command's error, for `printError` */
 export async function runCommandLine(words: readonly string[], context: CliContext): Promise<void> {
-  const needed = commandsNeeded(words);
-  const program =
-    needed === "all"
-      ? (await import("./program.ts")).createProgram(context)
-      : createRootCommand(context, await loadCommands(needed));
+  const program = await programFor(words, context);
   await program.parseAsync(words, { from: "user" });
+}
+
+async function programFor(words: readonly string[], context: CliContext): Promise<Command> {
+  if (asksForOverview(words)) {
+    const { overview } = await import("./help-overview.ts");
+    const program = createRootCommand(context, []);
+    program.helpInformation = () => overview(program, helpWidth(context.streams.stdout.columns));
+    program.command("help").action(() => program.outputHelp());
+    return program;
+  }
+  const needed = commandsNeeded(words);
+  return needed === "all"
+    ? (await import("./program.ts")).createProgram(context)
+    : createRootCommand(context, await loadCommands(needed));
 }
 
 /** Prints the error with which a command line has failed, and returns the exit status. */

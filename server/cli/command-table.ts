@@ -206,6 +206,19 @@ export const commandNames: readonly string[] = [
   ...renamedCommands.keys(),
 ];
 
+/** The commands whose own module defines their subcommands. */
+const commandsWithVerbs: ReadonlySet<string> = new Set(["power", "rotate", "lab"]);
+
+/** Returns the commands under each heading without loading them. Several subcommands share one entry, such as `head ...`. */
+export function shortNamesBySubject(): [heading: string, names: string[]][] {
+  return Object.entries(commandTable).map(([heading, group]) => [
+    heading,
+    [...Map.groupBy(Object.keys(group), firstWord)].flatMap(([noun, names]) =>
+      names.length > 1 || commandsWithVerbs.has(noun) ? [`${noun} ...`] : names,
+    ),
+  ]);
+}
+
 function firstWord(name: string): string {
   return name.replace(/ .*/, "");
 }
@@ -246,6 +259,12 @@ function fromCommand(words: readonly string[]): readonly string[] {
 export function commandOf(words: readonly string[]): string | undefined {
   const [first, second] = fromCommand(words);
   return [...fullNames, ...commandNames].find((name) => name === `${first} ${second}` || name === first);
+}
+
+/** Returns true if a command line prints only the overview of the commands. */
+export function asksForOverview(words: readonly string[]): boolean {
+  const [first = "help", ...others] = fromCommand(words);
+  return others.length === 0 && ["help", "--help", "-h"].includes(first);
 }
 
 /** Returns the commands that must be loaded to run a command line, or "all" if it may print or search the whole command tree. */

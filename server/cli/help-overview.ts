@@ -1,4 +1,6 @@
 import { type Command, Help } from "commander";
+import { manualIndex } from "../paths.ts";
+import { shortNamesBySubject } from "./command-table.ts";
 import { argumentsOf, fullName } from "./root-command.ts";
 
 type Row = readonly [term: string, description: string];
@@ -14,11 +16,21 @@ const firstSteps: readonly Row[] = [
   ["why NODE", "explain why a node is not up"],
 ];
 
+/** The topics of `provision help`. Their texts are in help-topics.ts, which is slow to load. */
+export const topicSummaries = [
+  ["start", "the first steps in full, with and without hardware"],
+  ["commands", "every command with a summary, and former names"],
+  ["ranges", "how to select nodes, as in 'n[001-016]' or @compute"],
+  ["settings", "the network, disks, files and services of a node"],
+  ["options", "DHCP options"],
+  ["environment", "exit statuses and environment variables"],
+] as const;
+
 /** Returns `provision --help`. It must fit on two screens of 24 lines, so it lists commands only by name. */
-export function overview(program: Command, topics: readonly Row[], width: number): string {
-  const subjects = [...bySubject(program)].map(([heading, commands]): Row => [
+export function overview(program: Command, width: number): string {
+  const subjects = shortNamesBySubject().map(([heading, names]): Row => [
     heading.replace(/:$/, ""),
-    commands.map(shortName).join(", "),
+    names.join(", "),
   ]);
   const options = program.options.map(({ flags }) => flags).join(", ");
   return `${[
@@ -28,10 +40,14 @@ export function overview(program: Command, topics: readonly Row[], width: number
     section("Commands:", subjects, width),
     section(
       "More with provision help WORD:",
-      [["COMMAND", "its arguments, options and examples"], ...topics],
+      [["COMMAND", "its arguments, options and examples"], ...topicSummaries],
       width,
     ),
-    `Options: ${options}, -h, --help`,
+    [
+      `Options: ${options}, -h, --help`,
+      "Other programs: mexec (run a job), mpmake (parallel make), mon (watch the load)",
+      `Manual: ${manualIndex}`,
+    ].join("\n"),
   ].join("\n\n")}\n`;
 }
 
@@ -53,11 +69,6 @@ export function bySubject(program: Command): Map<string, Command[]> {
 /** Returns the commands at or below `command` that can be run. */
 export function leavesOf(command: Command): Command[] {
   return command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
-}
-
-function shortName(command: Command): string {
-  const [only = command, ...others] = command.commands;
-  return others.length === 0 ? nameOf(only) : `${command.name()} ...`;
 }
 
 function nameOf(command: Command): string {

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { settableOptionNames } from "../state/dhcp-options/option-text.ts";
 import { type Shape, settingsShape } from "../state/model/settings/shape.ts";
-import { commandList } from "./help-overview.ts";
+import { commandList, topicSummaries } from "./help-overview.ts";
 
 const rangesHelp = `Node ranges:
   Commands that act on several nodes take a range. The syntax follows ClusterShell:
@@ -131,13 +131,15 @@ Environment:
   NO_COLOR              disables color, like --color never
   PROVISION_DEBUG       set to 1 to print stack traces and debug logs`;
 
+const texts: Readonly<Record<(typeof topicSummaries)[number][0], (program: Command) => string>> = {
+  start: () => quickStartHelp,
+  commands: commandList,
+  ranges: () => rangesHelp,
+  settings: () => settingsHelp,
+  options: () => optionsHelp,
+  environment: () => environmentHelp,
+};
+
 /** Topics of `provision help` that are not commands. */
 export const helpTopics: ReadonlyMap<string, { summary: string; text: (program: Command) => string }> =
-  new Map([
-    ["start", { summary: "the first steps in full, with and without hardware", text: () => quickStartHelp }],
-    ["commands", { summary: "every command with a summary, and former names", text: commandList }],
-    ["ranges", { summary: "how to select nodes, as in 'n[001-016]' or @compute", text: () => rangesHelp }],
-    ["settings", { summary: "the network, disks, files and services of a node", text: () => settingsHelp }],
-    ["options", { summary: "DHCP options", text: () => optionsHelp }],
-    ["environment", { summary: "exit statuses and environment variables", text: () => environmentHelp }],
-  ]);
+  new Map(topicSummaries.map(([name, summary]) => [name, { summary, text: texts[name] }]));

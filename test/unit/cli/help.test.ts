@@ -157,7 +157,7 @@ describe("help", { concurrency: 2 }, () => {
       program.outputHelp();
       const lines = written().trimEnd().split("\n");
       assert.ok(lines.length <= 48, `${lines.length} lines`);
-      for (const line of lines) assert.ok(line.length <= columns, line);
+      for (const line of lines) assert.ok(line.length <= columns || line.startsWith("Manual: "), line);
       assert.equal(
         lines.find((line) => line.endsWith(":")),
         "First steps, as root:",
@@ -169,6 +169,14 @@ describe("help", { concurrency: 2 }, () => {
         assert.equal(words.includes(name), !renamedCommands.has(name), name);
     });
   }
+
+  it("provision --help marks the commands that have several subcommands", () => {
+    const { program } = commandLine();
+    assert.deepEqual(
+      program.helpInformation().match(/[\w-]+(?=\s+\.{3})/g),
+      program.commands.filter((command) => command.commands.length > 1).map((command) => command.name()),
+    );
+  });
 
   it("help commands lists every command that can be run", () => {
     const { program, written } = commandLine();

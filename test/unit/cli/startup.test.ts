@@ -1,7 +1,29 @@
 // This file needs its own process, because it observes which modules are loaded.
 import assert from "node:assert/strict";
 import { registerHooks } from "node:module";
+import { basename, join } from "node:path";
 import { test } from "node:test";
+
+// This test comes first, because the others load every command.
+test("the overview loads only one module more than --version", async () => {
+  const { provision } = await import("./in-process.ts");
+  await provision(["--version"]);
+  const loaded: string[] = [];
+  const hooks = registerHooks({
+    load: (url, context, next) => {
+      loaded.push(basename(url));
+      return next(url, context);
+    },
+  });
+  const help = await provision(["--help"]);
+  for (const words of [["-h"], ["help"], ["--color", "never", "help"]])
+    assert.deepEqual(await provision(words), { status: 0, stdout: help.stdout, stderr: "" });
+  assert.deepEqual(await provision([]), { status: 2, stdout: "", stderr: help.stdout });
+  hooks.deregister();
+  assert.deepEqual(loaded, ["help-overview.ts"]);
+  assert.match(help.stdout, /mexec .* mpmake .* mon /);
+  assert.ok(help.stdout.endsWith(`\nManual: ${join(import.meta.dirname, "../../../docs/README.md")}\n`));
+});
 
 test("the command line starts without loading the API server, its schemas or the use cases", async () => {
   const loaded: string[] = [];
