@@ -86,7 +86,7 @@ export async function writeDebianTree(tree: string, release: Release): Promise<v
     write(`usr/share/man/${path}.gz`, compress(page));
 
   const docs = "usr/share/doc/provision";
-  for (const file of globSync(["{README,ARCHITECTURE,CONTRIBUTING}.md", "docs/**/*.{md,png,svg}"], {
+  for (const file of globSync(["{README,ARCHITECTURE,CHANGELOG,CONTRIBUTING}.md", "docs/**/*.{md,png,svg}"], {
     cwd: installationRoot,
   }))
     copy(file, `${docs}/${file}`);

@@ -25,6 +25,12 @@ after(() => rmSync(directory, { recursive: true, force: true }));
 
 const asNobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
 
+async function checkManual(installed: Installed): Promise<void> {
+  const help = await runInstalled(installed, "provision", "--help");
+  const index = /^Manual: (.*)$/m.exec(help)?.[1] ?? assert.fail(help);
+  for (const file of [index, join(index, "../../CHANGELOG.md")]) assert.ok(existsSync(file), file);
+}
+
 /** Starts the installed head with its agent, and uses every command against it. */
 async function useWholeHead(installed: Installed, place: string): Promise<void> {
   await withRack({ clients: [] }, async (rack) => {
@@ -148,6 +154,8 @@ describe("the Debian package", () => {
       assert.equal(globSync(`man?/${name}.?.gz`, { cwd: pages }).length, 1, name);
   });
 
+  it("has the manual where the help says, with the changelog", () => checkManual(installed));
+
   it("has the licence of Node and of every bundled library", () => {
     const copyright = readFileSync(join(installed.bin, "../share/doc/provision/copyright"), "utf8");
     for (const name of ["node-linux-\\w+", "express", "zod", "yaml"])
@@ -176,4 +184,6 @@ describe("the npm package", () => {
   });
 
   it("runs a head and all commands", () => useWholeHead(installed, join(directory, "npm")));
+
+  it("has the manual where the help says, with the changelog", () => checkManual(installed));
 });
