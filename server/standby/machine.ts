@@ -242,6 +242,7 @@ export class MemberMachine {
 export function removeEtcdData(stateDirectory: string, keptSeatId?: string): void {
   const { directory } = memberFiles(stateDirectory);
   for (const name of listOrEmpty(directory)) {
-    if (/^etcd-[0-9a-f]+$/.test(name) && name !== `etcd-${keptSeatId}`) removeTreeSync(join(directory, name));
+    if (/^etcd-[0-9a-f]{16}$/.test(name) && name !== `etcd-${keptSeatId}`)
+      removeTreeSync(join(directory, name));
   }
 }

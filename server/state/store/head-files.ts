@@ -105,7 +105,7 @@ export const stateFiles: readonly StateFile[] = [
     role: "local",
   },
   { directory: "heads", name: /^membership\.json$/, proof: { text: /^\{\n {2}"format":/ }, role: "local" },
-  { directory: "heads", name: /^etcd-[0-9a-f]+$/, trees: /^member$/, role: "local" },
+  { directory: "heads", name: /^etcd-[0-9a-f]{16}$/, trees: /^member$/, role: "local" },
   {
     directory: "heads",
     name: /^(?:(?:mirror|(?:files|images)-sources)\.json|accept-missing-(?:files|images))$/,

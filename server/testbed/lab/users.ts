@@ -1,6 +1,5 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { removeTree } from "../../../common/remove-tree.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { isRunning } from "../../base/os/processes.ts";
@@ -8,6 +7,7 @@ import { inNamespace } from "../../state/host/namespace.ts";
 import type { NodeResponse } from "../../state/model/responses/nodes.ts";
 import { withMount } from "./accounts.ts";
 import type { ConnectHead, LabHead } from "./head.ts";
+import { checkNewHome, removeHome } from "./homes.ts";
 import { followActiveHead } from "./pair.ts";
 import { type LabPaths, labPaths, memberPaths } from "./paths.ts";
 import { type LabMachine, openState } from "./state.ts";
@@ -55,6 +55,7 @@ export async function labAddUser(name: string, user: string, context: Context): 
     throw new AppError("invalid", "invalid user name", { faults: [{ path: ["user"], message }] });
   }
   if (rowOf(paths, user) !== undefined) throw new AppError("conflict", `the lab already has a user ${user}`);
+  checkNewHome(paths, user);
   const behind = await change(paths, [addScript, "sh", user, `${paths.key}.pub`], context);
   return { user, uid: Number(rowOf(paths, user)?.[2]), home: `${paths.home}/${user}`, behind };
 }
@@ -67,7 +68,7 @@ export async function labRemoveUser(name: string, user: string, context: Context
   if (row?.[5] !== `/home/${user}`)
     throw new AppError("not-found", `the lab has no user ${user} with a home directory`);
   const behind = await change(paths, [removeScript, "sh", user], context);
-  await removeTree(`${paths.home}/${user}`);
+  await removeHome(paths, user);
   return { user, uid: Number(row[2]), home: `${paths.home}/${user}`, behind };
 }
 

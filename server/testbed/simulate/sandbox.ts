@@ -9,6 +9,7 @@ import {
 } from "node:fs";
 import path from "node:path";
 import { removeTreeSync } from "../../../common/remove-tree.ts";
+import { claim, hasRecord } from "../../base/os/ownership.ts";
 import type { Config } from "../../state/config/config.ts";
 import { parseConfig } from "../../state/config/load.ts";
 import { AppError } from "../../base/lib/errors.ts";
@@ -74,7 +75,7 @@ export async function createSandbox(options: SandboxOptions): Promise<Sandbox> {
   const { config, signal } = options;
   await removeRemains(config);
   const paths = pathsOf(process.pid, config);
-  mkdirSync(paths.directory, { mode: 0o700, recursive: true });
+  claim({ path: paths.directory, names: [], isExclusive: true });
   const { text, notes } = await prepareStore(options, paths);
   const configFile = path.join(paths.directory, "provision.yaml");
   writeFileSync(configFile, text);
@@ -210,7 +211,7 @@ async function remove(paths: Paths): Promise<void> {
     await endProcesses(await processesIn(namespace), patienceMs);
     await removeNamespace(namespace);
   }
-  removeTreeSync(paths.directory);
+  if (hasRecord(paths.directory)) removeTreeSync(paths.directory);
 }
 
 /** Removes sandboxes that were left behind by simulations that were killed. */

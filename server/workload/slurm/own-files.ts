@@ -21,11 +21,14 @@ export function checkOwnDirectories({ state, runtime, accounting }: SlurmLayout,
 }
 
 /** @throws AppError("conflict") if a new cluster would take over another one's queue, or one that `slurm disable` had to keep */
-export async function checkNewQueue({ state, queue }: SlurmLayout): Promise<void> {
+export async function checkNewQueue({ state, queue, localQueue }: SlurmLayout): Promise<void> {
   const area = stateArea(state);
   if (isClaimed(area) && !survey(area).foreign.includes(queue)) return;
   const names = await readdir(queue).catch(() => []);
-  refuseObstacles(names.filter((name) => name !== "lost+found").map((name) => join(queue, name)));
+  // In `slurmDirectory`, `slurm disable` leaves the site's own files, such as a JWT key.
+  const isInTheWay = (name: string): boolean =>
+    queue === localQueue ? name !== "lost+found" : queueFiles.test(name);
+  refuseObstacles(names.filter(isInTheWay).map((name) => join(queue, name)));
 }
 
 /** @throws AppError("conflict") if foreign files are in the way */

@@ -1,4 +1,4 @@
-import { randomUUID } from "node:crypto";
+import { hash, randomUUID } from "node:crypto";
 import { rmSync } from "node:fs";
 import { cp, readFile, rename, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -79,7 +79,8 @@ async function moveToExternal({ path, localPath, own }: Place, expected: string 
   }
   if ((await exists(path)) || !(await exists(localPath))) return;
   if (expected !== undefined && (await idOf(localPath)) !== expected) return;
-  const draft = `${path}.new`;
+  // No administrator would choose this name, and the next attempt finds it again.
+  const draft = join(dirname(path), `.provision-${hash("sha256", path).slice(0, 16)}`);
   await removeTree(draft);
   await cp(localPath, draft, { recursive: true });
   await run(["sync", "-f", draft]);

@@ -31,7 +31,11 @@ export async function removeLeftovers(directory: string): Promise<void> {
 export async function removeStaleMemoryDirectories(): Promise<void> {
   for (const name of listOrEmpty(memoryDirectory).filter((each) => each.startsWith(memoryPrefix))) {
     const path = join(memoryDirectory, name);
-    const isOwn = lstatSync(path, { throwIfNoEntry: false })?.uid === process.geteuid?.();
+    const status = lstatSync(path, { throwIfNoEntry: false });
+    const isOwn =
+      status?.isDirectory() === true &&
+      status.uid === process.geteuid?.() &&
+      listOrEmpty(path).every((each) => unfinishedBackup.test(each));
     if (isOwn && isStale(path)) await removeTree(path);
   }
 }
