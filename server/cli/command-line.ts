@@ -1,6 +1,12 @@
 import { type Command, CommanderError } from "commander";
 import { escapeControlsInLines } from "../../common/escape-controls.ts";
-import { asksForOverview, commandOf, commandsNeeded, loadCommands } from "./command-table.ts";
+import {
+  asksForOverview,
+  commandOf,
+  commandsNeeded,
+  loadCommands,
+  shortNamesBySubject,
+} from "./command-table.ts";
 import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
 import { createRootCommand, helpWidth } from "./root-command.ts";
 import type { CliContext } from "./run.ts";
@@ -15,7 +21,8 @@ async function programFor(words: readonly string[], context: CliContext): Promis
   if (asksForOverview(words)) {
     const { overview } = await import("./help-overview.ts");
     const program = createRootCommand(context, []);
-    program.helpInformation = () => overview(program, helpWidth(context.streams.stdout.columns));
+    program.helpInformation = () =>
+      overview(program, shortNamesBySubject(), helpWidth(context.streams.stdout.columns));
     program.command("help").action(() => program.outputHelp());
     return program;
   }

@@ -1,6 +1,5 @@
 import { type Command, Help } from "commander";
 import { manualIndex } from "../paths.ts";
-import { shortNamesBySubject } from "./command-table.ts";
 import { argumentsOf, fullName } from "./root-command.ts";
 
 type Row = readonly [term: string, description: string];
@@ -27,11 +26,12 @@ export const topicSummaries = [
 ] as const;
 
 /** Returns `provision --help`. It must fit on two screens of 24 lines, so it lists commands only by name. */
-export function overview(program: Command, width: number): string {
-  const subjects = shortNamesBySubject().map(([heading, names]): Row => [
-    heading.replace(/:$/, ""),
-    names.join(", "),
-  ]);
+export function overview(
+  program: Command,
+  commands: readonly [heading: string, names: string[]][],
+  width: number,
+): string {
+  const subjects = commands.map(([heading, names]): Row => [heading.replace(/:$/, ""), names.join(", ")]);
   const options = program.options.map(({ flags }) => flags).join(", ");
   return `${[
     `Usage: provision ${program.usage()}`,

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { commandNames, loadCommands } from "./command-table.ts";
+import { commandNames, loadCommands, shortNamesBySubject } from "./command-table.ts";
 import { overview } from "./help-overview.ts";
 import { createRootCommand, helpWidth } from "./root-command.ts";
 import type { CliContext } from "./run.ts";
@@ -9,6 +9,7 @@ const allCommands = await loadCommands(commandNames);
 /** Builds the whole command tree, for help, completion and documentation. Add a new command to command-table.ts. */
 export function createProgram(context: CliContext): Command {
   const program = createRootCommand(context, allCommands);
-  program.helpInformation = () => overview(program, helpWidth(context.streams.stdout.columns));
+  program.helpInformation = () =>
+    overview(program, shortNamesBySubject(), helpWidth(context.streams.stdout.columns));
   return program;
 }
