@@ -45,7 +45,12 @@ export function dateError(chain: Chain, file: string, nowMs: number): string | u
 
 /** Detects a file that ends after its first certificate. Such a file is well-formed, so only the served chain shows that more is needed. */
 export function missingIssuerError(chain: Chain, file: string, served: Chain): string | undefined {
-  if (chain.length > 1 || chain.every(isRoot) || served.slice(1).every(isRoot)) return undefined;
+  const [own] = chain;
+  const intermediates = served.slice(1).filter((each) => !isRoot(each));
+  if (own === undefined || chain.length > 1 || isRoot(own) || intermediates.length === 0) return undefined;
+  // An unknown issuer may be a private root. Public authorities alternate between intermediates, and name a URL for each.
+  const isKnown = intermediates.some(({ subject }) => subject === own.issuer);
+  if (!isKnown && own.infoAccess?.includes("CA Issuers") !== true) return undefined;
   return `${file} has no intermediate certificate, unlike the chain in use; append the issuer's certificate`;
 }
 

@@ -113,3 +113,12 @@ test("a certificate that expires soon is reported, but a series of short-lived o
     assert.deepEqual([(await load(pem)).severity, (await load(pem)).severity], [severity, severity]);
   }
 });
+
+test("a certificate that a private root has signed replaces a chain with an intermediate certificate", async (t) => {
+  const { load, issue } = await site(t);
+  issue("root", -9, 900);
+  issue("issuer", -9, 900, "root");
+  await load(issue("valid", -1, 90, "issuer"));
+  const direct = issue("direct", -1, 90, "root");
+  assert.equal((await load(direct.slice(0, direct.lastIndexOf("-----BEGIN")))).served, "CN=direct");
+});
