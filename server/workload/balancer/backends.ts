@@ -39,6 +39,7 @@ export function weighBackends(backends: readonly Backend[]): WeightedBackend[] {
 
 /** A server is also unchecked just after a reload, with the weight that it had. */
 export function isAdmitted(status: ServerStatus | undefined): boolean {
+  if (status?.wasDown === true) return false;
   return status?.health === "up" || (status?.health === "unchecked" && status.weight > 0);
 }
 
@@ -131,6 +132,7 @@ function stateOf({ drain, isUnready, status, weight }: WeightedBackend, connecti
   if (status === undefined) return "unknown";
   if (drain !== undefined) return connections > 0 || status.weight > 0 ? "draining" : "drained";
   if (status.health === "down") return "down";
+  if (status.wasDown === true) return "unknown";
   if (status.health !== "up" || isUnready) return "starting";
   if (status.weight > 0) return "up";
   return weight === 0 ? "busy" : "starting";

@@ -25,7 +25,7 @@ import {
 } from "./haproxy-process.ts";
 import type { HeadPorts } from "./ports.ts";
 import { Listeners } from "./listeners.ts";
-import { RuntimeApi, type ServerStatus } from "./runtime-api.ts";
+import { failedLastCheck, RuntimeApi, type ServerStatus } from "./runtime-api.ts";
 
 export type HaproxyDeps = {
   config: HeadPorts & Pick<Config, "stateDirectory" | "isMember">;
@@ -65,6 +65,7 @@ export class Haproxy {
   #problems: ReadonlyMap<string, string> = new Map();
   #certificateProblems: ReadonlyMap<string, string> = new Map();
   #loaded: { worker: number; config: LoadedConfig } | undefined;
+  #last: Observation | undefined;
   #reviewed: { services: readonly HttpService[]; untilMs: number } | undefined;
 
   constructor(deps: HaproxyDeps) {
@@ -132,14 +133,21 @@ export class Haproxy {
     const { worker, oldWorkers } = await this.api.workers();
     if (this.#loaded?.worker !== worker)
       this.#loaded = { worker, config: await this.api.loadedConfig(worker) };
-    const servers = await this.api.servers(worker);
-    // An old worker may exit at any moment.
-    const old = await Promise.all(
-      oldWorkers.map(async (pid) =>
-        (await this.api.servers(pid).catch(() => [])).map((server) => ({ ...server, worker: pid })),
-      ),
-    );
-    return { master, worker, config: this.#loaded.config, servers, oldServers: old.flat() };
+    const servers = withEarlierFailures(await this.api.servers(worker), this.#last?.servers ?? []);
+    const oldServers: Observation["oldServers"][] = [];
+    // The master accepts only ten clients at a time, so the workers are read one by one.
+    for (const pid of oldWorkers) {
+      const found = await this.api.servers(pid).catch(() => this.#lastServersOf(pid));
+      oldServers.push(found.map((server) => ({ ...server, worker: pid })));
+    }
+    this.#last = { master, worker, config: this.#loaded.config, servers, oldServers: oldServers.flat() };
+    return this.#last;
+  }
+
+  /** An old worker that does not respond may still have its connections. If it has exited, the next round no longer lists it. */
+  #lastServersOf(pid: number): readonly ServerStatus[] {
+    if (this.#last?.worker === pid) return this.#last.servers;
+    return this.#last?.oldServers.filter(({ worker }) => worker === pid) ?? [];
   }
 
   /**
@@ -214,6 +222,19 @@ export class Haproxy {
     }
     this.#problems = problems;
   }
+}
+
+/** A new worker takes every server to be up until its first check, which can last seven seconds. */
+function withEarlierFailures(
+  servers: readonly ServerStatus[],
+  earlier: readonly ServerStatus[],
+): ServerStatus[] {
+  const failed = new Set(earlier.filter(failedLastCheck).map(({ service, name }) => `${service}/${name}`));
+  return servers.map((server) =>
+    server.health === "unchecked" && failed.has(`${server.service}/${server.name}`)
+      ? { ...server, wasDown: true }
+      : server,
+  );
 }
 
 function configOf(listeners: readonly Listener[], serversOf: ServiceConfig["serversOf"]): ServiceConfig {

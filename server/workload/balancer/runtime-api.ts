@@ -16,6 +16,8 @@ export type ServerStatus = {
   name: string;
   /** `unchecked`: no health check has finished yet. `disabled`: in maintenance, as it is just after being added. */
   health: "up" | "down" | "unchecked" | "disabled";
+  /** Set for an unchecked server that was down in the previous worker. */
+  wasDown?: true;
   /** The result of the last health check. */
   checkResult: string;
   weight: number;
@@ -27,6 +29,10 @@ export type ServerStatus = {
   /** The server's copy in the service's `leastconn` proxy. */
   leastconn?: ServerStatus;
 };
+
+export function failedLastCheck(status: ServerStatus | undefined): boolean {
+  return status?.health === "down" || status?.wasDown === true;
+}
 
 /** This many commands fit in HAProxy's buffer of 16 KiB. */
 const commandsPerLine = 100;

@@ -2,7 +2,7 @@ import { type HttpService, parseListen } from "../../state/model/http-service.ts
 import type { CertificateStatus, ServiceResponse } from "../../state/model/responses/services.ts";
 import { describeBackend, type WeightedBackend } from "./backends.ts";
 import { nodeIdOfServer } from "./haproxy-config.ts";
-import type { ServerStatus } from "./runtime-api.ts";
+import { failedLastCheck, type ServerStatus } from "./runtime-api.ts";
 import type { Observation } from "./haproxy.ts";
 
 /** Adds up a figure over the servers of each node, by node ID. */
@@ -59,7 +59,7 @@ function stateOf(
   problem: string | undefined,
 ): ServiceResponse["state"] {
   const inService = backends.filter(({ drain, status }) => drain === undefined && status !== undefined);
-  const isDown = ({ status }: WeightedBackend): boolean => status?.health === "down";
+  const isDown = ({ status }: WeightedBackend): boolean => failedLastCheck(status);
   if (inService.every((backend) => isDown(backend) || backend.isUnready)) return "down";
   return problem !== undefined || inService.some(isDown) ? "degraded" : "up";
 }
