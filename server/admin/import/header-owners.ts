@@ -36,7 +36,9 @@ const owners: readonly (readonly [NamedOwner, RegExp])[] = [
   ["device", anyOf("chassis|enclosure|cmc|cmm|kvm|console|terminal|ups|patch|panel")],
   [
     "fabric",
-    anyOf("ib|infiniband|ipoib|opa|omni ?path|hsn|hca|[fehn]dr|roce|slingshot|rdma|old|previous|wi ?fi|wlan"),
+    anyOf(
+      "ib|infiniband|ipoib|opa|omni ?path|hsn|hca|[fehn]dr|roce|slingshot|rdma|old|previous|wi ?fi|wlan|tailscale|wireguard",
+    ),
   ],
   ["boot", /\b(?:i?pxe|(?:net)?boot|admin|provision|primary)/],
   [
@@ -52,10 +54,13 @@ const owners: readonly (readonly [NamedOwner, RegExp])[] = [
 
 /** These words name the node only if the header has no unknown word, because "NTP Server" is another machine. */
 const nodeWords =
-  /^(?:(?:host|node|server|system|machine|computer?|device|client|blade|sled|os|hypervisor|main|first|second(?:ary)?|internal|private|local|cluster|prod(?:uction)?|prov|install|deploy(?:ment)?|in ?band|net(?:work)?|ssh|wired|ether(?:net)?|nics?|lan|port|interface|adapter|card|embedded|integrated|slot|aoc|[a-d]\b) ?)+$/;
+  /^(?:(?:host|node|server|system|machine|computer?|device|client|blade|sled|os|linux|ubuntu|debian|ansible|vm|worker|(?:mother|main)board|hypervisor|main|first|second(?:ary)?|internal|private|local|cluster|prod(?:uction)?|prov|install|deploy(?:ment)?|in ?band|net(?:work)?|ssh|wired|ether(?:net)?|nics?|lan|port|interface|adapter|card|embedded|integrated|slot|aoc|[a-d]\b) ?)+$/;
 
 const valueWords =
-  /(?:mac|ip|hw)(?:s|v4|id|add?r(?:ess?)?e?s?)?(?![a-z])|\b(?:add?r(?:ess?)?e?s?|direccion|indirizzo|endereco|ethernet(?= ?addr)|hardware|physical|fixed|static|dhcp|assigned|reserved|current|new|cidr|number|id|of|v4)(?![a-z])/g;
+  /(?:mac|ip|hw)(?:s|v4|id|add?r(?:ess?)?e?s?)?(?![a-z])|\b(?:add?r(?:ess?)?e?s?|adresa|osoite|direccion|indirizzo|endereco|ethernet(?= ?addr)|hardware|physical|fixed|static|dhcp|assigned|reserved|reservation|planned|required|optional|xx|current|new|cidr|number|id|of|v4)(?![a-z])/g;
+
+/** Matches "address" in the scripts that `wordsOf` drops. Any other word in them may name an owner. */
+const nonLatinAddress = /地址|位址|アドレス|주소|адреса?|διεύθυνση/giu;
 
 const joinedBmcWord = new RegExp(
   `(?<=^|[^a-z]|ip|mac|addr|address|port|switch|host|node|server)(?:${bmcWords})(?=$|[^a-z]|ip|mac|addr|host|name|user|login|pass|pw|port|switch|url)`,
@@ -102,5 +107,7 @@ export function ownerIn(text: string): NamedOwner {
   if (isBmcName(words) || bmcPhrases.test(words)) return "bmc";
   const [owner] = owners.find(([, pattern]) => pattern.test(readings)) ?? [];
   const letters = qualifier.replaceAll(/ ?\d+(?:st|nd|rd|th)?/g, "").trim();
+  const translated = header.normalize("NFKC").replaceAll(nonLatinAddress, "");
+  if (/(?!\p{Script=Latin})\p{L}/u.test(translated)) return owner ?? "unknown";
   return owner ?? (letters === "" ? "none" : nodeWords.test(letters) ? "node" : "unknown");
 }

@@ -1,6 +1,7 @@
 import { type Draft, splitWords } from "./draft.ts";
 import type { ColumnField } from "./formats.ts";
 import { isXcatPattern, xcatValue } from "./name-patterns.ts";
+import { nodeOfBmc } from "./node-names.ts";
 import { irrelevant, lost, type Reason, reasons } from "./report.ts";
 import { filledCells, holdsData, type Row, type Table } from "./table-cells.ts";
 
@@ -72,11 +73,14 @@ function nodesOf(dumps: readonly Dump[]): Map<string, string[]> {
   const nodes = new Map<string, string[]>();
   for (const { rows } of dumps.filter(isNodelist))
     for (const { cells } of rows) nodes.set(cells[0] ?? "", splitWords(cells[1]?.replaceAll(",", " ") ?? ""));
-  if (dumps.some(isNodelist)) return nodes;
+  const hasNodelist = dumps.some(isNodelist);
   for (const { line, cells } of dumps.flatMap(({ rows }) => rows)) {
     const [name = "", ...values] = cells;
     const isNode = !values.some(isXcatPattern) && (holdsData({ line, cells }) || /\d$/.test(name));
-    if (isNode && name !== "all") nodes.set(name, ["all"]);
+    if (!isNode || name === "all" || nodes.has(name)) continue;
+    // A row such as `cn01-bmc` is later merged into its node, so `nodelist` need not have it.
+    if (!hasNodelist) nodes.set(name, ["all"]);
+    else if (nodes.has(nodeOfBmc(name)?.label ?? name)) nodes.set(name, []);
   }
   return nodes;
 }

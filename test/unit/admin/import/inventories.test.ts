@@ -176,6 +176,15 @@ describe("xCAT's tables", () => {
   const nodelist = '#node,groups,status,comments,disable\n"cn01","compute,all",,,\n"cn02","compute,all",,,\n';
   const hosts = (ip: string): string => `#node,ip,hostnames,comments,disable\n"compute","${ip}",,,\n`;
 
+  it("takes the address of a BMC from hosts, although nodelist has only its node", () => {
+    const bmcs = '#node,ip,hostnames,comments,disable\n"cn01-bmc","10.0.9.1",,,\n"cn09-bmc","10.0.9.9",,,\n';
+    const { nodes } = importTexts([nodelist, bmcs]).description;
+    assert.deepEqual(
+      nodes.map(({ settings }) => settings?.bmc?.address),
+      ["10.0.9.1", undefined],
+    );
+  });
+
   it("give a group's values to its nodes, and evaluate patterns", () => {
     const networks = '#netname,net,mask,comments,disable\n"lan","10.0.1.0","255.255.255.0",,\n';
     for (const pattern of [
