@@ -46,6 +46,8 @@ export class SlurmDrains {
   #keptOut = new Map<string, string>();
   /** True with ReturnToService=2, where Slurm lifts every DOWN as soon as the node responds. */
   #liftsDown = true;
+  /** True with ReturnToService=1, where Slurm does so only if the node was silent. */
+  #liftsSilence = false;
   #idleUntilMs = -Infinity;
   /** The unhealthy nodes and their reasons at the last call. A change ends the idle time. */
   #unhealthy = "";
@@ -64,6 +66,7 @@ export class SlurmDrains {
   /** Sets the controller's ReturnToService. Slurm's default is 0. */
   useReturnToService(value: string | undefined): void {
     this.#liftsDown = value === "2";
+    this.#liftsSilence = value === "1";
   }
 
   /** Returns the number of jobs on a node that drains, or undefined if Slurm has not confirmed the drain yet. */
@@ -167,7 +170,7 @@ export class SlurmDrains {
     // A reboot is over for Provision's rules as soon as the next boot starts, but slurmd is not running then.
     // A node that power saving has switched off comes up only after its release.
     if (!this.#isReleasable(node) || !(isUp || shown.flags.includes("powered_down"))) return [];
-    // Here Provision drains no node that is down, so Slurm has set this state during the drain, as it does in a slow reboot.
+    // Here Provision drains no node that would stay down, so this state was temporary or began during the drain, as in a slow reboot.
     const wentDown = !this.#liftsDown && holder === "provision" && shown.flags.includes("down");
     if (
       wentDown &&
@@ -193,7 +196,11 @@ export class SlurmDrains {
   }
 
   /** Returns true if Slurm can give the node a job, now or as soon as it responds. */
-  #isOpen({ shown, holder }: Observed): boolean {
+  #isOpen({ shown, holder, rules }: Observed): boolean {
+    const endsByItself =
+      shown.flags.includes("reboot_issued") || (this.#liftsSilence && shown.reason === silenceReason);
+    // The release also lifts DOWN, so only an administrator's `drain` takes over such a node.
+    if (holder === "outage" && endsByItself && rules.drained !== undefined) return true;
     return (
       holder === undefined || (this.#liftsDown && !isDrained(shown) && !shown.flags.includes("reboot_issued"))
     );

@@ -240,16 +240,17 @@ for (const controller of controllers) {
     }
   });
 
-  it(`leaves it to Slurm whether a node returns that was silent before the drain, in ${where}`, async () => {
+  it(`drains and releases a silent node only if Slurm would return it, in ${where}`, async () => {
     for (const staleReason of ["none", ours, "repaired fan"]) {
       const slurm = slurmWith({ n1: `idle|${staleReason}` }, "", controller);
       slurm.states.timeOut("n1");
       await slurm.restart({ drained: drain }, false);
+      const returns = returnToService === "2" || (returnToService === "1" && staleReason === "none");
       slurm.states.boot("n1", returnToService);
-      assert.match(slurm.nodes["n1"] ?? "", /^(?:down|idle\+drain)\|/);
+      assert.match(slurm.nodes["n1"] ?? "", returns ? /\+drain\|/ : /^down\|/);
       await slurm.restart();
-      assert.match(slurm.nodes["n1"] ?? "", returnToService === "2" ? /^idle\|/ : /^down\|/);
-      assert.equal(slurm.drains.holdOn("n1") === undefined, returnToService === "2");
+      assert.match(slurm.nodes["n1"] ?? "", returns ? /^idle\|/ : /^down\|/);
+      assert.equal(slurm.drains.holdOn("n1") === undefined, returns);
     }
   });
 
@@ -318,4 +319,12 @@ it("keeps its own controller from returning a running node that an administrator
     slurmWith({ n1: "down|bad memory" }, "", { isExternal }).restart();
   assert.deepEqual(await commands(false), ["scontrol update NodeName=n1 State=DRAIN Reason=bad memory"]);
   assert.deepEqual(await commands(true), []);
+});
+
+it("drains a node that is down for Slurm's own reboot, because it would return to service", async () => {
+  for (const controller of controllers) {
+    const slurm = slurmWith({ n1: "down+reboot_issued|reboot requested : reboot issued" }, "", controller);
+    await slurm.restart({ drained: drain }, false);
+    assert.equal(slurm.nodes["n1"], `down+reboot_issued+drain|${ours}`);
+  }
 });
