@@ -147,6 +147,9 @@ test("lab down names a mount, removes the rest of the lab, and keeps what others
       ],
     );
   }
+  writeTree(top, { "lab/home/ada/file": "" });
+  await removeLab(paths, [at("lab/home")]);
+  assert.ok(existsSync(at("lab/home/ada/file")));
   assert.deepEqual(await removeLab(paths), { wasFound: true, foreign: [at("lab/notes")] });
   symlinkSync("project", at("link"));
   await assert.rejects(removeLab({ ...paths, exported: at("link") }), /link\/home/);

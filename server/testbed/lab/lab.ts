@@ -1,4 +1,4 @@
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
@@ -89,6 +89,8 @@ export async function labUp(options: LabUpOptions, context: LabContext): Promise
     await options.buildImages();
   }
   checkLab(needs, readLabHost(context.searchPath));
+  // The users' files of an earlier lab outlast a reboot of this machine, and only `lab down` may delete them.
+  const earlier = [paths.home, paths.shared].filter((each) => existsSync(each));
   claim(paths);
   try {
     return await makeLab(paths, options, machines, context);
@@ -97,7 +99,7 @@ export async function labUp(options: LabUpOptions, context: LabContext): Promise
     // seen a moment before our own handler runs.
     await sleep(interruptMs);
     if (context.signal.aborted || !options.keep)
-      await removeLab(paths).catch((left: unknown) => context.say(messageOf(left)));
+      await removeLab(paths, earlier).catch((left: unknown) => context.say(messageOf(left)));
     context.signal.throwIfAborted();
     throw error;
   }

@@ -26,11 +26,12 @@ export type LabRemoval = { wasFound: boolean; foreign: string[] };
 
 /**
  * Ends and removes all that a lab consists of, from whatever is found: the namespace with every process in it, the
- * processes that the state names, the directories. Works after a crash at any moment, and twice.
+ * processes that the state names, the directories that are not `kept`. Works after a crash at any moment, and twice.
  * @throws AppError if a mount or a link is in the way; everything else has been removed then
  */
-export async function removeLab(paths: LabPaths): Promise<LabRemoval> {
-  const directories = [...ownNames.map((name) => join(paths.exported, name)), paths.directory];
+export async function removeLab(paths: LabPaths, kept: readonly string[] = []): Promise<LabRemoval> {
+  const all = [...ownNames.map((name) => join(paths.exported, name)), paths.directory];
+  const directories = all.filter((each) => !kept.includes(each));
   const members = [
     ...labMembers.map((name) => memberPaths(paths, name).namespace),
     ...Array.from({ length: maxMachines }, (_, index) => bmcNamespace(paths, index + 1)),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createLabReport, describeLab } from "../../../server/cli/commands/lab/lab-report.ts";
-import type { Terminal } from "../../../server/cli/output/terminal.ts";
+import { createTerminal, type Terminal } from "../../../server/cli/output/terminal.ts";
 import { portName } from "../../../server/testbed/lab/hardware.ts";
 import { buildHardware } from "../../../server/testbed/lab/wanted-hardware.ts";
 import { cabinetHardware } from "../../support/lab-hardware.ts";
@@ -50,14 +50,14 @@ function statusOf(...nodes: LabNode[]): LabStatus {
 
 const plain = (_: string, text: string): string => text;
 
-function terminal(live: boolean): { terminal: Terminal; written: string[] } {
+function terminal(): { terminal: Terminal; written: string[] } {
   const written: string[] = [];
   return {
     written,
     terminal: {
       out: () => assert.fail("standard output is for the answer"),
       err: (text) => void written.push(text),
-      progress: live ? { show: (text) => void written.push(text), width: 80 } : undefined,
+      progress: undefined,
       columns: undefined,
       interactive: live,
       paint: plain,
@@ -67,7 +67,7 @@ function terminal(live: boolean): { terminal: Terminal; written: string[] } {
 
 describe("lab status", () => {
   it("tells how the lab runs, and the seconds of each machine's steps", () => {
-    const text = describeLab(statusOf(booting, up, off), terminal(false).terminal);
+    const text = describeLab(statusOf(booting, up, off), terminal().terminal);
     assert.match(text, /^head running, namespace provision-lab, .* accelerator TCG \(no \/dev\/kvm\)\n/);
     assert.match(
       text,
@@ -80,7 +80,7 @@ describe("lab status", () => {
   it("tells the hardware of machines that have more than one port, and what is cut or pulled", () => {
     const { ports, disks } = buildHardware(cabinetHardware(), 1);
     const named = ports.map((port, at) => ({ ...port, name: portName(port), cut: at === 1 }));
-    const text = describeLab(statusOf({ ...booting, ports: named, disks }), terminal(false).terminal);
+    const text = describeLab(statusOf({ ...booting, ports: named, disks }), terminal().terminal);
     assert.match(
       text,
       /^n001: onboard 2×e1000, znyx 4×tulip, 3 disks of 18 GB, .*, onboard\/2 disconnected$/m,
@@ -90,7 +90,7 @@ describe("lab status", () => {
 
 describe("what lab up shows", () => {
   it("without a terminal: a line for each change", () => {
-    const { terminal: plainTerminal, written } = terminal(false);
+    const { terminal: plainTerminal, written } = terminal();
     const report = createLabReport(plainTerminal);
     report.say("the head serves");
     report.progress(statusOf(booting), 9000);
@@ -99,13 +99,14 @@ describe("what lab up shows", () => {
     assert.deepEqual(written, ["the head serves", "   9 s  n001 (bios)  kernel", "  75 s  n001 (bios)  up"]);
   });
   it("on a terminal: a table in its place", () => {
-    const { terminal: liveTerminal, written } = terminal(true);
-    const report = createLabReport(liveTerminal);
+    const written: string[] = [];
+    const tty = { isTTY: true, columns: 120, write: (text: string) => written.push(text) };
+    const report = createLabReport(createTerminal({ stdin: tty, stdout: tty, stderr: tty }, "never", false));
     report.progress(statusOf(booting, up), 9400);
     report.progress(statusOf(up, up), 75_000);
     assert.equal(written.length, 2);
-    assert.match(written[0] ?? "", /^NODE .*\nn001 .*\nn002 .*\n1 of 2 up after 9\.0 s$/);
-    assert.ok(written[1]?.startsWith("\u001B[4A\u001B[J"), "over the four lines of the first");
+    assert.match(written[0] ?? "", /NODE .*\nn001 .*\nn002 .*\n1 of 2 up after 9\.0 s\n$/);
+    assert.ok(written[1]?.startsWith("\r\u001B[4A\u001B[J"), "over the four lines of the first");
   });
 });
 

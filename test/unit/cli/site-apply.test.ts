@@ -3,6 +3,7 @@ import { appendFileSync, chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { readKnownSecrets } from "../../../server/admin/bug-report/known-secrets.ts";
+import type { Directory } from "../../../server/state/model/directory.ts";
 import { formatError } from "../../../server/base/lib/errors.ts";
 import { readSite } from "../../../server/cli/site-directory.ts";
 import { loadConfig } from "../../../server/state/config/load.ts";
@@ -123,7 +124,8 @@ test("each fault is reported with its file and line, and nothing changes", async
     );
     const { faults } = await withCore(({ useCases: { sitePlanner }, directory }) => {
       const proposal = sitePlanner.propose({ entries, merge: false });
-      return sitePlanner.review(proposal, { ...directory, siteFiles: () => proposal.files });
+      const present: Directory = directory;
+      return sitePlanner.review(proposal, { ...present, siteFiles: () => proposal.files });
     });
     assert.match(faults.map(formatError).join(), fault);
   }

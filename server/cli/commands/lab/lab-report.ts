@@ -19,15 +19,14 @@ type Report = {
 export function createLabReport(terminal: Terminal): Report {
   const say = (line: string): void => terminal.err(line);
   if (terminal.progress === undefined) return { say, progress: plainProgress(terminal) };
-  let drawn = 0;
+  const { show } = terminal.progress;
   return {
     say,
     progress: (status, elapsedMs) => {
       const table = renderTable(liveColumns, status.nodes, terminal);
       const text = `${table}\n${terminal.paint("dim", waitingLine(status, elapsedMs))}`;
-      // Up to where the last table begins, and away with everything below.
-      terminal.err(drawn === 0 ? text : `\u001B[${drawn}A\u001B[J${text}`);
-      drawn = text.split("\n").length;
+      // The line feed lets later output start below the table.
+      show(`${text}\n`);
     },
   };
 }
