@@ -1,5 +1,5 @@
 import { readFileSync, realpathSync } from "node:fs";
-import { basename, join, relative } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
 import { exceedsLimit, limits } from "../base/lib/limits.ts";
 import { definitionFaults } from "../nodes/image/definition-faults.ts";
@@ -7,6 +7,7 @@ import { contentFault, contentUnavailable } from "../state/inventory/file/source
 import { bytesOf, itemOf, kindOf, type SiteEntry, storedNames } from "../state/model/site-files.ts";
 import { type Listed, listEntries, withContent } from "../state/site-files/listing.ts";
 import { PrivateFiles } from "./private-files.ts";
+import { withSlurmPrivacy } from "./slurm-privacy.ts";
 
 type Found = { entries: SiteEntry[]; faults: ValidationError[]; warnings: string[] };
 
@@ -33,7 +34,8 @@ export function readSiteEntries(directory: string, names: readonly string[] = st
       const entry = withContent(each);
       const fault = contentFault(path, bytesOf(entry));
       const isPrivate = each.file !== undefined && privateFiles.has(each.file.place, each.file.mode);
-      if (fault === undefined) found.entries.push({ ...entry, ...(isPrivate && { private: true }) });
+      if (fault === undefined)
+        found.entries.push(withSlurmPrivacy(entry, directory, isPrivate, found.warnings));
       else {
         const source = fault.line === undefined ? path : `${path}:${fault.line}`;
         const message = fault.message.replace(`${source} `, "");
@@ -90,8 +92,15 @@ function limitError(bytes: number, files: number): string | undefined {
     : undefined;
 }
 
-/** A relative path to a container image would lead nowhere from a stored definition. */
+/** A relative path to a container image, or to a key outside images.d, would lead nowhere from a stored definition. */
 function layoutError(definition: string): string | undefined {
   const text = orUndefined(() => readFileSync(definition, "utf8")) ?? "";
+  const directory = dirname(definition);
+  for (const [, key = ""] of text.matchAll(/^[^#\n]*\bkey["']?:[ \t]*["']?([^\s"',}/][^\s"',}]*)/gm)) {
+    const place = orUndefined(() =>
+      relative(realpathSync(dirname(directory)), realpathSync(join(directory, key))),
+    );
+    if (place?.startsWith("../") === true) return `its key ${key} is outside images.d`;
+  }
   return /^from:\s*["']?oci:[^/]/m.test(text) ? "its base is a local container image" : undefined;
 }

@@ -75,7 +75,7 @@ const settings: fc.Arbitrary<Settings> = fc
         fc.constantFrom("/etc/motd", "/etc/a b", "/root/.key", "/etc/x:y"),
         fc.record(
           { content: awkwardText, mode: fc.constantFrom("0644", "600"), secret: fc.boolean() },
-          { requiredKeys: ["content"] },
+          { requiredKeys: ["content", "secret"] },
         ),
         { noNullPrototype: true },
       ),

@@ -61,7 +61,10 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     }
   };
   const files = siteFilesOf(checkout.entries);
-  const fileFaults = [...checkout.faults, ...siteFileFaults(files, checkout.definitions)];
+  const fileFaults = [
+    ...checkout.faults,
+    ...siteFileFaults(files, [...description.groups, ...description.nodes], checkout.definitions),
+  ];
   report(fileFaults);
   const fileErrors = result.errors.length;
   // The cluster file reports each reference that could not be read a second time.

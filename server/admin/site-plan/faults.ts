@@ -3,6 +3,7 @@ import { exceedsLimit, limits } from "../../base/lib/limits.ts";
 import { atOnce, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import { compileTemplate, templateText } from "../../base/template/engine.ts";
 import { definitionFaults } from "../../nodes/image/definition-faults.ts";
+import { secretTemplateError } from "../../nodes/overlay/files/custom-files.ts";
 import { siteDialect } from "../../nodes/overlay/files/site-dialect.ts";
 import {
   bytesOf,
@@ -11,13 +12,19 @@ import {
   type SiteEntry,
   type SiteFiles,
 } from "../../state/model/site-files.ts";
+import type { Group } from "../../state/model/node.ts";
+import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
 import { pathFaults, unpackDefinitions } from "../../state/site-files/tree.ts";
 import { slurmFileFaults } from "../../workload/slurm/site-check.ts";
+import { templateUses } from "./shown-changes.ts";
+
+/** The nodes and groups of a site, whose files mark templates as secret. */
+type Owners = readonly Pick<Group, "settings">[];
 
 /** Returns the errors of a checkout that can be found without a head or an image. `checkedOut` is the place of its `images.d`. */
-export function siteFileFaults(files: SiteFiles, checkedOut: string): ValidationError[] {
+export function siteFileFaults(files: SiteFiles, owners: Owners, checkedOut: string): ValidationError[] {
   const faults = layoutFaults(files);
-  return faults.length > 0 ? faults : atOnce(contentFaults(files, checkedOut));
+  return faults.length > 0 ? faults : atOnce(contentFaults(files, owners, checkedOut));
 }
 
 /** Returns the errors in the paths and the total size. Nothing else may use files that have such errors. */
@@ -33,22 +40,29 @@ export function layoutFaults(files: SiteFiles): ValidationError[] {
   return pathFaults(files);
 }
 
-export function* contentFaults(files: SiteFiles, checkedOut?: string): Steps<ValidationError[]> {
+export function* contentFaults(
+  files: SiteFiles,
+  owners: Owners,
+  checkedOut?: string,
+): Steps<ValidationError[]> {
+  const uses = yield* templateUses([{ groups: () => owners, nodes: () => [] }], secretPathsOf(owners));
   const templates = [...files.values()].filter(({ path }) => kindOf(path) === "template");
   return [
-    ...(yield* mapInSteps(templates, templateFaults)).flat(),
+    ...(yield* mapInSteps(templates, (entry) => templateFaults(entry, uses.get(entry.path) === true))).flat(),
     ...slurmFileFaults(files),
     ...imageFaults(files, checkedOut),
   ];
 }
 
-function templateFaults(entry: SiteEntry): readonly ValidationError[] {
+function templateFaults(entry: SiteEntry, isSecret: boolean): readonly ValidationError[] {
   try {
     compileTemplate(templateText(bytesOf(entry), entry.path), entry.path, siteDialect);
     return [];
   } catch (error) {
-    if (error instanceof AppError) return error.faults;
-    throw error;
+    if (!(error instanceof AppError)) throw error;
+    return isSecret
+      ? error.faults.map((fault) => ({ ...fault, message: secretTemplateError }))
+      : error.faults;
   }
 }
 

@@ -11,8 +11,8 @@ import { isSecretEntry, shownChange, templateUses } from "./shown-changes.ts";
 type Versions<Value> = ReadonlyMap<string, Value | undefined>;
 
 /**
- * Returns the files that one change has changed. The diffs are computed from the undo data and not stored, so a file that is secret
- * by now is hidden too. @throws AppError("not-found")
+ * Returns the files that one change has changed. The diffs are computed from the undo data and not stored, so a file that became
+ * secret later is hidden too. @throws AppError("not-found")
  */
 export async function filesOfChange(
   number: number,
@@ -23,7 +23,8 @@ export async function filesOfChange(
   if (entry?.number !== number) throw new AppError("not-found", `change ${number} is not in the history`);
   const [own, later] = [await history.before(number - 1, number), await history.before(number)];
   const stored = new Map(directory.nodes().map((node) => [node.machineId, node]));
-  const groups = [...directory.groups(), ...own.groups.values(), ...later.groups.values()].filter(
+  const { owners, sitePaths } = await history.secretsAfter(number);
+  const groups = [...owners, ...directory.groups(), ...own.groups.values(), ...later.groups.values()].filter(
     (each) => each !== undefined,
   );
   const nodes = [...stored.values(), ...own.nodes.values(), ...later.nodes.values()].filter(
@@ -43,7 +44,7 @@ export async function filesOfChange(
     siteFiles: pairs(own.siteFiles, later.siteFiles, (path) => files.get(path)).map(
       ({ key: path, ...versions }) => {
         const [shown, now] = [shownChange({ path, ...versions }, uses), files.get(path)];
-        return now !== undefined && isSecretEntry(now, uses)
+        return sitePaths.has(path) || (now !== undefined && isSecretEntry(now, uses))
           ? { path, change: shown.change, hidden: "secret" }
           : shown;
       },

@@ -68,7 +68,7 @@ export function shownChange({ path, before, after }: EntryChange, uses: Template
 function textOf(entry: SiteEntry): string {
   if (entry.link !== undefined) return `link to ${entry.link}\n`;
   const text = bytesOf(entry).toString();
-  return kindOf(entry.path) === "slurm" ? withoutPasswords(text) : text;
+  return kindOf(entry.path) === "template" ? text : withoutPasswords(text);
 }
 
 /** Hides the values of keys such as JobCompPass and EnergyIPMIPassword, and the passwords in URLs. */

@@ -82,7 +82,10 @@ export class SitePlanner {
   async review({ files, requested, changes, warnings }: Proposal, proposed: Directory): Promise<SiteReview> {
     const { config, catalog, slurm: cluster } = this.#deps;
     const paths = changes.map(({ path }) => path);
-    const faults = paths.length === 0 ? [] : await inSlices(contentFaults(files));
+    const faults =
+      paths.length === 0
+        ? []
+        : await inSlices(contentFaults(files, [...proposed.groups(), ...proposed.nodes()]));
     const isSound = (kind: string): boolean => faults.every(({ source = "" }) => kindOf(source) !== kind);
     const ofSlurm = paths.filter((path) => kindOf(path) === "slurm");
     // An unchanged slurm.conf may have been applied before an image could check it.

@@ -18,7 +18,7 @@ import {
   withLiveUpdates,
 } from "../../state/inventory/plan-response.ts";
 import { laneWarnings } from "../../state/inventory/port-ranges.ts";
-import { secretChanges } from "../../state/inventory/secret-changes.ts";
+import { checkSecrets, secretChanges } from "../../state/inventory/secret-changes.ts";
 import { planTarget, type Target } from "../../state/inventory/target.ts";
 import { localBootWarnings } from "../../state/inventory/validate/local-boot.ts";
 import { sizeErrors } from "../../state/inventory/validate/size.ts";
@@ -30,6 +30,7 @@ import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
 import type { PlanRequest, RollbackRequest } from "../../state/model/requests.ts";
 import type { FileDiff, HistoryEntryResponse, PlanResponse } from "../../state/model/responses/changes.ts";
+import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
 import { filesOfChange } from "../site-plan/history-files.ts";
 import type { Proposal } from "../../state/site-files/proposal.ts";
@@ -37,7 +38,7 @@ import { siteError, type SitePlanner } from "../site-plan/site-planner.ts";
 import { historyWithoutFileContents, historyWithoutSecrets } from "./redaction.ts";
 
 /** `plan` is the hash of the plan to apply. Without it, the current plan is applied. */
-type ApplyOptions = Omit<RollbackRequest, "to">;
+type ApplyOptions = Omit<RollbackRequest, "to"> & { isRollback?: boolean };
 
 type Deps = {
   inventory: Inventory;
@@ -125,10 +126,13 @@ export class ClusterUseCases {
     { before, caller }: { before?: number | undefined; caller?: Caller } = {},
   ): Promise<HistoryEntryResponse[]> {
     const entries = await this.#history.list(limit, before);
-    const secretPaths = this.#inventory.secretPaths();
-    return caller === undefined || hasRole(caller, "admin")
-      ? mapInSlices(entries, (entry) => historyWithoutSecrets(entry, secretPaths))
-      : mapInSlices(entries, historyWithoutFileContents);
+    if (caller !== undefined && !hasRole(caller, "admin"))
+      return mapInSlices(entries, historyWithoutFileContents);
+    const oldest = entries.findLast(({ lines }) => lines.some((line) => line.includes(".content ")));
+    if (oldest === undefined) return entries;
+    const { owners } = await this.#history.secretsAfter(oldest.number);
+    const secretPaths = this.#inventory.secretPaths().union(secretPathsOf(owners));
+    return mapInSlices(entries, (entry) => historyWithoutSecrets(entry, secretPaths));
   }
 
   /** Returns the diffs of the files in one change. @throws AppError("not-found") */
@@ -142,7 +146,7 @@ export class ClusterUseCases {
       .exclusive(async (view) => {
         const stores = { directory: view.directory, history: this.#history };
         const desired = await describeFormer(to, this.#inventory.changeNumber, stores);
-        return this.#apply(desired, options, view, author);
+        return this.#apply(desired, { ...options, isRollback: true }, view, author);
       })
       .then((answer) => this.#withOutages(answer));
   }
@@ -232,6 +236,7 @@ export class ClusterUseCases {
     if (cached !== undefined) await this.#inventory.checkServers(target);
     checkPlan(answer, options);
     if (options.dryRun === true || isEmptyPlan(answer)) return answer;
+    checkSecrets(answer, target, { force: options.force === true, isRollback: options.isRollback === true });
     await this.#inventory.commit(target, linesOf(answer), author);
     if (answer.services !== undefined) await this.#frontend.sync();
     return { ...answer, applied: true, number: this.#inventory.changeNumber };

@@ -1,3 +1,4 @@
+import { AppError } from "../../base/lib/errors.ts";
 import { eachInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -31,6 +32,39 @@ export function* secretChanges(
   return found.size === 0 ? {} : { secrets: [...found.values()] };
 }
 
+/** Scripts confirm every plan, so a confirmation alone must not publish or drop a secret. @throws AppError("conflict") */
+export function checkSecrets(
+  { secrets = [] }: PlanResponse,
+  { directory }: Target,
+  { force, isRollback }: { force: boolean; isRollback: boolean },
+): void {
+  const refuse = (verb: string, found: readonly SecretChange[], hint: string): void => {
+    if (found.length === 0) return;
+    const paths = found.map(({ path }) => path).join(", ");
+    throw new AppError("conflict", `this change would ${verb} secrets: ${paths}`, { hint });
+  };
+  const published = secrets.filter(({ change }) => change === "published");
+  if (isRollback) {
+    if (!force) refuse("publish", published, "force the rollback if all users may read them");
+    return;
+  }
+  refuse("publish", published, "set secret to true, or to false if all users may read the file");
+  if (force) return;
+  // A node's secrets go with the node, but a group that is missing may only have been renamed.
+  const isOmitted = (path: string, name: string): boolean => {
+    const isGroup = name.startsWith("@");
+    const owner = isGroup ? directory.group(name.slice(1)) : directory.byName(name);
+    return owner === undefined ? isGroup : owner.settings?.files?.[path] === undefined;
+  };
+  refuse(
+    "remove",
+    secrets.filter(
+      ({ change, path, owners }) => change === "removed" && owners.some((name) => isOmitted(path, name)),
+    ),
+    "to keep a file, give it the entry {secret: true}; to remove it, set its entry to null or force the change",
+  );
+}
+
 function* noteLost(target: Target, paths: ReadonlySet<string>, note: Note): Steps<void> {
   const changes: { before?: Owner | undefined; after?: Owner; prefix?: string }[] = [
     ...target.savedGroups.map((group) => ({ ...group, prefix: "@" })),
@@ -56,7 +90,7 @@ function* noteLost(target: Target, paths: ReadonlySet<string>, note: Note): Step
   });
 }
 
-/** Notes the files that nodes would get without the field `secret`, although their path or their content is secret now. */
+/** Notes the files that nodes would get without the field `secret`, although their path, content or template is secret now. */
 function* notePublished(
   target: Target,
   stored: Directory,
@@ -64,23 +98,31 @@ function* notePublished(
   note: Note,
 ): Steps<void> {
   const contents = new Set<string | undefined>();
+  const templates = new Set<string | undefined>();
   const filesOf = (node: ClusterNode | undefined, directory: Directory) =>
     (node && effectiveSettings(node, directory).files) ?? {};
   yield* eachInSteps(stored.nodes(), (node) => {
     const files = filesOf(node, stored);
     for (const path of paths) {
-      const { secret, content } = files[path] ?? {};
+      const { secret, content, template } = files[path] ?? {};
+      if (secret === true && template !== undefined) templates.add(template);
       if (secret === true && content !== undefined) contents.add(copyKeyOf(content));
     }
   });
   contents.delete(undefined);
   yield* eachInSteps(target.directory.nodes(), (node) => {
     const [before, after] = [filesOf(stored.byId(node.id), stored), filesOf(node, target.directory)];
-    for (const path of target.secret) {
-      const [old, file] = [before[path], after[path]];
-      if (file === undefined || file.secret !== undefined || file.link !== undefined) continue;
+    for (const [path, file] of Object.entries(after)) {
+      const old = before[path];
+      const getsSecretTemplate = templates.has(file.template) && file.template !== old?.template;
+      if (!getsSecretTemplate && !target.secret.has(path)) continue;
+      if (file.secret !== undefined || file.link !== undefined) continue;
       const key = copyKeyOf(file.content ?? "");
-      if (old?.secret === true || (contents.has(key) && key !== copyKeyOf(old?.content ?? "")))
+      if (
+        getsSecretTemplate ||
+        old?.secret === true ||
+        (contents.has(key) && key !== copyKeyOf(old?.content ?? ""))
+      )
         note("published", path, node.name);
     }
   });

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import {
   itemOf,
+  keepsMode,
   type SiteEntry,
   type SiteFiles,
   siteFilesOf,
@@ -38,9 +39,15 @@ export function proposeFiles(
   const edits = editsOf(stored, wanted);
   const present = itemsOf(stored.values());
   const next = itemsOf(new Map([...stored, ...edits]).values().filter((entry) => entry !== undefined));
+  const privateEntries = [...stored.values()].filter((entry) => entry.private === true);
   proposal.requested = [...new Set(edits.keys().map(itemOf))].sort();
   for (const item of proposal.requested) {
-    const [before, given, own] = [present.get(item) ?? [], next.get(item) ?? [], ownItem(item)];
+    const [before, sent, own] = [present.get(item) ?? [], next.get(item) ?? [], ownItem(item)];
+    const inEffect = own && outranks(own, before) ? own.entries : before;
+    const given =
+      "former" in wanted
+        ? sent
+        : withKeptPrivacy(sent, inEffect.length > 0 ? inEffect : privateEntries, proposal.warnings);
     const overrides = own && overrideOf(own, before, given, "former" in wanted);
     const after = given.map(({ overrides: _former, ...entry }) => ({
       ...entry,
@@ -63,6 +70,25 @@ export function proposeFiles(
   }
   if (proposal.changes.length > 0) proposal.files = siteFilesOf([...next.values()].flat());
   return proposal;
+}
+
+/** Git does not record that a file is private, so a new clone must not publish it, even under another name. */
+function withKeptPrivacy(
+  entries: readonly StoredEntry[],
+  known: readonly SiteEntry[],
+  warnings: string[],
+): StoredEntry[] {
+  const secrets = known.filter((entry) => entry.private === true);
+  return entries.map((entry) => {
+    const { path, base64 = "" } = entry;
+    const wasPrivate = secrets.some(
+      (old) => old.path === path || (keepsMode(path) && base64 !== "" && old.base64 === base64),
+    );
+    if (entry.private === true || !wasPrivate) return entry;
+    if (keepsMode(path))
+      warnings.push(`${path} stays private; to let all users read it, first apply the site without it`);
+    return { ...entry, private: true };
+  });
 }
 
 function editsOf(stored: SiteFiles, wanted: WantedFiles): ReadonlyMap<string, StoredEntry | undefined> {

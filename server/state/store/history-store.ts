@@ -202,9 +202,7 @@ export class HistoryStore {
     const siteFiles = new Map<string, StoredEntry | undefined>();
     const learned = new Map<Serial, LearnedMachine>();
     for (const row of rows) {
-      const before = await inSlices(parseBefore(row.before)).catch((error: unknown) => {
-        throw this.#database.health.damaged("a change in the history is invalid", error);
-      });
+      const before = await this.#parse(row.before);
       // Rows are sorted newest first, so the oldest value wins for an object that changed several times.
       for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
       for (const [name, group] of before.groups) groups.set(name, group ?? undefined);
@@ -219,6 +217,40 @@ export class HistoryStore {
       await pause();
     }
     return { nodes, groups, services, siteFiles, learned };
+  }
+
+  /** Returns the secret files, and the paths of the private site files, that the changes after `number` have replaced or removed. */
+  async secretsAfter(number: number): Promise<{ owners: Pick<Group, "settings">[]; sitePaths: Set<string> }> {
+    const marks = ['"secret":true', '"private":true'];
+    const rows = await this.#database.db
+      .selectFrom("history")
+      .select("before")
+      .where("number", ">", number)
+      .where((each) =>
+        each.or(marks.map((mark) => each(each.fn("instr", ["before", each.val(mark)]), ">", 0))),
+      )
+      .execute();
+    const pause = pacer();
+    const owners = new Map<string, Pick<Group, "settings">>();
+    const sitePaths = new Set<string>();
+    for (const row of rows) {
+      const { nodes, groups, siteFiles = [] } = await this.#parse(row.before);
+      for (const [, owner] of [...nodes, ...groups]) {
+        const files = Object.entries(owner?.settings?.files ?? {}).filter(
+          ([, file]) => file?.secret === true,
+        );
+        owners.set(JSON.stringify(files), { settings: { files: Object.fromEntries(files) } });
+      }
+      for (const [path, entry] of siteFiles) if (entry?.private === true) sitePaths.add(path);
+      await pause();
+    }
+    return { owners: [...owners.values()], sitePaths };
+  }
+
+  #parse(before: string): Promise<Before> {
+    return inSlices(parseBefore(before)).catch((error: unknown) => {
+      throw this.#database.health.damaged("a change in the history is invalid", error);
+    });
   }
 
   /** Returns the number of the first change after `sinceMs` to this node or one of these groups and site files, or undefined if there is none. */

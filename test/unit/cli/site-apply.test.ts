@@ -207,6 +207,7 @@ test("secrets are in no plan or history, and a private file stays private", asyn
     "slurmctld.d/msmtprc": "hunter2",
     "slurm.conf": "JobCompPass=hunter2\nPartitionName=gpu-a100 Nodes=ALL\n",
     "power/pdu": "hunter2",
+    "images.d/work/customize.sh": "curl https://me:hunter2@vendor.test/\n",
   });
   for (const words of [["apply", site], ["history"], ["rollback", "0", "--dry-run"]])
     assert.doesNotMatch((await run(...words, "--json")).stdout, /hunter2|aHVudGVy/);
@@ -217,7 +218,19 @@ test("secrets are in no plan or history, and a private file stays private", asyn
   const { redactor } = await readKnownSecrets(config, loadConfig(config));
   assert.match(redactor.redact("gpu-a100 hunter2"), /^gpu-a100 \(secret/);
   chmodSync(join(site, "slurm.d/token"), 0o644);
-  assert.match(await refusal("apply", site), /lets all users read slurm\.d\/token/);
+  assert.match((await run("apply", site, "--yes")).stdout, /^no changes/);
+  const renamed = readFileSync(join(site, "cluster.yaml"), "utf8").replace(
+    "key: {template: key, secret: true}",
+    "new: {template: key}",
+  );
+  writeSiteFiles(site, { "cluster.yaml": renamed });
+  assert.match(await refusal("apply", site, "--yes"), /would publish secrets: \/etc\/new/);
+  writeSiteFiles(site, { "cluster.yaml": renamed.replace("key}", "key, secret: true}") });
+  for (const text of ["{{hunter2 a}}", "{{#hunter2}}{{/a}}"]) {
+    writeSiteFiles(site, { "templates/key.hbs": text });
+    assert.doesNotMatch(await refusal("plan", site), /hunter2/);
+    assert.doesNotMatch((await provision(["site", "check", site, "--json"])).stdout, /hunter2/);
+  }
   assert.match(await refusal("export", `${directory}/copy/`), /--secrets/);
 });
 
@@ -296,4 +309,45 @@ test("a slurm.conf that the cluster file installs on nodes is not the head's", a
     "  n2: {settings: {files: {/etc/slurm/slurm.conf: {from: ./slurm.conf}}}}\n",
   );
   assert.ok(!(await readSite(site)).siteFiles.some(({ path }) => path === "slurm.conf"));
+});
+
+test("a strict umask does not hide Slurm's configuration and scripts from users", async (t) => {
+  const { site } = scene(t);
+  const files = {
+    "cgroup.conf": "",
+    "acct_gather.conf": "ProfileInfluxDBPass=a",
+    "slurm.d/a.sh": "",
+    "slurm.d/token": "a",
+  };
+  writeSiteFiles(site, { ...siteVersion(1), ...files }, 0o600);
+  chmodSync(join(site, "slurm.d"), 0o700);
+  const { siteFiles } = await readSite(site);
+  assert.deepEqual(
+    siteFiles.filter((entry) => entry.private).map(({ path }) => path),
+    ["slurm.d/token", "acct_gather.conf"],
+  );
+});
+
+test("a script keeps working on a head whose own copies were never applied", async (t) => {
+  const { site, directory, config, run, inEffect, markBuilt } = scene(t);
+  appendFileSync(config, `templates: ${site}/templates\n`);
+  writeSiteFiles(directory, siteVersion(1));
+  markBuilt();
+  for (const version of [2, 3]) {
+    const { stderr } = await run("apply", writeSiteFiles(site, siteVersion(version)), "--yes");
+    assert.match(stderr, /slurm\.conf is not applied/);
+  }
+  assert.equal(await inEffect(), "Lab 3, 1-0");
+  await run("apply", site, "--yes", "--override-edits");
+  assert.equal(await inEffect(), "Lab 3, 3-0");
+});
+
+test("a definition whose key is elsewhere in the checkout is built from there", async (t) => {
+  const { site, run } = scene(t);
+  writeSiteFiles(site, {
+    "keys/a.asc": "-----BEGIN PGP PUBLIC KEY BLOCK-----\n",
+    "images.d/b/image.yaml":
+      "from: debian-13\nrepositories: [{url: 'https://a.test', key: ../../keys/a.asc}]\n",
+  });
+  assert.match((await run("plan", site)).stderr, /b is not stored: its key .*--definition/);
 });

@@ -156,10 +156,18 @@ test("apply keeps BMC secrets, and asks before it loses or publishes another sec
   assert.ok((await stored()).includes(password));
 
   await head.run("set-node", "n2", "--unset", "bmc.password");
-  await head.run("apply", file(), "--yes");
+  assert.match(await head.failure("apply", file(), "--yes"), /would remove secrets: \/k/);
+  assert.match(
+    await head.failure("apply", file("/k: {content: new}"), "--yes", "--force"),
+    /would publish secrets: \/k/,
+  );
+  await head.run("apply", file("/k: null"), "--yes");
   assert.doesNotMatch((await stored()) + (await head.run("history", "--json")).stdout, /Pear-|Plum-/);
 
   await head.run("apply", file("/late: {content: Lime-9}"));
   await head.run("set-node", "n2", "--setting", "files./late.secret=true");
   assert.doesNotMatch((await head.run("history", "--json")).stdout, /Lime-9/);
+  assert.match(await head.failure("rollback", "8", "--yes"), /would publish secrets/);
+  await head.run("apply", file(), "--yes", "--force");
+  for (const word of ["--json", "8"]) assert.doesNotMatch((await head.run("history", word)).stdout, /Lime-9/);
 });

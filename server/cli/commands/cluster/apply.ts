@@ -1,4 +1,7 @@
 import type { Command } from "commander";
+import type { PlanResponse } from "../../../state/model/responses/changes.ts";
+import { itemOf, type SiteEntry } from "../../../state/model/site-files.ts";
+import type { HeadClient } from "../../client.ts";
 import { carryOut, type CarryOutFlags } from "./carry-out.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
@@ -9,7 +12,7 @@ const text: CommandText = {
   summary: "apply a cluster file or site directory",
   description: `Shows the same differences as provision plan, then applies them. The change is atomic and is saved to disk before it is acknowledged: if the command is interrupted, the inventory is either unchanged or fully updated.
 
-The file describes the whole inventory, so nodes, groups and services that are not in it are removed. Removal needs confirmation or --yes, as does the loss of a secret file or its mark, and removing nodes that are up also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
+The file describes the whole inventory, so nodes, groups and services that are not in it are removed. Removal needs confirmation or --yes, and removing nodes that are up or secrets that the file omits also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
 
 With a directory, the same change stores its templates, Slurm's files and image definitions, and removes the stored ones that it lacks. A single file leaves them as they are. The head's local files are never written; if one of them has an edit that would no longer be used, the command asks.
 
@@ -41,17 +44,57 @@ export function addApply(program: Command, context: CliContext): void {
       "--override-edits",
       "take precedence over templates, Slurm files and image definitions that were edited on the head, without asking",
     )
-    .option("--force", "also remove nodes that are up, or give their machines to other nodes");
+    .option(
+      "--force",
+      "also remove omitted secrets and nodes that are up, or give their machines to other nodes",
+    );
   act<CarryOutFlags & { merge?: boolean }>(command, text, "changes", context, async (run, file = "") => {
-    const request = {
+    let request = {
       ...(await readSite(file, (message) => run.log().warn({}, message))),
       ...(run.options.merge === true && { merge: true }),
     };
     await carryOut(
       run,
-      (head) => sendSite(request, (site) => head.call("POST /api/v1/cluster/plan", site)),
+      async (head) => {
+        const plan = (): Promise<PlanResponse> =>
+          sendSite(request, (site) => head.call("POST /api/v1/cluster/plan", site));
+        const whole = await plan();
+        const { yes, overrideEdits, plan: hash } = run.options;
+        if (yes !== true || overrideEdits === true || hash !== undefined) return whole;
+        const { siteFiles = [] } = request;
+        const kept = await itemsKeptOnHead(head, siteFiles, whole);
+        if (kept.size === 0) return whole;
+        for (const [item, place] of kept)
+          run
+            .log()
+            .warn(
+              {},
+              `${item} is not applied, because the head's own ${place} differs; to apply it, add --override-edits`,
+            );
+        request = { ...request, siteFiles: siteFiles.filter(({ path }) => !kept.has(itemOf(path))) };
+        return plan();
+      },
       (head, confirmed) =>
         sendSite(request, (site) => head.call("POST /api/v1/cluster/apply", { ...site, ...confirmed })),
     );
   });
+}
+
+/** Returns the overridden items that were never applied, with their places. Such a site maintains them on the head, and its scripts must not fail. */
+async function itemsKeptOnHead(
+  head: HeadClient,
+  entries: readonly SiteEntry[],
+  { overriddenEdits = [] }: PlanResponse,
+): Promise<Map<string, string>> {
+  const kept = new Map<string, string>();
+  if (overriddenEdits.length === 0) return kept;
+  const { files } = await head.call("GET /api/v1/cluster/files");
+  const longestFirst = entries
+    .map(({ path }) => itemOf(path))
+    .sort((one, other) => other.length - one.length);
+  for (const place of overriddenEdits) {
+    const item = longestFirst.find((each) => place.endsWith(`/${each.replace(/^templates\//, "")}`));
+    if (item !== undefined && !files.some(({ path }) => itemOf(path) === item)) kept.set(item, place);
+  }
+  return kept;
 }

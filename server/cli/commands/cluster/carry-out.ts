@@ -86,7 +86,6 @@ async function confirm(
       ([change, some]) =>
         `${verbs[change]} ${some.length === 1 ? `the secret ${some[0]?.path}` : `${some.length} secrets`}`,
     ),
-    // Git does not record that a file is private, so a new clone would publish it.
     ...siteFiles
       .filter(({ mode }) => mode?.before.endsWith("0") === true && !mode.after.endsWith("0"))
       .map(({ path }) => `lets all users read ${path}`),

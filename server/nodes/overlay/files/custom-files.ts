@@ -53,8 +53,7 @@ export function ownFileFaults(
   const own = siteView(settings, view);
   return Object.entries(settings.files ?? {}).flatMap(([path, file]) => {
     try {
-      // Only the administrator who makes a change reads these errors, so they keep their details.
-      bytesOf({ ...file, secret: false }, own, templates);
+      bytesOf(file, own, templates);
       return [];
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
@@ -74,6 +73,8 @@ function bytesOf(
   throw missingTemplate(template);
 }
 
+export const secretTemplateError = "the template has an error; the details are not shown for a secret file";
+
 /** Renders a file's template. For a secret file, errors give only the line, because a name between braces may be part of the secret. */
 export function renderOwnTemplate(
   templates: Templates,
@@ -84,9 +85,8 @@ export function renderOwnTemplate(
     return templates.render(template, view);
   } catch (error) {
     if (secret !== true || !(error instanceof AppError) || error.faults.length === 0) throw error;
-    const message = "the template has an error; the details are not shown for a secret file";
     throw new AppError(error.code, error.message, {
-      faults: error.faults.map((fault) => ({ ...fault, message })),
+      faults: error.faults.map((fault) => ({ ...fault, message: secretTemplateError })),
     });
   }
 }

@@ -96,7 +96,7 @@ test("what is planted as a secret in every place is in no answer, no fault, no l
     range: "n1",
     settings: ["files./etc/faulty.secret=true", "files./etc/faulty.template=broken"],
   });
-  assert.match(broken, /broken\.hbs:1.*colour/);
+  assert.match(broken, /broken\.hbs:1.*details are not shown/);
   assert.equal(
     core.directory.byName("n1")?.settings?.files?.["/etc/faulty"],
     undefined,
