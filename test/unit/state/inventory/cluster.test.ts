@@ -184,7 +184,7 @@ nodes:
   n1: {macs: [52:54:00:00:00:02], ip: 10.0.1.12}
   n2: {macs: [52:54:00:00:00:01], ip: 10.0.1.11}
 `;
-    await inventory.apply(described(text), {});
+    await inventory.apply(described(text), { force: true });
     assert.deepEqual(
       directory.nodes().map(({ name, macs, ip, groups }) => [name, macs[0], ip, groups]),
       [
