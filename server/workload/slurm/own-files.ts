@@ -25,7 +25,7 @@ export async function checkNewQueue({ state, queue, localQueue }: SlurmLayout): 
   const area = stateArea(state);
   if (isClaimed(area) && !survey(area).foreign.includes(queue)) return;
   const names = await readdir(queue).catch(() => []);
-  // In `slurmDirectory`, `slurm disable` leaves the site's own files, such as a JWT key.
+  // In `slurmDirectory`, `slurm disable` leaves the site's files, such as a JWT key.
   const isInTheWay = (name: string): boolean =>
     queue === localQueue ? name !== "lost+found" : queueFiles.test(name);
   refuseObstacles(names.filter(isInTheWay).map((name) => join(queue, name)));
