@@ -59,7 +59,7 @@ function terminal(): { terminal: Terminal; written: string[] } {
       err: (text) => void written.push(text),
       progress: undefined,
       columns: undefined,
-      interactive: live,
+      interactive: false,
       paint: plain,
     },
   };

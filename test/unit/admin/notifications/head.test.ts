@@ -123,7 +123,7 @@ test("a problem of an array does not end because the array gets worse", async (t
 test("a service's problem does not end while the service is starting", async () => {
   let state = "failed";
   const running = () => ({ components: () => [{ name: "nfs", state, detail: "" }] });
-  const finder = problemFinder({ running }, { problems: async () => [] });
+  const finder = problemFinder({ running, frontend: { problems: () => [] } }, { problems: async () => [] });
   const [found] = await finder.all();
   for (state of ["starting", "running"])
     assert.deepEqual([await finder.all(), finder.isUnknown(found)], [[], state === "starting"]);
