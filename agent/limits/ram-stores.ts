@@ -110,7 +110,7 @@ async function* entriesOf(directory: Buffer): AsyncGenerator<{ path: Buffer; sta
     );
 }
 
-/** What cannot be removed stays, and counts again at the next check. */
+/** A file that cannot be removed stays, and counts again at the next check. */
 async function removeOwned(within: string, owner: number, { trees }: Owned): Promise<void> {
   for (let start = 0; start < trees.length; start += entriesAtOnce) {
     const batch = trees.slice(start, start + entriesAtOnce);

@@ -41,7 +41,7 @@ export class SlurmDrains {
   readonly #store: HoldStore | undefined;
   /** The holds at the last query, by node. They reveal a reason that Slurm has replaced, or that an administrator has edited. */
   #seen = new Map<string, SeenHold>();
-  /** What the store has. Undefined until it has been read. */
+  /** These are the holds in the store. The field is undefined until they have been read. */
   #stored: ReadonlyMap<string, SeenHold> | undefined;
   #keptOut = new Map<string, string>();
   /** True with ReturnToService=2, where Slurm lifts every DOWN as soon as the node responds. */
