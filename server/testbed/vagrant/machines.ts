@@ -1,9 +1,7 @@
-import { renderConfigFile } from "../../state/config/template.ts";
-import { labNetwork, machineMac } from "../lab/addresses.ts";
+import { machineMac } from "../lab/addresses.ts";
 import { znyxSlot } from "../lab/boot-loader.ts";
 import type { Firmware } from "../lab/firmware.ts";
 import type { LabPort } from "../lab/hardware.ts";
-import { labKernelArguments } from "../lab/kernel-arguments.ts";
 import { type LabAddresses, pairAddresses } from "../lab/lab-subnet.ts";
 import type { WantedMachine } from "../lab/machines.ts";
 import { labMembers } from "../lab/paths.ts";
@@ -12,6 +10,7 @@ import { buildHardware, portsPerZnyxCard } from "../lab/wanted-hardware.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Description } from "../../state/model/description.ts";
 import { lineagesOf } from "../../state/model/lineage.ts";
+import { headConfig } from "./head-config.ts";
 import { defaultImage, headPackages } from "./head-contents.ts";
 
 /** What the Ruby files in vagrant/provision need to define the machines. Projects keep their copy of them, so only add fields. */
@@ -77,7 +76,7 @@ export function vagrantMachines(
 ): VagrantMachines {
   const own = heads === 2 ? pairAddresses(lab.addresses) : undefined;
   checkNodes(cluster.description, own === undefined ? [headName] : labMembers);
-  const { address, prefixBits, subnet, pool } = lab.addresses;
+  const { address, prefixBits } = lab.addresses;
   const position = new Map(cluster.description.nodes.map(({ name }, at) => [name, at + 1]));
   return {
     accelerator,
@@ -87,18 +86,7 @@ export function vagrantMachines(
       mac: machineMac(0),
       address: `${address}/${prefixBits}`,
       memoryMiB: headMemoryMiB,
-      config: renderConfigFile({
-        interface: "eth1",
-        address,
-        subnet,
-        pool,
-        domain: labNetwork.domain,
-        image: defaultImage,
-        kernelArguments: labKernelArguments(accelerator),
-        // `vagrant ssh` logs in to a node as root.
-        rootJobs: true,
-        networkServices: { ntp: true },
-      }),
+      config: headConfig(lab.addresses, accelerator),
       images: imagesOf(cluster.description, new Set(lab.machines.map(({ name }) => name))),
       packages: headPackages,
       ...(own && { ownAddress: `${own.pc1}/${prefixBits}`, takeoverSeconds: takeoverSeconds[accelerator] }),
