@@ -126,14 +126,21 @@ export function withAccepted(record: NicRecord, offers: readonly Offer[]): NicRe
   return { ...record, assignments };
 }
 
+/** The order has its own line, so that an initrd that does not know it still counts the mainboard's NICs first. */
+const numberingLines = {
+  pci: ["numbering pci"],
+  firmware: ["numbering firmware"],
+  "firmware-order": ["numbering firmware", "order firmware"],
+} as const;
+
 /** Renders /provision/network/nics. */
 export function initrdText(
   { assignments, known, assumed }: NicRecord,
-  numbering: "pci" | "firmware",
+  numbering: keyof typeof numberingLines,
 ): string {
   return [
     // Earlier releases counted in PCI order.
-    assumed === undefined ? `numbering ${numbering}` : "assumed",
+    ...(assumed === undefined ? numberingLines[numbering] : ["assumed"]),
     ...known.map((nic) => `known ${wordsOf(nic)} ${nic.model}`),
     ...assignments.flatMap(({ name, nic }) =>
       nic === undefined ? [] : `had ${name}${nic === null ? "" : ` ${wordsOf(nic)}`}`,

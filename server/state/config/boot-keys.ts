@@ -44,9 +44,9 @@ export const bootKeys = {
     "The directory that holds the boot loader files, such as undionly.kpxe and snponly.efi.",
   ),
   nicNumbering: optional(
-    z.enum(["pci", "firmware"], "expected pci or firmware"),
-    "How `card` and `port` select a NIC at the first boot with that setting. `firmware` counts the mainboard's NICs first, and skips the number of a dead port where that can be seen. `pci`, the default, counts in the order of PCI addresses. `provision init` writes `firmware`.",
-    "firmware",
+    z.enum(["pci", "firmware", "firmware-order"], "expected pci, firmware or firmware-order"),
+    "How `card` and `port` select a NIC at the first boot with that setting. `firmware-order` counts the mainboard's NICs first, in the order in which the firmware numbers them, and skips the number of a dead port where that can be seen. `firmware` does the same, but orders them by PCI address. `pci`, the default, orders all NICs by PCI address. `provision init` writes `firmware-order` for a new cluster. After a change, new nodes may count differently from existing ones.",
+    "firmware-order",
   ),
   imageIpxe: optional(
     flag,

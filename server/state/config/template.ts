@@ -15,7 +15,7 @@ const plainKeys = [
   ...(["sharedDirectory", "slurmDirectory", "exports", "loader", "loaderDirectory"] as const),
   ...(["raspberryPiDirectory", "authorizedKeys", "kernelArguments", "templates"] as const),
   ...(["liveUpdates", "timezone", "locale", "requireTls"] as const),
-  ...(["management", "switches", "smallInitrds"] as const),
+  ...(["management", "switches", "smallInitrds", "nicNumbering"] as const),
 ];
 
 /** The values that `provision init` writes to a new configuration file. All other keys keep their defaults. */
@@ -56,7 +56,7 @@ function activeKeys(values: ConfigValues): Record<string, unknown> {
     ...Object.fromEntries(plainKeys.map((key) => [key, values[key]])),
     version: configVersion,
     imageIpxe: true,
-    nicNumbering: "firmware",
+    nicNumbering: values.nicNumbering ?? "firmware-order",
     smallInitrds: values.smallInitrds ?? true,
     dhcp: dhcpMode === undefined ? undefined : { mode: dhcpMode },
     tftp: tftpSinglePort === undefined ? undefined : { singlePort: tftpSinglePort },

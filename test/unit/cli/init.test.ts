@@ -168,6 +168,23 @@ describe("provision init", { concurrency: 2 }, () => {
     assert.doesNotMatch(readFileSync(file, "utf8"), /# mine/);
   });
 
+  it("--force keeps the port numbers of an existing cluster", async (context) => {
+    const { file, flags } = place(context);
+    const numbering = async () => {
+      assert.equal((await provision(["init", "--interface", own, ...pool, ...flags, "--force"])).status, 0);
+      return loadConfig(file).nicNumbering;
+    };
+    assert.deepEqual([await numbering(), await numbering()], ["firmware-order", "firmware-order"]);
+    for (const [line, expected] of [
+      ["", "pci"],
+      ["nicNumbering: firmware", "firmware"],
+      ["nicNumbering: firmware\nmisspelt: [", "firmware"],
+    ]) {
+      writeFileSync(file, readFileSync(file, "utf8").replace(/^nicNumbering:.*/m, line));
+      assert.equal(await numbering(), expected);
+    }
+  });
+
   it("--proxy writes a head that gives out no addresses, and has no use for a pool", async (context) => {
     const { file, flags } = place(context);
     const words = ["init", "--interface", own, "--proxy", ...flags];

@@ -198,6 +198,7 @@ bring() { # LINK: its files, with an address that the head knows
 mkdir -p "$net" "$RUN/provision"
 load_drivers
 wait_for_boot_port
+grep -qsx 'order firmware' "$PLAN/nics" || NUMBERING=mainboard
 # A head of an earlier release sends no such file, and its settings count in PCI order.
 grep -qsx 'numbering firmware' "$PLAN/nics" || NUMBERING=pci
 cards=$(provision_cards)

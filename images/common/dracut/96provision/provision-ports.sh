@@ -7,7 +7,8 @@
 #
 # Some functions have several ports, as on a ConnectX-3. Only their drivers reveal those, so they are numbered after all functions.
 #
-# NUMBERING is the head's key nicNumbering. With `firmware`, the mainboard's NICs come first, and a dead port leaves a gap where that can be seen.
+# NUMBERING follows from the head's key nicNumbering. Unless it is `pci`, the mainboard's NICs come first, and a dead port leaves a gap where
+# that can be seen. They are in the order of the firmware's indexes with `firmware`, and in that of their PCI addresses with `mainboard`.
 SYS=${SYS:-/sys}
 NUMBERING=${NUMBERING:-firmware}
 
@@ -21,7 +22,22 @@ provision_cards() {
     provision_cards_in_pci_order "$@" | while read -r _card _port _address _further; do
         [ -z "$_further" ] && provision_has_onboard_index "$SYS/bus/pci/devices/$_address" || _index=0
         echo "$_card $_port $_index $_address $_further"
-    done | provision_renumber
+    done | provision_sort_onboard | provision_renumber
+}
+
+# Sorts the on-board lines that have an index by it. If two chips share an index, each counts its own ports, and the PCI order stays.
+provision_sort_onboard() {
+    awk -v numbering="$NUMBERING" '
+        { line[NR] = $0 }
+        numbering == "firmware" && $1 == "onboard" && $3 > 0 {
+            chip = substr($4, 1, length($4) - 2)
+            if (($3 in chipOf) && chipOf[$3] != chip) isAmbiguous = 1
+            chipOf[$3] = chip
+            key[NR] = $3 + 0
+            for (at = ++count; at > 1 && key[sorted[at - 1]] > key[NR]; at--) sorted[at] = sorted[at - 1]
+            sorted[at] = NR
+        }
+        END { for (row = 1; row <= NR; row++) print line[((row in key) && !isAmbiguous) ? sorted[++printed] : row] }'
 }
 
 # Reads lines `CARD PORT INDEX ADDRESS [NUMBER]`, and prints them with new ports and without the firmware's index.
@@ -130,7 +146,7 @@ provision_is_card() {
         onboard) return 1 ;;
     esac
     case " $_builtin " in *" $1 "*) return 1 ;; esac
-    case $NUMBERING/$(printf %s "$_nics" | grep -c " $1\$") in */4 | firmware/3) return 0 ;; esac
+    case $NUMBERING/$(printf %s "$_nics" | grep -c " $1\$") in */4 | firmware/3 | mainboard/3) return 0 ;; esac
     return 1
 }
 

@@ -5,12 +5,12 @@ import { obstaclesToNewState, obstaclesToSocket } from "../../../state/store/hea
 import { refuseObstacles } from "../../../base/os/ownership.ts";
 import { leaseFile } from "../../../state/store/state-files.ts";
 import { checkExportedDirectories } from "../../../state/config/export-directory.ts";
-import { markInitialized, parseConfig } from "../../../state/config/load.ts";
+import { loadUsableConfig, markInitialized, parseConfig } from "../../../state/config/load.ts";
 import { checkMachine, readMachineNetwork } from "../../../state/config/machine.ts";
 import { type ConfigValues, renderConfigFile } from "../../../state/config/template.ts";
 import type { Config } from "../../../state/config/config.ts";
 import { serverNames } from "../../../admin/doctor/server-obstacles.ts";
-import { AppError, errorLocation } from "../../../base/lib/errors.ts";
+import { AppError, errorLocation, orUndefined } from "../../../base/lib/errors.ts";
 import { loaderImage } from "../../../state/model/arch.ts";
 import { replaceFile } from "../../../base/os/files.ts";
 import { ask } from "../../prompt.ts";
@@ -26,7 +26,7 @@ import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "create the head's configuration file and database",
-  description: `Writes a commented configuration file (--config, default /etc/provision/provision.yaml) and creates the directories and the database. All values are validated, also against this machine's network, before anything is written. An existing file is overwritten only with --force.
+  description: `Writes a commented configuration file (--config, default /etc/provision/provision.yaml) and creates the directories and the database. All values are validated, also against this machine's network, before anything is written. An existing file is overwritten only with --force, which keeps its nicNumbering.
 
 The head serves exactly one network interface. With --interface, the address, subnet and pool default to values derived from that interface. Without it, init proposes an interface that has a private address and asks for confirmation. If there are several candidates, or no terminal, it only prints the commands that you could run.
 
@@ -75,6 +75,7 @@ export function addInit(program: Command, context: CliContext): void {
     if (run.options.dryRun !== true) checkOutput(run, file, { isConfiguration: true });
     const values = {
       ...(await settle(run)),
+      ...existingNumbering(file),
       accounts: true,
       liveUpdates: true,
       requireTls: true,
@@ -95,6 +96,12 @@ export function addInit(program: Command, context: CliContext): void {
     if (run.options.dryRun === true) run.terminal.out(content.trimEnd());
     else await write(run, config, content, services);
   });
+}
+
+/** Returns the numbering of the file that is overwritten, because the inventory's port numbers depend on it. */
+function existingNumbering(file: string): Pick<ConfigValues, "nicNumbering"> {
+  const config = orUndefined(() => loadUsableConfig(file).config);
+  return config === undefined ? {} : { nicNumbering: config.nicNumbering ?? "pci" };
 }
 
 function addFlags(command: Command): void {

@@ -236,7 +236,7 @@ test("a boot before the first selection by position does not count as one under 
   assert.equal(await boot(cardFirst), "eth0=02 lan0=01");
 });
 
-test("the firmware's numbering protects a first boot, and keeps the PCI order among the mainboard's NICs", async (t) => {
+test("the firmware's numbering protects a first boot, and leaves a gap only for a dead port", async (t) => {
   assert.equal(await (await site(t, lans, "nicNumbering: firmware")).boot(cardFirst), "lan0=01 lan1=02");
   const numbers = (...chips: Nic[][]): string =>
     machine(t, chips.flat())
@@ -247,4 +247,27 @@ test("the firmware's numbering protects a first boot, and keeps the PCI order am
   for (const [first, second] of ["21", "23", "56", "11"])
     assert.equal(numbers(indexed("04", "01", first), indexed("05", "02", second)), "onboard 1,onboard 2");
   assert.equal(numbers(chip("01", "01"), chip("02", "a1 - a3 a4")), "onboard 1,znyx 1,znyx 3,znyx 4");
+});
+
+const labelled = (bus: string, labels: string, ...indexes: number[]): Nic[] =>
+  chip(bus, labels).map((nic, row) => ({ ...nic, onboardIndex: String(indexes[row]) }));
+const thirdFirst = [labelled("01", "03 04", 3, 4), labelled("18", "01 02", 1, 2)];
+
+test("with firmware-order, on-board port 1 is the firmware's first", async (t) => {
+  for (const [chips, expected] of [
+    [thirdFirst, "lan0=01 lan1=02"],
+    [cardFirst, "lan0=01 lan1=02"],
+    [[labelled("01", "02 03", 10, 11), labelled("18", "01", 9)], "lan0=01 lan1=02"],
+    [[labelled("01", "03 04", 2, 2), labelled("18", "01 02", 1, 1)], "lan0=01 lan1=02"],
+    [[labelled("01", "01 02", 1, 2), labelled("18", "03 04", 1, 2)], "lan0=01 lan1=02"],
+    [[labelled("01", "03 04", 3, 4), labelled("18", "- 02", 2)], "lan1=02"],
+  ])
+    assert.equal(await (await site(t, lans, "nicNumbering: firmware-order")).boot(chips), expected);
+});
+
+test("a cluster with nicNumbering: firmware keeps its numbers, and its nodes do so after a change", async (t) => {
+  const { boot, restart } = await site(t, lans, "nicNumbering: firmware");
+  assert.equal(await boot(thirdFirst), "lan0=03 lan1=04");
+  await restart("nicNumbering: firmware-order");
+  assert.equal(await boot(thirdFirst), "lan0=03 lan1=04");
 });

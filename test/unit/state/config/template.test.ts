@@ -18,7 +18,7 @@ test("a new file sets only the given keys, and those in which a new cluster diff
     nfs: { clients: "nodes", leaseSeconds: 120 },
     cluster: { users: "1000-60000", rootJobs: false, agent: false, gossipSlowdown: 1 },
     imageIpxe: true,
-    nicNumbering: "firmware",
+    nicNumbering: "firmware-order",
     smallInitrds: true,
     health: { drain: true, allowDegradedBonds: true },
     recovery: { limits: true, reboot: true, netconsole: true, powerCycle: true, drain: true },
