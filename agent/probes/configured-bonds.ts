@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { bondsFile, type ConfiguredBond, pruningDrivers } from "../../common/bonds.ts";
+import { bondsFile, type ConfiguredBond } from "../../common/bonds.ts";
 import type { BondPortReport } from "../../common/contract.ts";
 import { parseJson } from "../../common/parse-json.ts";
 import { readText } from "../lib/files.ts";
@@ -35,10 +35,7 @@ export function compareBonds(
       const wanted = configured.find(({ name }) => name === bond.name);
       if (wanted === undefined) return bond;
       const reason = bond.reason ?? bondFault(root, bond, wanted);
-      const ports = [
-        ...bond.ports.map((port) => withPruningReason(root, bond.name, port)),
-        ...missingMembers(root, bond, wanted),
-      ];
+      const ports = [...bond.ports, ...missingMembers(root, bond, wanted)];
       return { ...bond, ports, ...(reason !== undefined && { reason }) };
     }),
     ...absent.map(({ name, mode }) => ({
@@ -49,15 +46,6 @@ export function compareBonds(
       reason: "configured, but does not exist",
     })),
   ];
-}
-
-/** With `arp_validate=all`, a standby NIC that drops the bond's own frames counts as down even if its cable is sound. */
-function withPruningReason(root: string, bond: string, port: BondPortReport): BondPortReport {
-  if (port.up || readText(validationFile(root, bond))?.startsWith("all") !== true) return port;
-  const read = (file: string): string => readText(join(root, "sys/class/net", port.name, file)) ?? "";
-  const [, driver = ""] = /^DRIVER=(.*)$/m.exec(read("device/uevent")) ?? [];
-  if (read("carrier") !== "1" || !pruningDrivers.test(driver)) return port;
-  return { ...port, reason: `not receiving the bond's ARP requests, which the driver ${driver} may drop` };
 }
 
 function missingMembers(root: string, { ports }: BondState, wanted: ConfiguredBond): BondPortReport[] {

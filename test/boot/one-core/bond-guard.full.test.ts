@@ -20,11 +20,18 @@ const scenarios = {
   rejoined_member: "a bond fails over to a member that has left and joined again",
   port_security: "a bond fails over to a switch that allows only its own MAC address",
   last_member: "nodes reach one another over their last member while the head is down",
+  head_away: "nodes never claim the address of an absent head, and their standby members stay quiet",
+  never_replied: "a bond finds a target that has never replied",
+  returns_elsewhere: "a bond finds a head that returns behind the other switch with another MAC address",
+  no_frames_in: "a bond leaves a switch whose uplink only sends",
+  no_frames_out: "a bond leaves a switch whose uplink only receives",
+  x710: "NICs that drop their own frames get their options, count as up, and fail over",
+  x710_explicit: "such NICs keep the options that the settings name",
 };
 
 function initrd(mexec: string): Uint8Array {
   const root = join(debianImage, "rootfs");
-  const programs = ["/usr/bin/ip", "/usr/sbin/bridge"];
+  const programs = ["/usr/bin/ip", "/usr/sbin/bridge", "/usr/sbin/tc"];
   const sources = {
     ...Object.fromEntries([...programs, ...programs.flatMap(librariesOf)].map((path) => [path, root + path])),
     "/lib64/ld-linux-x86-64.so.2": `${root}/usr/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2`,
@@ -32,7 +39,7 @@ function initrd(mexec: string): Uint8Array {
     "/mexec": mexec,
     "/init": join(checkout, "test/support/bond-guard-guest.sh"),
   };
-  const modules = imageModules(["bonding", "veth", "bridge", "8021q"]);
+  const modules = imageModules(["bonding", "veth", "bridge", "8021q", "sch_ingress", "cls_u32", "act_gact"]);
   return newcArchive([
     ...Object.entries(sources).map(([path, source]) => ({
       kind: "file",
@@ -55,7 +62,7 @@ function initrd(mexec: string): Uint8Array {
   ]).subarray();
 }
 
-test("the bond guard works with the real bonding driver", timeLimit(600), async (t) => {
+test("the bond guard works with the real bonding driver", timeLimit(900), async (t) => {
   const cwd = temporaryDirectory(t);
   writeFileSync(join(cwd, "initrd"), initrd(await nativeProgram(cwd)));
   const machine = "-m 256 -nodefaults -nic none -display none -no-reboot -serial stdio -initrd initrd".split(
@@ -65,7 +72,7 @@ test("the bond guard works with the real bonding driver", timeLimit(600), async 
     "-kernel",
     join(debianImage, "vmlinuz"),
     "-append",
-    `${labKernelArguments("tcg").join(" ")} panic=-1 cryptomgr.notests`,
+    `${labKernelArguments("tcg").join(" ")} panic=-1 cryptomgr.notests -- ${Object.keys(scenarios).join(" ")}`,
   ];
   const { stdout } = await execa("qemu-system-x86_64", [...machine, ...kernel], {
     cwd,

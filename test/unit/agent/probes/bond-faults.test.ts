@@ -49,14 +49,11 @@ function withSecondChannel(policy: string, partner = "02:00:00:00:00:02"): strin
 }
 const outside = "h0, h1 outside the active LACP aggregator";
 
-const silentStandby = (driver: string, carrier: number) => ({
+const silentStandby = {
   [kernel]:
     "Bonding Mode: fault-tolerance (active-backup)\nMII Status: up\n\nSlave Interface: g0\nMII Status: up\n\nSlave Interface: g1\nMII Status: down\n",
-  [validation]: "all 3",
-  "sys/class/net/g1/carrier": `${carrier}\n`,
-  "sys/class/net/g1/device/uevent": `DRIVER=${driver}\nPCI_CLASS=20000\n`,
   ...configured({ mode: "active-backup" }),
-});
+};
 
 for (const [files, expected] of [
   [{ [kernel]: split }, "p1 outside the active LACP aggregator"],
@@ -93,9 +90,7 @@ for (const [files, expected] of [
   [{ [kernel]: withSecondChannel("stable") }, outside],
   [{ [kernel]: withSecondChannel("count", /Partner Mac Address: (.*)/.exec(good)[1]) }, outside],
   [{ [kernel]: split.replace("stable", "count") }, "p1 outside the active LACP aggregator"],
-  [silentStandby("ice", 1), "g1 not receiving the bond's ARP requests, which the driver ice may drop"],
-  [silentStandby("ice", 0), "no link on g1"],
-  [silentStandby("igb", 1), "no link on g1"],
+  [silentStandby, "no link on g1"],
 ] as const) {
   test(`a bond is reported once, and its recovery too: ${expected}`, (t) => {
     const [report, sound] = [received(t, files), received(t, { [kernel]: good })];

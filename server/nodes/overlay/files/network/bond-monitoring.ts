@@ -11,6 +11,9 @@ type Segment = { subnet: Subnet; vlan: number; byDhcp: boolean };
 /** With these values of `arp_validate`, the active member fails when no target replies. */
 const strictValidations: ReadonlySet<string> = new Set(["active", "all", "filter_active"]);
 
+/** The guard adapts these options to the node's NICs, unless the settings name them. */
+const adaptedOptions = ["arp_validate", "primary_reselect"] as const;
+
 /** Completes the link monitoring of each bond, which depends on the addresses of the links above it. */
 export function withMonitoring(resolved: ResolvedNetwork, input: NetworkInput): ResolvedNetwork {
   const links = resolved.links.map((link) => {
@@ -54,8 +57,15 @@ function withArp(bond: BondLink, segments: readonly Segment[], { head, network }
   // A target in none of the known subnets can only be in one that another DHCP server assigns.
   const vlanOf = (ip: Ipv4): number =>
     (segmentOf(ip) ?? segments.findLast(({ byDhcp }) => byDhcp))?.vlan ?? 0;
+  const kept = adaptedOptions.filter((name) => bondOption(bond.settings, name) !== undefined);
   const guard = {
-    arguments: ["--bond-guard", bond.name, validation, ...targets.map((ip) => `${ip}/${vlanOf(ip)}`)],
+    arguments: [
+      "--bond-guard",
+      bond.name,
+      validation,
+      ...targets.map((ip) => `${ip}/${vlanOf(ip)}`),
+      ...kept.map((name) => `keep=${name}`),
+    ],
     monitorsHead: targets.includes(head) && segmentOf(head) !== undefined,
   };
   return { ...bond, settings, guard };

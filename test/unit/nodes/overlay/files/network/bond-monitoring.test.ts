@@ -59,6 +59,10 @@ test("a target on a VLAN is validated only by the guard, also below a bridge", (
 test("a chosen validation is kept, and the balancing modes get none", () => {
   const chosen = (arp_validate: string) => monitoring(settingsOf({ options: { arp_validate } }));
   assert.deepEqual(chosen("none"), ["500 10.0.1.1 none", undefined]);
-  assert.deepEqual(chosen("active"), ["500 10.0.1.1 active", "active 10.0.1.1/0"]);
+  assert.deepEqual(chosen("active"), ["500 10.0.1.1 active", "active 10.0.1.1/0 keep=arp_validate"]);
+  assert.equal(
+    monitoring(settingsOf({ options: { primary_reselect: "always" } }))[1],
+    "all 10.0.1.1/0 keep=primary_reselect",
+  );
   assert.deepEqual(monitoring(settingsOf({ mode: "balance-xor" })), ["500 10.0.1.1", undefined]);
 });
