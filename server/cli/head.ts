@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../state/config/config.ts";
 import type { Log } from "../base/lib/log.ts";
 import { type Author, HeadClient, headListens } from "./client.ts";
+import { labOfConfig } from "../state/config/test-head.ts";
 
 /**
  * Calls `ask` with a client for the running head. If no head is running, opens the database in this process and serves the same
@@ -51,9 +52,9 @@ export async function headRuns(config: Config, signal: AbortSignal): Promise<boo
 
 /** Returns a function that tests whether the member's process runs. The ports of a lab's member are in another namespace. */
 async function memberCheck({ file, socket }: Config): Promise<() => boolean> {
-  const { labOfConfig, labPaths } = await import("../testbed/lab/paths.ts");
   const lab = labOfConfig(file);
   if (lab !== undefined) {
+    const { labPaths } = await import("../testbed/lab/paths.ts");
     const { runsMemberAt } = await import("../testbed/lab/state.ts");
     return () => runsMemberAt(labPaths(lab), socket);
   }

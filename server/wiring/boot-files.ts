@@ -29,6 +29,7 @@ import type { RootForm } from "../netboot/boot/root-arguments.ts";
 import { exportsOf, rootFileMount, rootMount } from "../netboot/nfs/exports.ts";
 import { PortableRoots } from "../netboot/nfs/portable-roots.ts";
 import type { Config } from "../state/config/config.ts";
+import { hostRefusal } from "../state/model/isolation.ts";
 
 type Shared =
   | "config"
@@ -68,7 +69,9 @@ export function createBootFiles(deps: Deps) {
       deps.retryLog.error({ error: messageOf(error) }, "cannot save node hardware; retrying"),
   });
   const caches: RackCaches = new RackCaches({
-    networks: config.networks,
+    networks: config.networks.filter(
+      ({ cache }) => cache && hostRefusal(config.isolation, "rack cache", cache.address) === undefined,
+    ),
     headAddress: config.address,
     nodes: directory.nodes,
     planner: () => bootPlans.planner(),

@@ -12,7 +12,7 @@ import type { Pair } from "../standby/pair.ts";
 import { withoutActiveHead } from "../standby/publisher.ts";
 import { createImageCatalog } from "../nodes/image/versions.ts";
 import { LiveDirectory } from "../state/inventory/live-directory.ts";
-import { labOfConfig } from "../testbed/lab/paths.ts";
+import { labOfConfig } from "../state/config/test-head.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
 import { AppError, messageOf, orUndefined } from "../base/lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../base/lib/log.ts";

@@ -42,6 +42,7 @@ import { createManagement } from "./management.ts";
 import { natComponent, serverComponents } from "./network-servers.ts";
 import { agentComponent, nfsComponent, nfsFaults, nfsNodes, slurmComponent } from "./programs.ts";
 import { recoveryComponent } from "./recovery.ts";
+import { prohibitRealNodes } from "../testbed/isolation/routes.ts";
 
 /** Maximum number of invalid inventory values that are logged at the start. */
 const maxLoggedErrors = 20;
@@ -109,10 +110,11 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
   const servers = serverComponents(core, dhcp, searchPath, log)
     .map((component) => boundToInterface(component, link, log))
     .map((component) => (component.name === "ntp" ? split(component) : ([component] as const)));
-  // In start order. The API is first, so that `status` works during the start. DHCP is the last server, so that a client with an
+  // In start order. The API is early, so that `status` works during the start. DHCP is the last server, so that a client with an
   // address finds the others running. The tracker stops after the servers, and counts silence only once agents can reach them.
   const components = new Components(
     [
+      { name: "isolation", start: () => prohibitRealNodes(config, directory), stop: async () => {} },
       { name: "api", ...createSocketHttpServer(config.socket, createApi(useCases, log, unversionedRoutes)) },
       databaseComponent({ database, leaseLog, backups: useCases.backups }, log),
       { name: "mirror", start: async () => onServing?.(core), stop: async () => onServing?.(undefined) },
@@ -150,7 +152,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
         proxyDhcpComponent(core, log),
         ...(dhcp === undefined ? [] : [dhcpComponent(config, dhcp, log)]),
       ].map((component) => boundToInterface(component, link, log)),
-      ...(config.networks.some(({ cache }) => cache) ? [componentOf("caches", core.caches)] : []),
+      ...(core.caches.isInUse ? [componentOf("caches", core.caches)] : []),
       ...(config.cluster.agent ? [reachedByInterface(agentComponent(core, searchPath, log), link)] : []),
       rotationComponent(useCases, log),
       discoveryComponent(core, useCases.discovery, log),

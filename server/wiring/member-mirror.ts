@@ -10,7 +10,7 @@ import { Configurations, type ConfigurationsDeps } from "../standby/configuratio
 import { Mirror, type MirrorDeps } from "../standby/mirror/mirror.ts";
 import type { Needs } from "../standby/mirror/report.ts";
 import { blockingProblem } from "../standby/problems.ts";
-import { labOfConfig } from "../testbed/lab/paths.ts";
+import { labOfConfig } from "../state/config/test-head.ts";
 import { messageOf } from "../base/lib/errors.ts";
 import type { Ip } from "../base/lib/ipv6.ts";
 import type { PairProblem } from "../state/model/responses/heads.ts";

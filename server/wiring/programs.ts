@@ -114,6 +114,8 @@ export function slurmComponent(
     name: "slurm",
     start: async () => supervisor.start(),
     stop: () => supervisor.stop(),
+    // A controller that a test cluster leaves alone is no failure of the head.
+    isShown: () => slurm.refusal() === undefined,
     status: () => slurmStatus(slurm, supervisor),
   };
   return { component, supervisor };

@@ -65,7 +65,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   ],
   workload: ["slurm", "balancer", "jobs", "local-agent"],
   standby: [],
-  testbed: ["lab", "simulate", "vagrant"],
+  testbed: ["lab", "isolation", "simulate", "vagrant"],
   admin: [
     "import",
     "install",
@@ -180,7 +180,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   common: ["head-tls.ts", "locale-data.ts", "remove-tree.ts"],
   "server/base/lib": [],
   "server/state/model": [],
-  "server/state/config": ["export-directory.ts", "head-name.ts", "load.ts", "machine.ts"],
+  "server/state/config": ["export-directory.ts", "head-name.ts", "load.ts", "machine.ts", "test-head.ts"],
   "server/state/store": [
     "backups",
     "checksums-thread.ts",

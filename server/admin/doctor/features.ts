@@ -27,6 +27,7 @@ import { nfsLeaseWarnings } from "./nfs-checks.ts";
 import { selinuxChecks } from "./selinux-checks.ts";
 import { timeZoneChecks } from "./time-zone-check.ts";
 import { tlsChecks } from "./tls-checks.ts";
+import { isolationChecks } from "../../testbed/isolation/doctor.ts";
 
 /** These facts come from the head or its database. All fields are absent if neither can be read. */
 export type Reported = {
@@ -42,6 +43,7 @@ type Facts = Reported &
 
 /** The checks of each feature, in the order of the output. */
 export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promise<readonly Check[]>)[] = [
+  isolationChecks,
   ({ config, searchPath }) => firewallChecks(config, searchPath),
   () => selinuxChecks(),
   imageUpdateChecks,

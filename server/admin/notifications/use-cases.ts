@@ -14,6 +14,7 @@ import { deliver } from "./command.ts";
 import { ProblemLedger, type Sighting } from "./ledger.ts";
 import { messageAbout, testMessage } from "./message.ts";
 import { Sender } from "./sender.ts";
+import { notificationRefusal } from "../../state/model/isolation.ts";
 
 type Deps = { config: Config; database: Database; directory: Directory; log: Log };
 
@@ -64,7 +65,8 @@ export class NotificationUseCases {
   }
 
   get #hasCommand(): boolean {
-    return this.#deps.config.notifications.command !== undefined;
+    const { notifications, isolation } = this.#deps.config;
+    return notifications.command !== undefined && notificationRefusal(isolation) === undefined;
   }
 
   component(): Component {
@@ -98,11 +100,13 @@ export class NotificationUseCases {
 
   /** Runs the command with a test message. @throws AppError if there is no command, or if it fails */
   async test({ dryRun = false }: { dryRun?: boolean }): Promise<ChangeResponse> {
-    const { notifications, file } = this.#deps.config;
-    if (!this.#hasCommand) {
+    const { notifications, isolation, file } = this.#deps.config;
+    if (notifications.command === undefined) {
       const hint = `set notifications.command in ${file}, then restart the head`;
       throw new AppError("invalid", "the head has no command for notifications", { hint });
     }
+    const refusal = notificationRefusal(isolation);
+    if (refusal !== undefined) throw refusal;
     const message = testMessage(this.#ledger.openCount(), hostname());
     if (!dryRun) {
       await deliver(notifications, message, this.#stopping.signal);

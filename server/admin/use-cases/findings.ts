@@ -21,6 +21,7 @@ import { rootNotes, storageFindings } from "../../state/model/storage-word.ts";
 import { serviceFindings } from "../../workload/balancer/findings.ts";
 import { slurmFindings } from "../../workload/slurm/findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
+import { isolationFindings } from "../../testbed/isolation/findings.ts";
 
 type Findings = FeatureFindings<UseCaseDeps>;
 
@@ -93,4 +94,5 @@ export const featureFindings: readonly Findings[] = [
   healthFindings,
   slurmFindings,
   serviceFindings,
+  isolationFindings,
 ];

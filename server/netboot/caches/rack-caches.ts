@@ -86,6 +86,10 @@ export class RackCaches {
     );
   }
 
+  get isInUse(): boolean {
+    return this.#watched.size > 0;
+  }
+
   start(): void {
     this.#stopping = new AbortController();
     this.#loops = [...this.#watched.values()].map((watched) => this.#watch(watched));

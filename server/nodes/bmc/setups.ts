@@ -19,6 +19,7 @@ import { denialCause, silenceCause } from "./login-causes.ts";
 import { generateBmcPassword } from "./password.ts";
 import { type BmcPlan, planBmc } from "./plan.ts";
 import type { FindResponder } from "./responder.ts";
+import { bmcRefusal } from "../../state/model/isolation.ts";
 
 export type BmcSetupsDeps = {
   config: Config;
@@ -141,12 +142,15 @@ export class BmcSetups {
   }
 
   stateOf(node: ClusterNode): BmcSetupResponse {
-    const { address, configure } = bmcOf(node, this.#deps.directory);
+    const bmc = bmcOf(node, this.#deps.directory);
+    const { address, configure } = bmc;
+    const refusal = bmcRefusal(this.#deps.config.isolation, bmc, node.ip);
     const { mac } = this.#deps.bmcAccounts.of(node);
     const job = this.#jobs.get(node.id);
     return {
       name: node.name,
       ...(job === undefined || configure !== true ? { state: "off" } : this.#stateOf(job)),
+      ...(refusal !== undefined && { detail: refusal.message }),
       ...(address !== undefined && { address }),
       ...(mac !== undefined && { mac }),
     };
@@ -168,6 +172,7 @@ export class BmcSetups {
     const { config, directory, powerTargets, bmcAccounts, memberAddresses } = this.#deps;
     const wanted = await mapInSlices(directory.nodes(), (node) => {
       const bmc = bmcOf(node, directory);
+      if (bmcRefusal(config.isolation, bmc, node.ip) !== undefined) return undefined;
       // If the setting is removed during a change of the password, the head must still find out which one the BMC has.
       const { password, pending } = bmcAccounts.of(node);
       const isChanging = password !== undefined && pending !== undefined;

@@ -62,9 +62,9 @@ export class BmcUseCases {
       dryRun,
       changed: on.map(({ name }) => name),
       unchanged: [],
-      failed: off.map(({ name }) => ({
+      failed: off.map(({ name, detail }) => ({
         name,
-        message: "the node does not have the setting bmc.configure=true",
+        message: detail ?? "the node does not have the setting bmc.configure=true",
       })),
       lines: on.map(({ name }) => `${name}: set up the BMC with a new password`),
     };

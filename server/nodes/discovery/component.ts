@@ -14,7 +14,7 @@ export function discoveryComponent(
   log: Log,
 ): Component {
   let loops: Loop[] = [];
-  const errors = (): string[] => [...loops.flatMap((loop) => loop.error() ?? []), ...switches.errors()];
+  const errors = (): string[] => [...loops.flatMap((loop) => loop.error() ?? []), ...switches.failures()];
   return {
     name: "discovery",
     start: async () => {

@@ -24,6 +24,7 @@ export function createDiscovery({
     }),
     switches: new Switches({
       switches: config.switches,
+      isolation: config.isolation,
       isMachine: (mac) => (directory.byMac(mac) ?? tracker.machineAt(mac)) !== undefined,
     }),
   };

@@ -11,9 +11,11 @@ import {
   type SwitchPort,
   type SwitchTable,
 } from "./switch-table.ts";
+import { hostRefusal } from "../../state/model/isolation.ts";
 
 export type SwitchesDeps = {
   switches: Config["switches"];
+  isolation?: Config["isolation"];
   /** Returns true for the MAC address of a node or of a machine that has tried to boot. */
   isMachine: (mac: Mac) => boolean;
 };
@@ -42,13 +44,15 @@ export class Switches {
 
   /** Reads all switches. One that fails has no table until the next call, so that it identifies no machine. */
   read(signal: AbortSignal = new AbortController().signal): Promise<void> {
-    const { switches, isMachine } = this.#deps;
+    const { switches, isolation, isMachine } = this.#deps;
     return this.#serially(async () => {
       if (!this.isConfigured) return;
       const { readSwitch } = await import("./snmp.ts");
       const tables = await pLimit(concurrentSwitches).map(
         Object.entries(switches),
         async ([name, target]) => {
+          const refusal = hostRefusal(isolation, "switch", target.address);
+          if (refusal !== undefined) return [name, { error: refusal.message }] as const;
           const table = await readSwitch(target, signal).then(
             (found) => ({ ...found, find: portFinder(found.ports) }),
             (error: unknown) => ({
@@ -72,6 +76,14 @@ export class Switches {
   /** Returns why switches could not be read the last time. */
   errors(): string[] {
     return [...this.#tables.values()].flatMap(({ error }) => error ?? []);
+  }
+
+  /** Returns the errors of the switches that the head has tried to read. A test cluster skips production's on purpose. */
+  failures(): string[] {
+    const { switches, isolation } = this.#deps;
+    return Object.entries(switches)
+      .filter(([, { address }]) => hostRefusal(isolation, "switch", address) === undefined)
+      .flatMap(([name]) => this.#tables.get(name)?.error ?? []);
   }
 
   /** Returns what was missing the last time from switches that could be read. */

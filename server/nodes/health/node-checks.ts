@@ -27,6 +27,7 @@ import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { NodeValues } from "../../state/store/node-values-store.ts";
 import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
 import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
+import { withTestMounts } from "../../state/model/isolated-mounts.ts";
 
 export type NodeChecksDeps = {
   directory: Directory;
@@ -209,7 +210,8 @@ export class NodeChecks {
         unmounted: (storage?.unmounted ?? []).filter((target) =>
           Object.hasOwn(settings.filesystems ?? {}, target),
         ),
-        isRequiredMount: (target) => isRequiredMount(target, settings, config.exports),
+        isRequiredMount: (target) =>
+          isRequiredMount(target, withTestMounts(settings, config, directory), config.exports),
         waitingFor: report?.waitingFor,
         isPending: (check) =>
           check !== crashCheck &&

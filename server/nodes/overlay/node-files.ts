@@ -36,6 +36,7 @@ import { Locales } from "./locales.ts";
 import { TimeZones } from "./time-zones.ts";
 import type { SiteFiles } from "../../state/model/site-files.ts";
 import { siteTemplates } from "./site-templates.ts";
+import { withTestMounts } from "../../state/model/isolated-mounts.ts";
 
 /** What is one node's alone, and one boot's. */
 type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs" | "image"> & {
@@ -386,7 +387,7 @@ export class NodeFiles {
     { storage, logToken = "", bootId = "", ...own }: OverlayIdentity,
   ): OverlayInput {
     const { address, accounts, networkServices: servers, ports } = this.#config;
-    const settings = effectiveSettings(node, directory);
+    const settings = withTestMounts(effectiveSettings(node, directory), this.#config, directory);
     const ntpServers = ntpServersOf(node, this.#config, directory);
     // Only systemd-networkd passes on the servers in the boot NIC's lease, and only to systemd-timesyncd.
     const system = own.image?.system;

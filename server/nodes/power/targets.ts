@@ -11,6 +11,7 @@ import { type Bmc, bmcOf } from "../../state/model/settings/bmc.ts";
 import { parseBmcAddress, systemId } from "../../state/model/settings/bmc-address.ts";
 import type { BmcAccounts } from "../../state/store/bmc-accounts.ts";
 import { powerTiming } from "./timing.ts";
+import { bmcRefusal } from "../../state/model/isolation.ts";
 
 export type PowerDeps = {
   config: Config;
@@ -82,6 +83,8 @@ export class PowerTargets {
 
   async #driverOf(node: ClusterNode): Promise<PowerDriver> {
     const { config, labDriver } = this.#deps;
+    const refusal = this.refusal(node);
+    if (refusal !== undefined) throw refusal;
     const name = this.driverName(node) ?? "";
     this.#drivers ??= import("./drivers.ts").then((module) => module.createPowerDrivers(config, powerTiming));
     const driver = name === "lab" ? await labDriver?.() : (await this.#drivers)[name];
@@ -93,6 +96,12 @@ export class PowerTargets {
     const error = this.sharingError(node);
     if (error !== undefined) throw error;
     return driver;
+  }
+
+  /** Returns an error if this is a test cluster, and the node's BMC does not belong to it. */
+  refusal(node: ClusterNode): AppError | undefined {
+    const { isolation } = this.#deps.config;
+    return isolation && bmcRefusal(isolation, this.bmcOf(node), node.ip);
   }
 
   /** Returns an error if another node has the same BMC. */

@@ -59,9 +59,9 @@ export class PowerUseCases {
     this.#targets = targets;
   }
 
-  /** Returns the name of the driver that controls a node, or undefined if it has no BMC. */
+  /** Returns the name of the driver that controls a node, or undefined if it has no BMC that the head may use. */
   driverOf(node: ClusterNode): string | undefined {
-    return this.#targets.driverName(node);
+    return this.#targets.refusal(node) === undefined ? this.#targets.driverName(node) : undefined;
   }
 
   async status(range: string, options: StatusOptions = {}): Promise<PowerResponse> {
@@ -142,7 +142,7 @@ export class PowerUseCases {
 
   /** Returns true if the driver of a node's BMC can read that part of an inventory. */
   provides(node: ClusterNode, part: BmcPart): boolean {
-    return driversOfPart[part].includes(this.driverOf(node) ?? "");
+    return driversOfPart[part].includes(this.#targets.driverName(node) ?? "");
   }
 
   /** Reads the health, the event logs, the BIOS settings or the firmware versions from a node's BMC. Never rejects. */
@@ -255,7 +255,7 @@ export class PowerUseCases {
     { signal = new AbortController().signal, acceptCertificate = false, login, onSwitched, ...turn }: Talk,
     use: (power: PowerSwitch, control: PowerControl) => Promise<PowerOutcome>,
   ): Promise<PowerResult> {
-    const name = this.driverOf(node);
+    const name = this.#targets.driverName(node);
     const subject = { name: node.name, ...(name === undefined ? {} : { driver: name }) };
     const converse = async (abandoned: AbortSignal): Promise<PowerOutcome> => {
       using limit = new TimeLimit(turn.kind === "read" ? powerTiming.statusMs : powerTiming.changeMs);

@@ -3,6 +3,7 @@ import type { ValidationError } from "../../base/lib/errors.ts";
 import type { Immutable } from "../../base/lib/immutable.ts";
 import type { Network } from "../model/network.ts";
 import type { configSchema } from "./schema.ts";
+import type { Isolation } from "../model/isolation.ts";
 
 /** The keys of the file, each validated on its own. `schema.ts` describes them. */
 export type ConfigKeys = Immutable<z.output<typeof configSchema>>;
@@ -21,6 +22,8 @@ export type Config = Omit<ConfigKeys, NetworkKey | "version" | "liveUpdates"> & 
   salvaged?: true;
   /** Set while this machine is one of two heads. It is not a key of the file. */
   isMember?: true;
+  /** Set on the head of a test cluster. It is not a key of the file. */
+  isolation?: Isolation;
   /** Mistakes in the file that an earlier release accepted, and that therefore do not stop the head. */
   warnings?: readonly ValidationError[];
   /** Every network that is served. The first is that of `subnet`, and no two overlap. */

@@ -9,6 +9,7 @@ import type { Config } from "./config.ts";
 import { salvageConfig } from "./salvage.ts";
 import { configVersion } from "./schema.ts";
 import { witnessDirectoryIn, witnessError } from "./witness.ts";
+import { withIsolation } from "./test-head.ts";
 
 /** Default path of the configuration file. */
 export const defaultConfigFile = "/etc/provision/provision.yaml";
@@ -51,7 +52,7 @@ export function loadUsableConfig(file: string): { config: Config; error?: AppErr
     if (!(error instanceof AppError) || error.code !== "invalid") throw error;
     const salvaged = salvageConfig(text);
     if (salvaged === undefined) throw error;
-    return { config: Object.freeze({ ...salvaged, file, salvaged: true }), error };
+    return { config: Object.freeze(withIsolation({ ...salvaged, file, salvaged: true }, text)), error };
   }
 }
 
@@ -94,7 +95,9 @@ export function parseConfig(text: string, file: string): Config {
       return message === undefined ? [] : [{ source: `${file}:${positionOf(path).line}`, path, message }];
     });
     const warnings = [...unclear, ...keys];
-    return Object.freeze({ ...checked.value, file, ...(warnings.length === 0 ? {} : { warnings }) });
+    return Object.freeze(
+      withIsolation({ ...checked.value, file, ...(warnings.length === 0 ? {} : { warnings }) }, text),
+    );
   }
   const placed = checked.issues.map((issue) => ({
     ...positionOf(issue.path),

@@ -16,6 +16,7 @@ import { mirrorsSchema } from "./mirror-keys.ts";
 import { networkKeys } from "./network-keys.ts";
 import { nodeKeys } from "./node-keys.ts";
 import { switchKeys } from "./switch-keys.ts";
+import { testClusterSchema } from "./test-keys.ts";
 
 const imageReference = z.string().refine((text) => parseReference(text) !== undefined, {
   error: ({ input }) => referenceLengthError(String(input)) ?? "expected an image such as debian-13",
@@ -118,6 +119,10 @@ export const configSchema = z.strictObject({
   ),
   ...bootKeys,
   ...nodeKeys,
+  testCluster: described(
+    testClusterSchema,
+    "Exceptions for the head of a lab or a Vagrant cluster, which otherwise acts on nothing outside the test. They have no effect on other heads.",
+  ),
   ports: described(
     ports,
     "The ports that the head listens on. Firmware expects 67 (dhcp), 4011 (bootServer, the PXE boot server) and 69 (tftp).",

@@ -15,7 +15,7 @@ const plainKeys = [
   ...(["sharedDirectory", "slurmDirectory", "exports", "loader", "loaderDirectory"] as const),
   ...(["raspberryPiDirectory", "authorizedKeys", "kernelArguments", "templates"] as const),
   ...(["liveUpdates", "timezone", "locale", "requireTls"] as const),
-  ...(["management", "switches", "smallInitrds", "nicNumbering"] as const),
+  ...(["management", "switches", "smallInitrds", "nicNumbering", "testCluster"] as const),
 ];
 
 /** The values that `provision init` writes to a new configuration file. All other keys keep their defaults. */
@@ -31,6 +31,16 @@ export type ConfigValues = Immutable<
   gossipSlowdown?: number;
   accounts?: boolean;
 };
+
+/** `init`, the lab and Vagrant start from these values. docs/test-clusters.md lists where a test cluster differs. */
+export const newHeadValues = {
+  accounts: true,
+  liveUpdates: true,
+  requireTls: true,
+  timezone: "head",
+  locale: "head",
+  networkServices: { dns: true, nat: true, ntp: true, logs: true },
+} as const satisfies Partial<ConfigValues>;
 
 const header = `# Configuration of a Provision head. Commented-out keys show the default value or an example.
 # Check changes with \`provision doctor\`, then restart the head to apply them.

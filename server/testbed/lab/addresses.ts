@@ -16,6 +16,11 @@ export const labNetwork = {
   domain: "lab.lan",
 } as const;
 
+/** Returns the addresses for servers that the user connects to a lab. In a site's own subnet, any address may be a real server's. */
+export function labServers(subnet: string): string[] {
+  return subnet === labNetwork.subnet ? ["10.77.0.248/29"] : [];
+}
+
 /** The management network of a lab with BMCs, as the head's configuration has it. */
 export const labManagement = {
   interface: "br2",

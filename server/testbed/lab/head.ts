@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { maxGossipSlowdown } from "../../../common/membership.ts";
-import { type ConfigValues, renderConfigFile } from "../../state/config/template.ts";
+import { type ConfigValues, newHeadValues, renderConfigFile } from "../../state/config/template.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { PlanRequest } from "../../state/model/requests.ts";
 import type { EventResponse } from "../../state/model/responses/events.ts";
@@ -12,7 +12,7 @@ import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import type { SlurmChangeResponse } from "../../state/model/responses/slurm.ts";
 import type { EnableSlurmRequest } from "../../state/model/slurm.ts";
 import { prepareAccounts, withMount } from "./accounts.ts";
-import { labNetwork } from "./addresses.ts";
+import { labNetwork, labServers } from "./addresses.ts";
 import type { LabAddresses } from "./lab-subnet.ts";
 import { arm64Console, labKernelArguments } from "./kernel-arguments.ts";
 import { startHead, waitForHead } from "../../state/host/head-process.ts";
@@ -21,6 +21,8 @@ import { isRunning, run, signalProcess, waitForEnd } from "../../base/os/process
 import { findServerProgram } from "../../state/host/server-programs.ts";
 import { changeState, openState } from "./state.ts";
 import type { Accelerator } from "./qemu.ts";
+import { createImageCatalog } from "../../nodes/image/versions.ts";
+import { hasTlsInitrd } from "../../state/model/image.ts";
 
 /** The calls to the head's API that a lab needs. */
 export type LabHead = {
@@ -75,6 +77,7 @@ export async function prepareSite(paths: LabPaths, options: HeadSettings): Promi
   await run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", paths.namespace, "-f", paths.key]);
   prepareAccounts(paths);
   return {
+    ...newHeadValues,
     interface: labNetwork.bridge,
     address: options.addresses.address,
     subnet: options.addresses.subnet,
@@ -89,17 +92,17 @@ export async function prepareSite(paths: LabPaths, options: HeadSettings): Promi
     authorizedKeys: [readFileSync(`${paths.key}.pub`, "utf8").trim()],
     kernelArguments: [arm64Console, ...labKernelArguments(options.accelerator)],
     nfsBackend: "ganesha",
-    accounts: true,
-    liveUpdates: true,
+    // The images of releases without TLS must still boot.
+    ...(createImageCatalog(options.imageStore).list().every(hasTlsInitrd) ? {} : { requireTls: false }),
+    // No site or backup changes this file, so a command in it is one that the user has added for the lab.
+    testCluster: { allowHosts: labServers(options.addresses.subnet), allowNotifications: true },
     ...(options.rootJobs === true ? { rootJobs: true } : {}),
     ...gossipSlowdownFor(options),
     // All of them act within the lab's namespace, from which the host's DNS servers are unreachable.
     networkServices: {
-      dns: true,
+      ...newHeadValues.networkServices,
       dnsForwarders: [],
       nat: findServerProgram("nat", "") !== undefined,
-      ntp: true,
-      logs: true,
       logMebibytes: 64,
     },
   };

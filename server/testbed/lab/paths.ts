@@ -1,5 +1,4 @@
-import { realpathSync } from "node:fs";
-import { AppError, orUndefined } from "../../base/lib/errors.ts";
+import { AppError } from "../../base/lib/errors.ts";
 
 /** Where a lab keeps its things. Everything it makes is below `directory`, below `exported`, or inside `namespace`. */
 export type LabPaths = {
@@ -63,13 +62,6 @@ export function labPaths(name: string): LabPaths {
     knownHosts: `${directory}/known_hosts`,
     etc: `${directory}/etc`,
   };
-}
-
-/** Returns the name of the lab whose head has this configuration file, or undefined for any other file. */
-export function labOfConfig(file: string): string | undefined {
-  const pattern = new RegExp(`^/run/${base}(?:-([a-z0-9-]+))?/(?:pc[12]/config/)?provision\\.yaml$`);
-  const match = pattern.exec(file) ?? pattern.exec(orUndefined(() => realpathSync(file)) ?? "");
-  return match === null ? undefined : (match[1] ?? "");
 }
 
 /** The machines of a lab with two heads. */

@@ -21,8 +21,11 @@ export const inventedNetwork = {
 export const inventedFirst = { ip: "10.77.1.1+", mac: "52:54:00:77:00:00+" } as const;
 export const inventedLimit = 60_000;
 
-/** A scheduled build in the sandbox would prune the real image store without knowing what the real nodes run. */
-const imageSchedules = "images";
+/**
+ * The sandbox shares the real head's file system. A scheduled build would prune the real image store, a controller would use the
+ * real queue, and an allowed program would act on the real head's machines.
+ */
+const realHeadKeys = ["images", "slurmDirectory", "testCluster"];
 
 /**
  * Returns the head's configuration, adapted for the sandbox. The sandbox gets its own state directory and API socket.
@@ -36,7 +39,7 @@ export function sandboxConfig(text: string, places: SandboxPaths): string {
   document.delete("ipv6");
   document.set("api", { enabled: false });
   for (const key of ["networkServices", "management", "switches"]) document.delete(key);
-  document.delete(imageSchedules);
+  for (const key of realHeadKeys) document.delete(key);
   document.set("nfs", { backend: "none" });
   document.setIn(["cluster", "agent"], false);
   return document.toString();
@@ -75,7 +78,7 @@ export function inventedConfig(
   if (text === undefined) return renderConfigFile({ ...values, nfsBackend: "none", headAgent: false });
   const { document } = parseConfigYaml(text, "");
   for (const key of networkSettings) document.delete(key);
-  document.delete(imageSchedules);
+  for (const key of realHeadKeys) document.delete(key);
   for (const [key, value] of Object.entries(values)) document.set(key, value);
   document.set("api", { enabled: false });
   document.set("nfs", { backend: "none" });

@@ -27,7 +27,9 @@ import { lastController } from "./pinned-images.ts";
 import { readConf, type Site, type SiteFile, siteOrError, textFile } from "./site.ts";
 import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
 import { submitFiles } from "./submit-files.ts";
-import { orUndefined } from "../../base/lib/errors.ts";
+import { type AppError, orUndefined } from "../../base/lib/errors.ts";
+import { bmcRefusal, controllerRefusal } from "../../state/model/isolation.ts";
+import { isolatedConf, isolatedParameters } from "./isolated-conf.ts";
 
 export type SlurmClusterDeps = {
   config: Config;
@@ -52,6 +54,7 @@ export class SlurmCluster {
   readonly head: { name: string; address: string };
   /** True if this machine is one of two heads. */
   readonly hasTwoHeads: boolean;
+  readonly isolation: Config["isolation"];
   readonly drains: SlurmDrains;
   /** Why the configuration is not current. */
   confError: string | undefined;
@@ -71,6 +74,7 @@ export class SlurmCluster {
     this.#deps = deps;
     this.drains = new SlurmDrains(deps.store);
     this.layout = slurmLayout(deps.config);
+    this.isolation = deps.config.isolation;
     this.hasTwoHeads = deps.config.isMember === true;
     this.head = { name: deps.headName, address: deps.config.address };
   }
@@ -87,6 +91,11 @@ export class SlurmCluster {
   /** True if Slurm is enabled with the head's own controller. */
   get runsController(): boolean {
     return this.#setup !== undefined && this.#setup.controller === undefined;
+  }
+
+  /** Returns an error if this is a test cluster, and the site's own controller does not belong to it. */
+  refusal(controller = this.#setup?.controller): AppError | undefined {
+    return controllerRefusal(this.isolation, controller);
   }
 
   /** Returns the inputs that the members and their settings depend on. */
@@ -141,7 +150,7 @@ export class SlurmCluster {
 
   /** Returns the role that a node's settings give it, or undefined if it is not a Slurm node. */
   roleOf(node: ClusterNode, directory = this.#deps.directory): "compute" | "submit" | undefined {
-    if (this.#setup === undefined) return undefined;
+    if (this.#setup === undefined || this.refusal() !== undefined) return undefined;
     const { slurm, boot } = effectiveSettings(node, directory);
     return boot !== "local" && (slurm?.enabled ?? this.#setup.allNodes)
       ? (slurm?.role ?? "compute")
@@ -213,7 +222,7 @@ export class SlurmCluster {
     site: Site,
     { hasPmix, hasAccounting }: { hasPmix: boolean; hasAccounting: boolean },
   ): Promise<Pick<LastGood, "conf" | "generated" | "hasAccounting">> {
-    const { directory, hardwareOf, acceptedGpus } = this.#deps;
+    const { config, directory, hardwareOf, acceptedGpus } = this.#deps;
     const hardware = await hardwareOf(members.map(({ id }) => id));
     const detectsGpus = describesGpus(site, this.#setup ?? {});
     const gpuNodes: GpuNode[] = [];
@@ -225,10 +234,8 @@ export class SlurmCluster {
         groups: directory.lineage(node.groups).map(({ group }) => group.name),
         hardware: hardware.get(node.id),
         reservedMemory:
-          (limits.enabled ?? this.#deps.config.recovery.limits)
-            ? reservedMemory(limits.reservedMemory)
-            : undefined,
-        parameters,
+          (limits.enabled ?? config.recovery.limits) ? reservedMemory(limits.reservedMemory) : undefined,
+        parameters: isolatedParameters(config.isolation, parameters),
       };
       if (!detectsGpus || files?.["/etc/slurm/gres.conf"] !== undefined) return described;
       const withGpus = {
@@ -257,15 +264,23 @@ export class SlurmCluster {
       textFile("cgroup.conf", cgroupConf(enforceLimits)),
       ...(detectsGpus ? [textFile("gres.conf", gresConf(gpuNodes))] : []),
     ];
-    const conf = slurmConf({ head: this.head, nodes, site: site.conf, hasPmix, options });
+    const conf = slurmConf({
+      head: this.head,
+      nodes,
+      site: isolatedConf(config.isolation, site.conf).conf,
+      hasPmix,
+      options,
+    });
     return { conf, generated, hasAccounting };
   }
 
   /** Returns why power saving must not switch a node off. Slurm does not know about other work on it. */
   whyKeptOn(node: ClusterNode): string | undefined {
-    const { directory, hasLabDriver, backendIds } = this.#deps;
+    const { config, directory, hasLabDriver, backendIds } = this.#deps;
     const { slurm } = effectiveSettings(node, directory);
-    const { driver } = bmcOf(node, directory);
+    const bmc = bmcOf(node, directory);
+    const { driver } = bmc;
+    if (bmcRefusal(config.isolation, bmc, node.ip) !== undefined) return "BMC outside the test cluster";
     if (driver === "wol" || (driver === undefined && !hasLabDriver)) return "no BMC";
     if (slurm?.allowMexec === true) return "slurm.allowMexec";
     if (slurm?.allowLogins === true) return "slurm.allowLogins";

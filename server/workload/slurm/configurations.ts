@@ -72,10 +72,11 @@ export class ControllerConfigurations {
 
   /** Returns the present inventory with the site's last good files, and then the last good configuration as it was. */
   async fallbacks(wanted: ControllerInput): Promise<ControllerInput[]> {
-    const { layout } = this.#deps.cluster;
+    const { layout, isolation } = this.#deps.cluster;
     const withGoodSite = await this.#render(wanted, lastGoodSite(layout));
     const former = readLastGood(layout);
-    if (former === undefined) return [withGoodSite];
+    // On a Vagrant head, it may come from a backup and name production's hosts.
+    if (former === undefined || isolation?.kind === "vagrant") return [withGoodSite];
     const image = existsSync(former.image.root) ? former.image : wanted.image;
     return [withGoodSite, { ...wanted, generated: undefined, hasAccounting: false, ...former, image }];
   }

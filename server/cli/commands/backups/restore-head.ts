@@ -27,6 +27,7 @@ import { backupDirectory } from "../../../state/store/state-files.ts";
 import { headListens } from "../../client.ts";
 import type { Run } from "../../run.ts";
 import { checkAccess } from "./backup-access.ts";
+import { labOfConfig, withoutTestMark } from "../../../state/config/test-head.ts";
 
 export type RestoreResult = Omit<Restored, "files"> & {
   dryRun: boolean;
@@ -143,6 +144,13 @@ async function chooseBackup(run: Run, source: string | undefined, ownDirectory: 
 }
 
 async function configOfBackup(file: string, configFile: string): Promise<Config> {
+  // That configuration names the real head's state directory, which may be on the lab's host.
+  if (labOfConfig(configFile) !== undefined)
+    throw new AppError(
+      "not-found",
+      `${configFile} does not exist, and a lab cannot use the configuration of a backup`,
+      { hint: "create the lab again, then restore" },
+    );
   const backup = await inspectBackup(file);
   if (backup.state !== "ok") throw unusableBackup(backup);
   const configuration = readHeadFiles(file).files.find(({ place }) => place === "configuration")?.content;
@@ -157,6 +165,16 @@ async function configOfBackup(file: string, configFile: string): Promise<Config>
   );
 }
 
+/** The backup of a test head must not turn another machine into one. */
+function unmarked(file: FilePlan["missing"][number]): FilePlan["missing"][number] {
+  if (file.place !== "configuration" || file.content === undefined) return file;
+  // Latin-1 keeps every byte as it is.
+  return {
+    ...file,
+    content: Buffer.from(withoutTestMark(Buffer.from(file.content).toString("latin1")), "latin1"),
+  };
+}
+
 /** Returns the directory with the backup's versions of the files that differ, and the dump of Slurm's accounting, if they were written. */
 function writeFiles(
   config: Config,
@@ -167,7 +185,7 @@ function writeFiles(
   try {
     restoreModes(plan, created);
     const dump = restoreDump(backup, config.stateDirectory, false);
-    createMissing(plan, () => {
+    createMissing({ ...plan, missing: plan.missing.map(unmarked) }, () => {
       markInitialized(config.file);
       mkdirSync(config.imageStore, { recursive: true });
       if (mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined)

@@ -28,6 +28,7 @@ export type ClusterLabOptions = WantedPlatforms & {
 
 /** The part of a described rack that this machine carries. */
 export type ClusterLab = {
+  description: Description;
   machines: readonly WantedMachine[];
   addresses: LabAddresses;
   /** What people should know: nodes that are left out, things no machine here has. */
@@ -70,6 +71,7 @@ export function planClusterLab(text: string, file: string, options: ClusterLabOp
     ),
   );
   return {
+    description,
     machines: chosen.map(({ machine }) => machine),
     addresses: labAddresses(ips),
     notes: [...warnings, ...notesOf(chosen), ...leftOutNote(leftOut)],

@@ -202,7 +202,9 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
     availableMiB: availableMiB(),
     sources: site.sources,
   });
-  for (const note of plan.notes) terminal.err(note);
+  const { unreachableInSite } = await import("../../../testbed/isolation/unreachable.ts");
+  const unreachable = unreachableInSite(plan.description, { kind: "lab", addresses: plan.addresses });
+  for (const note of [...plan.notes, ...unreachable]) terminal.err(note);
   const lab: Wanted = {
     machines: plan.machines,
     addresses: plan.addresses,

@@ -5,7 +5,7 @@ import pLimit from "p-limit";
 import { namesOf } from "../../../../common/fold-names.ts";
 import { foldOutputs, type NodeOutput } from "../../../../common/fold-outputs.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
-import { labOfConfig, labPaths } from "../../../testbed/lab/paths.ts";
+import { labPaths } from "../../../testbed/lab/paths.ts";
 import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
 import type { NodeResponse } from "../../../state/model/responses/nodes.ts";
 import { requireProgram } from "../../../base/os/processes.ts";
@@ -15,6 +15,7 @@ import { usageError } from "../../output/problem.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { standardInput } from "./exec-input.ts";
 import { type ExecResult, SshCommand, sshFailed } from "./exec-ssh.ts";
+import { labOfConfig } from "../../../state/config/test-head.ts";
 
 const text: CommandText = {
   summary: "run a command as root on nodes, over SSH",

@@ -24,6 +24,7 @@ import { readFromHeads } from "../head/members.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
 import type { Run, CliContext } from "../../run.ts";
 import type { Terminal } from "../../output/terminal.ts";
+import { labNamespaceToEnter, labOfConfig } from "../../../state/config/test-head.ts";
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
@@ -59,6 +60,10 @@ export function addDoctor(program: Command, context: CliContext): void {
 }
 
 export async function runChecks(run: Run<Options>): Promise<Check[]> {
+  const file = run.remote() === undefined ? run.configFile() : "";
+  const [lab, namespace] = [labOfConfig(file), labNamespaceToEnter(file)];
+  if (lab !== undefined && namespace !== undefined && existsSync(file))
+    return await (await import("./lab-doctor.ts")).labChecks(run, lab, namespace);
   const searchPath = withSystemDirectories(run.context.env["PATH"] ?? "");
   return [...machineChecks(readMachineFacts(searchPath)), ...(await configured(run, searchPath))];
 }

@@ -1,5 +1,6 @@
 import type { Config } from "../../../state/config/config.ts";
 import { type ServerName, serverNames, reasonToStayOff } from "../../../admin/doctor/server-obstacles.ts";
+import { newHeadValues } from "../../../state/config/template.ts";
 
 export type ServerChoice = {
   switches: Record<ServerName, boolean>;
@@ -15,7 +16,9 @@ export async function chooseServers(
 ): Promise<ServerChoice> {
   const switches = { dns: false, nat: false, ntp: false, logs: false };
   const reasons: string[] = [];
-  for (const name of serverNames.filter((each) => !without.includes(each))) {
+  for (const name of serverNames.filter(
+    (each) => newHeadValues.networkServices[each] && !without.includes(each),
+  )) {
     const reason = await reasonToStayOff(name, config, searchPath);
     if (reason === undefined) switches[name] = true;
     else reasons.push(`  ${name} is off: ${reason}`);

@@ -7,7 +7,7 @@ import { leaseFile } from "../../../state/store/state-files.ts";
 import { checkExportedDirectories } from "../../../state/config/export-directory.ts";
 import { loadUsableConfig, markInitialized, parseConfig } from "../../../state/config/load.ts";
 import { checkMachine, readMachineNetwork } from "../../../state/config/machine.ts";
-import { type ConfigValues, renderConfigFile } from "../../../state/config/template.ts";
+import { type ConfigValues, newHeadValues, renderConfigFile } from "../../../state/config/template.ts";
 import type { Config } from "../../../state/config/config.ts";
 import { serverNames } from "../../../admin/doctor/server-obstacles.ts";
 import { AppError, errorLocation, orUndefined } from "../../../base/lib/errors.ts";
@@ -73,14 +73,12 @@ export function addInit(program: Command, context: CliContext): void {
       });
     }
     if (run.options.dryRun !== true) checkOutput(run, file, { isConfiguration: true });
+    // The servers are chosen below, because each depends on this machine.
     const values = {
+      ...newHeadValues,
       ...(await settle(run)),
       ...existingNumbering(file),
-      accounts: true,
-      liveUpdates: true,
-      requireTls: true,
-      timezone: "head",
-      locale: "head",
+      networkServices: {},
     };
     check(renderConfigFile(values), file); // before anybody is asked by an interface that may not be up
     const settled = await besideOthers(run, values);

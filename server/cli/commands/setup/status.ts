@@ -57,9 +57,11 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
   const nodes = Object.entries(answer.nodes).map(([phase, count]) => `${count} ${phase}`);
   const storage = Object.entries(answer.storage).map(([word, count]) => `${count} ${word}`);
   const warning = (value: string): string | undefined => (value === "" ? undefined : paint("yellow", value));
-  const { api } = answer;
+  const { api, testCluster } = answer;
   const fields: (readonly [string, string | undefined])[] = [
     ["head", head],
+    ["test cluster", testCluster && `${testCluster.kind}, isolated from production`],
+    ...(testCluster?.leftOut ?? []).map((line): [string, string] => ["left out", escapeControls(line)]),
     ["version", answer.version],
     ["configuration", answer.config],
     ["REST API", api && ("url" in api ? api.url : paint("yellow", api.problem))],

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { loaderKinds } from "../arch.ts";
 import { flag, list, named, number, optionalFlag, optionalText, rows, text, texts } from "./fields.ts";
+import { testKinds } from "../isolation.ts";
 
 const counters = z.record(text, number).readonly();
 
@@ -49,6 +50,13 @@ export const statusSchema = named("Status", "The state of the head, and a summar
   misplacedBmcs: rows({ node: text, mac: text, ip: optionalText })
     .exactOptional()
     .describe("The BMCs that belong elsewhere and have requested an address on the nodes' network, if any."),
+  testCluster: z
+    .object({
+      kind: z.enum(testKinds),
+      leftOut: z.array(z.string()).describe("What the head does not use, to protect production."),
+    })
+    .exactOptional()
+    .describe("Present on the head of a test cluster."),
   unknownMachines: number.describe("The number of machines that tried to boot and are not nodes."),
   leases: number.describe("The number of DHCP leases."),
   images: number.describe("The number of image versions."),

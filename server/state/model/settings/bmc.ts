@@ -15,7 +15,10 @@ const defaultPorts = { ipmi: 623, redfish: 443 } as const;
  * Returns a node's `bmc` setting after inheritance, with the placeholders in `address` filled in. For IPMI and Redfish, the result is
  * normalized so that BMCs can be compared: `driver` is always set, `address` is only the host, and a default `port` is removed.
  */
-export function bmcOf(node: ClusterNode, directory: Pick<Directory, "lineage">): Bmc {
+export function bmcOf(
+  node: Pick<ClusterNode, "name" | "ip" | "groups" | "settings">,
+  directory: Pick<Directory, "lineage">,
+): Bmc {
   const { bmc = {} } = effectiveSettings(node, directory);
   if (bmc.address === undefined) return bmc;
   const [, , ip3 = "", ip4 = ""] = node.ip.split(".");

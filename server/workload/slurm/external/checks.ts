@@ -36,6 +36,8 @@ export async function checkExternal(
   const searchPath = deps.searchPath || "/usr/sbin:/usr/bin:/sbin:/bin";
   const credentials = credentialsOf(slurm.setup, request);
   if (credentials === undefined) return;
+  const refusal = slurm.refusal(credentials.controller);
+  if (refusal !== undefined) throw refusal;
   await checkReachable(credentials.controller);
   const imagesOf = (some: readonly ClusterNode[]): ImageVersion[] =>
     [...new Set(some.map((node) => slurm.imageOf(node)))].flatMap((each) => findAll(catalog, each));

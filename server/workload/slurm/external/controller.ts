@@ -118,6 +118,8 @@ export class ExternalController {
 
   /** @throws if the head cannot run Slurm's commands */
   async #connect({ controller, mungeKey, images }: Round): Promise<void> {
+    const refusal = this.#deps.cluster.refusal(controller);
+    if (refusal !== undefined) throw refusal;
     // The former image still serves if the nodes' images have lost Slurm, because their jobs may still run.
     const { root, architecture } = this.#image(images) ?? this.#link?.image ?? {};
     if (root === undefined || architecture === undefined)
