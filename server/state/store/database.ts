@@ -5,6 +5,7 @@ import { Kysely } from "kysely";
 import pLimit from "p-limit";
 import { systemClock } from "../../base/lib/clock.ts";
 import { copyTo } from "./backups/copy.ts";
+import { followsOtherRelease } from "./backups/retention.ts";
 import { type BackupOptions, writeBackup } from "./backups/write.ts";
 import { explainFailure } from "./database-errors.ts";
 import { checkPresent, type Creation, displayedTables, firstDamage, openExclusive } from "./database-file.ts";
@@ -81,7 +82,11 @@ async function prepare(
   const health = new DatabaseHealth(stateDirectory);
   const db = new Kysely<Tables>({ dialect: sqliteDialect(raw, (error) => health.failed(error)) });
   const source = { raw, stateDirectory, health };
-  await migrate(db, stateDirectory, () => writeBackup(source, systemClock.nowMs(), { kind: "migration" }));
+  const backUp = (): Promise<string> => writeBackup(source, systemClock.nowMs(), { kind: "migration" });
+  const isNew = appliedMigrations(raw).length === 0;
+  await migrate(db, stateDirectory, backUp);
+  // Without a migration, the earlier release can still open the database, so a full disk need not keep the head from starting.
+  if (!isNew && followsOtherRelease(backupDirectory(stateDirectory))) await backUp().catch(() => undefined);
   mkdirSync(backupDirectory(stateDirectory), { recursive: true, mode: 0o700 });
   const checkTables = (tables: readonly string[]): void => {
     const damage = firstDamage(raw, tables);

@@ -1,5 +1,6 @@
 import { DatabaseSync } from "node:sqlite";
 import type { Steps } from "../../../base/lib/steps.ts";
+import { provisionVersion } from "../../../paths.ts";
 import type { Omission } from "../head-files.ts";
 import { dumpKind } from "./accounting-dump.ts";
 import { immutableUri } from "./integrity.ts";
@@ -22,19 +23,38 @@ type Row = { kind: string; name: string | null; value: unknown; mode?: number | 
 /** Names of the nodes whose pending requests were removed. */
 export type CancelledRequests = { wipes: string[]; reboots: string[]; oneTimeBoots: string[] };
 
-/** Stores the files and the time in a copy of the database. It yields after each file. */
-export function* addHeadFiles(copy: DatabaseSync, { files, omitted }: HeadFiles, atMs: number): Steps<void> {
+/** `release` has written the backup, and is unknown before 0.7.0. `isBeforeUpgrade`: it did so before it first changed the database. */
+export type BackupOrigin = { release: string | undefined; isBeforeUpgrade: boolean };
+
+const upgradePrefix = "before ";
+
+/** Stores the files, the origin and the time in a copy of the database. It yields after each file. */
+export function* addHeadFiles(
+  copy: DatabaseSync,
+  { files, omitted }: HeadFiles,
+  atMs: number,
+  isBeforeUpgrade = false,
+): Steps<void> {
   copy.exec(
     "DROP TABLE IF EXISTS backup; CREATE TABLE backup (kind TEXT NOT NULL, name TEXT, value NOT NULL, mode INTEGER)",
   );
   const insert = copy.prepare("INSERT INTO backup VALUES (?, ?, ?, ?)");
-  insert.run("time", null, atMs, null);
+  // The origin is in this row, because earlier releases take a row of a new kind for a file.
+  insert.run("time", (isBeforeUpgrade ? upgradePrefix : "") + provisionVersion, atMs, null);
   for (const { path, reason } of omitted) insert.run("omitted", path, reason, null);
   for (const { place, name, mode, content } of files) {
     // Node binds an empty array as NULL.
     insert.run(place, name, content === undefined ? "directory" : content.length > 0 ? content : "", mode);
     yield;
   }
+}
+
+export function readOrigin(backup: DatabaseSync): BackupOrigin {
+  const name =
+    hasTable(backup, "backup") &&
+    backup.prepare("SELECT name FROM backup WHERE kind = 'time'").get()?.["name"];
+  if (typeof name !== "string") return { release: undefined, isBeforeUpgrade: false };
+  return { release: name.replace(upgradePrefix, ""), isBeforeUpgrade: name.startsWith(upgradePrefix) };
 }
 
 /** Returns the files in a backup. A backup of the first release has none. */

@@ -5,7 +5,7 @@ import { messageOf } from "../../../base/lib/errors.ts";
 import { keyDamage } from "../key-check.ts";
 import { appliedMigrations, unknownMigration } from "../migrations/migrate.ts";
 import { matchesChecksum } from "./checksum.ts";
-import { hasTable } from "./contents.ts";
+import { hasTable, readOrigin } from "./contents.ts";
 import { namesIn, oldestFirst, parseBackupName } from "./directory.ts";
 import { immutableUri, integrityError } from "./integrity.ts";
 
@@ -21,6 +21,8 @@ export type Backup = {
   nodes?: number;
   /** The number of the last inventory change that the backup contains. */
   change?: number;
+  /** The release that wrote this backup before it first changed the database. */
+  beforeUpgradeTo?: string;
 };
 
 /** Returns the `*.db` files of a directory, newest first, without verifying them. */
@@ -52,8 +54,10 @@ export async function inspectBackup(file: string): Promise<Backup> {
     const problem = (await integrityError(file)) ?? keyDamage(backup);
     if (problem !== undefined) return damaged(problem);
     const numberOf = (query: string): number => Number(backup.prepare(query).get()?.["n"] ?? 0);
+    const { release, isBeforeUpgrade } = readOrigin(backup);
     return {
       ...known,
+      ...(isBeforeUpgrade && release !== undefined && { beforeUpgradeTo: release }),
       state: "ok",
       nodes: numberOf("SELECT count(*) AS n FROM nodes"),
       change: hasTable(backup, "history") ? numberOf("SELECT max(number) AS n FROM history") : 0,

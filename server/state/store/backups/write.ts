@@ -15,12 +15,10 @@ import { addDump } from "./accounting-dump.ts";
 import { addChecksum } from "./checksum.ts";
 import { addHeadFiles, type HeadFiles } from "./contents.ts";
 import { copyTo } from "./copy.ts";
-import { backupNames, nextBackupName } from "./directory.ts";
+import { nextBackupName } from "./directory.ts";
 import { immutableUri, integrityError } from "./integrity.ts";
 import { memoryPrefix, removeLeftovers, removeStaleMemoryDirectories, unfinished } from "./leftovers.ts";
-
-/** Number of backups to retain. Automatic and manual backups are counted separately. */
-const backupsKept = 14;
+import { rotate } from "./retention.ts";
 
 export type BackupOptions = {
   /**
@@ -80,7 +78,7 @@ async function writeInto(
     await copyTo(raw, draft);
     const damage = kind === "migration" ? undefined : await damageOf(draft);
     if (damage !== undefined) throw health.damaged(damage);
-    await finish(draft, files, nowMs, kind === "migration" ? undefined : stateDirectory);
+    await finish(draft, files, nowMs, stateDirectory, kind === "migration");
     const name =
       kind === "temporary"
         ? `${randomBytes(8).toString("hex")}.tmp`
@@ -101,48 +99,20 @@ async function damageOf(file: string): Promise<string | undefined> {
   return keyDamage(copy);
 }
 
-/** `dumpFrom` is the state directory whose dump of Slurm's accounting database is added. */
 async function finish(
   draft: string,
   files: HeadFiles,
   nowMs: number,
-  dumpFrom: string | undefined,
+  stateDirectory: string,
+  isBeforeUpgrade: boolean,
 ): Promise<void> {
   {
     using copy = new DatabaseSync(draft);
     // SQLite need not flush here, because `addChecksum` flushes the file afterwards without blocking the event loop.
     copy.exec("PRAGMA synchronous=OFF; PRAGMA journal_mode=MEMORY; BEGIN");
-    await inSlices(addHeadFiles(copy, files, nowMs));
-    if (dumpFrom !== undefined) await inSlices(addDump(copy, dumpFrom));
+    await inSlices(addHeadFiles(copy, files, nowMs, isBeforeUpgrade));
+    if (!isBeforeUpgrade) await inSlices(addDump(copy, stateDirectory));
     copy.exec("COMMIT");
   }
   await addChecksum(draft);
-}
-
-/**
- * Deletes the oldest backups of the same kind (manual or automatic) as `latest`. Backups of an empty or different cluster never displace a
- * backup that contains nodes, because it may be the only good copy. Unreadable files are not deleted.
- */
-async function rotate(directory: string, latest: string, manual: boolean): Promise<void> {
-  const candidates = backupNames(directory).filter((backup) => backup.manual === manual);
-  if (candidates.length <= backupsKept) return;
-  const own = identityOf(join(directory, latest));
-  const replaceable = candidates.filter(({ name }) => {
-    const other = identityOf(join(directory, name));
-    if (own === undefined || other === undefined) return false;
-    return !other.hasNodes || (own.hasNodes && own.headKey === other.headKey);
-  });
-  for (const { name } of replaceable.slice(0, -backupsKept)) await rm(join(directory, name));
-}
-
-function identityOf(file: string): { headKey: unknown; hasNodes: boolean } | undefined {
-  try {
-    using backup = new DatabaseSync(immutableUri(file), { readOnly: true });
-    return {
-      headKey: backup.prepare("SELECT value FROM settings WHERE key = 'head-key'").get()?.["value"],
-      hasNodes: backup.prepare("SELECT 1 FROM nodes").get() !== undefined,
-    };
-  } catch {
-    return undefined;
-  }
 }

@@ -1,0 +1,60 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { orUndefined } from "../../../base/lib/errors.ts";
+import { provisionVersion } from "../../../paths.ts";
+import { appliedMigrations } from "../migrations/migrate.ts";
+import { type BackupOrigin, readOrigin } from "./contents.ts";
+import { backupNames } from "./directory.ts";
+import { immutableUri } from "./integrity.ts";
+
+/** Number of backups to retain. Automatic and manual backups are counted separately. */
+const backupsKept = 14;
+
+type Identity = BackupOrigin & { name: string; schema: number; headKey: unknown; hasNodes: boolean };
+
+/**
+ * Deletes the oldest backups of the same kind (manual or automatic) as `latest`. Backups of an empty or different cluster never displace a
+ * backup that contains nodes, because it may be the only good copy. Unreadable files are not deleted.
+ */
+export async function rotate(directory: string, latest: string, manual: boolean): Promise<void> {
+  const candidates = backupNames(directory).filter((backup) => backup.manual === manual);
+  const own = candidates.length > backupsKept ? identityOf(directory, latest) : undefined;
+  if (own === undefined) return;
+  const replaceable = candidates
+    .flatMap(({ name }) => identityOf(directory, name) ?? [])
+    .filter((other) => !other.hasNodes || (own.hasNodes && own.headKey === other.headKey));
+  // A downgrade needs the backup from before the upgrade, and the earlier release's last one has its configuration.
+  const lastOfGeneration = new Map(replaceable.map((backup) => [generationOf(backup), backup]));
+  for (const backup of replaceable.slice(0, -backupsKept)) {
+    const isKept = !manual && backup.hasNodes && lastOfGeneration.get(generationOf(backup)) === backup;
+    if (!isKept) await rm(join(directory, backup.name));
+  }
+}
+
+/** Returns true if the newest readable backup is from another release, which means that this one has just been installed. */
+export function followsOtherRelease(directory: string): boolean {
+  for (const { name } of (orUndefined(() => backupNames(directory)) ?? []).toReversed()) {
+    const identity = identityOf(directory, name);
+    if (identity !== undefined) return identity.release !== provisionVersion;
+  }
+  return false;
+}
+
+/** The schema distinguishes the releases that did not record their version. */
+function generationOf({ schema, release, isBeforeUpgrade, hasNodes }: Identity): string {
+  return JSON.stringify([schema, release, isBeforeUpgrade, hasNodes]);
+}
+
+function identityOf(directory: string, name: string): Identity | undefined {
+  return orUndefined(() => {
+    using backup = new DatabaseSync(immutableUri(join(directory, name)), { readOnly: true });
+    return {
+      ...readOrigin(backup),
+      name,
+      schema: appliedMigrations(backup).length,
+      headKey: backup.prepare("SELECT value FROM settings WHERE key = 'head-key'").get()?.["value"],
+      hasNodes: backup.prepare("SELECT 1 FROM nodes").get() !== undefined,
+    };
+  });
+}

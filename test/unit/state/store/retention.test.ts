@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { provisionVersion } from "../../../../server/paths.ts";
+import { editDatabase, offlineHead } from "../../../support/offline-head.ts";
+
+const olderSchema = "DROP TABLE site_files; DELETE FROM kysely_migration WHERE name LIKE '0026-%';";
+
+for (const [kind, schema] of [
+  ["with", olderSchema],
+  ["without", ""],
+]) {
+  test(`the backups from before an upgrade ${kind} a migration outlive the rotation`, async (t) => {
+    const head = offlineHead(t);
+    const backUp = (count: number) =>
+      head.withCore(async ({ database }) => {
+        const files: string[] = [];
+        while (files.length < count) files.push(await database.backup(Date.now()));
+        return files;
+      });
+    await head.run("add-node", "n1", "--mac", "02:00:00:00:00:01");
+    const nightly = await backUp(2);
+    await head.run("add-node", "n2", "--mac", "02:00:00:00:00:02");
+    for (const file of nightly)
+      editDatabase(file, `${schema} UPDATE backup SET name = NULL WHERE kind = 'time'`);
+    editDatabase(head.database, schema);
+
+    await head.run("add-node", "n3", "--mac", "02:00:00:00:00:03");
+    await backUp(16);
+    assert.deepEqual(
+      nightly.map((file) => existsSync(file)),
+      [false, true],
+    );
+    assert.equal(readdirSync(join(head.state, "backups")).length, 14 + 2);
+    const before = (await head.json("list-backups")).backups.filter(
+      (each) => each.beforeUpgradeTo === provisionVersion,
+    );
+    assert.equal(before.length, 1);
+    assert.ok(
+      (await head.run("list-backups")).stderr.includes(`upgrade to ${provisionVersion}: ${before[0].file}`),
+    );
+    await head.run("restore", before[0].file);
+    assert.deepEqual(await head.nodeNames(), ["n1", "n2"]);
+  });
+}
