@@ -333,6 +333,8 @@ export type ArrayReport = {
   percent?: number;
   /** True in the boot in which it was made. */
   created: boolean;
+  /** An earlier release has created the array, and the first check of its parity has not finished. */
+  isUnchecked?: true;
 };
 
 /** `bytes` is the size of the partition. It is present if the file system has a `size` and its partition exists. */

@@ -2,6 +2,7 @@
 
 /** The fields that each such release rejects although the next one accepts them, by route. The newest release is first. */
 export const rejectedFields: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
+  "0.6.0": { "/report": ["storage.arrays.isUnchecked"] },
   "0.5.0": { "/report": ["hardware.disks.smart"], "/task-result": ["cables"] },
 };
 

@@ -64,6 +64,9 @@ export function statusOf({ scene: scanned, refusals, done, created }: Outcome): 
         level: array?.level ?? level,
         bytes: array?.bytes ?? 0,
         created: created.has(name),
+        ...(states.some((state) => state.unit.name === name && parityOf(state).due === "first-check") && {
+          isUnchecked: true,
+        }),
         // This state is a placeholder; `currentReport` reads the real one from sysfs for every report.
         ...(array === undefined
           ? { state: "absent", working: 0, devices }

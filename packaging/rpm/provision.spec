@@ -15,7 +15,10 @@ the cluster, and mon shows the load.
 
 %post
 # Creates the group and the system settings, and removes an installation from a checkout, which would shadow this one.
-/usr/bin/provision install --keep-edited </dev/null
+/usr/bin/provision install --keep-edited </dev/null || exit
+if [ "$1" -gt 1 ]; then
+  echo "Run 'provision doctor' to see which steps of this upgrade remain."
+fi
 
 %preun
 # The argument is the number of versions that remain, so an upgrade skips this.

@@ -12,7 +12,7 @@ import { standbyChecks, type StandbyFacts } from "../../standby/doctor.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Check } from "../../state/model/check.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
-import type { ComponentStatus, StatusResponse } from "../../state/model/responses/head.ts";
+import type { ComponentStatus, StatusResponse, UpgradeStep } from "../../state/model/responses/head.ts";
 import type { IdentitySummary } from "../../state/model/responses/identities.ts";
 import type { PlainNodeResponse } from "../../state/model/responses/plain-nodes.ts";
 import { serviceChecks } from "../../workload/balancer/doctor.ts";
@@ -34,6 +34,7 @@ export type Reported = {
   status?: StatusResponse;
   images?: readonly ImageVersion[];
   hasOldSlurmLimits?: boolean;
+  upgradeSteps?: readonly UpgradeStep[];
   identities?: IdentitySummary | undefined;
   plainNodes?: readonly PlainNodeResponse[] | undefined;
 };

@@ -41,6 +41,7 @@ import { createSnapshot } from "./snapshots.ts";
 import { StatusUseCases } from "./status.ts";
 import { storedDataProblems } from "./stored-data.ts";
 import { TokenUseCases } from "./tokens.ts";
+import { upgradeSteps } from "./upgrade-steps.ts";
 import { SitePlanner } from "../site-plan/site-planner.ts";
 
 /** Every use case of the head. They take and return typed values and know nothing of flags, HTTP or terminals. */
@@ -108,6 +109,7 @@ export function createUseCases(deps: UseCaseDeps) {
     snapshots: { create: () => createSnapshot(deps) },
     backups,
     storedData: { problems: () => storedDataProblems(deps) },
+    upgrade: { steps: () => upgradeSteps(deps) },
     metrics: new MetricsUseCases(deps),
     tokens,
   };

@@ -12,7 +12,7 @@ export const imageFamilies: readonly Family<readonly ImageResponse[]>[] = [
   },
   {
     name: "provision_image_outdated",
-    help: "1 if an image version in use needs an update for this reason: old or behind-base.",
+    help: "1 if an image version in use needs an update for this reason: old, behind-base or old-nodejs.",
     samples: (images) =>
       images
         .filter(({ packagesAtMs }) => packagesAtMs !== undefined)

@@ -1,4 +1,5 @@
 import { closeSync, openSync, readSync } from "node:fs";
+import { naturalOrder } from "../../../common/natural-order.ts";
 import { AppError, messageOf } from "../../base/lib/errors.ts";
 import {
   architectureNames,
@@ -17,7 +18,12 @@ const pinnedDigests: Readonly<Record<ImageArchitecture, string>> = {
   amd64: "6ed25b3b5f44fc7cc4802bd4e71535b0a55a0b693f4d60c7f134b0ee06042a33",
   arm64: "62ef2e996f2243b00e542354359321a1fad6325906847ae49f6df1db3c2b5f5b",
 };
-const pinnedVersion = "26.15.1";
+export const pinnedVersion = "26.15.1";
+
+/** Returns true if an image's Node.js is older than the one that this release brings. */
+export function isOldNode({ version }: { version?: string | undefined }): boolean {
+  return version !== undefined && naturalOrder(version, `v${pinnedVersion}`) < 0;
+}
 
 export function pinnedNodePackage(architecture: ImageArchitecture): NodePackage {
   const name = `node-linux-${architectureNames[architecture].node}`;

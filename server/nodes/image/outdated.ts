@@ -1,5 +1,7 @@
+import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { foldNames } from "../../../common/fold-names.ts";
+import { loaderImage, nodeImagePackage } from "../../state/model/arch.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import { imageNameOf } from "../../state/model/image-reference.ts";
 import {
@@ -9,15 +11,17 @@ import {
   newestFirst,
   referenceOf,
 } from "../../state/model/image.ts";
-import type { ImageResponse } from "../../state/model/responses/images.ts";
-import { ancestryOf, buildDayOf } from "./ancestry.ts";
+import type { ImageResponse, outdatedReasons } from "../../state/model/responses/images.ts";
+import { ancestryOf, buildDayOf, originOf } from "./ancestry.ts";
 import { usersText } from "./library.ts";
+import { isOldNode, pinnedVersion } from "./node-binary.ts";
+import { packageManagerOf } from "./packages.ts";
 import { manifestOf } from "./versions.ts";
 
 /** With a `maxAgeDays` of 0, no version is too old. */
 type Context = { catalog: ImageCatalog; nowMs: number; maxAgeDays: number };
 
-type Finding = { reason: "old" | "behind-base"; text: string };
+type Finding = { reason: (typeof outdatedReasons)[number]; text: string };
 
 const dayMs = 86_400_000;
 
@@ -29,7 +33,9 @@ export function updateStatus(
 ): Pick<ImageResponse, "packagesAtMs" | "outdated"> {
   if (usersText(users).length === 0) return {};
   const { packagesAtMs } = ancestryOf(image, context.catalog);
-  const findings = findingsOf(image, context);
+  // Slurm's controller does not run Node.js.
+  const hasNodes = usersText({ ...users, slurm: false }).length > 0;
+  const findings = findingsOf(image, context).filter(({ reason }) => hasNodes || reason !== "old-nodejs");
   if (findings.length === 0) return { packagesAtMs };
   return {
     packagesAtMs,
@@ -51,6 +57,12 @@ function findingsOf(image: ImageVersion, { catalog, nowMs, maxAgeDays }: Context
     findings.push({
       reason: "behind-base",
       text: `it is behind its base, which is now ${referenceOf(newer)}`,
+    });
+  const node = manifestOf(image)?.node;
+  if (node !== undefined && isOldNode(node))
+    findings.push({
+      reason: "old-nodejs",
+      text: `its agent runs as root on Node.js ${node.version} instead of v${pinnedVersion}`,
     });
   return findings;
 }
@@ -98,9 +110,21 @@ function nextStep(image: ImageVersion, users: ImageUsers, context: Context): str
     .filter((each) => each.name === name && each.architecture === architecture && each.tags.length > 0)
     .find((each) => findingsOf(each, context).length === 0);
   if (!isSelected && (fresh?.current === true || !image.current)) return "provision slurm upgrade";
-  if (fresh === undefined)
-    return `provision build-image ${name} --update --tag canary${architecture === hostArchitecture ? "" : ` --architecture ${architecture}`}`;
+  if (fresh === undefined) return buildStep(image);
   if (tags.length === 0)
     return `select ${referenceOf(fresh)} instead (provision list-images shows the users)`;
   return `test ${referenceOf(fresh)}, then: provision promote-image ${referenceOf(fresh)}${image.current ? "" : ` --tag ${tags[0]}`}`;
+}
+
+function buildStep(image: ImageVersion): string {
+  const { name, architecture } = image;
+  if (originOf(image) !== "build" && packageManagerOf(image.root) === "none")
+    return `import or build ${name} again, and repeat any changes that were made to it`;
+  const build = `provision build-image ${name} --update --tag canary`;
+  if (architecture !== hostArchitecture) return `${build} --architecture ${architecture}`;
+  const isPackaged =
+    name === loaderImage.name && image.source === undefined && existsSync(nodeImagePackage.file);
+  return isPackaged
+    ? `${build}; without a mirror, upgrade ${nodeImagePackage.name} and run provision import-image ${name} ${nodeImagePackage.file} --tag canary`
+    : build;
 }

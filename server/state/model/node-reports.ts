@@ -201,6 +201,10 @@ export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
         bytes: size,
         percent: z.number().min(0).max(100).exactOptional(),
         created: z.boolean(),
+        isUnchecked: z
+          .literal(true)
+          .exactOptional()
+          .describe("The first check of its parity has not finished."),
       }),
     )
     .max(256),

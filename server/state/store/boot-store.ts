@@ -3,6 +3,7 @@ import type { Hardware } from "../../../common/contract.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import { inBatches } from "../../base/lib/steps.ts";
+import { provisionVersion } from "../../paths.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Boot, BootFacts, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
 import { type Milestone, milestoneKinds } from "../model/incident.ts";
@@ -53,6 +54,12 @@ const lastImage = ofLastEvent("event ->> 'file'", "kind in ('kernel', 'initrd') 
 const lastFirmware = ofLastEvent(
   "boot_events.mac || ' ' || (event ->> 'firmware')",
   "kind = 'offered' and json_valid(event) and event ->> 'client' <> 'system'",
+);
+/** Releases before 0.7.0 did not store their version. A boot from before the first migration of 0.6.0 counts as one of 0.5.0. */
+const lastRelease = ofLastEvent(
+  `coalesce(event ->> 'release', iif(at_ms < (select unixepoch(timestamp, 'subsec') * 1000
+    from kysely_migration where name = '0025-node-nics'), '0.5.0', '0.6.0'))`,
+  "kind = 'overlay' and json_valid(event)",
 );
 
 type StoredState = { state: NodeState; boot: Boot | undefined; facts: BootFacts };
@@ -119,6 +126,18 @@ export class BootStore {
       for (const row of rows) found.set(row.node_id, this.#database.parse(row.hardware) as Hardware);
     }
     return found;
+  }
+
+  /** Returns the release that has sent each node its last overlay, and thus its agent, by node ID. */
+  async agentReleases(): Promise<Map<number, string>> {
+    const releases = new Map<number, string>();
+    const query = this.#database.db
+      .selectFrom("node_states")
+      .select(["node_id", lastRelease.as("release")])
+      .orderBy("node_id");
+    for await (const rows of pagesOf("node_id", (last) => query.where("node_id", ">", last)))
+      for (const row of rows) if (row.release !== null) releases.set(row.node_id, row.release);
+    return releases;
   }
 
   /**
@@ -229,7 +248,8 @@ function bootRow(boot: Boot): SqlValue[] {
 /** Omits fields that have their own column from the JSON. This saves space, because events make up most of the database. */
 function eventRow({ sequence, bootId, nodeId, event }: RecordedEvent): SqlValue[] {
   const { mac, atMs, kind, ...rest } = event;
-  return [sequence, mac, nodeId ?? null, atMs, kind, JSON.stringify(rest), bootId];
+  const stored = kind === "overlay" ? { ...rest, release: provisionVersion } : rest;
+  return [sequence, mac, nodeId ?? null, atMs, kind, JSON.stringify(stored), bootId];
 }
 
 function stateRow(state: NodeState): SqlValue[] {
@@ -291,6 +311,7 @@ function machineFromRow(row: Tables["discovered"]): DiscoveredMachine {
 }
 
 function eventFromRow(row: Tables["boot_events"], { parse }: Database): RecordedEvent {
+  const { release: _release, ...fields } = Object(parse(row.event)) as Record<string, unknown>;
   return {
     sequence: row.sequence,
     bootId: row.boot_id,
@@ -299,7 +320,7 @@ function eventFromRow(row: Tables["boot_events"], { parse }: Database): Recorded
       kind: row.kind,
       mac: row.mac,
       atMs: row.at_ms,
-      ...(parse(row.event) as object),
+      ...fields,
     } as BootEvent,
   };
 }

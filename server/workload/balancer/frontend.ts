@@ -139,6 +139,11 @@ export class Frontend {
     return this.#select().ids;
   }
 
+  /** Returns true if HAProxy still has the configuration that a release before 0.6.0 gave it. */
+  hasOldConfiguration(): boolean {
+    return this.#observed?.config.handsOver === false;
+  }
+
   status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
     const services = this.#describe();
     const { pid, supervisor } = this.#haproxy;
@@ -146,7 +151,7 @@ export class Frontend {
       const up = backends.filter(({ state }) => state === "up" || state === "busy").length;
       return `${name} on ${listen}: ${problem ?? `${up} of ${backends.length} backends up`}`;
     });
-    if (this.#observed?.config.handsOver === false)
+    if (this.hasOldConfiguration())
       summaries.push(
         "HAProxy keeps the previous release's configuration until it has no clients or a service changes",
       );

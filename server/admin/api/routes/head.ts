@@ -28,9 +28,10 @@ export const headRoutes = {
     // Errors can quote templates and the content of files.
     role: "admin",
     response: checkSchema,
-    handler: async (_, { cluster, storedData, slurm }) => ({
+    handler: async (_, { cluster, storedData, slurm, upgrade }) => ({
       faults: summarizeErrors(await cluster.check()).map(toErrorDetail),
       problems: storedData.problems(),
+      upgradeSteps: await upgrade.steps(),
       hasOldSlurmLimits: slurm.hasOldLimits(),
     }),
   }),

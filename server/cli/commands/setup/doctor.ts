@@ -11,6 +11,7 @@ import { type HeadFacts, headChecks } from "../../../admin/doctor/head-checks.ts
 import { machineChecks } from "../../../admin/doctor/machine-checks.ts";
 import { failoverChecks } from "../../../standby/doctor.ts";
 import { serverChecks } from "../../../admin/doctor/server-checks.ts";
+import { upgradeChecks } from "../../../admin/doctor/upgrade-checks.ts";
 import { readMembership } from "../../../standby/membership.ts";
 import { AppError, formatError, orUndefined } from "../../../base/lib/errors.ts";
 import type { Ipv4 } from "../../../base/lib/ipv4.ts";
@@ -28,7 +29,7 @@ import { labNamespaceToEnter, labOfConfig } from "../../../state/config/test-hea
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
-  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, firewalld, ufw and SELinux, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, how the nodes are identified, rack caches, the nodes that do not use TLS, the nodes' health checks, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, firewalld, ufw and SELinux, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, how the nodes are identified, rack caches, the nodes that do not use TLS, the nodes' health checks, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. After an upgrade, it names the steps that remain. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
 
 Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [
@@ -109,7 +110,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
   const facts = { ...store, config, searchPath, components, heads, ownAddress: own?.address };
   for (const checksOf of featureChecks) checks.push(...(await checksOf(facts)));
   if (local === config || isRunning) checks.push(...(await serverChecks(config, components, searchPath)));
-  return checks;
+  return [...checks, ...upgradeChecks(facts)];
 }
 
 async function nfsOf(config: Config, searchPath: string): Promise<HeadFacts["nfs"]> {

@@ -67,7 +67,7 @@ async function nextSteps(session: Session): Promise<string[]> {
   if (!session.root.isThisMachine) return [];
   // The package restarts a running head itself.
   if (await isUnitActive(session))
-    return installation === "deb" ? [] : ["Next:", "  systemctl restart provision"];
+    return installation === "deb" ? [] : ["Next:", "  systemctl restart provision", "  provision doctor"];
   const init = session.root.exists(defaultConfigFile) ? [] : ["  provision init"];
   return ["Next:", ...init, "  systemctl enable --now provision"];
 }

@@ -12,6 +12,9 @@ export const nodePlace = "/usr/local/bin/node";
 
 const lentDirectory = "/usr/lib/provision/lent";
 
+/** The agent's runtime is in one of these files. If it is in the second, the first is the script that starts it. */
+export const nodePlaces: readonly string[] = [nodePlace, `${lentDirectory}/bin/node`];
+
 const programDirectories = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
 /** Files that a program does not work without. */

@@ -3,6 +3,7 @@ import { chmodSync } from "node:fs";
 import path from "node:path";
 import { AppError } from "../../../base/lib/errors.ts";
 import { type ImageVersion, referenceOf } from "../../../state/model/image.ts";
+import { nodePlaces } from "../adapt/lend.ts";
 import { ancestryOf } from "../ancestry.ts";
 import { type BuildOptions, type BuildResult, buildVersion } from "../build.ts";
 import { checkDrivers, checkPackageManager } from "./check-base.ts";
@@ -10,9 +11,10 @@ import { systemdInit } from "../definition.ts";
 import { type DerivedDefinition, noChanges } from "./derived-definition.ts";
 import { editTree } from "./edit-tree.ts";
 import { changesOnly, finishVersion } from "../finish.ts";
-import { resolveInside } from "../foreign-tree.ts";
-import { describeFiles } from "../inputs.ts";
+import { resolveInside, Tree } from "../foreign-tree.ts";
+import { describeFiles, fileDigest } from "../inputs.ts";
 import { type Manifest, versionFiles } from "../manifest.ts";
+import { inspectNodeBinary, isOldNode } from "../node-binary.ts";
 import { createImageCatalog, manifestOf } from "../versions.ts";
 import { copyRoot } from "../workspace.ts";
 
@@ -23,8 +25,8 @@ export type Derivation = {
   definition: DerivedDefinition;
   /** Recorded in the manifest. `definition` already includes them. */
   additions: Manifest["additions"];
-  /** If true, the result is `base` itself with upgraded packages, and keeps its source. */
-  upgrades?: boolean;
+  /** If set, the result is `base` itself with upgraded packages and this Node.js, and keeps its source. */
+  upgrade?: { nodeBinary: string };
 };
 
 type DeriveOptions = Omit<BuildOptions, "definitionDirectory" | "nodeBinary" | "architecture" | "isolated">;
@@ -34,7 +36,8 @@ const builderVersion = 1;
 
 /** Builds a version from a copy of its base and tags it. If a version with identical inputs exists, tags that version instead. */
 export async function deriveImage(derivation: Derivation, options: DeriveOptions): Promise<BuildResult> {
-  const { name, base, definition, additions, upgrades = false } = derivation;
+  const { name, base, definition, additions, upgrade } = derivation;
+  const upgrades = upgrade !== undefined;
   checkBase(derivation);
   const inputsDigest = derivationDigest(derivation);
   const onProgress = changesOnly(options.onProgress);
@@ -53,6 +56,8 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
     chmodSync(workspace, 0o700);
     onProgress({ phase: `copying ${referenceOf(base)}`, percent: 0 });
     await copyRoot(base, path.join(workspace, versionFiles.root), options.signal);
+    const tree = new Tree(path.join(workspace, versionFiles.root));
+    const node = upgrades ? await upgradeNode(tree, manifest, upgrade.nodeBinary) : manifest.node;
     await editTree(
       workspace,
       { mode: "derive", name, definition, baseName: base.name, upgrades },
@@ -73,7 +78,7 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
         ...(additions === undefined ? {} : { additions }),
         kernelArguments: [...base.kernelArguments, ...definition.kernelArguments],
         inputsDigest,
-        node: manifest.node,
+        node,
       },
       {
         ...options,
@@ -89,10 +94,33 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
 }
 
 /** Creates a copy of a version in which its own package manager has upgraded all packages. */
-export function upgradeCopy(base: ImageVersion, options: DeriveOptions): Promise<BuildResult> {
+export function upgradeCopy(
+  base: ImageVersion,
+  options: DeriveOptions & { nodeBinary: string },
+): Promise<BuildResult> {
   const definition = { ...noChanges, from: referenceOf(base) };
   const additions = manifestOf(base)?.additions;
-  return deriveImage({ name: base.name, base, definition, additions, upgrades: true }, options);
+  return deriveImage(
+    { name: base.name, base, definition, additions, upgrade: { nodeBinary: options.nodeBinary } },
+    options,
+  );
+}
+
+/** Replaces an old Node.js, which no package manager does, and returns the tree's runtime. A program that the site has put there stays. */
+export async function upgradeNode(
+  tree: Tree,
+  { node, architecture }: Pick<Manifest, "node" | "architecture">,
+  nodeBinary: string,
+): Promise<Manifest["node"]> {
+  if (!isOldNode(node)) return node;
+  for (const place of nodePlaces) {
+    const file = tree.file(place);
+    if (file === undefined || (await fileDigest(file)) !== node.sha256) continue;
+    tree.copy(nodeBinary, place, 0o755);
+    return await inspectNodeBinary(nodeBinary, architecture);
+  }
+  // The recorded version does not describe the site's own program.
+  return { sha256: node.sha256 };
 }
 
 /** Returns the SHA-256 of everything that goes into a derived version, except the contents of remote repositories. */

@@ -67,11 +67,17 @@ export type StatusResponse = z.output<typeof statusSchema>;
 const storedProblems = rows({ subject: z.enum(["database", "image store"]), message: text, hint: text });
 export type StoredProblem = z.output<typeof storedProblems>[number];
 
+const upgradeSteps = rows({ name: text, message: text, hint: text });
+export type UpgradeStep = z.output<typeof upgradeSteps>[number];
+
 export const checkSchema = z.strictObject({
   faults: rows({ place: text, message: text }).describe(
     "Stored values that the configuration makes invalid.",
   ),
   problems: storedProblems.exactOptional().describe("Data that is damaged, unwritable or too new."),
+  upgradeSteps: upgradeSteps
+    .exactOptional()
+    .describe("What remains to be done after an upgrade. Outdated images are marked in the list of images."),
   hasOldSlurmLimits: optionalFlag.describe(
     "True if an earlier release has set up Slurm, and `enforceLimits` has not been chosen since.",
   ),

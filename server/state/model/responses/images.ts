@@ -14,13 +14,13 @@ const users = z.strictObject({
     .describe("Set if the head runs Slurm's controller or accounting from the image."),
 });
 
-export const outdatedReasons = ["old", "behind-base"] as const;
+export const outdatedReasons = ["old", "behind-base", "old-nodejs"] as const;
 
 const outdated = z.strictObject({
   reasons: z
     .array(z.enum(outdatedReasons))
     .describe(
-      "`old`: the packages are older than `imageMaxAgeDays`. `behind-base`: a base has a newer version.",
+      "`old`: the packages are older than `imageMaxAgeDays`. `behind-base`: a base has a newer version. `old-nodejs`: the head brings a newer Node.js.",
     ),
   message: text.describe("The reasons as a sentence."),
   hint: text.describe("The next step of the update."),

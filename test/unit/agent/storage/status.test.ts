@@ -106,6 +106,15 @@ test("the advice to overwrite a former member is withdrawn as soon as the array 
   assert.doesNotMatch(text, /--add/);
 });
 
+test("an array of an earlier release is reported as unchecked", async () => {
+  const world = worldOf(3);
+  const unchecked = async () =>
+    reportOf(world, await setUp(world)).arrays.map(({ isUnchecked }) => isUnchecked);
+  assert.deepEqual(await unchecked(), [undefined]);
+  for (const disk of world.disks) disk.records = [];
+  assert.deepEqual(await unchecked(), [true]);
+});
+
 test("an array that was rebuilt before its first check is not ok", async () => {
   const world = worldOf(3);
   await setUp(world);

@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
-import { rmSync, utimesSync } from "node:fs";
+import { hash } from "node:crypto";
+import { rmSync, statSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { findBase } from "../../../../server/nodes/image/bases.ts";
 import { compareWithFormer } from "../../../../server/nodes/image/build-report.ts";
 import { imageUpdateChecks } from "../../../../server/nodes/image/doctor.ts";
+import { upgradeNode } from "../../../../server/nodes/image/edit/derive.ts";
+import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import type { Manifest } from "../../../../server/nodes/image/manifest.ts";
 import { updateStatus } from "../../../../server/nodes/image/outdated.ts";
 import type { BuildRequest } from "../../../../server/nodes/image/recipe.ts";
@@ -98,6 +101,44 @@ test("the advice follows the update from the build to the reboot", (t) => {
   add("work", 0, "current");
   assert.equal(outdated(old, { running: ["n1"] })?.hint, "provision reboot 'n1' --batch 10%");
   assert.equal(outdated(old, { slurm: true })?.hint, "provision slurm upgrade");
+});
+
+test("a version with an older Node.js is outdated until its nodes have left it", (t) => {
+  const { add, outdated, find } = storeOf(t);
+  const withNode = (version: string) => ({ node: { sha256: "0", version } });
+  const old = add("work", 3, "current", withNode("v26.9.0"));
+  assert.deepEqual(outdated(old)?.reasons, ["old-nodejs"]);
+  assert.equal(outdated(old)?.hint, "provision build-image work --update --tag canary");
+  assert.equal(outdated(add("work", 2, "current", withNode(process.version))), undefined);
+  assert.equal(outdated(old, { running: ["n1"] })?.hint, "provision reboot 'n1' --batch 10%");
+  assert.equal(outdated(old, { slurm: true }), undefined);
+  assert.equal(outdated(add("own", 1, "current", withNode("v26.100.0"))), undefined);
+  const bare = add("bare", 1, "current", { ...withNode("v26.9.0"), source: "/srv/root.tar" });
+  rmSync(join(find(bare).root, "usr/bin/apt-get"));
+  assert.match(outdated(bare)?.hint ?? "", /^import or build bare again/);
+});
+
+test("an upgraded copy gets the new Node.js in place of Provision's own, and keeps the site's", async (t) => {
+  const manifest = {
+    architecture: hostArchitecture,
+    node: { sha256: hash("sha256", "old"), version: "v26.9.0" },
+  };
+  const [direct, lent] = ["usr/local/bin/node", "usr/lib/provision/lent/bin/node"];
+  for (const files of [
+    { [direct]: "old" },
+    { [direct]: "script", [lent]: "old" },
+    { [direct]: "the site's" },
+  ]) {
+    const root = temporaryDirectory(t);
+    writeFiles(root, files);
+    const { version } = await upgradeNode(new Tree(root), manifest, process.execPath);
+    assert.equal(version, Object.values(files).includes("old") ? process.version : undefined);
+    for (const [name, text] of Object.entries(files))
+      assert.equal(
+        statSync(join(root, name)).size,
+        text === "old" ? statSync(process.execPath).size : text.length,
+      );
+  }
 });
 
 test("doctor, the dashboard and the metrics name an outdated image", async (t) => {
