@@ -30,6 +30,8 @@ export function headConfig(
     kernelArguments: labKernelArguments(accelerator),
     // `vagrant ssh` logs in to a node as root.
     rootJobs: true,
+    // The box of release 0.6.0 rejects the newer value, and the VMs' firmware gives NICs no order of its own.
+    nicNumbering: "firmware",
     // NAT would let the nodes reach production.
     networkServices: { ...newHeadValues.networkServices, nat: false },
   });
