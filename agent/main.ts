@@ -184,7 +184,7 @@ async function run(): Promise<void> {
       ),
       waitingFor: () => {
         const wait = readiness.current();
-        return wait?.delaysUp === true ? wait.text : undefined;
+        return wait?.delaysUp === true ? wait : undefined;
       },
       waited: (answer) => void order.heard(answer.reboot),
       clock: {

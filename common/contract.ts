@@ -15,9 +15,12 @@
  *     GET  /updates      its own TLS                see updates.ts
  *
  * While a report would differ from the last one only in its load, the agent sends a datagram instead (heartbeat.ts).
+ *
+ * The head ignores fields that it does not know. It reads a word that only a later release knows as `unknown`, which agents do not send.
  */
 import type { GpuReport } from "./gpus.ts";
 import type { HardwareIdentifiers } from "./hardware-identifiers.ts";
+import type { UnlimitedWait } from "./readiness.ts";
 import type { RootDiskReport } from "./root-disk.ts";
 import type { SecretsReport } from "./secrets.ts";
 import type { UpdatesReport } from "./updates.ts";
@@ -34,18 +37,16 @@ export const lostAfterMs = 8500;
  */
 export type ReportedPhase = "starting" | "root" | "waiting" | "up" | "stopping" | "failed";
 
-/**
- * With this message in its `up`, an agent asks the head to delay that phase until the first report. It is not a field of its own,
- * because the head of an earlier release rejects unknown fields.
- */
-export const reportFollows = "report follows";
-
 export type PhaseReport = {
   phase: ReportedPhase;
   /** Why, for `failed`; what the initrd is at, for `starting`, which may come again and again; the cause of the delay, for `waiting`. */
   message?: string;
   /** Seconds since the node's kernel started. */
   uptimeSeconds?: number;
+  /** With `up`, this asks the head to delay that phase until the first report. */
+  reportFollows?: true;
+  /** With `waiting`, this is present if the wait has no time limit. */
+  unlimitedWait?: UnlimitedWait;
 };
 
 /** `report` saves the initrd a second TLS connection. `identity` is the machine's proof that it is the node, if it has one. */
@@ -88,7 +89,15 @@ export type NodeReport = {
 };
 
 /** A failure on a running node. `kind` is `mount`, `unit`, `file` or `check`; the head accepts and shows other kinds too. */
-export type NodeProblem = { kind: string; subject: string; message: string };
+export type NodeProblem = {
+  kind: string;
+  subject: string;
+  message: string;
+  /** With the kind `disk`: its SMART data shows a failure, or the kernel has taken it offline. */
+  cause?: "smart" | "offline" | "unknown";
+  /** With the kind `nic`: the PCI address and the port, from 1, that the interface gets if the administrator accepts that. */
+  offer?: { address: string; port: number };
+};
 
 /** The most problems in one report, and the longest texts of each, in characters. */
 export const problemLimits = { count: 32, kind: 32, subject: 200, message: 500 } as const;
@@ -120,7 +129,7 @@ export type BondReport = {
   ports: readonly BondPortReport[];
   /** Changes of the active port since the agent began. */
   failovers: number;
-  /** A problem of the whole bond. All reasons are sent as problems (common/bonds.ts). */
+  /** A problem of the whole bond. */
   reason?: string;
 };
 
@@ -173,7 +182,7 @@ export type Hardware = {
   product?: string;
   /** The name of the mainboard. */
   board?: string;
-  firmware: "bios" | "uefi";
+  firmware: "bios" | "uefi" | "unknown";
   /** The serial number as the firmware has it, which may be a placeholder. */
   serial?: string;
   biosVersion?: string;
@@ -214,6 +223,8 @@ export type NicReport = {
   speedMbps?: number;
 };
 
+export type SmartState = "passed" | "failing" | "unread" | "disabled" | "unknown";
+
 export type DiskReport = {
   name: string;
   bytes: number;
@@ -223,6 +234,8 @@ export type DiskReport = {
   usb?: true;
   /** Starts with `passed`, `failing` or `not read`. Absent if the agent is from a release that does not read SMART data. */
   smart?: string;
+  /** The state that `smart` describes. */
+  smartState?: SmartState;
   /** As in /dev/disk/by-path. */
   path?: string;
 };
@@ -316,7 +329,19 @@ export type StorageReport = {
   root?: RootDiskReport;
 };
 
-export type StorageRefusal = { subject: string; reason: string };
+export type StorageRefusal = {
+  subject: string;
+  reason: string;
+  /**
+   * `array`: it cannot be set up as configured. `members`: it lacks a sound member or spare. `parity`: that may not match its data.
+   * `vanished`: the head misses a disk that the node does not name. Other refusals have no kind.
+   */
+  kind?: "array" | "members" | "parity" | "vanished" | "unknown";
+  /** The name of the array, with the first three kinds. */
+  array?: string;
+  /** The label of the disk at fault (disk-label.ts), if there is one. */
+  disk?: string;
+};
 
 export type ArrayReport = {
   name: string;
@@ -324,7 +349,16 @@ export type ArrayReport = {
   /**
    * `building`: its redundancy is being made for the first time, or after a power cut; data is safe to use in all but `failed` and `absent`.
    */
-  state: "clean" | "building" | "degraded" | "rebuilding" | "checking" | "reshaping" | "failed" | "absent";
+  state:
+    | "clean"
+    | "building"
+    | "degraded"
+    | "rebuilding"
+    | "checking"
+    | "reshaping"
+    | "failed"
+    | "absent"
+    | "unknown";
   /** Members it should have and has. */
   devices: number;
   working: number;
@@ -340,8 +374,8 @@ export type ArrayReport = {
 /** `bytes` is the size of the partition. It is present if the file system has a `size` and its partition exists. */
 export type FileSystemReport = { target: string; on: string; type: string; mounted: boolean; bytes?: number };
 
-/** `content`: for people, `blank`, `ext4`, `data and scratch of this node`. */
-export type DiskContent = { name: string; content: string } & DiskIdentity;
+/** `content`: for people, `blank`, `ext4`, `data and scratch of this node`. `own` is true if the node has set the disk up. */
+export type DiskContent = { name: string; content: string; own?: boolean } & DiskIdentity;
 
 /** Time constant of the exponential moving average of the run queue length. */
 export const runnableSmoothingMs = 1000;

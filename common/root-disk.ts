@@ -27,7 +27,7 @@ export type RootDiskConfig = { mountPoint: string; image: string; file?: RootDow
 
 export type RootDiskReport = {
   /** The source of this boot's root file. Absent if the node was booted with another `root` setting. */
-  source?: "disk" | "nfs";
+  source?: "disk" | "nfs" | "unknown";
   /** Why this boot does not use the disk, and any damage that was found during it. */
   notes: readonly string[];
   next: RootCopyReport;
@@ -36,7 +36,7 @@ export type RootDiskReport = {
 /** The state of the copy that the next boot needs. A `waiting` node is in the head's queue. */
 export type RootCopyReport = {
   image: string;
-  state: "stored" | "waiting" | "fetching" | "failed";
+  state: "stored" | "waiting" | "fetching" | "failed" | "unknown";
   percent?: number;
   error?: string;
 };

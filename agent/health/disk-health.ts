@@ -20,6 +20,8 @@ const intervalMs = 30 * 60_000;
 
 const startsPerCheck = 4;
 
+const disabled: SmartResult = { ...unread("the check is disabled"), state: "disabled" };
+
 /** In these states of a SCSI or NVMe device, the kernel rejects all I/O. */
 const deadStates: ReadonlySet<string> = new Set(["offline", "transport-offline", "dead"]);
 
@@ -43,6 +45,7 @@ export class DiskHealth {
     return entries.map(([, { disk, reading }]) => ({
       ...disk,
       smart: shorten(reading.result?.text ?? "not read yet", hardwareTextLimit),
+      smartState: reading.result?.state ?? "unread",
     }));
   }
 
@@ -65,8 +68,7 @@ export class DiskHealth {
     const all = [...this.#disks.values()];
     const nowMs = this.#deps.nowMs();
     if (all.length > 0 && settingsOfCheck(this.#deps.settings(), smartCheck).enabled === false) {
-      for (const { reading } of all)
-        Object.assign(reading, { result: unread("the check is disabled"), dueMs: nowMs });
+      for (const { reading } of all) Object.assign(reading, { result: disabled, dueMs: nowMs });
     } else {
       const due = all.filter(({ reading }) => reading.dueMs <= nowMs);
       for (const { disk, reading } of due.slice(0, startsPerCheck)) void this.#read(disk, reading);
@@ -74,9 +76,14 @@ export class DiskHealth {
     return all.flatMap(({ disk, reading: { result } }) => {
       const isDead = deadStates.has(readText(this.#fileOf(disk, "device/state")) ?? "");
       if (!isDead && result?.state !== "failing") return [];
-      const cause = isDead ? "the kernel has taken it offline" : `SMART: ${result?.text}`;
+      const message = `${diskText(disk)}: ${isDead ? "the kernel has taken it offline" : `SMART: ${result?.text}`}`;
       // The kernel's name of a disk can differ from boot to boot.
-      return { kind: "disk", subject: disk.serial ?? disk.name, message: `${diskText(disk)}: ${cause}` };
+      return {
+        kind: "disk",
+        subject: disk.serial ?? disk.name,
+        message,
+        cause: isDead ? "offline" : "smart",
+      };
     });
   };
 

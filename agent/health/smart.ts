@@ -1,8 +1,9 @@
+import type { SmartState } from "../../common/contract.ts";
 import { orUndefined } from "../../common/errors.ts";
 import type { CommandResult } from "../lib/run-program.ts";
 
 /** `text` starts with `passed`, `failing` or `not read`. */
-export type SmartResult = { state: "passed" | "failing" | "unread"; text: string };
+export type SmartResult = { state: SmartState; text: string };
 
 type Attribute = { name?: string; when_failed?: string; raw?: { value?: number; string?: string } };
 

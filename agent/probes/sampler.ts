@@ -1,4 +1,3 @@
-import { packBondReasons } from "../../common/bonds.ts";
 import type {
   BondReport,
   Hardware,
@@ -62,7 +61,7 @@ export class Sampler {
     const waitingFor = this.#machine.waitingFor?.();
     this.#storageSent = storage === undefined ? "" : JSON.stringify(storage);
     this.#complete = hardware.json !== this.#headHas;
-    return packBondReasons({
+    return {
       uptimeSeconds,
       load: this.#machine.load(),
       ...(bonds.length === 0 ? {} : { bonds }),
@@ -73,7 +72,7 @@ export class Sampler {
       ...(problems.length === 0 ? {} : { problems }),
       ...(pendingChecks && { pendingChecks }),
       ...(waitingFor === undefined ? {} : { waitingFor }),
-    });
+    };
   }
 
   get hasBonds(): boolean {

@@ -33,7 +33,8 @@ export class ProblemMonitor {
       subject: "problems",
       message: `${all.length - shown.length} more are not listed`,
     };
-    return [...shown, ...(shown === all ? [] : [more])].map(({ kind, subject, message }) => ({
+    return [...shown, ...(shown === all ? [] : [more])].map(({ kind, subject, message, ...facts }) => ({
+      ...facts,
       kind: shorten(kind, problemLimits.kind),
       subject: shorten(subject, problemLimits.subject),
       message: shorten(message, problemLimits.message),

@@ -1,10 +1,10 @@
 import type { NodeProblem } from "../../common/contract.ts";
 import { requiredMountOption } from "../../common/mount-options.ts";
-import { unlimitedWaits } from "../../common/readiness.ts";
+import type { UnlimitedWait } from "../../common/readiness.ts";
 import { isSupervised, type MountEntry } from "../probes/mounts.ts";
 
 /** This describes what a node waits for. The node takes no work meanwhile. Unless `delaysUp` is set, it reports that it is up all the same. */
-export type Wait = { text: string; delaysUp: boolean };
+export type Wait = { text: string; delaysUp: boolean; unlimited?: UnlimitedWait };
 
 export type BootFacts = {
   missingMounts: readonly MountEntry[];
@@ -24,8 +24,10 @@ const unmarkedWaitMs = 60_000;
 
 /** Returns what keeps a node from taking work after its boot, or undefined if nothing does. */
 export function bootWait(facts: BootFacts): Wait | undefined {
-  const beforeUp = requiredMounts(facts) ?? unmarkedMounts(facts) ?? checks(facts);
-  if (beforeUp !== undefined) return { text: beforeUp, delaysUp: true };
+  const [required, unmarked, check] = [requiredMounts(facts), unmarkedMounts(facts), checks(facts)];
+  if (required !== undefined) return { text: required, delaysUp: true, unlimited: "mount" };
+  if (unmarked !== undefined) return { text: unmarked, delaysUp: true };
+  if (check !== undefined) return { text: check, delaysUp: true, unlimited: "check" };
   // The node must be up for these, because the head learns of refused disks only from its reports.
   const text = facts.mountsDrain ? fileSystems(facts) : undefined;
   return text === undefined ? undefined : { text, delaysUp: false };
@@ -38,7 +40,7 @@ function requiredMounts({ missingMounts, problems }: BootFacts): string | undefi
       const error = messageOf(problems, "mount", target).replace(/^not mounted(?:: )?/, "");
       return withError(`${target} from ${source}`, error);
     });
-  return listed(unlimitedWaits.mount, texts);
+  return listed("the required mount", texts);
 }
 
 function unmarkedMounts({ missingMounts, elapsedMs }: BootFacts): string | undefined {
@@ -50,7 +52,7 @@ function unmarkedMounts({ missingMounts, elapsedMs }: BootFacts): string | undef
 
 function checks({ awaitedChecks, problems }: BootFacts): string | undefined {
   const texts = awaitedChecks.map((name) => withError(name, messageOf(problems, "check", name)));
-  return listed(unlimitedWaits.check, texts);
+  return listed("the health check", texts);
 }
 
 function fileSystems({ missingMounts, missingLocal }: BootFacts): string | undefined {

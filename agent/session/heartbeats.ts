@@ -104,7 +104,7 @@ export class Heartbeats {
       return { kind: "current", response: { ...response, members, ...(updates && { updates }) } };
     }
     // A node with problems does not wait until a restarted head asks for its report.
-    if (reply.next === "wait" && report.problems === undefined) return { kind: "nothing" };
+    if (reply.next === "wait" && !hasProblems(report)) return { kind: "nothing" };
     return { kind: reply.run === accepted.run ? "report" : "complete-report" };
   }
 
@@ -132,6 +132,11 @@ export class Heartbeats {
     else [this.#run, this.#misses, this.#reportsWithoutReply] = [reply.run, 0, 0];
     return reply;
   }
+}
+
+function hasProblems({ problems, bonds = [] }: NodeReport): boolean {
+  const links = bonds.flatMap((bond) => [bond, ...bond.ports]);
+  return problems !== undefined || links.some(({ reason }) => reason !== undefined);
 }
 
 /** Returns true if a report has the hardware or the storage, which the sampler includes only until the head has them. */

@@ -3,9 +3,9 @@ import {
   bondCheckMs,
   type NodeReport,
   type PhaseReport,
-  reportFollows,
   reportIntervalMs,
 } from "../../common/contract.ts";
+import type { UnlimitedWait } from "../../common/readiness.ts";
 import type { SecretsReport } from "../../common/secrets.ts";
 import type { UpdatesReport } from "../../common/updates.ts";
 import { type Credential, credentialRequest, openCredential, saveCredential } from "./credential.ts";
@@ -27,7 +27,7 @@ export type SessionDeps = {
   /** Called when the head has accepted the credential, also after a restored head has refused it. */
   exchanged?: () => void;
   /** Returns what the node is waiting for before it reports that it is up, or undefined if it is ready. */
-  waitingFor?: () => string | undefined;
+  waitingFor?: () => { text: string; unlimited?: UnlimitedWait } | undefined;
   /** Returns the state of the node's files, for each report. */
   updates?: () => UpdatesReport | undefined;
   /** Returns the versions of the secrets that the node uses, for each report. */
@@ -142,9 +142,10 @@ export class Session {
     if (this.#wasUp) return true;
     const { waitingFor, clock } = this.#deps;
     let [dueMs, checks] = [0, 0];
-    for (let message = waitingFor?.(); message !== undefined; message = waitingFor?.()) {
+    for (let wait = waitingFor?.(); wait !== undefined; wait = waitingFor?.()) {
       if (clock.nowMs() >= dueMs) {
-        const report: PhaseReport = { phase: "waiting", message };
+        const { text: message, unlimited: unlimitedWait } = wait;
+        const report: PhaseReport = { phase: "waiting", message, ...(unlimitedWait && { unlimitedWait }) };
         if ((await this.#post("/phase", report)) === "refused") return false;
         dueMs = clock.nowMs() + reportIntervalMs;
       }
@@ -155,7 +156,7 @@ export class Session {
   }
 
   #phaseUp(): PhaseReport {
-    return { phase: "up", message: reportFollows, uptimeSeconds: this.#deps.clock.uptimeSeconds() };
+    return { phase: "up", reportFollows: true, uptimeSeconds: this.#deps.clock.uptimeSeconds() };
   }
 
   /** Runs one report interval. Returns false if the head refuses the report. */

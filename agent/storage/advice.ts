@@ -1,5 +1,5 @@
 import type { StorageRefusal } from "../../common/contract.ts";
-import { diskLabel, disksSubject } from "../../common/storage-subjects.ts";
+import { diskLabel } from "../../common/disk-label.ts";
 import { hasParity, holdsAllData } from "./levels.ts";
 import {
   freshMembers,
@@ -12,8 +12,9 @@ import {
 } from "./members.ts";
 import { isDoubtful } from "./parity.ts";
 import type { Scene } from "./plan.ts";
-import { placeText } from "./selection.ts";
+import { identifiersOf, placeText } from "./selection.ts";
 import { unitSubject } from "./sets.ts";
+import { memberRefusal } from "./status.ts";
 import {
   awaitsLog,
   dependents,
@@ -29,28 +30,30 @@ import {
 /** Names each disk that an array lacks. Says how to replace it only if the array works without it. */
 export function lostDisks(state: UnitState, all: readonly UnitState[]): StorageRefusal[] {
   const { unit, running, places, former, wanted } = state;
-  const gone = recordedBesides(state, places).map(
-    (entry) => `the disk with ${diskLabel(entry)} is missing or unreadable`,
-  );
-  const dropped = ({ disk }: Place): string => `${placeText(disk)} is out of date or has failed`;
-  const refusals = (reasons: readonly string[]): StorageRefusal[] =>
-    reasons.map((reason) => ({ subject: disksSubject(unit.name), reason }));
-  if (running === undefined || !isUsable(running)) return refusals([...gone, ...former.map(dropped)]);
+  const gone = (advice: string): StorageRefusal[] =>
+    recordedBesides(state, places)
+      .map(diskLabel)
+      .map((label) =>
+        memberRefusal(unit.name, `the disk with ${label} is missing or unreadable${advice}`, label),
+      );
+  const dropped = (adviceFor: (place: Place) => string): StorageRefusal[] =>
+    former.map((place) => {
+      const reason = `${placeText(place.disk)} is out of date or has failed${adviceFor(place)}`;
+      return memberRefusal(unit.name, reason, diskLabel(identifiersOf(place.disk)));
+    });
+  if (running === undefined || !isUsable(running)) return [...gone(""), ...dropped(() => "")];
   if (running.members.length >= wanted)
-    return running.degraded === 0
-      ? []
-      : refusals(former.map((place) => `${dropped(place)}; another disk is taking its place`));
-  const reasons = [
-    ...gone.map((text) => `${text}; reconnect it, or insert a blank disk`),
-    ...former.map((place) => `${dropped(place)}. ${formerAdvice(state, place, all)}`),
+    return running.degraded === 0 ? [] : dropped(() => "; another disk is taking its place");
+  const named = [
+    ...gone("; reconnect it, or insert a blank disk"),
+    ...dropped((place) => `. ${formerAdvice(state, place, all)}`),
   ];
-  if (running.members.length + reasons.length < wanted)
-    reasons.unshift(
-      `it has ${running.members.length} of the ${wanted} members and spares that it should have`,
-    );
+  const reasons: string[] = [];
   if (running.degraded > 0 && isDoubtful(parityOf(state), running.level))
-    reasons.unshift("its parity was not verified before it lost a disk, so compare its files with a backup");
-  return refusals(reasons);
+    reasons.push("its parity was not verified before it lost a disk, so compare its files with a backup");
+  if (running.members.length + named.length < wanted)
+    reasons.push(`it has ${running.members.length} of the ${wanted} members and spares that it should have`);
+  return [...reasons.map((reason) => memberRefusal(unit.name, reason)), ...named];
 }
 
 function formerAdvice(state: UnitState, place: Place, all: readonly UnitState[]): string {

@@ -1,6 +1,5 @@
 import type { StorageConfig } from "../../common/contract.ts";
 import { formatDiskSize } from "../../common/sizes.ts";
-import { ownContent } from "../../common/storage-subjects.ts";
 import { addingPrefix, isPartitionOf, partitionPrefix } from "./marks.ts";
 import type { ObservedDisk } from "./observed.ts";
 import type { DiskRef } from "./steps.ts";
@@ -41,7 +40,7 @@ export function contentText(disk: ObservedDisk, { mark, arrays, filesystems }: S
       const isConfigured = prefixes.some((prefix) => isPartitionOf(guid, prefix));
       return isConfigured ? type : `${type} of ${formatDiskSize(bytes)} on ${name} that no setting uses`;
     });
-    return `${ownContent} (${labels.join(", ")})`;
+    return `this node's arrays or file systems (${labels.join(", ")})`;
   }
   if (state === "making") return "claimed for this node, setup not finished";
   if (state === "wiped") return "wiped on request";

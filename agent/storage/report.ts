@@ -6,7 +6,7 @@ import {
   storageTextLimit,
 } from "../../common/contract.ts";
 import { shorten } from "../../common/shorten.ts";
-import { diskLabel } from "../../common/storage-subjects.ts";
+import { diskLabel } from "../../common/disk-label.ts";
 import { contentText } from "./blank.ts";
 import { chosenDisks } from "./chosen.ts";
 import { wantedContent } from "./decide-files.ts";
@@ -16,7 +16,7 @@ import { isUsable } from "./members.ts";
 import { withoutExtraPaths } from "./multipath.ts";
 import type { ObservedArray, ObservedDisk } from "./observed.ts";
 import type { Scene } from "./plan.ts";
-import { placeText } from "./selection.ts";
+import { identifiersOf, placeText } from "./selection.ts";
 import { diskSets, unitSubject } from "./sets.ts";
 import { arrayNow, diskOutline, type StorageStatus, type WatchedArray } from "./status.ts";
 import {
@@ -87,13 +87,14 @@ export function statusOf({ scene: scanned, refusals, done, created }: Outcome): 
         ...(bytes === undefined ? {} : { bytes }),
       };
     }),
-    refusals: withinLimits(refusals),
+    refusals: withinLimits(refusals.map((refusal) => withArray(refusal, config))),
     disks: observed.disks.map((disk) => ({
       name: disk.name,
       bytes: disk.bytes,
       ...(disk.serial === undefined ? {} : { serial: disk.serial }),
       ...(disk.paths[0] === undefined ? {} : { path: disk.paths[0] }),
       content: shorten(contentText(disk, config) + roleText(disk, states), summaryLimit),
+      ...(disk.claim.state === "made" && { own: true }),
     })),
     done: done.slice(-100).map((line) => shorten(line, summaryLimit)),
   };
@@ -124,7 +125,12 @@ export function withEarlierRuns(outcome: Outcome, earlier: StorageReport | undef
 
 function watchedArray(state: UnitState, running: ObservedArray): WatchedArray {
   return {
-    members: Object.fromEntries(state.active.map(({ disk, partition }) => [partition.name, placeText(disk)])),
+    members: Object.fromEntries(
+      state.active.map(({ disk, partition }) => [
+        partition.name,
+        { text: placeText(disk), label: diskLabel(identifiersOf(disk)) },
+      ]),
+    ),
     lost: recordedBesides(state, state.active).map(diskLabel),
     wanted: state.wanted,
     wasUsable: isUsable(running),
@@ -143,11 +149,20 @@ function roleText(disk: ObservedDisk, states: readonly UnitState[]): string {
   return [...dropped, ...needed].join("");
 }
 
+/** Marks a refusal whose subject is a whole array. */
+function withArray(refusal: StorageRefusal, { arrays }: StorageConfig): StorageRefusal {
+  const found = Object.entries(arrays).find(
+    ([name, array]) => unitSubject({ name, array }) === refusal.subject,
+  );
+  return found === undefined ? refusal : { ...refusal, kind: "array", array: found[0] };
+}
+
 function withinLimits(refusals: readonly StorageRefusal[]): StorageRefusal[] {
   const kept: StorageRefusal[] = [];
   let bytes = 0;
-  for (const { subject, reason } of refusals) {
+  for (const { subject, reason, ...facts } of refusals) {
     const refusal = {
+      ...facts,
       subject: shorten(subject, storageTextLimit),
       reason: shorten(reason, storageTextLimit),
     };

@@ -1,6 +1,6 @@
 import type { DiskSelector, StorageRefusal } from "../../common/contract.ts";
 import { formatDiskSize, parseSizeRange } from "../../common/sizes.ts";
-import { diskLabel } from "../../common/storage-subjects.ts";
+import { diskLabel } from "../../common/disk-label.ts";
 import { notBlank } from "./blank.ts";
 import type { ObservedDisk } from "./observed.ts";
 

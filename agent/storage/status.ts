@@ -1,7 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import type { ArrayReport, StorageRefusal, StorageReport } from "../../common/contract.ts";
-import { disksSubject, paritySubject } from "../../common/storage-subjects.ts";
 import { readJson, readText, replaceFile } from "../lib/files.ts";
 import type { Parity } from "./array-record.ts";
 import { hasParity, holdsAllData, neededDisks } from "./levels.ts";
@@ -26,7 +25,7 @@ export type StorageStatus = {
 /** This is the state of an array at the last run. With it, the agent describes a change at once, before the next run has finished. */
 export type WatchedArray = {
   /** Describes the disk of each member and spare, by partition name. */
-  members: Readonly<Record<string, string>>;
+  members: Readonly<Record<string, { text: string; label: string }>>;
   /** The labels of the disks that were already lost. */
   lost: readonly string[];
   wanted: number;
@@ -70,6 +69,11 @@ export function currentReport(
   return { ...report, arrays, refusals: refusals.slice(0, mostRefusals) };
 }
 
+/** Returns the refusal for an array that lacks a sound member or spare. `disk` is the label of that disk. */
+export function memberRefusal(array: string, reason: string, disk?: string): StorageRefusal {
+  return { subject: `disks of array ${array}`, reason, kind: "members", array, ...(disk && { disk }) };
+}
+
 /** Names the disks that an array has lost since the last run, and withdraws the advice that has become needless or dangerous. */
 function withCurrentDisks(
   refusals: readonly StorageRefusal[],
@@ -77,7 +81,7 @@ function withCurrentDisks(
   members: readonly MdMember[],
   known: WatchedArray,
 ): StorageRefusal[] {
-  const subject = disksSubject(array.name);
+  const isOfMembers = (each: StorageRefusal): boolean => each.kind === "members" && each.array === array.name;
   const working = members.filter(({ works }) => works);
   const isWhole = array.working >= array.devices && working.length >= known.wanted;
   const hasStopped = known.wasUsable && (array.state === "failed" || array.state === "absent");
@@ -86,22 +90,21 @@ function withCurrentDisks(
       ([name]) => !isWhole && array.state !== "absent" && !working.some((member) => member.name === name),
     )
     .map(([, disk]) => disk);
-  const kept = refusals.filter((each) => each.subject !== subject || !(isWhole || hasStopped));
+  const kept = refusals.filter((each) => !isOfMembers(each) || !(isWhole || hasStopped));
   const unnamed = known.lost
-    .filter(
-      (label) => !isWhole && !kept.some((each) => each.subject === subject && each.reason.includes(label)),
-    )
-    .map((label) => `the disk with ${label}`);
-  const reasons = [
-    ...[...unnamed, ...left].map((disk) => `${disk} has failed or was removed`),
-    ...working
-      .filter(({ hasBadBlocks }) => hasBadBlocks)
-      .map(
-        ({ name }) =>
-          `${known.members[name] ?? name} has bad blocks, so some data has less redundancy or is lost`,
-      ),
-  ];
-  return [...reasons.map((reason) => ({ subject, reason })), ...kept];
+    .filter((label) => !isWhole && !kept.some((each) => isOfMembers(each) && each.disk === label))
+    .map((label) => ({ text: `the disk with ${label}`, label }));
+  const failed = [...unnamed, ...left].map(({ text, label }) =>
+    memberRefusal(array.name, `${text} has failed or was removed`, label),
+  );
+  const damaged = working
+    .filter(({ hasBadBlocks }) => hasBadBlocks)
+    .map(({ name }) => {
+      const { text = name, label } = known.members[name] ?? {};
+      const reason = `${text} has bad blocks, so some data has less redundancy or is lost`;
+      return memberRefusal(array.name, reason, label);
+    });
+  return [...failed, ...damaged, ...kept];
 }
 
 /** Mirrors are left out, because their copies can differ harmlessly in swap and in freed blocks (md(4), "Scrubbing and mismatches"). */
@@ -112,7 +115,9 @@ function parityRefusals(array: ArrayReport, sync: SyncState, recorded: Parity | 
   if ((mismatches === 0 && !recorded?.wasDegraded) || !hasParity(array.level)) return [];
   return [
     {
-      subject: paritySubject(array.name),
+      kind: "parity",
+      array: array.name,
+      subject: `parity of array ${array.name}`,
       reason: mismatchText(array, { ...recorded, mismatches }, array.working < array.devices),
     },
   ];

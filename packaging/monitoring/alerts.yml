@@ -122,12 +122,12 @@ groups:
           description: "Run provision show-node {{ $labels.node }}, then check the cable and the switch port."
 
       - alert: ProvisionArrayDegraded
-        expr: provision_node_array_state{state="degraded"}
+        expr: provision_node_array_state{state=~"degraded|unknown"}
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "Array {{ $labels.array }} of {{ $labels.node }} is degraded"
+          summary: "Array {{ $labels.array }} of {{ $labels.node }} is {{ $labels.state }}"
           description: "Run provision show-node {{ $labels.node }}, then replace the failed disk."
 
       - alert: ProvisionArrayFailed

@@ -1,9 +1,4 @@
-import {
-  type NodeReport,
-  type PhaseReport,
-  type RebootWhen,
-  reportFollows,
-} from "../../../common/contract.ts";
+import type { NodeReport, PhaseReport, RebootWhen } from "../../../common/contract.ts";
 import type { Heartbeat, HeartbeatOutcome } from "../../../common/heartbeat.ts";
 import type { IncidentBatch } from "../../../common/incidents.ts";
 import type { KernelMessage } from "../../../common/kernel-messages.ts";
@@ -16,6 +11,7 @@ import { type Clock, systemClock } from "../../base/lib/clock.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { BootEvent, Subject } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
+import { upgradePhase, upgradeReport } from "../../state/model/older-agents.ts";
 import type { WipeOrders } from "../../state/store/wipe-orders.ts";
 import { Allowance } from "../../netboot/tracker/allowance.ts";
 import type { UseCaseDeps } from "./deps.ts";
@@ -66,13 +62,14 @@ export class NodeReportUseCases {
   }
 
   /** Records a phase. A node that waits for a mount or a check receives a pending reboot request, so that it can get corrected settings. */
-  phase(node: ClusterNode, report: PhaseReport): RebootWhen | undefined {
+  phase(node: ClusterNode, received: PhaseReport): RebootWhen | undefined {
+    const report = upgradePhase(received);
     const { tracker, jobRules } = this.#deps;
     if (report.phase === "waiting") {
-      tracker.waiting(node, report.message ?? "an unknown cause");
+      tracker.waiting(node, report.message ?? "an unknown cause", report.unlimitedWait);
       return jobRules.of(node.id).rebooting === undefined ? undefined : "now";
     }
-    const announcesReport = report.phase === "up" && report.message === reportFollows;
+    const announcesReport = report.phase === "up" && report.reportFollows === true;
     if (announcesReport && tracker.firstReports.expect(node, report.uptimeSeconds)) return undefined;
     if (report.phase === "starting") this.#deps.initrds.reachedHead(node);
     const subject = tracker.subjectOf(node);
@@ -97,7 +94,8 @@ export class NodeReportUseCases {
   }
 
   /** Records the report that a node has sent from `address`. */
-  async report(node: ClusterNode, report: NodeReport, address: string): Promise<Versions & Orders> {
+  async report(node: ClusterNode, received: NodeReport, address: string): Promise<Versions & Orders> {
+    const report = upgradeReport(received);
     const { tracker, storage, fastReboots, access, registry } = this.#deps;
     if (fastReboots.absorbReport(node)) {
       access.confirm(node, address);

@@ -35,7 +35,7 @@ export function problemFinder(deps: UseCaseDeps, rack: RackUseCases): ProblemFin
         }));
       return [...ofHead, ...deps.frontend.problems(), ...ofNodes];
     },
-    isUnknown: ({ key, text, nodeId, check }) => {
+    isUnknown: ({ key, cause, nodeId, check }) => {
       if (hidden.has(key)) return true;
       const node = nodeId === undefined ? undefined : directory.byId(nodeId);
       if (node === undefined || key === `${node.id} ${nextBootKey}`) return false;
@@ -45,7 +45,7 @@ export function problemFinder(deps: UseCaseDeps, rack: RackUseCases): ProblemFin
       if (report === undefined) return true;
       if (check === smartCheck && systemClock.nowMs() - phaseSinceMs < smartReadMs) return true;
       // An agent forgets its readings when it restarts, and a failing disk may be asleep or no longer respond.
-      if (check === smartCheck && text.includes("SMART: failing"))
+      if (cause === "smart")
         return unreadDisksOf(node.id)?.some((disk) => key === `${node.id} disk ${disk}`) ?? true;
       return check !== undefined && report.pendingChecks?.includes(check) === true;
     },
@@ -71,7 +71,7 @@ function unreadDisks(tracker: UseCaseDeps["tracker"]): (nodeId: number) => strin
     loading.add(nodeId);
     try {
       const { disks = [] } = (await tracker.hardwareOf([nodeId])).get(nodeId) ?? {};
-      const unread = disks.filter(({ smart = "" }) => /^not read(?!: the check is disabled)/.test(smart));
+      const unread = disks.filter(({ smartState }) => smartState === "unread" || smartState === "unknown");
       known.set(
         nodeId,
         unread.map(({ serial, name }) => serial ?? name),

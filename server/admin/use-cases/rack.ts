@@ -285,6 +285,7 @@ export class RackUseCases {
         key: `${problem.kind} ${problem.subject}`,
         text: problemText(problem),
         check: checkBehind(problem),
+        ...(problem.cause && { cause: problem.cause }),
       })),
     ];
   }

@@ -1,11 +1,11 @@
 import { type NodeProblem, problemText } from "../../../common/contract.ts";
-import { unlimitedWaits } from "../../../common/readiness.ts";
+import type { UnlimitedWait } from "../../../common/readiness.ts";
 import { formatRoundedDuration } from "../../../common/time.ts";
 import { crashCheck } from "../../state/model/recovery.ts";
 import type { WhyResponse } from "../../state/model/responses/boots.ts";
 
 /** What a booting node last reported that it is waiting for, after it mounted its root file system. */
-export type BootWait = { waitingFor: string; atMs: number };
+export type BootWait = { waitingFor: string; atMs: number; unlimited?: UnlimitedWait };
 
 export type NodeCondition = {
   ip: string;
@@ -17,13 +17,9 @@ export type NodeCondition = {
 /** A node's report of what it is waiting for is out of date after this time. A waiting node repeats the report at least every 15 s. */
 export const waitValidMs = 120_000;
 
-type UnlimitedWait = keyof typeof unlimitedWaits;
-
 /** Returns the kind of a recently reported wait, if the agent waits for that without a time limit. */
 export function unlimitedWaitOf(wait: BootWait | undefined, nowMs: number): UnlimitedWait | undefined {
-  if (wait === undefined || nowMs - wait.atMs > waitValidMs) return undefined;
-  const kinds = Object.keys(unlimitedWaits) as UnlimitedWait[];
-  return kinds.find((kind) => wait.waitingFor.startsWith(unlimitedWaits[kind]));
+  return wait === undefined || nowMs - wait.atMs > waitValidMs ? undefined : wait.unlimited;
 }
 
 /** Adds what the node reports about itself to the diagnosis of its boot. */
@@ -54,6 +50,7 @@ function waitHints(kind: UnlimitedWait | undefined, node: string): string[] {
       `provision show-node ${node} --origins    (shows the node's mounts and where they are set)`,
     ],
     check: [`provision show-node ${node} --origins    (shows the check's command; the node repeats it)`],
+    unknown: [],
   };
   return [...hints[kind], `provision reboot ${node}    (applies corrected settings)`];
 }

@@ -54,6 +54,9 @@ function arrayChanges(before: ArrayReport | undefined, array: ArrayReport): Stor
         changes.push({ change: "failed", message: `array ${array.name} is no longer running` });
       break;
     }
+    case "unknown": {
+      break;
+    }
     case "clean":
     case "building":
     case "checking":

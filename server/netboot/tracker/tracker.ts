@@ -1,4 +1,5 @@
 import type { Hardware, NodeProblem, NodeReport } from "../../../common/contract.ts";
+import type { UnlimitedWait } from "../../../common/readiness.ts";
 import { type Clock, type ClockStep, onClockStep } from "../../base/lib/clock.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Mac } from "../../base/lib/mac.ts";
@@ -119,8 +120,8 @@ export class Tracker {
     return this.#reported.stillAlive(node, heartbeat);
   }
 
-  waiting(node: ClusterNode, waitingFor: string): void {
-    this.#reported.waiting(node, waitingFor);
+  waiting(node: ClusterNode, waitingFor: string, unlimited?: UnlimitedWait): void {
+    this.#reported.waiting(node, waitingFor, unlimited);
   }
 
   lookForSilence(): boolean {

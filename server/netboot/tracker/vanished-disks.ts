@@ -1,12 +1,11 @@
 import type { DiskContent, StorageRefusal, StorageReport } from "../../../common/contract.ts";
-import { diskLabel, ownContent } from "../../../common/storage-subjects.ts";
+import { diskLabel } from "../../../common/disk-label.ts";
 
 /** Returns the labels of the disks that the node has set up. */
 export function ownDisks(disks: readonly DiskContent[]): string[] {
-  return disks.filter(({ content }) => content.startsWith(ownContent)).map(diskLabel);
+  return disks.filter(({ own }) => own === true).map(diskLabel);
 }
 
-const prefix = "disk with ";
 const reason = "it held data of this node, and is now missing or unreadable";
 
 /**
@@ -18,14 +17,12 @@ export function withVanishedDisks(
   before: { ownDisks: readonly string[]; refusals: readonly StorageRefusal[] } | undefined,
 ): StorageReport {
   if (before === undefined) return report;
-  const named = before.refusals
-    .filter((each) => each.reason === reason)
-    .map(({ subject }) => subject.slice(prefix.length));
+  const named = before.refusals.flatMap(({ kind, disk }) => (kind === "vanished" ? (disk ?? []) : []));
   const present = ownDisks(report.disks);
   const isExplained = (label: string): boolean =>
     present.includes(label) ||
     hasMoved(label, present, before.ownDisks) ||
-    report.refusals.some((each) => each.reason.includes(label));
+    report.refusals.some(({ disk }) => disk === label);
   const candidates = isUnfinished(report)
     ? named
     : lacksStorage(report)
@@ -33,7 +30,7 @@ export function withVanishedDisks(
       : [];
   const added = [...new Set(candidates)]
     .filter((label) => !isExplained(label))
-    .map((label) => ({ subject: prefix + label, reason }));
+    .map((disk): StorageRefusal => ({ subject: `disk with ${disk}`, reason, kind: "vanished", disk }));
   return { ...report, refusals: [...report.refusals, ...added].slice(0, 256) };
 }
 

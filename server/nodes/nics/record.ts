@@ -109,9 +109,9 @@ export function wrongNics({ assignments, reported }: NicRecord): NodeProblem[] {
 export function offersIn(record: NicRecord, problems: readonly NodeProblem[]): Offer[] {
   const { assignments, reported } = record;
   return assignments.flatMap(({ name, nic: own }) => {
-    const problem = problems.find(({ kind, subject }) => kind === "nic" && subject === name);
+    const offer = problems.find(({ kind, subject }) => kind === "nic" && subject === name)?.offer;
     const nic =
-      reported.find((each) => problem?.message.startsWith(`${placeText(each)} `)) ??
+      reported.find(({ address, port }) => address === offer?.address && port === offer.port) ??
       reported.find((each) => each.name === name && own && couldSucceed(each, own, record));
     return nic === undefined || nic.mac === own?.mac ? [] : [{ name, nic }];
   });

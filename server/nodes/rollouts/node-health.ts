@@ -159,7 +159,7 @@ export class NodeHealth {
     const problems = status.problems.filter((problem) => counts(checkBehind(problem)));
     const state = storage.stateOf(node.id);
     const isNotStarted = (key: string): boolean =>
-      state?.refusals.some(({ subject }) => key === `${subject} failed`) ?? false;
+      state?.refusals.some(({ kind, array }) => kind === "array" && key === `array ${array} failed`) ?? false;
     const disks = (state === undefined ? [] : storageProblems(state)).filter(
       ({ key }) => counts("arrays") || !key.startsWith("array ") || isNotStarted(key),
     );

@@ -1,3 +1,4 @@
+import type { NodeProblem } from "../../../common/contract.ts";
 import { formatRoundedDuration } from "../../../common/time.ts";
 import type { NodeUpdates } from "./node-updates.ts";
 import { type Phase, stepIndex } from "./phase.ts";
@@ -13,6 +14,7 @@ export type KeyedProblem = {
   text: string;
   /** The health check that finds it. */
   check?: string | undefined;
+  cause?: NodeProblem["cause"];
   /** This rises when the problem gets worse, as when an array loses another disk. */
   severity?: number;
 };

@@ -22,40 +22,56 @@ import {
 
 // These schemas validate the agents' reports. Their types are declared separately in common/contract.ts, because the agent cannot import
 // zod. The `z.ZodType<…>` annotations make the compiler check that schemas and types agree.
+// No object is strict, so the fields of a later release are dropped. See "Add a field to what nodes send" in CONTRIBUTING.md.
 
 const count = z.int().min(0);
 const size = z.number().min(0);
 const word = z.string().max(200);
 
-export const phaseReportSchema: z.ZodType<PhaseReport> = z.strictObject({
+/** Returns true for a word that is not in the list, and that a later release may have added. */
+function isNewWord(value: unknown, known: readonly string[]): boolean {
+  return typeof value === "string" && !known.includes(value) && word.safeParse(value).success;
+}
+
+/** Accepts these words, and reads any other as `unknown`. */
+function openEnum<const T extends string>(known: readonly T[]): z.ZodType<T | "unknown"> {
+  return z.preprocess(
+    (value) => (isNewWord(value, known) ? "unknown" : value),
+    z.enum([...known, "unknown"]),
+  );
+}
+
+export const phaseReportSchema: z.ZodType<PhaseReport> = z.object({
   phase: z.enum(["starting", "root", "waiting", "up", "stopping", "failed"]),
   message: z.string().max(8000).exactOptional(),
   uptimeSeconds: size.exactOptional(),
+  reportFollows: z.literal(true).exactOptional(),
+  unlimitedWait: openEnum(["mount", "check"]).exactOptional(),
 });
 
-export const overlayRequestSchema: z.ZodType<OverlayRequest> = z.strictObject({
+export const overlayRequestSchema: z.ZodType<OverlayRequest> = z.object({
   report: phaseReportSchema.exactOptional(),
   identity: z.unknown().exactOptional(),
 });
 
-export const tpmChallengeRequestSchema = z.strictObject({ evidence: z.base64() });
+export const tpmChallengeRequestSchema = z.object({ evidence: z.base64() });
 
-export const certificateRequestSchema: z.ZodType<CertificateRequest> = z.strictObject({
+export const certificateRequestSchema: z.ZodType<CertificateRequest> = z.object({
   publicKey: z.string().max(1000),
   architecture: z.enum(architectures).exactOptional(),
   boot: z.int().positive().exactOptional(),
 });
 
-export const nextBootRequestSchema: z.ZodType<NextBootRequest> = z.strictObject({
+export const nextBootRequestSchema: z.ZodType<NextBootRequest> = z.object({
   architecture: z.enum(architectures),
   obstacle: word.exactOptional(),
 });
 
-export const credentialRequestSchema: z.ZodType<CredentialRequest> = z.strictObject({
+export const credentialRequestSchema: z.ZodType<CredentialRequest> = z.object({
   credentialDigest: z.string().regex(/^[0-9a-f]{64}$/, "expected a SHA-256 digest in lower-case hexadecimal"),
 });
 
-const nic = z.strictObject({
+const nic = z.object({
   name: word,
   mac: word,
   driver: word,
@@ -67,7 +83,7 @@ const nic = z.strictObject({
   speedMbps: size.exactOptional(),
 });
 
-const disk = z.strictObject({
+const disk = z.object({
   name: word,
   bytes: size,
   model: word.exactOptional(),
@@ -75,11 +91,14 @@ const disk = z.strictObject({
   rotational: z.boolean(),
   usb: z.literal(true).exactOptional(),
   smart: word.exactOptional().describe("The SMART result. It starts with `passed`, `failing` or `not read`."),
+  smartState: openEnum(["passed", "failing", "unread", "disabled"]).exactOptional(),
   path: word.exactOptional(),
 });
 
-const gpu = z.strictObject({
-  vendor: z.enum(["nvidia", "amd"]),
+const gpuVendors = ["nvidia", "amd"] as const;
+
+const gpu = z.object({
+  vendor: z.enum(gpuVendors),
   pciAddress: word,
   pciId: word,
   model: word.exactOptional(),
@@ -92,11 +111,17 @@ const gpu = z.strictObject({
     .describe("The file through which jobs use the GPU. Absent if they cannot use it."),
 });
 
+/** GPUs of other vendors are left out, as the agent of this release leaves them out. */
+const gpus = z.preprocess(
+  (list) => (Array.isArray(list) ? list.filter((each) => !isNewWord(Object(each).vendor, gpuVendors)) : list),
+  z.array(gpu).max(256),
+);
+
 function identifiers(kind: keyof typeof identifierLimits) {
   return z.array(z.string().regex(identifierLimits[kind].pattern)).max(identifierLimits[kind].count);
 }
 
-const memoryModule = z.strictObject({
+const memoryModule = z.object({
   bank: word.exactOptional().describe("Present if the names of the slots are not unique."),
   slot: word,
   bytes: size,
@@ -105,7 +130,7 @@ const memoryModule = z.strictObject({
   serial: word.exactOptional(),
 });
 
-const pcieLink = z.strictObject({
+const pcieLink = z.object({
   name: word,
   pciAddress: word,
   pciId: word.exactOptional(),
@@ -113,18 +138,18 @@ const pcieLink = z.strictObject({
   maxWidth: count.describe("The lanes that the device can use."),
 });
 
-export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
-  cpu: z.strictObject({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
+export const hardwareSchema: z.ZodType<Hardware> = z.object({
+  cpu: z.object({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
   memoryBytes: size,
   hugePagesBytes: size.exactOptional().describe("The huge pages that the limits for users allow for."),
   nics: z.array(nic).max(256),
   infinibandLinks: z.array(word).max(256).exactOptional().describe("The active InfiniBand ports."),
   infinibandMbps: z.array(size).max(256).exactOptional().describe("The speeds of those ports."),
   disks: z.array(disk).max(1024),
-  gpus: z.array(gpu).max(256).exactOptional(),
+  gpus: gpus.exactOptional(),
   watchdogs: z.array(word).max(16).exactOptional().describe("The armed watchdogs with their timeouts."),
   identifiers: z
-    .strictObject({
+    .object({
       cpus: identifiers("cpus").describe("The vendor, family, model and stepping of each kind of x86 CPU."),
       devices: identifiers("devices").describe("The module aliases of the devices."),
     })
@@ -135,7 +160,7 @@ export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   vendor: word.exactOptional(),
   product: word.exactOptional(),
   board: word.exactOptional(),
-  firmware: z.enum(["bios", "uefi"]),
+  firmware: openEnum(["bios", "uefi"]),
   serial: word
     .exactOptional()
     .describe("The serial number as the firmware has it, which may be a placeholder."),
@@ -145,48 +170,69 @@ export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   pcieLinks: z.array(pcieLink).max(256).exactOptional().describe("The PCIe links of NICs, GPUs and storage."),
 });
 
-export const bondReportSchema = z.strictObject({
+const bondReason = z.string().max(problemLimits.message).exactOptional();
+
+export const bondReportSchema = z.object({
   name: word,
   mode: word,
   active: word.exactOptional().describe("The NIC in use, in the modes that use one at a time."),
   up: z.boolean(),
   ports: z
-    .array(z.strictObject({ name: word, up: z.boolean(), failures: count }))
+    .array(
+      z.object({
+        name: word,
+        up: z.boolean(),
+        failures: count,
+        reason: bondReason.describe("Why the member is not up, unless it has simply lost its link."),
+      }),
+    )
     .max(256)
     .readonly(),
   failovers: count.describe("The changes of the active NIC since the agent started."),
+  reason: bondReason.describe("A problem of the whole bond."),
 });
 
 const reason = z.string().max(storageTextLimit);
 
-export const diskContentSchema = z.strictObject({
+export const diskContentSchema = z.object({
   name: word,
   content: reason,
+  own: z.boolean().exactOptional().describe("True if the node has set the disk up."),
   bytes: size,
   serial: word.exactOptional(),
   path: word.exactOptional(),
 });
 
-const rootDiskSchema = z.strictObject({
-  source: z.enum(["disk", "nfs"]).exactOptional().describe("The source of this boot's root file."),
+const refusal = z.object({
+  subject: reason,
+  reason,
+  kind: openEnum(["array", "members", "parity", "vanished"])
+    .exactOptional()
+    .describe("Present if it concerns a whole array, its members, its parity, or a disk that has vanished."),
+  array: word.exactOptional().describe("The name of that array."),
+  disk: reason.exactOptional().describe("The serial number and the path of the disk at fault."),
+});
+
+const rootDiskSchema = z.object({
+  source: openEnum(["disk", "nfs"]).exactOptional().describe("The source of this boot's root file."),
   notes: z.array(reason).max(16).describe("Why this boot does not use the disk, and any damage found."),
   next: z
-    .strictObject({
+    .object({
       image: word,
-      state: z.enum(["stored", "waiting", "fetching", "failed"]),
+      state: openEnum(["stored", "waiting", "fetching", "failed"]),
       percent: z.number().min(0).max(100).exactOptional(),
       error: reason.exactOptional(),
     })
     .describe("The disk's copy of the image version that the node would boot next."),
 });
 
-export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
+export const storageReportSchema: z.ZodType<StorageReport> = z.object({
   arrays: z
     .array(
-      z.strictObject({
+      z.object({
         name: word,
         level: count,
-        state: z.enum([
+        state: openEnum([
           "clean",
           "building",
           "degraded",
@@ -210,7 +256,7 @@ export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
     .max(256),
   filesystems: z
     .array(
-      z.strictObject({
+      z.object({
         target: reason,
         on: word,
         type: word,
@@ -219,18 +265,18 @@ export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
       }),
     )
     .max(256),
-  refusals: z.array(z.strictObject({ subject: reason, reason })).max(256),
+  refusals: z.array(refusal).max(256),
   disks: z.array(diskContentSchema).max(1024),
   done: z.array(reason).max(100).describe("What was done to the disks in this boot, in order."),
   root: rootDiskSchema.exactOptional().describe("Present if the node has `root=disk`."),
 });
 
-export const wipeRequestSchema: z.ZodType<WipeRequest> = z.strictObject({
+export const wipeRequestSchema: z.ZodType<WipeRequest> = z.object({
   id: word,
   nonce: z.string().min(16).max(100),
 });
 
-export const loadSchema = z.strictObject({
+export const loadSchema = z.object({
   average: z.tuple([size, size, size]).describe("The load average over 1, 5 and 15 minutes."),
   runnable: count,
   memoryAvailableBytes: size,
@@ -247,23 +293,28 @@ export const heartbeatSchema: z.ZodType<Heartbeat> = z.object({
   clockMs: z.number().optional(),
 });
 
-export const rebootReportSchema = z.strictObject({ jobsLeft: count, fault: word.exactOptional() });
+export const rebootReportSchema = z.object({ jobsLeft: count, fault: word.exactOptional() });
 
 export const problemsSchema: z.ZodType<readonly NodeProblem[]> = z
   .array(
-    z.strictObject({
+    z.object({
       kind: z.string().max(problemLimits.kind),
       subject: z.string().max(problemLimits.subject),
       message: z.string().max(problemLimits.message),
+      cause: openEnum(["smart", "offline"]).exactOptional().describe("Present for the kind `disk`."),
+      offer: z
+        .object({ address: word, port: count })
+        .exactOptional()
+        .describe("The PCI address and the port of a NIC that waits to be accepted."),
     }),
   )
   .max(problemLimits.count);
 
-export const incidentBatchSchema: z.ZodType<IncidentBatch> = z.strictObject({
+export const incidentBatchSchema: z.ZodType<IncidentBatch> = z.object({
   id: z.uuid(),
   incidents: z
     .array(
-      z.strictObject({
+      z.object({
         kind: z.string().regex(/^[a-z-]{1,32}$/, "expected up to 32 lower-case letters and hyphens"),
         message: z.string().max(incidentLimits.message),
         count: z.int().min(1),
@@ -278,14 +329,14 @@ export const taskRequestSchema: z.ZodType<TaskRequest> = z.object({
   kinds: z.array(word).max(64).exactOptional(),
 });
 
-const cableResult = z.strictObject({
+const cableResult = z.object({
   bond: word,
   nic: word,
-  state: z.enum(["ok", "wrong", "unknown"]),
+  state: openEnum(["ok", "wrong"]),
   detail: z.string().max(taskErrorLimit).exactOptional(),
 });
 
-export const taskOutcomeSchema: z.ZodType<TaskOutcome> = z.strictObject({
+export const taskOutcomeSchema: z.ZodType<TaskOutcome> = z.object({
   id: word,
   error: z.string().max(taskErrorLimit).exactOptional(),
   mac: z.mac().exactOptional(),
@@ -295,7 +346,7 @@ export const taskOutcomeSchema: z.ZodType<TaskOutcome> = z.strictObject({
   cables: z.array(cableResult).max(256).exactOptional(),
 });
 
-export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
+export const nodeReportSchema: z.ZodType<NodeReport> = z.object({
   uptimeSeconds: size,
   load: loadSchema,
   hardware: hardwareSchema.exactOptional(),
@@ -305,7 +356,7 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   pendingChecks: z.array(word).max(256).exactOptional(),
   waitingFor: z.string().max(waitTextLimit).exactOptional(),
   updates: z
-    .strictObject({
+    .object({
       version: word,
       boot: z
         .record(word, word)
@@ -313,7 +364,7 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
     })
     .exactOptional(),
   secrets: z
-    .strictObject({
+    .object({
       hostKey: word.exactOptional(),
       knownHosts: word.exactOptional(),
       mungeKey: word.exactOptional(),
@@ -324,7 +375,7 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   takesTasks: z.literal(true).exactOptional(),
   storage: storageReportSchema.exactOptional(),
   jobs: z
-    .strictObject({
+    .object({
       guests: count,
       drained: z.boolean(),
       reboot: rebootReportSchema.exactOptional(),

@@ -1,6 +1,5 @@
 import type { ArrayReport, StorageRefusal } from "../../../common/contract.ts";
 import type { RootCopyReport, RootDiskReport } from "../../../common/root-disk.ts";
-import { disksSubject, paritySubject } from "../../../common/storage-subjects.ts";
 
 type StorageState = {
   arrays: readonly ArrayReport[];
@@ -8,8 +7,19 @@ type StorageState = {
   root?: RootDiskReport | undefined;
 };
 
+const newerAgent = "only a later release knows its state, so upgrade the head";
+
 /** The array states to report, the most severe first. */
-const order = ["failed", "absent", "degraded", "rebuilding", "reshaping", "building", "checking"] as const;
+const order = [
+  "failed",
+  "absent",
+  "degraded",
+  "unknown",
+  "rebuilding",
+  "reshaping",
+  "building",
+  "checking",
+] as const;
 
 /** Returns a short storage status for tables: `ok`, `refused`, `degraded data`, `fetching root 45%`. */
 export function storageWord({ arrays, refusals, root }: StorageState): string {
@@ -21,17 +31,25 @@ export function storageWord({ arrays, refusals, root }: StorageState): string {
   }
   if (root === undefined || root.next.state === "stored") return "ok";
   if (root.next.state === "failed") return "refused root";
+  if (root.next.state === "unknown") return "unknown root";
   return `fetching root${percentText(root.next)}`;
 }
 
 /** Returns undefined if the only refusals name the disks that a rebuild is replacing. */
 function refusalWord({ arrays, refusals }: StorageState): string | undefined {
-  const subjects = new Set(refusals.map(({ subject }) => subject));
+  const remaining = new Set(refusals);
   for (const { name, state } of arrays) {
-    if (subjects.has(paritySubject(name))) return `inconsistent ${name}`;
-    if (subjects.delete(disksSubject(name)) && state !== "rebuilding") return `incomplete ${name}`;
+    if (take(remaining, "parity", name).length > 0) return `inconsistent ${name}`;
+    if (take(remaining, "members", name).length > 0 && state !== "rebuilding") return `incomplete ${name}`;
   }
-  return subjects.size > 0 ? "refused" : undefined;
+  return remaining.size > 0 ? "refused" : undefined;
+}
+
+/** Removes an array's refusals of one kind from the set, and returns their reasons. */
+function take(refusals: Set<StorageRefusal>, kind: StorageRefusal["kind"], array: string): string[] {
+  const taken = [...refusals].filter((each) => each.kind === kind && each.array === array);
+  for (const each of taken) refusals.delete(each);
+  return taken.map(({ reason }) => reason);
 }
 
 /** Describes where a node with `root=disk` reads its root file, and what its next boot will find. */
@@ -58,6 +76,9 @@ function rootCopyText({ image, state, percent = 0, error }: RootCopyReport): str
     case "failed": {
       return `${image} is not on the disk: ${error}`;
     }
+    case "unknown": {
+      return `${image}: ${newerAgent}`;
+    }
   }
 }
 
@@ -72,21 +93,18 @@ type StorageProblem = { key: string; text: string; severity?: number };
 
 /** Returns a node's storage problems. The keys of those that concern an array's redundancy start with `array`. */
 export function storageProblems({ arrays, refusals, root }: StorageState): StorageProblem[] {
-  const remaining = Map.groupBy(refusals, ({ subject }) => subject);
-  const take = (subject: string): string[] => {
-    const reasons = remaining.get(subject)?.map(({ reason }) => reason) ?? [];
-    remaining.delete(subject);
-    return reasons;
-  };
-  const problems = arrays.flatMap((array) => arrayProblems(array, take));
-  for (const subject of remaining.keys())
-    problems.push({ key: `disks ${subject}`, text: `disks: ${subject}: ${take(subject).join("; ")}` });
-  if (root?.next.state === "failed")
+  const remaining = new Set(refusals);
+  const problems = arrays.flatMap((array) => arrayProblems(array, remaining));
+  for (const [subject, group] of Map.groupBy(remaining, (each) => each.subject)) {
+    const reasons = group.map(({ reason }) => reason).join("; ");
+    problems.push({ key: `disks ${subject}`, text: `disks: ${subject}: ${reasons}` });
+  }
+  if (root?.next.state === "failed" || root?.next.state === "unknown")
     problems.push({ key: "root", text: `root=disk: ${rootCopyText(root.next)}` });
   return problems;
 }
 
-function arrayProblems(array: ArrayReport, take: (subject: string) => string[]): StorageProblem[] {
+function arrayProblems(array: ArrayReport, refusals: Set<StorageRefusal>): StorageProblem[] {
   const { name, state, devices, working } = array;
   const isDown = state === "failed" || state === "absent";
   // An older agent reports a degraded array as `checking` during a scrub.
@@ -95,7 +113,8 @@ function arrayProblems(array: ArrayReport, take: (subject: string) => string[]):
     : working < devices || state === "degraded" || state === "rebuilding"
       ? "degraded"
       : "incomplete";
-  const reasons = [...take(disksSubject(name)), ...(isDown ? take(`array ${name}`) : [])];
+  const reasons = [...take(refusals, "members", name), ...(isDown ? take(refusals, "array", name) : [])];
+  if (state === "unknown") reasons.push(newerAgent);
   const text = `array ${arrayText(array)}${reasons.length === 0 ? "" : `: ${reasons.join("; ")}`}`;
   return [
     ...(kind === "incomplete" && reasons.length === 0
@@ -103,7 +122,7 @@ function arrayProblems(array: ArrayReport, take: (subject: string) => string[]):
       : [
           { key: `array ${name} ${kind}`, text, ...(kind === "degraded" && { severity: devices - working }) },
         ]),
-    ...take(paritySubject(name)).map((reason) => ({
+    ...take(refusals, "parity", name).map((reason) => ({
       key: `array ${name} parity`,
       text: `array ${name}: ${reason}`,
     })),

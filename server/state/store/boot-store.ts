@@ -10,6 +10,7 @@ import { type Milestone, milestoneKinds } from "../model/incident.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
+import { upgradeHardware } from "../model/older-agents.ts";
 import type { Database } from "./database.ts";
 import { pagesOf, rowsPerPage } from "./pages.ts";
 import { insertInto, onConflict, type SqlValue, upsertInto } from "./statements.ts";
@@ -123,7 +124,8 @@ export class BootStore {
         .selectAll()
         .where("node_id", "in", ids)
         .execute();
-      for (const row of rows) found.set(row.node_id, this.#database.parse(row.hardware) as Hardware);
+      for (const row of rows)
+        found.set(row.node_id, upgradeHardware(this.#database.parse(row.hardware) as Hardware));
     }
     return found;
   }

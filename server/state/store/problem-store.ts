@@ -1,5 +1,6 @@
 import { inBatches } from "../../base/lib/steps.ts";
 import type { KeyedProblem } from "../model/node-condition.ts";
+import { upgradeStoredProblem } from "../model/older-agents.ts";
 import type { Database } from "./database.ts";
 import { upsertInto } from "./statements.ts";
 
@@ -26,7 +27,9 @@ export class ProblemStore {
 
   async all(): Promise<ProblemRecord[]> {
     const query = this.#database.db.selectFrom("settings").select("value").where("key", "like", `${prefix}%`);
-    return (await query.execute()).map(({ value }) => this.#database.parse(value) as ProblemRecord);
+    return (await query.execute()).map(({ value }) =>
+      upgradeStoredProblem(this.#database.parse(value) as ProblemRecord),
+    );
   }
 
   /** Undefined deletes a record. */

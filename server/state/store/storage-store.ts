@@ -1,5 +1,6 @@
 import type { StorageReport } from "../../../common/contract.ts";
 import type { WipeState } from "../model/wipe-orders.ts";
+import { upgradeStorage } from "../model/older-agents.ts";
 import type { Database } from "./database.ts";
 import { NodeValuesStore } from "./node-values-store.ts";
 
@@ -18,12 +19,14 @@ export class StorageStore {
   }
 
   /** Returns undefined if the node has never reported its storage. */
-  reportOf(nodeId: number): Promise<StorageReport | undefined> {
-    return this.#reports.of(nodeId);
+  async reportOf(nodeId: number): Promise<StorageReport | undefined> {
+    const report = await this.#reports.of(nodeId);
+    return report && upgradeStorage(report);
   }
 
-  reports(): Promise<Map<number, StorageReport>> {
-    return this.#reports.all();
+  async reports(): Promise<Map<number, StorageReport>> {
+    const stored = await this.#reports.all();
+    return new Map(stored.entries().map(([nodeId, report]) => [nodeId, upgradeStorage(report)]));
   }
 
   saveOrder(nodeId: number, order: WipeState): Promise<void> {

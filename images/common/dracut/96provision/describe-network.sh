@@ -144,11 +144,11 @@ omit_port() {
     free_name "$1"
 }
 
-# offer_port NAME ADDRESS NUMBER: reports a NIC that is in doubt. The head reads the start of the message (server/nodes/nics/record.ts).
+# offer_port NAME ADDRESS NUMBER: reports a NIC that is in doubt. Heads before 0.7.0 read the start of the message.
 offer_port() {
     mkdir -p "$RUN/provision/problems"
-    printf 'nic\t%s\t%s\n' "$1" "port $3 at $2 is not used, because the machine's NICs have changed and its cable may lead to another network" \
-        >>"$RUN/provision/problems/nics"
+    printf 'nic\t%s\t%s\t%s\n' "$1" "port $3 at $2 is not used, because the machine's NICs have changed and its cable may lead to another network" \
+        "offer=$2/$3" >>"$RUN/provision/problems/nics"
 }
 
 name_ports() {

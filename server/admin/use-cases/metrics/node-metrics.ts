@@ -46,7 +46,7 @@ function isDegradedBond(bond: BondReport): boolean {
 }
 
 function isDegradedArray({ state }: ArrayReport): boolean {
-  return ["degraded", "rebuilding", "failed", "absent"].includes(state);
+  return ["degraded", "rebuilding", "failed", "absent", "unknown"].includes(state);
 }
 
 function sum(nodes: readonly NodeSnapshot[], valueOf: (node: NodeSnapshot) => number): Sample[] {
@@ -76,7 +76,7 @@ export const totalFamilies: readonly Family<readonly NodeSnapshot[]>[] = [
   },
   {
     name: "provision_degraded_arrays",
-    help: "RAID arrays that were last reported as degraded, rebuilding, failed or absent.",
+    help: "RAID arrays that were last reported as degraded, rebuilding, failed, absent or unknown.",
     samples: (nodes) => sum(nodes, ({ arrays }) => arrays.filter(isDegradedArray).length),
   },
   {

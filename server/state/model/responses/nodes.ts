@@ -32,12 +32,6 @@ const option = z.strictObject({
 export type OptionResponse = z.output<typeof option>;
 
 const bond = reports.bondReportSchema.extend({
-  ports: list(
-    reports.bondReportSchema.shape.ports.unwrap().element.extend({
-      reason: optionalText.describe("Why the member is not up, unless it has simply lost its link."),
-    }),
-  ),
-  reason: optionalText.describe("The part of `trouble` that concerns the whole bond."),
   trouble: optionalText.describe("The bond's problem, if it has one."),
 });
 export type BondResponse = z.output<typeof bond>;

@@ -72,7 +72,7 @@ test("nobody else gets either: no credential, a boot token, an old credential, a
   const token = await boot(rack, "mine");
   const publicKey = freshKey();
   assert.equal((await ask(rack, "certificate", "mine", { publicKey: "no key" })).status, 403);
-  assert.equal((await ask(rack, "certificate", "mine", { publicKey, more: 1 })).status, 400);
+  assert.equal((await ask(rack, "certificate", "mine", { publicKey, boot: 0 })).status, 400);
   assert.equal((await ask(rack, "certificate", "mine", { publicKey })).status, 200);
   for (const stranger of ["nobody", token]) {
     assert.equal((await ask(rack, "certificate", stranger, { publicKey })).status, 403);

@@ -68,7 +68,7 @@ test("what a node reports of its disks is shown and recorded, and outlives the h
     done: [],
   };
   const report = { uptimeSeconds: 5, load, storage };
-  assert.equal(await post(rack, "report", "mine", { ...report, storage: { ...storage, more: 1 } }), 400);
+  assert.equal(await post(rack, "report", "mine", { ...report, storage: { ...storage, done: 1 } }), 400);
   assert.equal(await post(rack, "report", "mine", report), 204);
   assert.deepEqual(await changes(rack), ["degraded", "refused"]);
   assert.equal(await post(rack, "report", "mine", report), 204);

@@ -84,6 +84,7 @@ test("a failing disk is named after the boot, stays failing while it sleeps, and
   assert.deepEqual(await after(5, bad), []);
   assert.deepEqual(await after(15, bad), failing);
   assert.deepEqual(await after(1800, asleep), failing);
+  assert.deepEqual([health.watch([disk])[0].smartState, health.problems()[0].cause], ["failing", "smart"]);
   assert.deepEqual(
     runs.map((argv) => argv.includes("--nocheck=standby")),
     [true, true],
@@ -101,6 +102,7 @@ test("smartctl is not started for a suspended disk, a disabled check, or while i
   settings.smart = { enabled: false };
   await after(1800, good);
   assert.equal(runs.length, 0);
+  assert.equal(health.watch([disk])[0].smartState, "disabled");
   delete settings.smart;
   for (const seconds of [5, 3600]) await after(seconds, new Promise(() => {}));
   assert.equal(runs.length, 1);

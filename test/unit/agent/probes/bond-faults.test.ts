@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { System } from "../../../../agent/probes/system.ts";
 import { bondGuardProblems } from "../../../../agent/problems/bond-guards.ts";
-import { bondsFile, packBondReasons, unpackBondReasons } from "../../../../common/bonds.ts";
+import { bondsFile } from "../../../../common/bonds.ts";
 import { bondChanges, linkProblems, linkTroubles } from "../../../../server/netboot/tracker/bond-changes.ts";
 import { bondReportSchema } from "../../../../server/state/model/node-reports.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
@@ -27,13 +27,10 @@ function write(root: string, files: Record<string, string>): string {
   return root;
 }
 
-/** Returns the report as the head sees it. What is sent must have only the fields that older heads know. */
+/** Returns the report as the head sees it. */
 function received(t: TestContext, files: Record<string, string>) {
-  const sent = packBondReasons({ bonds: new System(write(temporaryDirectory(t), files)).bonds() });
-  for (const bond of sent.bonds) bondReportSchema.parse(bond);
-  const report = unpackBondReasons(sent);
-  assert.deepEqual(report.problems ?? [], []);
-  return report;
+  const bonds = new System(write(temporaryDirectory(t), files)).bonds();
+  return { bonds: bonds.map((bond) => bondReportSchema.parse(bond)) };
 }
 
 const relaxed = { [kernel]: good, [validation]: "none 0", "run/provision/root-stack": "g0 g1 b" };

@@ -27,6 +27,7 @@ test("a node waits for a required mount without a time limit, and reports its er
   assert.deepEqual(waitWith([], { problems }), {
     text: "the required mount /home from 10.0.1.1:/home (access denied)",
     delaysUp: true,
+    unlimited: "mount",
   });
 });
 
@@ -50,5 +51,6 @@ test("a node waits for its checks with beforeJobs, and reports their errors", ()
   assert.deepEqual(waitWith(all, { awaitedChecks: ["gpfs", "fabric"], problems }), {
     text: "the health checks gpfs (down (exit status 1)), fabric",
     delaysUp: true,
+    unlimited: "check",
   });
 });

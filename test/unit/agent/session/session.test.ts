@@ -58,7 +58,7 @@ class TestAgent {
           jobs: () => this.jobs,
           problems: () => this.problems,
         },
-        waitingFor: () => this.waitingFor,
+        waitingFor: () => (this.waitingFor === undefined ? undefined : { text: this.waitingFor }),
         waited: () => (this.waitResponses += 1),
         clock: {
           nowMs: () => nowMs,
@@ -132,7 +132,7 @@ describe("session with the head", timeLimit(60), () => {
     const secret = up?.secret ?? "";
     assert.match(secret, /^[0-9a-f]{64}$/);
     assert.deepEqual(exchange?.body, { credentialDigest: createHash("sha256").update(secret).digest("hex") });
-    assert.deepEqual(up?.body, { phase: "up", message: "report follows", uptimeSeconds: 60 });
+    assert.deepEqual(up?.body, { phase: "up", reportFollows: true, uptimeSeconds: 60 });
     assert.deepEqual(first, { path: "POST /report", secret, body: { uptimeSeconds: 60, load, hardware } });
     assert.deepEqual(second, { path: "POST /report", secret, body: { uptimeSeconds: 62, load } });
     assert.equal(head.connections, 1);

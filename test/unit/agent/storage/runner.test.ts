@@ -213,7 +213,9 @@ test("a scratch swap area that cannot be enabled is made again, and then enabled
 test("long reasons are reported whole, and many of them do not exceed the size of a report", async () => {
   const outcome = await runStorage(parts(three(), config).runner);
   const refusal = { subject: "array safe", reason: `run: mdadm --assemble ${"/dev/sdaa1 ".repeat(100)}` };
-  assert.deepEqual(statusOf({ ...outcome, refusals: [refusal] }).report.refusals, [refusal]);
+  assert.deepEqual(statusOf({ ...outcome, refusals: [refusal] }).report.refusals, [
+    { ...refusal, kind: "array", array: "safe" },
+  ]);
   const huge = { subject: "disk", reason: `${"é".repeat(20_000)} the fix` };
   const { report } = statusOf({ ...outcome, refusals: Array.from({ length: 300 }, () => huge) });
   storageReportSchema.parse(report);

@@ -1,67 +1,16 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempDisposableSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { statusOf } from "../../../../agent/storage/report.ts";
-import { runStorage } from "../../../../agent/storage/runner.ts";
-import { arrayNow, currentReport, type StorageStatus } from "../../../../agent/storage/status.ts";
+import { arrayNow } from "../../../../agent/storage/status.ts";
 import { unfinishedReport } from "../../../../agent/storage/watch.ts";
 import type { StorageConfig, StorageReport } from "../../../../common/contract.ts";
 import { ownDisks, withVanishedDisks } from "../../../../server/netboot/tracker/vanished-disks.ts";
-import { storageReportSchema } from "../../../../server/state/model/node-reports.ts";
 import {
   storageFindings,
   storageProblems,
   storageWord,
 } from "../../../../server/state/model/storage-word.ts";
-import { mark, simDisk, World } from "./world.ts";
-
-const raid5: StorageConfig = {
-  mark,
-  disks: { scsi: { bus: "scsi", count: 3 } },
-  arrays: { safe: { level: 5, disks: ["scsi"], spares: [] } },
-  filesystems: {},
-};
-const worldOf = (count: number): World =>
-  new World([...Array(count).keys()].map((at) => simDisk(at, { serial: `S${at}` })));
-
-async function setUp(world: World, config = raid5): Promise<StorageStatus> {
-  return statusOf(
-    await runStorage({
-      config,
-      generation: "00000000000000aa",
-      observe: async () => world.observe(),
-      execute: async (step) => world.apply(step),
-      waited: async () => true,
-      say: () => {},
-    }),
-  );
-}
-
-/** Returns the agent's report, from a sysfs that shows the world's array with the files in `changed`. */
-function reportOf(world: World, status: StorageStatus, changed: Record<string, string> = {}): StorageReport {
-  using root = mkdtempDisposableSync(join(tmpdir(), "provision-md-"));
-  const { name, degraded, action, members, sync } = world.observe().arrays[0]!;
-  const files: Record<string, string | number> = {
-    array_state: "clean",
-    degraded,
-    sync_action: action,
-    sync_completed: "none",
-  };
-  for (const member of members) {
-    const slot = sync?.slots[member];
-    files[`dev-${member}/state`] = slot === undefined ? "spare" : "in_sync";
-    files[`dev-${member}/slot`] = slot ?? "none";
-    files[`dev-${member}/block/partition`] = 1;
-  }
-  for (const [file, text] of Object.entries({ ...files, ...changed })) {
-    const path = join(root.path, name, "md", file);
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, `${text}\n`);
-  }
-  return storageReportSchema.parse(currentReport(status, root.path));
-}
+import { raid5, reportOf, setUp, worldOf } from "./reports.ts";
+import { mark, simDisk } from "./world.ts";
 
 const received = (report: StorageReport, { disks, refusals }: StorageReport): StorageReport =>
   withVanishedDisks(report, { ownDisks: ownDisks(disks), refusals });

@@ -121,7 +121,7 @@ test("a node that waits for a required mount can be rebooted, unlike other nodes
   await inventoryCommands(core.useCases).addNodes({ range: "n[1-2]", macs: ["52:54:00:00:00:01+"] });
   const [first, second] = core.directory.nodes();
   assert.ok(first && second);
-  core.tracker.waiting(first, "the required mount /home from 10.0.1.1:/home");
+  core.tracker.waiting(first, "the required mount /home from 10.0.1.1:/home", "mount");
   core.tracker.waiting(second, "storage setup");
   const answer = await core.useCases.jobRules.change(
     { range: "all", change: { kind: "reboot", now: false } },
