@@ -9,6 +9,8 @@ export const headPackages: readonly string[] = [
   "nfs-kernel-server",
   // For Vagrant's synced folder.
   "rsync",
+  // For the HTTP services of a cluster file.
+  "haproxy",
   // For provision build-image.
   "mmdebstrap",
   "squashfs-tools",
