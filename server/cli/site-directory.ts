@@ -56,7 +56,8 @@ export async function templatesBeside(file: string): Promise<SiteEntry[]> {
   return directory === undefined ? [] : readEntries(directory, ["templates"]);
 }
 
-async function readEntries(
+/** Reads the given parts of the site in `directory`, which is a real path. @throws AppError */
+export async function readEntries(
   directory: string,
   names: readonly string[],
   warn?: (message: string) => void,
@@ -109,7 +110,7 @@ export async function readSources(
 }
 
 /** Returns the real path of the directory that holds a file, or undefined for standard input and pipes. */
-function directoryOf(file: string): string | undefined {
+export function directoryOf(file: string): string | undefined {
   if (file === "-" || orUndefined(() => statSync(file).isFile()) !== true) return undefined;
   return orUndefined(() => dirname(realpathSync(file)));
 }

@@ -1,6 +1,6 @@
 /** A head VM and two nodes under real Vagrant and libvirt, from building the box to `vagrant destroy`. */
 import assert from "node:assert/strict";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { execa } from "execa";
@@ -9,6 +9,24 @@ import { provisionCommand } from "../../server/paths.ts";
 import { createLibvirtHost, type HostCommand, type LibvirtHost } from "../support/libvirt-host.ts";
 import { timeLimit } from "../support/time-limit.ts";
 import { until } from "../support/until.ts";
+
+/** No virtual machine has the disk or the TPM of n001. */
+const clusterFile = `version: 1
+groups:
+  compute:
+    settings:
+      files: { /etc/motd: { template: motd }, /opt/site: { from: files } }
+nodes:
+  n001:
+    macs: ["52:54:00:77:00:01"]
+    groups: [compute]
+    settings:
+      interfaces: { lan0: { card: onboard, port: 1 }, zn0: { card: znyx, port: 1 } }
+      disks: { ssd: { model: Samsung SSD 870 EVO 1TB, bus: sata, count: 1 } }
+      filesystems: { /data: { on: { disk: ssd }, type: ext4 } }
+      tpm: { required: true }
+  n002: { serial: 7XK4Q93, groups: [compute] }
+`;
 
 describe("a Vagrant cluster", timeLimit(7200), () => {
   let host: LibvirtHost;
@@ -66,11 +84,23 @@ describe("a Vagrant cluster", timeLimit(7200), () => {
     rmSync(file);
     await run([provisionCommand, "vagrant", "box"]);
     await run([provisionCommand, "vagrant", "init", "--directory", project]);
-    await run("virsh pool-define-as default dir --target /var/lib/libvirt/images".split(" "));
-    await run("virsh pool-start default --build".split(" "));
+    mkdirSync(join(project, "templates"));
+    mkdirSync(join(project, "files"));
+    writeFileSync(join(project, "templates/motd.hbs"), "first {{node.name}}\n");
+    symlinkSync("/only/on/nodes", join(project, "files/link"));
+    writeFileSync(join(project, "cluster.yaml"), clusterFile);
+    await run([provisionCommand, "vagrant", "init", project, "--directory", project, "--force"]);
     await startHostHead();
   });
   after(() => host?.dispose());
+
+  it("creates the storage pool, and has /vagrant after a failed set-up", async () => {
+    writeFileSync(join(project, "cluster.yaml"), clusterFile.replace("template: motd", "template: typo"));
+    const result = await host.run(["vagrant", "up", "pc1"], { cwd: project });
+    writeFileSync(join(project, "cluster.yaml"), clusterFile);
+    assert.match(result.all, /typo[^]*Setting up Provision on pc1 failed/);
+    assert.equal(await ssh("pc1", "ls /vagrant/templates"), "motd.hbs");
+  });
 
   it("boots a BIOS and a UEFI node, while another head runs on the host", async (t) => {
     const output = await vagrant(t, "up", { PROVISION_FIRMWARE: "bios,uefi", PROVISION_TIMEOUT: "1200" });
@@ -78,6 +108,23 @@ describe("a Vagrant cluster", timeLimit(7200), () => {
     assert.match(output, /n002: +\d+ s +offered .*\(uefi-x64\)[^]*n002: The node is up/);
     assert.deepEqual(await states(t), ["pc1 running", "n001 running", "n002 running"]);
     assert.match(await ssh("pc1", "hostname; dpkg --search /usr/bin/provision"), /^pc1\nprovision: /);
+  });
+
+  it("gives a node its ZNYX card, its file system and the site's links", async () => {
+    const command =
+      "ls /sys/bus/pci/drivers/tulip | grep -c :; findmnt -no FSTYPE /data; readlink /opt/site/link";
+    assert.equal(await ssh("n001", command), "4\next4\n/only/on/nodes");
+  });
+
+  it("applies an edited template to a running node", async (t) => {
+    writeFileSync(join(project, "templates/motd.hbs"), "second {{node.name}}\n");
+    await vagrant(t, "provision");
+    const command = "for i in $(seq 60); do grep second /etc/motd && exit; sleep 2; done; exit 1";
+    assert.equal(await ssh("n002", command), "second n002");
+  });
+
+  it("skips the snapshot of a diskless node", async (t) => {
+    assert.match(await vagrant(t, "snapshot save n002 before"), /n002 has no disk/);
   });
 
   it("runs a job from one node on the other", async () => {
@@ -95,10 +142,12 @@ describe("a Vagrant cluster", timeLimit(7200), () => {
     );
     await vagrant(t, "halt");
     assert.deepEqual(await states(t), ["pc1 shutoff", "n001 shutoff", "n002 shutoff"]);
+    // The pool that the plugin has created is inactive after a restart of the host.
+    await run(["virsh", "pool-destroy", "default"]);
     const output = await vagrant(t, "up");
     assert.match(output, /n001: The node is up/);
     assert.match(output, /n002: +\d+ s +offered .*\(uefi-x64\)[^]*n002: The node is up/);
-    assert.doesNotMatch(output, /Applying the cluster file/);
+    assert.doesNotMatch(output, /Applying the site/);
   });
 
   it("explains a time-out, and keeps the node", async (t) => {

@@ -1,7 +1,7 @@
 /** The Vagrantfile in real Vagrant. libvirt's built-in test driver takes the place of the daemon; no machine boots. */
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { provisionCommand, vagrantDirectory } from "../../server/paths.ts";
 import { createLibvirtHost, type LibvirtHost } from "../support/libvirt-host.ts";
@@ -77,16 +77,32 @@ describe("the Vagrantfile", () => {
     assert.match(output, /no permission to use libvirt[^]*usermod --append --groups libvirt/);
   });
 
-  it("shows how to create a missing storage pool", async () => {
+  it("leaves a missing storage pool to the plugin, and shows how to get a missing box", async () => {
     const output = await errorOfUp({ LIBVIRT_DEFAULT_URI: "test:///default" });
-    assert.match(output, /storage pool default does not exist[^]*pool-define-as default dir/);
+    assert.match(
+      output,
+      /box provision-head is not installed[^]*sudo provision vagrant box[^]*vagrant box add/,
+    );
   });
 
-  it("shows how to build a missing box", async () => {
-    const file = join(host.directory, "libvirt.xml");
-    const pool = `<pool type="dir"><name>default</name><target><path>${host.directory}</path></target></pool>`;
-    writeFileSync(file, `<node>${pool}</node>`);
-    const output = await errorOfUp({ LIBVIRT_DEFAULT_URI: `test://${file}` });
-    assert.match(output, /box provision-head is not installed[^]*sudo provision vagrant box/);
+  it("uses the system's libvirt although the default is a session, as on Fedora", async () => {
+    const home = join(host.directory, "fedora");
+    mkdirSync(home);
+    writeFileSync(
+      join(home, "Vagrantfile"),
+      'Vagrant.configure("2") { |c| c.vm.provider(:libvirt) { |l| l.qemu_use_session = true } }',
+    );
+    const env = { VAGRANT_HOME: home, LIBVIRT_DEFAULT_URI: "qemu:///session", LIBVIRT_AUTOSTART: "0" };
+    assert.match(await errorOfUp(env), /Cannot connect to libvirt at qemu:\/\/\/system/);
+  });
+
+  it("takes a site in a clone, and hides the state from Git", async () => {
+    rmSync(join(project, ".vagrant"), { recursive: true });
+    await succeeds("validate", project, {
+      PATH: `${dirname(provisionCommand)}:${process.env["PATH"]}`,
+      PROVISION_CLUSTER_FILE: join(vagrantDirectory, "../examples/site"),
+    });
+    const check = "git init && git check-ignore .vagrant/provision/node_key";
+    assert.equal((await host.run(["sh", "-c", check], { cwd: project })).exitCode, 0);
   });
 });

@@ -9,31 +9,30 @@ module ProvisionCluster
                   "sudo usermod --append --groups libvirt $USER", "newgrp libvirt    # or log in again")
       else
         Error.new("Cannot connect to libvirt at #{uri} (#{reason}).",
-                  "sudo apt-get install libvirt-daemon-system qemu-system-x86", "sudo systemctl start libvirtd")
+                  "sudo apt-get install libvirt-daemon-system qemu-system-x86    # Fedora: sudo dnf install @virtualization",
+                  "sudo systemctl start libvirtd")
       end
     end
 
+    # The plugin creates a missing pool, but that one does not start with the host.
     def self.pool(machine)
       name = machine.provider_config.storage_pool_name
       pool = machine.provider.driver.connection.client.list_all_storage_pools.find { |each| each.name == name }
-      return if pool&.active?
+      pool.create unless pool.nil? || pool.active?
+    rescue Libvirt::Error => e
+      return if pool&.active? # Another head's thread has started it.
 
-      virsh = "virsh --connect #{machine.provider_config.uri}"
-      start = ["#{virsh} pool-start #{name} --build", "#{virsh} pool-autostart #{name}"]
-      raise Error.new("The libvirt storage pool #{name} is not active.", *start) if pool
-
-      target = name == "default" ? "/var/lib/libvirt/images" : "/var/lib/libvirt/#{name}"
-      raise Error.new("The libvirt storage pool #{name} does not exist.",
-                      "#{virsh} pool-define-as #{name} dir --target #{target}", *start)
+      raise Error.new("Cannot start the libvirt storage pool #{name} (#{e.message}).",
+                      "virsh --connect #{machine.provider_config.uri} pool-start #{name} --build")
     end
 
     # Vagrant downloads a box that has a URL or a name such as debian/trixie64.
-    def self.box(machine)
+    def self.box(machine, project)
       name = machine.config.vm.box
       return if machine.box || machine.config.vm.box_url || name.include?("/")
 
-      fix = name == OWN_BOX ? "sudo provision vagrant box" : "vagrant box add --name #{name} FILE.box"
-      raise Error.new("The box #{name} is not installed.", fix)
+      build = name == OWN_BOX ? ["#{project.box_command}    # or, with a box file from another machine:"] : []
+      raise Error.new("The box #{name} is not installed.", *build, "vagrant box add --name #{name} FILE.box")
     end
 
     def self.package(path)
@@ -45,7 +44,7 @@ module ProvisionCluster
     def self.firmware(path)
       return if path.nil? || File.exist?(path)
 
-      raise Error.new("The UEFI firmware #{path} is not installed.", "sudo apt-get install ovmf")
+      raise Error.new("The UEFI firmware #{path} is not installed.", "sudo apt-get install ovmf    # Fedora: sudo dnf install edk2-ovmf")
     end
   end
 end

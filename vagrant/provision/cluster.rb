@@ -6,11 +6,12 @@ unless Vagrant.has_plugin?("vagrant-libvirt")
   raise ProvisionCluster::Error.new(
     "This project needs the plugin vagrant-libvirt.",
     "sudo apt-get install vagrant-libvirt      # with the Vagrant of Debian or Ubuntu",
+    "sudo dnf install vagrant-libvirt          # with that of Fedora",
     "vagrant plugin install vagrant-libvirt    # with any other; run it outside this directory"
   )
 end
 
-%w[project checks ssh head joiner node boot_watcher domain_xml provider_patches].each { |name| require_relative name }
+%w[project checks folders ssh head joiner node boot_watcher domain_xml provider_patches].each { |name| require_relative name }
 
 module ProvisionCluster
   @members = {}
@@ -36,6 +37,10 @@ module ProvisionCluster
   end
 
   def self.configure_libvirt(libvirt, project, name)
+    # Fedora's default is a session of the user, which cannot create networks. This setting makes the plugin ignore the variable.
+    libvirt.qemu_use_session = false
+    uri = ENV.fetch("LIBVIRT_DEFAULT_URI", "")
+    libvirt.uri = uri unless uri.empty? || uri.include?("/session")
     libvirt.default_prefix = "#{File.basename(project.root)}-#{project.id}_"
     # The head refuses a known MAC address that appears with a new UUID, so a recreated node needs its old one.
     libvirt.uuid = Digest::SHA256.hexdigest("#{project.id} #{name}").unpack("a8a4a4a4a12").join("-")

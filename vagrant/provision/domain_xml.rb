@@ -11,19 +11,21 @@ module ProvisionCluster
         xml.root["type"] = plan["accelerator"] == "kvm" ? "kvm" : "qemu"
         xml.search("/domain/features/tcg").remove
         emulation = plan["emulation"]
-        xml.root.add_namespace_definition("qemu", QEMU)
-        xml.xpath("//qemu:arg[@value='-cpu']", "qemu" => QEMU).each { |flag| [flag.next_element, flag].each(&:remove) }
-        return unless emulation
+        set_argument(xml, "-cpu", "", emulation&.fetch("cpu"))
+        add(xml, "features") { |x| x.tcg { x.send(:"tb-cache", emulation["codeBufferMiB"], unit: "MiB") } } if emulation
+      end
 
-        add(xml, "features") { |x| x.tcg { x.send(:"tb-cache", emulation["codeBufferMiB"], unit: "MiB") } }
-        xml.root.add_child("<qemu:commandline/>") unless xml.at_xpath("//qemu:commandline", "qemu" => QEMU)
-        xml.at_xpath("//qemu:commandline", "qemu" => QEMU)
-           .add_child("<qemu:arg value='-cpu'/><qemu:arg value='#{emulation['cpu']}'/>")
+      # Firmware without its variables cannot be loaded as a ROM, which is all that the plugin offers without an NVRAM file.
+      def flash?(firmware)
+        File.basename(firmware.to_s).include?("_CODE")
       end
 
       def build_node(xml, node, network)
         xml.search("/domain/os/boot", "/domain/os/bios", "/domain/devices/interface").remove
         xml.search("/domain/devices/controller[@type='scsi' or @model='pci-bridge']").remove
+        file = node["firmwareFile"]
+        flash = "readonly=on,format=#{file.end_with?('.qcow2') ? 'qcow2' : 'raw'},file=#{file}" if flash?(file)
+        set_argument(xml, "-drive", "if=pflash,", flash)
         # If the network boot fails, the BIOS starts again.
         add(xml, "os") { |x| x.bios(useserial: "yes", rebootTimeout: 5000) }
         add(xml, "devices") { |x| x.watchdog(model: "i6300esb", action: "reset") } unless xml.at("/domain/devices/watchdog")
@@ -37,6 +39,18 @@ module ProvisionCluster
       end
 
       private
+
+      # Replaces QEMU's argument `flag` whose value starts with `prefix`. Removes it if `rest` is nil.
+      def set_argument(xml, flag, prefix, rest)
+        xml.root.add_namespace_definition("qemu", QEMU)
+        xml.xpath("//qemu:arg[@value='#{flag}']", "qemu" => QEMU).each do |argument|
+          [argument.next_element, argument].each(&:remove) if argument.next_element["value"].start_with?(prefix)
+        end
+        return unless rest
+
+        xml.root.add_child("<qemu:commandline/>") unless xml.at_xpath("//qemu:commandline", "qemu" => QEMU)
+        xml.at_xpath("//qemu:commandline", "qemu" => QEMU).add_child("<qemu:arg value='#{flag}'/><qemu:arg value='#{prefix}#{rest}'/>")
+      end
 
       # A BIOS boots through the NIC's option ROM. UEFI has its own PXE client.
       def add_nic(xml, nic, network, boots:, bios:)

@@ -31,7 +31,7 @@ module ProvisionCluster
       config.vm.graceful_halt_timeout = 180
       config.vm.allow_fstab_modification = false
       config.nfs.functional = false
-      config.vm.synced_folder ".", "/vagrant", type: "rsync"
+      Folders.configure(config, @project.plan["site"])
       config.vm.network :private_network, **@project.network(spec&.fetch("mac"))
       config.vm.provider :libvirt do |libvirt|
         libvirt.memory = @project.plan.dig("head", "memoryMiB")
@@ -45,7 +45,7 @@ module ProvisionCluster
       @project.validate
       Checks.package(package)
       Checks.pool(machine)
-      Checks.box(machine) if machine.state.id == :not_created
+      Checks.box(machine, @project) if machine.state.id == :not_created
       @project.save
       @project.plan["notes"].each { |note| machine.ui.warn(note) }
       yield
@@ -58,17 +58,26 @@ module ProvisionCluster
       @failed
     end
 
+    # Runs before each boot.
     def customize(xml, _ui)
+      @has_booted = true
       DomainXml.tune_emulation(xml, @project.plan)
     end
 
-    # Makes the head serve the cluster file, at most once in each run of Vagrant.
+    # Makes the head serve the site, at most once in each run of Vagrant.
     def started(env)
       @lock.synchronize do
         next if @set_up
 
+        @project.validate
         @project.save
-        set_up(machine(env[:env]))
+        own = machine(env[:env])
+        # After a failover, the nodes start with the site that the standby has.
+        next unless planned? && own.provider.state.id == :running
+
+        Folders.update(own) unless @has_booted
+        @reapply = env[:machine_action] == :provision
+        set_up(own)
         @set_up = true
       end
     end
@@ -120,7 +129,11 @@ module ProvisionCluster
       plan = @project.plan
       values = plan["head"].slice("packages", "images", "takeoverSeconds").merge(
         spec.slice("name", "role", "mac", "address", "ownAddress"),
+        site_values(plan["site"]),
         more,
+        "accelerator" => plan["accelerator"],
+        "boxCommand" => @project.box_command,
+        "reapply" => ("yes" if @reapply),
         "config" => "#{plan['head']['config']}authorizedKeys: #{[File.read("#{@project.key}.pub").strip].to_json}\n",
         "cluster" => plan["clusterFile"],
         "package" => upload_package(machine)
@@ -132,6 +145,12 @@ module ProvisionCluster
         output.each_line { |line| machine.ui.detail(line.force_encoding("UTF-8").scrub.chomp) }
         raise Error, "Setting up Provision on #{name} failed; see the output above." unless process.value.success?
       end
+    end
+
+    def site_values(site)
+      return {} unless site
+
+      site.slice("digest", "fileMode", "slurmNodes").merge("site" => Folders::SITE, "siteImages" => site["images"])
     end
 
     # Returns the path of the package on the head. The file name is its checksum, so that it is uploaded only once.

@@ -37,7 +37,7 @@ module ProvisionCluster
 
         libvirt.memory = @spec["memoryMiB"]
         libvirt.cpus = @spec["cpus"]
-        libvirt.loader = @spec["firmwareFile"]
+        libvirt.loader = @spec["firmwareFile"] unless DomainXml.flash?(@spec["firmwareFile"])
       end
     end
 
@@ -58,6 +58,7 @@ module ProvisionCluster
       # Only a machine that is being created gets these: with them, the plugin prints false warnings at `destroy`.
       @spec["disks"].each { |disk| machine.provider_config.storage :file, size: "#{disk['bytes']}B", bus: "scsi" } if state == :not_created
       @was_running = env[:action_name] == :machine_action_up && %i[running paused].include?(state)
+      @is_starting = true
       with_boot_slot(&block)
     end
 
@@ -69,7 +70,14 @@ module ProvisionCluster
       ui.warn("The disks differ from the cluster file. To recreate them empty: vagrant destroy #{name} && vagrant up #{name}")
     end
 
+    def nic_models
+      @spec["nics"].map { |nic| nic["model"] }
+    end
+
     def started(env)
+      return @head.started(env) unless @is_starting
+
+      @is_starting = false
       watcher = BootWatcher.new(@head, env, Integer(@project.settings[:timeout]))
       return env[:ui].info("The node is up.") if @was_running && details(env[:env])&.fetch("phase") == "up"
 
@@ -91,6 +99,13 @@ module ProvisionCluster
       ensure
         Process.kill("TERM", output.pid)
       end
+    end
+
+    # Wraps `vagrant snapshot save`. libvirt stores a snapshot in the machine's disks.
+    def save_snapshot(env)
+      return yield unless planned? && @spec["disks"].empty?
+
+      env[:machine].ui.warn("Skipping the snapshot, because #{name} has no disk.")
     end
 
     # Wraps `vagrant destroy`.

@@ -1,6 +1,7 @@
 require "digest"
 require "fileutils"
 require "json"
+require "shellwords"
 
 module ProvisionCluster
   # The settings of a project, the machines that follow from them, and its state in .vagrant/provision.
@@ -16,6 +17,7 @@ module ProvisionCluster
       @root = root
       @dotfiles = File.expand_path(ENV.fetch("VAGRANT_DOTFILE_PATH", ".vagrant"), root)
       @directory = File.join(@dotfiles, "provision")
+      hide_state_from_git
       saved = created_names.any? && File.exist?(state_file) ? JSON.parse(File.read(state_file)) : {}
       @id = saved["id"] || Digest::SHA256.hexdigest(@dotfiles)[0, 8]
       names = defaults.keys.to_h { |key| [key, "PROVISION_#{key.upcase}"] }
@@ -51,6 +53,11 @@ module ProvisionCluster
       File.join(@directory, "node_key")
     end
 
+    # The command that builds a box with the site's images.
+    def box_command
+      "sudo provision vagrant box #{settings[:cluster_file].to_s.shellescape}"
+    end
+
     # Raises the error in the settings, if there is one.
     def validate
       raise @error if @error
@@ -72,6 +79,19 @@ module ProvisionCluster
     end
 
     private
+
+    # The state has private keys, and IDs with which a clone would control this project's machines.
+    def hide_state_from_git
+      file = File.join(@dotfiles, ".gitignore")
+      return if File.exist?(file)
+
+      # With VAGRANT_DOTFILE_PATH, the directory can be one that has other files.
+      patterns = File.basename(@dotfiles) == ".vagrant" ? %w[*] : %w[/machines/ /provision/node_key* /provision/state.json*]
+      FileUtils.mkdir_p(@dotfiles)
+      File.write(file, "#{patterns.join("\n")}\n")
+    rescue Errno::EACCES, Errno::EROFS
+      nil # Vagrant cannot store any state there either.
+    end
 
     def state_file
       File.join(@directory, "state.json")
@@ -99,7 +119,8 @@ module ProvisionCluster
         Vagrant::Util::Which.which("provision")
       ]
       candidates.compact.find { |path| File.executable?(path) } or
-        raise Error.new("This project needs the command provision in PATH.", "sudo apt-get install ./provision_*.deb")
+        raise Error.new("This project needs the command provision in PATH.",
+                        "npm install --global --prefix ~/.local ./provision-*.tgz", "export PATH=~/.local/bin:$PATH")
     end
 
     def run(*words)

@@ -16,15 +16,16 @@ module ProvisionCluster
     end
   end
 
-  # Middleware for the end of a start: the machine runs, and the user's provisioners are still to come.
-  class Started
-    def initialize(app, _env)
-      @app = app
-    end
-
-    def call(env)
-      ProvisionCluster.member(env[:machine]).started(env) if env[:machine].provider.state.id == :running
-      @app.call(env)
+  # Runs in `up`, `reload` and `provision`, after the folders are synced and before the user's provisioners. A provisioner
+  # of our own would come after those that the user defines for all machines, and `--no-provision` would skip it.
+  module Started
+    def initialize(app, env)
+      start = lambda do |inner|
+        app.call(inner)
+        member = ProvisionCluster.member(inner[:machine])
+        member.started(inner) if member && !inner[:interrupted] && inner[:machine].provider.state.id == :running
+      end
+      super(start, env)
     end
   end
 
@@ -33,8 +34,9 @@ module ProvisionCluster
       member = ProvisionCluster.member(@machine) or return super
       builder = Vagrant::Action::Builder.new
       case name.to_sym
-      when :up, :reload then builder.use(Around, member.method(:start)).use(super).use(Started)
+      when :up, :reload then builder.use(Around, member.method(:start)).use(super)
       when :destroy then builder.use(Around, member.method(:destroy)).use(super)
+      when :snapshot_save then member.is_a?(Node) ? builder.use(Around, member.method(:save_snapshot)).use(super) : super
       else super
       end
     end
@@ -76,6 +78,14 @@ module ProvisionCluster
     end
   end
 
+  # Version 0.12 of the plugin gives each NIC the model in this list when it starts a domain, or else virtio.
+  module KeepNicModels
+    def network_interfaces(machine, *)
+      node = ProvisionCluster.member(machine)
+      node.is_a?(Node) ? node.nic_models.map { |model| { model_type: model } } : super
+    end
+  end
+
   # Vagrant's own shutdown sends many commands and reconnects whenever one takes 5 s, as they can under emulation.
   module ShutDownNode
     def call(env)
@@ -97,9 +107,11 @@ module ProvisionCluster
     end
   end
 
+  Vagrant::Action::Builtin::Provision.prepend(Started)
   Vagrant::Action::Builtin::GracefulHalt.prepend(ShutDownNode)
   VagrantPlugins::ProviderLibvirt::Provider.prepend(ProviderPatch)
   VagrantPlugins::ProviderLibvirt::Driver.prepend(DriverPatch)
   VagrantPlugins::ProviderLibvirt::Action::SetBootOrder.prepend(CustomizeDomain)
+  VagrantPlugins::ProviderLibvirt::Action::StartDomain.prepend(KeepNicModels)
   VagrantPlugins::ProviderLibvirt::Action::ShutdownDomain.prepend(SkipAcpiShutdown)
 end

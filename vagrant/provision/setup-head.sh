@@ -1,13 +1,24 @@
 # shellcheck shell=bash disable=SC2154
-# Makes the head's machine serve the cluster file. head.rb runs this as root at every start, with these variables:
+# Makes the head's machine serve the site. head.rb runs this as root at every start, with these variables:
 #
 #   name           the host name
 #   mac, address   the NIC on the cluster network, and its address with the prefix length
 #   config         the text of the head's configuration
 #   cluster        the text of the cluster file
-#   images         the images that the nodes boot
+#   images         the images that must exist before the site is applied
 #   package        the path of a Debian package of Provision, or empty
 #   packages       other Debian packages to install with it
+#   accelerator    kvm or tcg
+#   boxCommand     the command that builds a box with the site's images
+#   reapply        set to apply the site even if it has not changed
+#
+# If the cluster file needs other files, it also gets these:
+#
+#   site           the path of a copy of the site's directory
+#   digest         the checksum of the files that are applied from there
+#   fileMode       the mode of the cluster file
+#   siteImages     the images that the site defines and the nodes boot
+#   slurmNodes     the range of the nodes that run Slurm, or empty
 #
 # With two heads, it also gets these:
 #
@@ -86,17 +97,55 @@ UNIT
   mark_applied address "$fixed_address"
 }
 
+# In the store, NAME:TAG and NAME@VERSION are NAME/TAG and NAME/VERSION.
+has_image() {
+  local image=$1
+  [[ $image == *[:@]* ]] || image+=:current
+  [ -e "/var/lib/provision/images/${image/[:@]//}" ]
+}
+
+fail_for_box() {
+  fail "$1 To get a box with the site's images, run on the host:" "" "    $boxCommand" "    vagrant destroy --force && vagrant up"
+}
+
+build_image() {
+  local image=$1
+  [[ $image == *[:@]* ]] || image+=:current
+  echo "Building the image $1..."
+  [[ $image == *:* ]] && provision build-image "${image%:*}" --tag "${image#*:}" ||
+    fail_for_box "Cannot build the image $1 on the head."
+}
+
 build_images() {
   local image
   for image in $images; do
-    # In the store, NAME:TAG and NAME@VERSION are NAME/TAG and NAME/VERSION.
-    [[ $image == *[:@]* ]] || image+=:current
-    [ ! -e "/var/lib/provision/images/${image/[:@]//}" ] || continue
-    echo "Building the image $image, which the box does not contain..."
-    [[ $image == *:* ]] && provision build-image "${image%:*}" --tag "${image#*:}" ||
-      fail "Cannot build the image $image on the head. To add it to the box, run on the host:" "" \
-        "    sudo provision vagrant box --image ${image%:current}" "    vagrant destroy --force && vagrant up"
+    has_image "$image" || build_image "$image"
   done
+}
+
+# With KVM, the build also brings an image of the box up to date. Under emulation, it would take hours.
+build_site_images() {
+  local image
+  for image in ${siteImages:-}; do
+    if [ "$accelerator" = kvm ]; then
+      build_image "$image"
+    else
+      has_image "$image" || fail_for_box "The box lacks the image $image, and the head builds a site's images only with KVM."
+    fi
+  done
+}
+
+enable_slurm() {
+  [ -n "${slurmNodes:-}" ] && ! is_applied slurm "$slurmNodes" || return 0
+  echo "Enabling Slurm..."
+  if [ "$accelerator" != kvm ]; then
+    local plan
+    plan=$(provision slurm enable "$slurmNodes" --dry-run --json | tr -d ' \n') || fail "$plan"
+    [[ $plan != *'"missingPackages":["'* ]] ||
+      fail_for_box "An image of $slurmNodes lacks Slurm. Add the packages to its definition in images.d."
+  fi
+  provision slurm enable "$slurmNodes"
+  mark_applied slurm "$slurmNodes"
 }
 
 configure_head() {
@@ -129,11 +178,20 @@ wait_for_head() {
   mark_applied ready "$invocation"
 }
 
-apply_cluster_file() {
-  is_applied cluster.yaml "$cluster" && return
-  echo "Applying the cluster file..."
-  printf %s "$cluster" | provision apply - --yes --force
-  mark_applied cluster.yaml "$cluster"
+apply_site() {
+  local input=$cluster${digest:-}${siteImages:-}
+  [ -n "$reapply" ] || ! is_applied cluster.yaml "$input" || return 0
+  echo "Applying the site..."
+  # After a failure below, even the previous input must be applied again.
+  rm -f "$applied/cluster.yaml"
+  if [ -n "${site:-}" ]; then
+    printf %s "$cluster" | install -m "$fileMode" /dev/stdin "$site/cluster.yaml"
+    provision apply "$site" --yes --force
+  else
+    printf %s "$cluster" | provision apply - --yes --force
+  fi
+  build_site_images
+  mark_applied cluster.yaml "$input"
 }
 
 # This runs before any node boots, because only nodes that boot afterwards keep their root in a takeover.
@@ -165,8 +223,11 @@ main() {
     configure_head
     wait_for_head
     become_member
-    apply_cluster_file
+    apply_site
+    enable_slurm
   fi
+  # `vagrant halt --force` cuts the power, and the next start relies on the files that were written here.
+  sync
   echo "Provision is running."
 }
 

@@ -121,6 +121,11 @@ function switchesOf(
   return switches;
 }
 
+/** Returns true if a virtual SCSI disk can report this model. */
+export function isVirtualModel(model: string): boolean {
+  return /^[ -~]{1,16}$/.test(model);
+}
+
 /** Every selector is disks of its own. */
 function disksOf(settings: EffectiveSettings): { wanted: WantedDisk[]; notes: string[] } {
   const wanted: WantedDisk[] = [];
@@ -133,9 +138,12 @@ function disksOf(settings: EffectiveSettings): { wanted: WantedDisk[]; notes: st
       notes.push(`disks ${name}: the virtual machine has SCSI disks, which do not match bus ${bus}`);
     if (path !== undefined)
       notes.push(`disks ${name}: the virtual machine's disks do not match path ${path}`);
+    const hasModel = model !== undefined && isVirtualModel(model);
+    if (model !== undefined && !hasModel)
+      notes.push(`disks ${name}: the virtual machine's disks do not match model ${model}`);
     const disk: WantedDisk = {
       bytes,
-      ...(model === undefined ? {} : { model }),
+      ...(hasModel && { model }),
       ...(rotational === undefined ? {} : { rotational }),
     };
     for (let made = 0; made < (count ?? 1); made += 1) {

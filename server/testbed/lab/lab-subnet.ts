@@ -23,18 +23,22 @@ export type LabAddresses = {
   taken?: readonly Ipv4[];
 };
 
-/** Number of addresses in the DHCP pool. */
+/** Number of addresses in the DHCP pool, if the subnet has that many left. */
 const poolSize = 50;
+
+/** Number of addresses that `pairAddresses` takes. */
+const pairSize = 4;
 
 /** Networks from here on are too large for nodes of one wire. */
 const leastBits = 16;
 
 /**
  * Returns the default lab subnet if all node addresses fit in it. Otherwise returns the smallest subnet (/24 or
- * larger) that contains them, with the head at the first free address and the pool at the end.
+ * larger) that contains them, with the head at the first free address and the pool at the end. `unaddressed` is the number of
+ * nodes that get their address from the head.
  * @throws AppError("invalid")
  */
-export function labAddresses(ips: readonly Ipv4[]): LabAddresses {
+export function labAddresses(ips: readonly Ipv4[], unaddressed = 0): LabAddresses {
   const own = parseSubnet(labNetwork.subnet);
   const pool = parseIpv4Range(labNetwork.pool);
   const fits = (ip: Ipv4): boolean =>
@@ -43,32 +47,47 @@ export function labAddresses(ips: readonly Ipv4[]): LabAddresses {
     ip !== labNetwork.address &&
     pool !== undefined &&
     !rangeContains(pool, ip);
-  if (ips.every(fits)) {
+  if (ips.every(fits) && ips.length + unaddressed + poolSize < 254) {
     const { address, prefixBits, subnet } = labNetwork;
     return { address, prefixBits, subnet, pool: labNetwork.pool, taken: ips };
   }
-  const subnet = commonSubnet(ips);
+  const smallest = commonSubnet(ips);
   const taken = new Set(ips.map((ip) => ipv4ToNumber(ip)));
-  const first = ipv4ToNumber(subnet.base) + 1;
-  const last = first + 2 ** (32 - subnet.bits) - 3;
-  const head = numbers(first, last).find((number) => !taken.has(number));
-  const free = numbers(first, last - poolSize + 1).toReversed();
-  const from = free.find((number) =>
-    numbers(number, number + poolSize - 1).every((each) => !taken.has(each)),
-  );
-  if (head === undefined || from === undefined || head >= from) {
-    throw new AppError(
-      "invalid",
-      `${formatSubnet(subnet)} has too few free addresses for the head and a DHCP pool of ${poolSize} consecutive addresses`,
-    );
+  let head: number | undefined;
+  for (let { bits } = smallest; bits >= leastBits; bits -= 1) {
+    const subnet = subnetOf(smallest.base, bits);
+    const first = ipv4ToNumber(subnet.base) + 1;
+    const free = numbers(first, first + 2 ** (32 - bits) - 3).filter((number) => !taken.has(number));
+    // A site's files may name the head's address, so it does not move when the subnet grows.
+    head ??= free.shift();
+    if (head === undefined) continue;
+    taken.add(head);
+    const spare = free.length - unaddressed;
+    const range = lastRun(free, spare >= poolSize ? poolSize : spare - pairSize);
+    if (range === undefined) continue;
+    return {
+      address: ipv4FromNumber(head),
+      prefixBits: bits,
+      subnet: formatSubnet(subnet),
+      pool: formatIpv4Range({ from: ipv4FromNumber(range.from), to: ipv4FromNumber(range.to) }),
+      taken: ips,
+    };
   }
-  return {
-    address: ipv4FromNumber(head),
-    prefixBits: subnet.bits,
-    subnet: formatSubnet(subnet),
-    pool: formatIpv4Range({ from: ipv4FromNumber(from), to: ipv4FromNumber(from + poolSize - 1) }),
-    taken: ips,
-  };
+  throw new AppError("invalid", `a /${leastBits} subnet has too few addresses for the nodes and the head`);
+}
+
+/** Returns the last of the longest runs of consecutive numbers in a sorted list, with at most `most` numbers. */
+function lastRun(sorted: readonly number[], most: number): { from: number; to: number } | undefined {
+  for (let size = most; size > 0; size -= 1) {
+    const from = sorted.findLast((number, at) => sorted[at + size - 1] === number + size - 1);
+    if (from !== undefined) return { from, to: from + size - 1 };
+  }
+  return undefined;
+}
+
+function subnetOf(ip: Ipv4, bits: number): Subnet {
+  const size = 2 ** (32 - bits);
+  return { base: ipv4FromNumber(Math.floor(ipv4ToNumber(ip) / size) * size), bits };
 }
 
 /**
@@ -90,7 +109,7 @@ export function pairAddresses({
   const [pc1, pc2, witness, host] = numbers(first + 1, first + 2 ** (32 - (own?.bits ?? 32)) - 2)
     .map((number) => ipv4FromNumber(number))
     .filter((ip) => !used.has(ip) && !(range !== undefined && rangeContains(range, ip)))
-    .slice(-4);
+    .slice(-pairSize);
   if (pc1 && pc2 && witness && host) return { pc1, pc2, witness, host };
   throw new AppError("invalid", `${subnet} has too few free addresses for two heads and a witness`);
 }
@@ -100,12 +119,10 @@ function numbers(from: number, to: number): number[] {
 }
 
 function commonSubnet(ips: readonly Ipv4[]): Subnet {
-  const [one] = ips;
-  if (one === undefined) throw new AppError("internal", "cannot choose a subnet without node addresses");
+  const [one = labNetwork.address as Ipv4] = ips;
   for (let bits = 24; bits >= leastBits; bits -= 1) {
-    const size = 2 ** (32 - bits);
-    const base = ipv4FromNumber(Math.floor(ipv4ToNumber(one) / size) * size);
-    if (ips.every((ip) => isHostOf({ base, bits }, ip))) return { base, bits };
+    const subnet = subnetOf(one, bits);
+    if (ips.every((ip) => isHostOf(subnet, ip))) return subnet;
   }
   throw new AppError("invalid", "a lab has a single subnet, but the node addresses do not fit in one", {
     faults: [{ path: ["ip"], message: `no /${leastBits} subnet contains all ${ips.length} addresses` }],

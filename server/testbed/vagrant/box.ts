@@ -15,8 +15,8 @@ export type BoxOptions = Omit<BaseRootOptions, "packages"> & {
   images: readonly ImageVersion[];
 };
 
-/** The disk is sparse. It has room for building images on the head. */
-const sizeGiB = 20;
+/** The disk is sparse. It has space for a site's images, and for builds on the head. */
+const sizeGiB = 60;
 
 const imageStore = "/var/lib/provision/images";
 const packagePath = "/var/tmp/provision.deb";
@@ -27,7 +27,9 @@ const vagrantKey =
 
 /** Builds the head's box for the libvirt provider. Returns the path of the file. */
 export async function buildBox(options: BoxOptions): Promise<string> {
-  const { directory, provision, images } = options;
+  const { directory, provision } = options;
+  // Several references can name one version.
+  const images = [...new Map(options.images.map((image) => [image.root, image])).values()];
   const files: DiskFile[] = [
     { path: packagePath, source: provision.file },
     {
@@ -47,8 +49,8 @@ export async function buildBox(options: BoxOptions): Promise<string> {
     `dpkg --install ${packagePath}`,
     `rm ${packagePath}`,
     ...tags,
-    // The head starts the kernel's NFS server itself, and NFSv4 needs no rpcbind.
-    "systemctl --quiet disable nfs-server.service nfs-client.target nfs-blkmap.service rpcbind.service rpcbind.socket",
+    // The head starts the kernel's NFS server and HAProxy itself, and NFSv4 needs no rpcbind.
+    "systemctl --quiet disable haproxy.service nfs-server.service nfs-client.target nfs-blkmap.service rpcbind.service rpcbind.socket",
     "useradd --create-home --shell /bin/bash --groups provision vagrant",
     "install -d -m 0700 -o vagrant -g vagrant /home/vagrant/.ssh",
     `echo '${vagrantKey}' | install -m 0600 -o vagrant -g vagrant /dev/stdin /home/vagrant/.ssh/authorized_keys`,

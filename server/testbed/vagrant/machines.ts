@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { foldNames } from "../../../common/fold-names.ts";
 import { machineMac } from "../lab/addresses.ts";
 import { znyxSlot } from "../lab/boot-loader.ts";
 import type { Firmware } from "../lab/firmware.ts";
@@ -9,6 +11,7 @@ import { type Accelerator, codeBufferMiB, emulatedCpu } from "../lab/qemu.ts";
 import { buildHardware, portsPerZnyxCard } from "../lab/wanted-hardware.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import type { Description } from "../../state/model/description.ts";
+import { parseReference } from "../../state/model/image-reference.ts";
 import { lineagesOf } from "../../state/model/lineage.ts";
 import { headConfig } from "./head-config.ts";
 import { defaultImage, headPackages } from "./head-contents.ts";
@@ -27,6 +30,7 @@ export type VagrantMachines = {
     memoryMiB: number;
     /** The configuration file. The Vagrantfile adds the SSH key and the name of the NIC. */
     config: string;
+    /** The images that must exist before the site is applied. */
     images: readonly string[];
     packages: readonly string[];
     /** With two heads, `address` moves between them, and this is the machine's own. */
@@ -38,7 +42,32 @@ export type VagrantMachines = {
   nodes: readonly VagrantNode[];
   /** The text that the head applies. */
   clusterFile: string;
+  /** Absent if that text is all that the head needs. */
+  site?: VagrantSite;
   notes: readonly string[];
+};
+
+/** The directory that the head applies, with `clusterFile` as its cluster.yaml. */
+export type VagrantSite = {
+  directory: string;
+  /** The names in the directory that must not be applied. */
+  excluded: readonly string[];
+  /** The octal mode of the cluster file, by which `apply` recognizes the private files beside it. */
+  fileMode: string;
+  /** Changes with any applied file other than the cluster file. */
+  digest: string;
+  /** The images that the site defines and a virtual machine boots. */
+  images: readonly string[];
+  /** The range of the virtual machines that run Slurm, or an empty string. */
+  slurmNodes: string;
+};
+
+type TestCluster = {
+  text: string;
+  description: Description;
+  files: Omit<VagrantSite, "images" | "slurmNodes"> | undefined;
+  definedImages: readonly string[];
+  slurmNodes: readonly string[];
 };
 
 type VagrantNode = {
@@ -61,15 +90,23 @@ const headName = "pc1";
 /** An emulated head can be silent for a long time without having failed. */
 const takeoverSeconds = { kvm: 3, tcg: 30 };
 
-/** UEFI in one file. It keeps its variables in RAM, so `vagrant destroy` has no NVRAM file to leave behind. */
-const uefiFile = "/usr/share/ovmf/OVMF.fd";
+/**
+ * The places of UEFI firmware on Debian, Fedora and Arch. It gets no file for its variables and keeps them in RAM, so
+ * `vagrant destroy` has no NVRAM file to leave behind.
+ */
+const uefiFiles = [
+  "/usr/share/ovmf/OVMF.fd",
+  "/usr/share/edk2/ovmf/OVMF_CODE.fd",
+  "/usr/share/edk2/ovmf/OVMF_CODE_4M.qcow2",
+  "/usr/share/edk2/x64/OVMF.4m.fd",
+] as const;
 
 /** The subnet through which vagrant-libvirt reaches the head. */
 const managementPrefix = "192.168.121.";
 
 /** Describes the head, and the machines that the lab would create for the cluster file. */
 export function vagrantMachines(
-  cluster: { text: string; description: Description },
+  cluster: TestCluster,
   lab: { machines: readonly WantedMachine[]; addresses: LabAddresses; notes: readonly string[] },
   accelerator: Accelerator,
   heads = 1,
@@ -78,6 +115,14 @@ export function vagrantMachines(
   checkNodes(cluster.description, own === undefined ? [headName] : labMembers);
   const { address, prefixBits } = lab.addresses;
   const position = new Map(cluster.description.nodes.map(({ name }, at) => [name, at + 1]));
+  const names = new Set(lab.machines.map(({ name }) => name));
+  const booted = imagesOf(cluster.description, names);
+  const isDefined = (reference: string): boolean => {
+    const { name = reference, version } = parseReference(reference) ?? {};
+    return version === undefined && cluster.definedImages.includes(name);
+  };
+  const { groups, nodes } = cluster.description;
+  const named = [...groups, ...nodes].flatMap(({ image }) => image ?? []);
   return {
     accelerator,
     ...(accelerator === "tcg" ? { emulation: { cpu: emulatedCpu, codeBufferMiB } } : {}),
@@ -87,7 +132,7 @@ export function vagrantMachines(
       address: `${address}/${prefixBits}`,
       memoryMiB: headMemoryMiB,
       config: headConfig(lab.addresses, accelerator),
-      images: imagesOf(cluster.description, new Set(lab.machines.map(({ name }) => name))),
+      images: [...new Set([...booted, ...named])].filter((image) => !isDefined(image)),
       packages: headPackages,
       ...(own && { ownAddress: `${own.pc1}/${prefixBits}`, takeoverSeconds: takeoverSeconds[accelerator] }),
     },
@@ -107,6 +152,13 @@ export function vagrantMachines(
       nodeOf(machine, 1 + (((position.get(machine.name) ?? 1) - 1) % 255)),
     ),
     clusterFile: cluster.text,
+    ...(cluster.files && {
+      site: {
+        ...cluster.files,
+        images: booted.filter(isDefined),
+        slurmNodes: foldNames(cluster.slurmNodes.filter((name) => names.has(name))),
+      },
+    }),
     notes: lab.notes,
   };
 }
@@ -147,7 +199,9 @@ function nodeOf({ name, ip, hardware }: WantedMachine, index: number): VagrantNo
     name,
     ...(ip === undefined ? {} : { ip }),
     firmware,
-    ...(firmware === "uefi" ? { firmwareFile: uefiFile } : {}),
+    ...(firmware === "uefi"
+      ? { firmwareFile: uefiFiles.find((file) => existsSync(file)) ?? uefiFiles[0] }
+      : {}),
     memoryMiB,
     cpus,
     nics: ports.map((port) => ({

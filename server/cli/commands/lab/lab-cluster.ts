@@ -73,7 +73,7 @@ export function planClusterLab(text: string, file: string, options: ClusterLabOp
   return {
     description,
     machines: chosen.map(({ machine }) => machine),
-    addresses: labAddresses(ips),
+    addresses: labAddresses(ips, description.nodes.length - ips.length),
     notes: [...warnings, ...notesOf(chosen), ...leftOutNote(leftOut)],
     images: [...images.values()],
     slurmNodes: candidates.filter(({ runsSlurm }) => runsSlurm).map(({ name }) => name),

@@ -37,7 +37,7 @@ export async function buildSiteImages(run: Run, { wanted, siteDirectory, store }
         throw new AppError(
           "conflict",
           `the site defines the image ${reference} differently, and a build would change what this head's own nodes boot`,
-          { hint: "give the lab its own images with --image-store DIRECTORY" },
+          { hint: "give the test cluster its own images with --image-store DIRECTORY" },
         );
       }
     }

@@ -2,11 +2,13 @@ import { existsSync, mkdtempSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { removeTreeSync } from "../../../../common/remove-tree.ts";
 import { buildImage } from "../../../nodes/image/build.ts";
+import { findDefinition } from "../../../nodes/image/find-definition.ts";
 import type { BuildProgress } from "../../../nodes/image/progress.ts";
 import { createImageCatalog } from "../../../nodes/image/versions.ts";
 import { monotonicClock } from "../../../base/lib/clock.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { replaceWithAsync } from "../../../base/os/files.ts";
+import { readCluster } from "../../../state/inventory/file/read-cluster.ts";
 import type { ImageVersion } from "../../../state/model/image.ts";
 import { addBox, boxVersion, buildBox, isBox } from "../../../testbed/vagrant/box.ts";
 import { diskCache, diskTools } from "../../../testbed/vagrant/disk.ts";
@@ -22,6 +24,8 @@ import { imageStoreOf } from "../images/image-store.ts";
 import { type MirrorFlag, mirrorSettings } from "../images/mirror-flag.ts";
 import { withImageUmask } from "../images/new-version.ts";
 import { nodeImageSettings } from "../images/node-image-flags.ts";
+import { buildSiteImages } from "../lab/site-images.ts";
+import { readTestSite, type TestSite } from "./test-site.ts";
 
 export type BoxFlags = MirrorFlag & {
   package?: string;
@@ -42,12 +46,17 @@ export type BoxResult = {
 };
 
 /** Builds the box as the flags of `provision vagrant box` specify. */
-export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
+export async function makeBox(run: Run<BoxFlags>, siteArgument: string | undefined): Promise<BoxResult> {
   const { options } = run;
   const context = { environment: run.context.env, signal: run.context.interrupt() };
   const mirrors = mirrorSettings(run);
-  const references = [...new Set(options.image ?? [defaultImage])];
-  const imageSources = references.map((reference) => imageSource(run, reference));
+  const site = siteArgument === undefined ? undefined : await readTestSite(siteArgument);
+  const references = [...new Set([...(options.image ?? [defaultImage]), ...(site ? imagesOf(site) : [])])];
+  const siteDirectory = site?.isDirectory === true ? site.definitions : undefined;
+  const isOfSite = (reference: string): boolean =>
+    siteDirectory !== undefined && findDefinition(siteDirectory, reference.split(":")[0] ?? "") !== undefined;
+  // An image that is neither stored nor defined is reported before any build.
+  for (const reference of references) if (!isOfSite(reference)) imageSource(run, reference);
   const given = options.package === undefined ? undefined : await readPackage(options.package, context);
   const file = options.output === undefined ? undefined : resolve(options.output);
   if (file !== undefined && !existsSync(dirname(file)))
@@ -63,6 +72,13 @@ export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
   };
   if (options.dryRun === true) return result;
   checkMachine(run);
+  if (siteDirectory !== undefined) {
+    await buildSiteImages(run, {
+      wanted: references.map((reference) => ({ reference, architecture: "amd64" })),
+      siteDirectory,
+      store: resolve(options.imageStore ?? imageStoreOf(run)),
+    });
+  }
 
   const report = createProgressReport(run.terminal, monotonicClock);
   const timer = setInterval(report.tick, 1000);
@@ -72,7 +88,8 @@ export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
     if (given === undefined) report.update({ phase: "building the package", percent: 0 });
     const provision = given ?? (await readPackage(await makePackage(directory, context), context));
     const images: ImageVersion[] = [];
-    for (const source of imageSources) images.push(await source(report.update, context.signal));
+    for (const reference of references)
+      images.push(await imageSource(run, reference)(report.update, context.signal));
     const box = await buildBox({
       ...context,
       directory,
@@ -97,6 +114,11 @@ export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
     report.end();
     removeTreeSync(directory);
   }
+}
+
+function imagesOf({ text, file, sources }: TestSite): string[] {
+  const { groups, nodes } = readCluster(text, file, sources).description;
+  return [defaultImage, ...[...groups, ...nodes].flatMap(({ image }) => image ?? [])];
 }
 
 function inputsOf(run: Run<BoxFlags>, references: readonly string[]): string[] {

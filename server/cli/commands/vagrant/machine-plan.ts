@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { parseConfig } from "../../../state/config/load.ts";
 import { parseClusterYaml } from "../../../state/inventory/file/cluster-schema.ts";
 import { checkFaults, readCluster } from "../../../state/inventory/file/read-cluster.ts";
 import { maxMachines } from "../../../testbed/lab/addresses.ts";
@@ -7,10 +8,15 @@ import type { Firmware } from "../../../testbed/lab/firmware.ts";
 import { hasVirtualization } from "../../../testbed/lab/kvm-probe.ts";
 import type { Accelerator } from "../../../testbed/lab/qemu.ts";
 import type { Description } from "../../../state/model/description.ts";
+import { definedImages, siteFilesOf } from "../../../state/model/site-files.ts";
+import { labAddresses } from "../../../testbed/lab/lab-subnet.ts";
+import { headConfig } from "../../../testbed/vagrant/head-config.ts";
+import { withSubstitutes } from "../../../testbed/vagrant/substitutes.ts";
 import { headMemoryMiB, type VagrantMachines, vagrantMachines } from "../../../testbed/vagrant/machines.ts";
 import { withNodeCount } from "../../../testbed/vagrant/more-nodes.ts";
 import { usageError } from "../../output/problem.ts";
 import { planClusterLab } from "../lab/lab-cluster.ts";
+import type { TestSite } from "./test-site.ts";
 
 export type MachineFlags = {
   nodes?: string;
@@ -24,17 +30,25 @@ export type MachineFlags = {
 /** The share of this machine's memory that the virtual machines may take. */
 const memoryShare = 0.75;
 
-/** Returns the machines for a cluster file. @throws AppError with every validation error in the file */
-export function planMachines(original: string, file: string, flags: MachineFlags): VagrantMachines {
+/** Returns the machines for a site. @throws AppError if it cannot be used with Vagrant */
+export function planMachines(site: TestSite, flags: MachineFlags): VagrantMachines {
   const count = /^\d+$/.test(flags.nodes ?? "") ? Number(flags.nodes) : 0;
   if (count > maxMachines) throw usageError("--nodes", `${count}: at most ${maxMachines} nodes are possible`);
-  const described = descriptionOf(original, file);
+  const { file, sources } = site;
+  const siteFiles = siteFilesOf(site.entries);
+  const { text: original, notes } = withSubstitutes(site.text, {
+    config: parseConfig(headConfig(labAddresses([]), "kvm"), "provision.yaml"),
+    unavailable: site.unavailable,
+    hasTemplate: (name) => siteFiles.has(`templates/${name}.hbs`),
+  });
+  const described = descriptionOf(original, site);
   const text =
     described.nodes.length >= count
       ? original
       : withNodeCount(parseClusterYaml(original, file).document, described, count);
   const lab = planClusterLab(text, file, {
     ...flags,
+    sources,
     memoryMiB: flags.memory,
     // Free memory would give each Vagrant command a different set of machines.
     availableMiB:
@@ -42,17 +56,23 @@ export function planMachines(original: string, file: string, flags: MachineFlags
         ? Infinity
         : (totalmem() / 2 ** 20) * memoryShare - headMemoryMiB * (flags.heads === 2 ? 3 : 1),
   });
-  const description = text === original ? described : descriptionOf(text, file);
+  const description = text === original ? described : descriptionOf(text, site);
   return vagrantMachines(
-    { text, description },
-    lab,
+    {
+      text,
+      description,
+      files: site.files,
+      definedImages: definedImages(siteFiles),
+      slurmNodes: site.isDirectory ? lab.slurmNodes : [],
+    },
+    { ...lab, notes: [...site.warnings, ...notes, ...lab.notes] },
     flags.accelerator === "auto" ? bestAccelerator() : flags.accelerator,
     flags.heads,
   );
 }
 
-function descriptionOf(text: string, file: string): Description {
-  const { description, faults } = readCluster(text, file);
+function descriptionOf(text: string, { file, sources }: TestSite): Description {
+  const { description, faults } = readCluster(text, file, sources);
   checkFaults(file, faults);
   return description;
 }

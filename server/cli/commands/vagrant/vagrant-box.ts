@@ -9,11 +9,15 @@ const text: CommandText = {
   summary: "build the head's box and add it to Vagrant",
   description: `Builds the box provision-head: Debian 13 with Provision and a node image, so that \`vagrant up\` needs no download. Under sudo, the box is added for the user who ran sudo. Older versions of the box are removed unless a machine uses them; existing machines are not changed.
 
-In a checkout, the package is built from the sources. If Provision was installed from its Debian package, that package is repacked. Images are copied from the image store; one that is missing there is built first.
+In a checkout, the package is built from the sources. If Provision was installed from its Debian package, that package is repacked. Images are copied from the image store; one that is missing there is built first. With a site, the box also gets every image that the site names, and those whose definition in images.d has changed are built again.
 
 The first build needs root, a Debian mirror and about 6 GB of free space, and takes a few minutes. Later builds reuse the Debian packages from /var/cache/provision/disks.`,
   examples: [
     ["sudo provision vagrant box", "build the box with the image debian-13 and add it"],
+    [
+      "sudo provision vagrant box site --output site.box",
+      "write a box with the images of a site, for a colleague",
+    ],
     ["sudo provision vagrant box --image debian-13,busybox", "include two images"],
     [
       "sudo provision vagrant box --package provision_0.7.0_amd64.deb --output head.box",
@@ -29,6 +33,7 @@ The first build needs root, a Debian mirror and about 6 GB of free space, and ta
 
 export function addVagrantBox(vagrant: Command, context: CliContext): void {
   const command = define(vagrant, "box", text)
+    .argument("[site]", "directory with cluster.yaml, or a cluster file, whose images to include")
     .option("--package <file>", "Debian package of Provision to install (default: this copy of Provision)")
     .option(
       "--image <images>",
@@ -39,9 +44,9 @@ export function addVagrantBox(vagrant: Command, context: CliContext): void {
     .option("--output <file>", "write the box to a file instead of adding it to Vagrant")
     .option("--refresh", "download the latest Debian packages instead of using the cache");
   addMirrorFlag(command);
-  act<BoxFlags>(command, text, "changes", context, async (run) => {
+  act<BoxFlags>(command, text, "changes", context, async (run, site: string | undefined) => {
     const { makeBox } = await import("./box-build.ts");
-    const result = await makeBox(run);
+    const result = await makeBox(run, site);
     run.print(result, () => describe(result));
   });
 }

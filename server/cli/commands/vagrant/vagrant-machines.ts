@@ -5,13 +5,12 @@ import type { VagrantMachines } from "../../../testbed/vagrant/machines.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import type { CliContext } from "../../run.ts";
-import { readTextFile } from "../../text-file.ts";
 import { firmwaresOf } from "../../../testbed/lab/firmware.ts";
 import { acceleratorOption, addSizeFlags, firmwareList, headsOption } from "../lab/hardware-flags.ts";
 import type { MachineFlags } from "./machine-plan.ts";
 
 const text: CommandText = {
-  summary: "list the virtual machines that Vagrant creates for a cluster file",
+  summary: "list the virtual machines that Vagrant creates for a site",
   description: `Lists the head and the nodes, with the hardware that the cluster file specifies. The Vagrantfile runs this command with --json and passes its settings as the flags.
 
 If --nodes is larger than the number of nodes in the file, nodes are added in the groups of the last one. The file itself is not changed.`,
@@ -26,7 +25,7 @@ If --nodes is larger than the number of nodes in the file, nodes are added in th
 
 export function addVagrantMachines(vagrant: Command, context: CliContext): void {
   const command = define(vagrant, "machines", text)
-    .argument("<file>", "cluster file, or - for standard input")
+    .argument("<file>", "cluster file, a directory with cluster.yaml, or - for standard input")
     .option(
       "--nodes <count>",
       "number of nodes, or a node range (default: as many of the file's as fit in memory)",
@@ -40,7 +39,8 @@ export function addVagrantMachines(vagrant: Command, context: CliContext): void 
     .addOption(acceleratorOption());
   act<MachineFlags>(addSizeFlags(command), text, "reads", context, async (run, file = "") => {
     const { planMachines } = await import("./machine-plan.ts");
-    const machines = planMachines(await readTextFile(file), file, run.options);
+    const { readTestSite } = await import("./test-site.ts");
+    const machines = planMachines(await readTestSite(file), run.options);
     if (run.options.json === true) return run.json(machines);
     for (const note of machines.notes) run.terminal.err(note);
     run.terminal.out(describe(machines, run.terminal));
