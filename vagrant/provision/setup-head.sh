@@ -56,6 +56,9 @@ install_package() {
   fi
   command -v provision >/dev/null ||
     fail "This box does not contain Provision. Run:" "" "    PROVISION_PACKAGE=provision_VERSION_amd64.deb vagrant up"
+  if dpkg --compare-versions "$(dpkg-query --show --showformat '${Version}' provision 2>/dev/null)" lt-nl 0.7; then
+    echo "Warning: the Provision in this box is older than 0.7.0, and acts on the real BMCs that the site names. Build the box again."
+  fi
 }
 
 # A unit of its own works whichever network manager the box uses.

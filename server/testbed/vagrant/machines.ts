@@ -131,7 +131,7 @@ export function vagrantMachines(
       mac: machineMac(0),
       address: `${address}/${prefixBits}`,
       memoryMiB: headMemoryMiB,
-      config: headConfig(lab.addresses, accelerator),
+      config: headConfig(lab.addresses, accelerator, cluster.description),
       images: [...new Set([...booted, ...named])].filter((image) => !isDefined(image)),
       packages: headPackages,
       ...(own && { ownAddress: `${own.pc1}/${prefixBits}`, takeoverSeconds: takeoverSeconds[accelerator] }),

@@ -8,7 +8,6 @@ import { createImageCatalog } from "../../../nodes/image/versions.ts";
 import { monotonicClock } from "../../../base/lib/clock.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import { replaceWithAsync } from "../../../base/os/files.ts";
-import { readCluster } from "../../../state/inventory/file/read-cluster.ts";
 import type { ImageVersion } from "../../../state/model/image.ts";
 import { addBox, boxVersion, buildBox, isBox } from "../../../testbed/vagrant/box.ts";
 import { diskCache, diskTools } from "../../../testbed/vagrant/disk.ts";
@@ -116,8 +115,7 @@ export async function makeBox(run: Run<BoxFlags>, siteArgument: string | undefin
   }
 }
 
-function imagesOf({ text, file, sources }: TestSite): string[] {
-  const { groups, nodes } = readCluster(text, file, sources).description;
+function imagesOf({ description: { groups, nodes } }: TestSite): string[] {
   return [defaultImage, ...[...groups, ...nodes].flatMap(({ image }) => image ?? [])];
 }
 

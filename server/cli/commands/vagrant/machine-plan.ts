@@ -2,13 +2,12 @@ import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { parseConfig } from "../../../state/config/load.ts";
 import { parseClusterYaml } from "../../../state/inventory/file/cluster-schema.ts";
-import { checkFaults, readCluster } from "../../../state/inventory/file/read-cluster.ts";
+import { unreachableInSite } from "../../../testbed/isolation/unreachable.ts";
 import { maxMachines } from "../../../testbed/lab/addresses.ts";
 import type { Firmware } from "../../../testbed/lab/firmware.ts";
 import { hasVirtualization } from "../../../testbed/lab/kvm-probe.ts";
 import type { Accelerator } from "../../../testbed/lab/qemu.ts";
-import type { Description } from "../../../state/model/description.ts";
-import { definedImages, siteFilesOf } from "../../../state/model/site-files.ts";
+import { bytesOf, definedImages, siteFilesOf } from "../../../state/model/site-files.ts";
 import { labAddresses } from "../../../testbed/lab/lab-subnet.ts";
 import { headConfig } from "../../../testbed/vagrant/head-config.ts";
 import { withSubstitutes } from "../../../testbed/vagrant/substitutes.ts";
@@ -37,15 +36,14 @@ export function planMachines(site: TestSite, flags: MachineFlags): VagrantMachin
   const { file, sources } = site;
   const siteFiles = siteFilesOf(site.entries);
   const { text: original, notes } = withSubstitutes(site.text, {
-    config: parseConfig(headConfig(labAddresses([]), "kvm"), "provision.yaml"),
+    config: parseConfig(headConfig(labAddresses([]), "kvm", site.description), "provision.yaml"),
     unavailable: site.unavailable,
     hasTemplate: (name) => siteFiles.has(`templates/${name}.hbs`),
   });
-  const described = descriptionOf(original, site);
   const text =
-    described.nodes.length >= count
+    site.description.nodes.length >= count
       ? original
-      : withNodeCount(parseClusterYaml(original, file).document, described, count);
+      : withNodeCount(parseClusterYaml(original, file).document, site.description, count);
   const lab = planClusterLab(text, file, {
     ...flags,
     sources,
@@ -56,7 +54,9 @@ export function planMachines(site: TestSite, flags: MachineFlags): VagrantMachin
         ? Infinity
         : (totalmem() / 2 ** 20) * memoryShare - headMemoryMiB * (flags.heads === 2 ? 3 : 1),
   });
-  const description = text === original ? described : descriptionOf(text, site);
+  const { description, addresses } = lab;
+  const slurmConf = bytesOf(siteFiles.get("slurm.conf") ?? { path: "" }).toString();
+  const unreachable = unreachableInSite(description, { kind: "vagrant", addresses, slurmConf });
   return vagrantMachines(
     {
       text,
@@ -65,16 +65,10 @@ export function planMachines(site: TestSite, flags: MachineFlags): VagrantMachin
       definedImages: definedImages(siteFiles),
       slurmNodes: site.isDirectory ? lab.slurmNodes : [],
     },
-    { ...lab, notes: [...site.warnings, ...notes, ...lab.notes] },
+    { ...lab, notes: [...site.warnings, ...unreachable, ...notes, ...lab.notes] },
     flags.accelerator === "auto" ? bestAccelerator() : flags.accelerator,
     flags.heads,
   );
-}
-
-function descriptionOf(text: string, { file, sources }: TestSite): Description {
-  const { description, faults } = readCluster(text, file, sources);
-  checkFaults(file, faults);
-  return description;
 }
 
 /** libvirt opens /dev/kvm, so the user needs no access to it. */

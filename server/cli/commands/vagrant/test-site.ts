@@ -4,6 +4,7 @@ import { join, normalize } from "node:path";
 import type { Checkout } from "../../../admin/site-check/check-site.ts";
 import { contentUnavailable } from "../../../state/inventory/file/source-content.ts";
 import { checkFaults, readCluster } from "../../../state/inventory/file/read-cluster.ts";
+import type { Description } from "../../../state/model/description.ts";
 import { storedNames } from "../../../state/model/site-files.ts";
 import type { VagrantSite } from "../../../testbed/vagrant/machines.ts";
 import {
@@ -17,6 +18,7 @@ import { readTextFile } from "../../text-file.ts";
 
 /** A site's directory or a cluster file, as the commands for Vagrant read it. */
 export type TestSite = Checkout & {
+  description: Description;
   isDirectory: boolean;
   /** The places in the cluster file whose referenced file is an absent secret, or is encrypted. */
   unavailable: readonly (readonly string[])[];
@@ -30,7 +32,7 @@ export async function readTestSite(argument: string): Promise<TestSite> {
   const file = isDirectory ? join(argument, "cluster.yaml") : argument;
   const text = await readTextFile(file);
   const { sources, faults } = await readSources(text, file);
-  const parseFaults = readCluster(text, file, sources).faults;
+  const { description, faults: parseFaults } = readCluster(text, file, sources);
   checkFaults(
     file,
     [...faults, ...parseFaults].filter(({ reason }) => reason?.code !== contentUnavailable.code),
@@ -50,6 +52,7 @@ export async function readTestSite(argument: string): Promise<TestSite> {
     faults,
     warnings,
     definitions: join(directory ?? "", "images.d"),
+    description,
     isDirectory,
     unavailable: parseFaults.map(({ path }) => path),
   };

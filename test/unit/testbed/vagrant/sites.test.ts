@@ -189,5 +189,6 @@ describe("a substitute for what only the real site has", () => {
     );
     const { listed } = await substituted(context, text, { b: "\0GITCRYPT\0abcdefghijklmnop" });
     assert.equal(listed.match(/absent or encrypted/g)?.length, 4);
+    assert.match(listed, /n001: a test cluster does not contact the BMC/);
   });
 });
