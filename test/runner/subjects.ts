@@ -26,10 +26,10 @@ const subjects = {
     "{two-heads,either-head,election,etcd-*,foreign-mounts,mirror,moving-address,pair-*,part-*,partitions,replication,standby-*,*-takeover}",
   head: "{head,head-commands,clock-step,dashboard,foreign-files,monitoring,move-head,replace-file,similar-names,stored-data,supervisor,zsh-completion}",
   site: "{example-site,site-changes}",
-  lab: "{traces,foreign-mounts,simulate,kvm-probe,runner}",
+  lab: "{traces,foreign-mounts,simulate,lab-doctor,test-cluster,kvm-probe,runner}",
   packages: "{package,packages,rpm,oci-*,node-image-package,npm-lab,lintian,snmp-bundle,install,setup}",
   upgrades: "{released-images,*-upgrade}",
-  vagrant: "vagrant",
+  vagrant: "{vagrant,test-cluster}",
   tutorial: "walk-through",
 };
 

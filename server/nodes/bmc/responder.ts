@@ -35,7 +35,7 @@ export function responderFinder(config: Pick<Config, "interface" | "management">
 }
 
 /** Returns the interface whose subnet contains an address. Node.js lists only the interfaces that have a carrier. */
-function localSegment(address: Ipv4): { device: string; own: Ipv4; isLoopback: boolean } | undefined {
+export function localSegment(address: Ipv4): { device: string; own: Ipv4; isLoopback: boolean } | undefined {
   const segments = Object.entries(networkInterfaces()).flatMap(([label, entries = []]) =>
     entries.flatMap(({ address: own, cidr, internal }) =>
       isIpv4(own) && isHostOf(subnetOf(own, Number(cidr?.split("/")[1] ?? 32)), address)

@@ -1,5 +1,6 @@
 import { parseConfigYaml } from "../../state/config/syntax.ts";
 import { renderConfigFile } from "../../state/config/template.ts";
+import { testMark, withoutTestMark } from "../../state/config/test-head.ts";
 
 /** Paths that the sandbox head does not share with the real head. */
 export type SandboxPaths = { stateDirectory: string; socket: string };
@@ -27,6 +28,10 @@ export const inventedLimit = 60_000;
  */
 const realHeadKeys = ["images", "slurmDirectory", "testCluster"];
 
+function marked(text: string): string {
+  return testMark("simulator") + withoutTestMark(text);
+}
+
 /**
  * Returns the head's configuration, adapted for the sandbox. The sandbox gets its own state directory and API socket.
  * IPv6, the NFS server, the agent, the network services and the API port are disabled, and the sections `management`
@@ -42,7 +47,7 @@ export function sandboxConfig(text: string, places: SandboxPaths): string {
   for (const key of realHeadKeys) document.delete(key);
   document.set("nfs", { backend: "none" });
   document.setIn(["cluster", "agent"], false);
-  return document.toString();
+  return marked(document.toString());
 }
 
 /**
@@ -75,7 +80,8 @@ export function inventedConfig(
   },
 ): string {
   const values = { ...inventedNetwork, ...places };
-  if (text === undefined) return renderConfigFile({ ...values, nfsBackend: "none", headAgent: false });
+  if (text === undefined)
+    return marked(renderConfigFile({ ...values, nfsBackend: "none", headAgent: false }));
   const { document } = parseConfigYaml(text, "");
   for (const key of networkSettings) document.delete(key);
   for (const key of realHeadKeys) document.delete(key);
@@ -83,5 +89,5 @@ export function inventedConfig(
   document.set("api", { enabled: false });
   document.set("nfs", { backend: "none" });
   document.setIn(["cluster", "agent"], false);
-  return document.toString();
+  return marked(document.toString());
 }

@@ -24,7 +24,6 @@ import { endProcesses, identify, isRunning, type ProcessIdentity, run } from "..
 import { defaultFileBytes, writeSyntheticImage, writeSyntheticLoaders } from "./synthetic-image.ts";
 import { inventedConfig, type SandboxPaths, sandboxConfig } from "./sandbox-config.ts";
 import { networkCommands } from "./sandbox-network.ts";
-import { testMark, withoutTestMark } from "../../state/config/test-head.ts";
 
 /**
  * A second head in separate network namespaces, with the same program and configuration as the real head but its own
@@ -77,8 +76,7 @@ export async function createSandbox(options: SandboxOptions): Promise<Sandbox> {
   await removeRemains(config);
   const paths = pathsOf(process.pid, config);
   claim({ path: paths.directory, names: [], isExclusive: true });
-  const { text: keys, notes } = await prepareStore(options, paths);
-  const text = testMark("simulator") + withoutTestMark(keys);
+  const { text, notes } = await prepareStore(options, paths);
   const configFile = path.join(paths.directory, "provision.yaml");
   writeFileSync(configFile, text);
   const own = parseConfig(text, configFile);

@@ -16,6 +16,9 @@ import type { CliContext, Run } from "../../run.ts";
 import { standardInput } from "./exec-input.ts";
 import { type ExecResult, SshCommand, sshFailed } from "./exec-ssh.ts";
 import { labOfConfig } from "../../../state/config/test-head.ts";
+import { AppError } from "../../../base/lib/errors.ts";
+import type { Ipv4 } from "../../../base/lib/ipv4.ts";
+import type { Config } from "../../../state/config/config.ts";
 
 const text: CommandText = {
   summary: "run a command as root on nodes, over SSH",
@@ -57,6 +60,7 @@ export function addExec(program: Command, context: CliContext): void {
     const nodes = await run.head((head) => head.list("GET /api/v1/nodes", { range }));
     const { dryRun = false, json = false } = run.options;
     if (nodes.length === 0) throw usageError("", `${range} selects no node`);
+    if (run.remote() === undefined) await refuseRealNodes(run.config(), nodes);
     if (dryRun) {
       if (json) run.json({ dryRun, command: script, nodes: nodes.map(({ name }) => ({ name })) });
       else run.terminal.out(`would run on ${namesOf(nodes)}: ${script}`);
@@ -76,6 +80,18 @@ export function addExec(program: Command, context: CliContext): void {
     context.interrupt().throwIfAborted();
     return results.some(({ error }) => error !== undefined) ? 1 : 0;
   });
+}
+
+/** A restored inventory can have nodes that a Vagrant head reaches only through its default route. @throws AppError */
+async function refuseRealNodes({ isolation }: Config, nodes: readonly NodeResponse[]): Promise<void> {
+  if (isolation?.kind !== "vagrant") return;
+  const { localSegment } = await import("../../../nodes/bmc/responder.ts");
+  const real = nodes.filter(({ ip }) => localSegment(ip as Ipv4) === undefined);
+  if (real.length > 0)
+    throw new AppError(
+      "conflict",
+      `a test cluster does not contact the nodes outside its network: ${namesOf(real)}`,
+    );
 }
 
 function scriptOf(words: readonly string[]): string {

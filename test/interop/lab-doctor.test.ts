@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { mkdirSync } from "node:fs";
+import { test } from "node:test";
+import { execa } from "execa";
+import { provisionCommand } from "../../server/paths.ts";
+import type { CheckJson } from "../../server/state/model/check.ts";
+import { prepareHead, prepareSite } from "../../server/testbed/lab/head.ts";
+import { labAddresses } from "../../server/testbed/lab/lab-subnet.ts";
+import { makeNetwork } from "../../server/testbed/lab/network.ts";
+import { labPaths } from "../../server/testbed/lab/paths.ts";
+import { removeLab } from "../../server/testbed/lab/removal.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
+import { timeLimit } from "../support/time-limit.ts";
+
+test("doctor finds a lab's interface, and the lab has the defaults of init", timeLimit(180), async (t) => {
+  const paths = labPaths(`doctor${process.pid}`);
+  t.after(() => removeLab(paths));
+  const [imageStore, addresses] = [temporaryDirectory(t), labAddresses([])];
+  writeSyntheticImage(imageStore, "debian-13", 4096, { tls: true });
+  mkdirSync(paths.directory);
+  await makeNetwork(paths.namespace, addresses);
+  prepareHead(
+    paths,
+    await prepareSite(paths, {
+      image: "debian-13",
+      imageStore,
+      addresses,
+      accelerator: "kvm",
+      machineCount: 0,
+    }),
+  );
+  const { stdout } = await execa(provisionCommand, ["doctor", "--json", "--config", paths.config], {
+    reject: false,
+  });
+  const { checks } = JSON.parse(stdout) as { checks: CheckJson[] };
+  for (const subject of [/\bbr0\b/, /^lab, isolated/, /must use TLS/]) {
+    const states = checks.filter(({ detail }) => subject.test(detail)).map(({ state }) => state);
+    assert.deepEqual([...new Set(states)], ["ok"], `${subject}: ${stdout}`);
+  }
+});
