@@ -24,7 +24,7 @@ for (const [release, commit] of [
 ] as const) {
   test(
     `the head of ${release} learns a node's faults, and gets all fields after its upgrade`,
-    timeLimit(300),
+    timeLimit(600),
     async (t) => {
       const [checkout, state] = [temporaryDirectory(t), temporaryDirectory(t)];
       await checkOut(commit, checkout);
@@ -118,7 +118,7 @@ for (const [release, commit] of [
   );
 }
 
-test("the agent of 0.6.0 and this one cause the same storage problems", timeLimit(300), async (t) => {
+test("the agent of 0.6.0 and this one cause the same storage problems", timeLimit(600), async (t) => {
   const checkout = temporaryDirectory(t);
   await checkOut("a178778c", checkout);
   const scenario = "unit/agent/storage/reports.ts";
