@@ -26,8 +26,8 @@ import { addressRanks, headerKey } from "./table-headers.ts";
 // A column belongs to the owner that its header names. Otherwise it belongs to the node or to the device on its left, and an
 // owner that has such a column already is ruled out. If two owners remain, the user decides. See docs/design/import.md.
 
-/** `probably-node` is reported, and `ask` stops the import. */
-type Verdict = Exclude<Owner, "unknown"> | "probably-node" | "ask";
+/** `probably-node` is reported, and `ask` stops the import. `ask-or-node` is `ask` on a terminal, and otherwise `probably-node`. */
+type Verdict = Exclude<Owner, "unknown"> | "probably-node" | "ask" | "ask-or-node";
 
 const ofOtherDevice = lost(
   "describes another device or its cable; assign the column if it is the node's",
@@ -84,6 +84,11 @@ function apply(entry: Entry, verdict: Verdict | undefined): void {
   if (verdict === undefined) return;
   const { column, kind = "name" } = entry;
   const [own, ofBmc] = fields[kind] ?? [];
+  if (verdict === "ask-or-node") {
+    column.isPresumed = true;
+    apply(entry, "ask");
+    return apply(entry, "probably-node");
+  }
   if (verdict === "ask") {
     column.candidates = [own, ofBmc, "ignore" as const].filter((field) => field !== undefined);
     return;
@@ -184,9 +189,19 @@ function ownerOfOnly(entry: Entry, device: Owner | undefined, sheet: Sheet): Ver
   // A list that names the device in two headers would also name it in this one.
   if (entries.filter((each) => anchor !== undefined && isSameDevice(each, anchor)).length > 1)
     return "probably-node";
+  if (device === "bmc") return suggestsBmc(entry, sheet) ? "ask" : "ask-or-node";
   const isWeak =
     device === "device" && (anchor?.column.index !== column.index - 1 || column.values.length < 2);
   return isWeak ? "probably-node" : "ask";
+}
+
+/** Returns true if another bare header is the BMC's, or if the list names the node above its other addresses. */
+function suggestsBmc(entry: Entry, { entries }: Sheet): boolean {
+  return entries.some((each) =>
+    each.named === "none"
+      ? each.owner === "bmc"
+      : each.owner === "node" && isAddress(each) && isAddress(entry),
+  );
 }
 
 /** Decides whether "Port" or "Switch Port" is the port of the node's switch. Without a switch, "Port" names a NIC. */

@@ -17,6 +17,8 @@ export type Column = {
   doubt?: Reason;
   /** The fields among which the user must choose, if the owner of the column is unclear. */
   candidates?: readonly ColumnField[];
+  /** True if the column is read as the node's, with a note, when the user cannot be asked. */
+  isPresumed?: boolean;
   /** Set if this column has the serial numbers of chassis: the column that distinguishes the machines in each. */
   sleds?: Column;
 };

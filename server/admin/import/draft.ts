@@ -119,8 +119,10 @@ export class Draft {
   readonly usedChoices = new Set<ColumnChoice>();
   /** True if the user has asked for the passwords of BMCs. */
   readonly readsSecrets: boolean;
+  readonly canAsk: boolean;
 
-  constructor(files: FileSystem, choices: readonly ColumnChoice[], readsSecrets: boolean) {
+  constructor(files: FileSystem, choices: readonly ColumnChoice[], readsSecrets: boolean, canAsk = false) {
+    this.canAsk = canAsk;
     this.readsSecrets = readsSecrets;
     this.choices = choices;
     this.includes = new Includes(files, this.report);

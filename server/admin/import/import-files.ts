@@ -32,6 +32,8 @@ export type ImportOptions = {
   /** Default: detected for each file. */
   format?: Format | undefined;
   columns?: readonly ColumnChoice[] | undefined;
+  /** True if the user can answer questions about columns. */
+  canAsk?: boolean | undefined;
   /** Conditions that select the rows of tables. */
   where?: readonly RowCondition[] | undefined;
   /** Imports the passwords of BMCs. */
@@ -154,7 +156,7 @@ function sortKey({ input }: Classified): string {
 }
 
 function readFiles(files: readonly Classified[], options: ImportOptions): { draft: Draft; uses: TableUse[] } {
-  const draft = new Draft(options.files, options.columns ?? [], options.secrets === true);
+  const draft = new Draft(options.files, options.columns ?? [], options.secrets === true, options.canAsk);
   const selection = new RowSelection(options.where ?? []);
   for (const { input, format, prompts } of files) {
     const file = input.name;

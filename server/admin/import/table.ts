@@ -106,7 +106,8 @@ export function importTables(
       parts.flatMap(({ header, rows, columns }) => {
         const place = { file, line: header?.line ?? rows[0]?.line ?? 1 };
         for (const choice of choices) checkRepeatedHeader(within(file, choice), columns, place);
-        return questionsAbout(columns, place, analyzed.length === 1);
+        const open = columns.filter(({ isPresumed }) => draft.canAsk || isPresumed !== true);
+        return questionsAbout(open, place, analyzed.length === 1);
       }),
     );
   // A table may repeat its header on each page.

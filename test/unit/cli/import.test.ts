@@ -98,7 +98,10 @@ describe("provision import", () => {
 
   it("refuses an unclear column, and prints flags that settle it in its own table only", async (t) => {
     const directory = temporaryDirectory(t);
-    writeFileSync(join(directory, "a.csv"), "Name,iDRAC IP,MAC\nn1,10.2.0.1,02:00:00:00:0b:01\n");
+    writeFileSync(
+      join(directory, "a.csv"),
+      "Name,iDRAC IP,MAC,Host IP\nn1,10.2.0.1,02:00:00:00:0b:01,10.1.0.1\n",
+    );
     writeFileSync(
       join(directory, "b.csv"),
       "Name,Host IP,MAC,PDU,Port,Switch,Port\nn2,10.1.0.2,02:00:00:00:0a:02,pdu1,7,sw1,2\n",

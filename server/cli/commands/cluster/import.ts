@@ -36,7 +36,7 @@ A file in any other format is refused. If it is a table, add --from csv. A host 
 
 Columns are recognized by their header or content. Assign others with --column FIELD=HEADER, where HEADER may also be the column's number, or the name of a variable of Ansible or of an attribute of Warewulf, xCAT, Confluent or Cobbler. The fields are: ${columnFields.join(", ")}.
 
-If a column could belong to the node, its BMC or another device, import asks on a terminal. Otherwise it fails, and prints the --column flags to choose from. These have the form FIELD=HEADER@NUMBER, which assigns one column and leaves the others as they are.
+If a column could belong to the node, its BMC or another device, import asks on a terminal. Otherwise it fails, and prints the --column flags to choose from. These have the form FIELD=HEADER@NUMBER, which assigns one column and leaves the others as they are. Without a terminal, a list's only MAC, IP or Switch column after a BMC's is usually read as the node's, with a note.
 
 Rows with the same serial number are one machine. To leave out switches or accessories, select rows with --where HEADER=VALUE or HEADER!=VALUE. Case is ignored, and * stands for any text. A row needs one of the values that you give for a column, and must meet the conditions on all columns.
 
@@ -151,6 +151,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
       importFiles(sources, {
         format: from,
         columns: [...(column ?? []), ...answers],
+        canAsk,
         where,
         secrets,
         names,

@@ -50,10 +50,21 @@ describe("the owner of a column", () => {
   ] as const)
     it(`is asked for in ${header}`, () =>
       assert.throws(
-        () => importTexts(listOf(header, row)),
+        () => importTexts(listOf(header, row), { canAsk: true }),
         (error) =>
           error instanceof UnclearColumns && error.questions.map((each) => each.header).join() === asked,
       ));
+
+  for (const [header, row, machine] of [
+    ["Name,BMC IP,MAC", `n#,${bmcIp},${mac}`, `n# - ${mac} - - ${bmcIp} - -`],
+    ["Name,BMC IP,MAC,IP", `n#,${bmcIp},${mac},${ip}`, `n# - ${mac} ${ip} - ${bmcIp} - -`],
+    ["Name,MAC,BMC IP,Switch,Port", `n#,${mac},${bmcIp},sw1,#`, `n# - ${mac} - - ${bmcIp} sw1 #`],
+  ] as const)
+    it(`is the node in ${header} if the user cannot be asked, and the report says so`, () => {
+      const imported = importTexts(listOf(header, row));
+      assert.deepEqual(machinesOf(imported), twice(machine));
+      assert.match(JSON.stringify(imported.notes), /is read as the node's own/);
+    });
 
   it("is the BMC for each vendor's word, in any letter case", () => {
     for (const word of "BMC IPMI iLO ILOM iDRAC DRAC IMM XCC CIMC iRMC iBMC OOB Redfish".split(" "))
@@ -112,7 +123,7 @@ it("generated lists give their machines, at once or after their author has answe
       const [, field, column] = /--column '?([a-z-]+)=.*@(\d+)/.exec(question) ?? [];
       return Promise.resolve(fields[Number(column) - 1] === field);
     };
-    const imported: Imported = await withAnswers((columns) => importTexts(text, { columns }), {
+    const imported: Imported = await withAnswers((columns) => importTexts(text, { columns, canAsk: true }), {
       ask,
       print: () => void refused.add(round),
     });
