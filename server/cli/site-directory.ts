@@ -1,17 +1,12 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, normalize } from "node:path";
-import {
-  AppError,
-  errnoOf,
-  limitErrors,
-  messageOf,
-  orUndefined,
-  type ValidationError,
-} from "../base/lib/errors.ts";
+import { errnoOf, messageOf, orUndefined, type ValidationError } from "../base/lib/errors.ts";
 import type { PlanRequest } from "../state/model/requests.ts";
 import type { SourceFile } from "../state/model/source-file.ts";
 import { readTextFile } from "./text-file.ts";
-import { kindOf, type SiteEntry, storedNames } from "../state/model/site-files.ts";
+import { kindOf, storedNames } from "../state/model/site-files.ts";
+
+type Entries = Pick<PlanRequest, "siteFiles" | "unreadFiles">;
 
 /** Reads a cluster file, with the files that it refers to, or a whole site directory. @throws AppError */
 export async function readSite(
@@ -26,7 +21,7 @@ export async function readSite(
   if (file !== argument)
     return {
       ...site,
-      siteFiles: await readEntries(realpathSync(argument), namesToStore(sources, warn), warn),
+      ...(await readEntries(realpathSync(argument), namesToStore(sources, warn), warn)),
     };
   const directory = basename(file) === "cluster.yaml" ? directoryOf(file) : undefined;
   const ignored = namesToStore(sources).filter(
@@ -51,9 +46,9 @@ export function isSiteDirectory(argument: string): boolean {
 }
 
 /** Reads the directory `templates` beside a cluster file. */
-export async function templatesBeside(file: string): Promise<SiteEntry[]> {
+export async function templatesBeside(file: string): Promise<Entries> {
   const directory = directoryOf(file);
-  return directory === undefined ? [] : readEntries(directory, ["templates"]);
+  return directory === undefined ? { siteFiles: [] } : readEntries(directory, ["templates"]);
 }
 
 /** Reads the given parts of the site in `directory`, which is a real path. @throws AppError */
@@ -61,13 +56,13 @@ export async function readEntries(
   directory: string,
   names: readonly string[],
   warn?: (message: string) => void,
-): Promise<SiteEntry[]> {
+): Promise<Entries> {
   const { readSiteEntries } = await import("./site-entries.ts");
   const { entries, faults, warnings } = readSiteEntries(directory, names);
-  if (faults.length > 0)
-    throw new AppError("invalid", `cannot read the site ${directory}`, { faults: limitErrors(faults) });
   for (const warning of warnings) warn?.(warning);
-  return entries;
+  // Only the head knows whether the cluster needs these files.
+  const unreadFiles = faults.map(({ source = "", message }) => ({ source, message }));
+  return { siteFiles: entries, ...(unreadFiles.length > 0 && { unreadFiles }) };
 }
 
 async function requireSources(text: string, file: string): Promise<SourceFile[]> {

@@ -4,8 +4,16 @@ import { messageOf, orUndefined, type ValidationError } from "../base/lib/errors
 import { exceedsLimit, limits } from "../base/lib/limits.ts";
 import { definitionFaults } from "../nodes/image/definition-faults.ts";
 import { contentFault, contentUnavailable } from "../state/inventory/file/source-content.ts";
-import { bytesOf, itemOf, kindOf, type SiteEntry, storedNames } from "../state/model/site-files.ts";
+import {
+  bytesOf,
+  itemOf,
+  kindOf,
+  type SiteEntry,
+  siteFilesOf,
+  storedNames,
+} from "../state/model/site-files.ts";
 import { type Listed, listEntries, withContent } from "../state/site-files/listing.ts";
+import { pathFaults } from "../state/site-files/tree.ts";
 import { PrivateFiles } from "./private-files.ts";
 import { withSlurmPrivacy } from "./slurm-privacy.ts";
 
@@ -50,7 +58,12 @@ export function readSiteEntries(directory: string, names: readonly string[] = st
       onError(path, error);
     }
   }
-  return found;
+  const misplaced = pathFaults(siteFilesOf(found.entries));
+  found.faults.push(...misplaced);
+  return {
+    ...found,
+    entries: found.entries.filter(({ path }) => !misplaced.some(({ source }) => source === path)),
+  };
 }
 
 /** Leaves out the largest image definitions until the rest is within the limits. Those are still parsed, and can be built from the directory. */

@@ -21,12 +21,12 @@ export async function sendSite<Response extends { warnings?: readonly string[] }
   try {
     return await send(request);
   } catch (error) {
-    const { siteFiles, ...inventory } = request;
+    const { siteFiles, unreadFiles = [], ...inventory } = request;
     if (siteFiles === undefined || !isOlderHead(error)) throw error;
     const response = await send(inventory);
     const warning =
-      "the head runs an older release, which neither checks nor stores templates, Slurm's files and image definitions";
-    return siteFiles.length === 0
+      "the head runs an older release, which neither checks nor stores these templates, Slurm files and image definitions";
+    return siteFiles.length + unreadFiles.length === 0
       ? response
       : { ...response, warnings: [...(response.warnings ?? []), warning] };
   }

@@ -25,6 +25,7 @@ import {
 import type { SourceFile } from "../../state/model/source-file.ts";
 import { nameFaults } from "../../workload/slurm/conf-faults.ts";
 import { siteFileFaults } from "../site-plan/faults.ts";
+import { affectedItems, neededItems, skipWarning } from "../site-plan/needed-items.ts";
 import { templateUses } from "../site-plan/shown-changes.ts";
 import { assumedConfig, emptyHead } from "./assumed-head.ts";
 import { type Gap, gapsWithoutHead } from "./gaps.ts";
@@ -86,7 +87,8 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     placed,
   );
 
-  if (result.errors.length > fileErrors)
+  const isValid = result.errors.length === fileErrors;
+  if (!isValid)
     result.notChecked.push({
       subject: "the files of the nodes",
       reason: `they are rendered once ${checkout.file} has no errors`,
@@ -98,15 +100,14 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     const faulty = fileFaults.map(({ source = "" }) => source.replace(/:\d+$/, ""));
     directory.applySiteFiles(withEmptyTemplates(files, [...faulty, ...absent.map(({ subject }) => subject)]));
     report(await nodeFiles.faults(nodes, directory), placed);
-    const slurmConf = files.get("slurm.conf");
-    if (slurmConf !== undefined)
-      report(
-        nameFaults(
-          bytesOf(slurmConf).toString(),
-          nodes.map(({ name }) => name),
-          [],
-        ),
-      );
+    const slurmConf = bytesOf(files.get("slurm.conf") ?? { path: "slurm.conf" }).toString();
+    const misnamed = nameFaults(
+      slurmConf,
+      nodes.map(({ name }) => name),
+      [],
+    );
+    fileFaults.push(...misnamed);
+    report(misnamed);
     result.warnings.push(
       ...sshdWarnings(description),
       ...laneWarnings(target.added.map((after) => ({ after }))),
@@ -115,7 +116,15 @@ export async function checkSite(checkout: Checkout, config: Config | undefined):
     );
   }
   result.notChecked.push(...gapsWithoutHead(description, files, config));
-  return result;
+  const needed = neededItems(directory, files, { defaultImage: config?.image, slurm: undefined });
+  // An invalid cluster file does not show which files are needed.
+  const isHarmless = (fault: ValidationError): boolean =>
+    isValid &&
+    fileFaults.includes(fault) &&
+    fault.source?.startsWith(`${checkout.file}:`) !== true &&
+    affectedItems(fault, needed).length === 0;
+  result.warnings.push(...result.errors.filter(isHarmless).map(skipWarning));
+  return { ...result, errors: result.errors.filter((fault) => !isHarmless(fault)) };
 }
 
 function isUnavailable({ reason }: ValidationError): boolean {

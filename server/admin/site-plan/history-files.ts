@@ -4,7 +4,7 @@ import { diffGroup, diffNode } from "../../state/inventory/diff.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { changedFiles } from "../../state/model/file-diffs.ts";
 import type { FileDiff } from "../../state/model/responses/changes.ts";
-import { hiddenPathsOf } from "../../state/model/settings/secret-files.ts";
+import { hiddenPathsOf, privatePathsOf } from "../../state/model/settings/secret-files.ts";
 import type { HistoryStore } from "../../state/store/history-store.ts";
 import { isSecretEntry, shownChange, templateUses } from "./shown-changes.ts";
 
@@ -34,6 +34,7 @@ export async function filesOfChange(
   const uses = await inSlices(templateUses([{ groups: () => groups, nodes: () => nodes }], secret));
   const files = directory.siteFiles();
   return changedFiles({
+    privateFiles: [...(await inSlices(privatePathsOf([...groups, ...nodes])))],
     groups: pairs(own.groups, later.groups, (name) => directory.group(name)).map(({ before, after }) =>
       diffGroup(before, after, secret),
     ),

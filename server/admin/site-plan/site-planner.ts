@@ -1,7 +1,9 @@
+import { existsSync } from "node:fs";
 import { foldNames } from "../../../common/fold-names.ts";
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
 import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import type { Config } from "../../state/config/config.ts";
+import { contentFault } from "../../state/inventory/file/source-content.ts";
 import type { Target } from "../../state/inventory/target.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { imageNameOf } from "../../state/model/image-reference.ts";
@@ -10,11 +12,19 @@ import { inherited } from "../../state/model/inherited.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { PlanResponse, RemainingStep, SiteFilesResponse } from "../../state/model/responses/changes.ts";
 import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
-import { bytesOf, itemOf, kindOf, type SiteEntry, siteFilesOf } from "../../state/model/site-files.ts";
-import { entriesInEffect, readOwnItem } from "../../state/site-files/own-files.ts";
+import {
+  bytesOf,
+  isPartOf,
+  itemOf,
+  kindOf,
+  type SiteEntry,
+  siteFilesOf,
+} from "../../state/model/site-files.ts";
+import { entriesInEffect, outranks, ownPlace, readOwnItem } from "../../state/site-files/own-files.ts";
 import { type Proposal, proposeFiles, type WantedFiles } from "../../state/site-files/proposal.ts";
 import type { SlurmCluster } from "../../workload/slurm/cluster.ts";
 import { checkSlurmSite } from "../../workload/slurm/site-check.ts";
+import { affectedItems, itemsOfFault, neededItems, slurmNames } from "./needed-items.ts";
 import { type Build, pendingBuilds } from "./builds.ts";
 import { contentFaults, layoutFaults } from "./faults.ts";
 import { isSecretEntry, shownChange, templateUses, withoutPasswords } from "./shown-changes.ts";
@@ -68,14 +78,68 @@ export class SitePlanner {
   }
 
   /** @throws AppError("invalid") if the files have invalid paths or exceed a limit */
-  propose(wanted: WantedFiles | undefined): Proposal {
+  propose(wanted: WantedFiles | undefined, skipped: readonly string[] = []): Proposal {
     const { config, directory } = this.#deps;
     if (wanted !== undefined && "entries" in wanted) {
       const kept = wanted.merge ? directory.siteFiles().values() : [];
       const faults = layoutFaults(new Map([...siteFilesOf(kept), ...siteFilesOf(wanted.entries)]));
       if (faults.length > 0) throw siteError(faults);
     }
-    return proposeFiles(directory.siteFiles(), wanted, (item) => readOwnItem(config, item));
+    return proposeFiles(directory.siteFiles(), wanted, (item) => readOwnItem(config, item), skipped);
+  }
+
+  /**
+   * Returns the errors in files that the cluster can do without, and the items to leave out because of them. `areUnread` is true
+   * for the errors of files that the client did not send, which the head's own can stand in for.
+   */
+  harmless(
+    faults: readonly ValidationError[],
+    proposed: Directory,
+    areUnread = false,
+  ): { faults: ValidationError[]; items: string[] } {
+    if (faults.length === 0) return { faults: [], items: [] };
+    const { config, slurm } = this.#deps;
+    const needed = neededItems(proposed, proposed.siteFiles(), {
+      defaultImage: config.image,
+      slurm: slurm.setup,
+    });
+    const found = faults.filter((fault) =>
+      affectedItems(fault, needed).every(
+        (item) => this.#isBuiltElsewhere(item) || (areUnread && this.#usesOwn(item)),
+      ),
+    );
+    const items = found.flatMap(itemsOfFault);
+    // The files beside the configuration of another Slurm are not meant for the head either.
+    const isForeign = items.includes("slurm.conf") && !needed.includes("slurm.conf");
+    return {
+      faults: found,
+      items: [...items, ...slurmNames.filter((name) => isForeign && !needed.includes(name))],
+    };
+  }
+
+  #storedIn(item: string): SiteEntry[] {
+    return [...this.#deps.directory.siteFiles().values()].filter(({ path }) => isPartOf(item, path));
+  }
+
+  /** Returns true for an image that exists although its definition was never applied. */
+  #isBuiltElsewhere(item: string): boolean {
+    return (
+      kindOf(item) === "image" &&
+      this.#storedIn(item).length === 0 &&
+      this.#deps.catalog.list().some(({ name }) => item === `images.d/${name}`)
+    );
+  }
+
+  /** Returns true if the head uses an intact version of its own. */
+  #usesOwn(item: string): boolean {
+    const { config } = this.#deps;
+    const [own, stored] = [readOwnItem(config, item), this.#storedIn(item)];
+    // A whole directory, such as slurm.d, is not an item.
+    if (own === undefined) return stored.length === 0 && existsSync(ownPlace(config, item) ?? "");
+    return (
+      outranks(own, stored) &&
+      own.entries.every((entry) => contentFault(entry.path, bytesOf(entry)) === undefined)
+    );
   }
 
   /** Validates the files together with the proposed inventory. The inventory itself renders the templates. */
@@ -121,9 +185,19 @@ export class SitePlanner {
     const uses = await inSlices(templateUses(directories, target.secret));
     const warnings = [...(answer.warnings ?? []), ...review.warnings];
     const remaining = this.#remaining(answer, review);
+    const { config, slurm } = this.#deps;
+    const siteFiles = changes.map((change) => {
+      const { path, after } = change;
+      const inUse =
+        after === undefined &&
+        kindOf(path) === "slurm" &&
+        slurm.setup !== undefined &&
+        readOwnItem(config, path) === undefined;
+      return { ...shownChange(change, uses), ...(inUse && { inUse }) };
+    });
     return {
       ...answer,
-      ...(changes.length > 0 && { siteFiles: changes.map((change) => shownChange(change, uses)) }),
+      ...(changes.length > 0 && { siteFiles }),
       ...(overridden.length > 0 && { overriddenEdits: overridden.map(({ place }) => place) }),
       ...(warnings.length > 0 && { warnings }),
       ...(remaining.length > 0 && { remaining }),

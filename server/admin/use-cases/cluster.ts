@@ -4,7 +4,7 @@ import type { Frontend } from "../../workload/balancer/frontend.ts";
 import type { InventoryView } from "../../state/inventory/change.ts";
 import { readClusterAside } from "../../state/inventory/file/read-aside.ts";
 import { writeClusterInSteps } from "../../state/inventory/file/write-cluster.ts";
-import { type Described, describeFormer } from "../../state/inventory/former.ts";
+import { type Described, describeFormer, type ReadDescription } from "../../state/inventory/former.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
 import { machineWarnings } from "../../state/inventory/machines.ts";
 import {
@@ -25,15 +25,16 @@ import { sizeErrors } from "../../state/inventory/validate/size.ts";
 import { bondWarnings } from "../../nodes/overlay/bond-warnings.ts";
 import { sshdWarnings } from "../../state/inventory/validate/sshd.ts";
 import type { Config } from "../../state/config/config.ts";
-import { AppError, type ValidationError } from "../../base/lib/errors.ts";
+import { AppError, formatError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
 import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import { type Caller, hasRole } from "../../state/model/access.ts";
 import type { PlanRequest, RollbackRequest } from "../../state/model/requests.ts";
 import type { FileDiff, HistoryEntryResponse, PlanResponse } from "../../state/model/responses/changes.ts";
-import { secretPathsOf } from "../../state/model/settings/secret-files.ts";
+import { privatePathsOf, secretPathsOf } from "../../state/model/settings/secret-files.ts";
 import type { Author, HistoryStore } from "../../state/store/history-store.ts";
 import { filesOfChange } from "../site-plan/history-files.ts";
-import type { Proposal } from "../../state/site-files/proposal.ts";
+import { itemsOfFault, skipWarning } from "../site-plan/needed-items.ts";
+import type { Proposal, WantedFiles } from "../../state/site-files/proposal.ts";
 import { siteError, type SitePlanner } from "../site-plan/site-planner.ts";
 import { historyWithoutFileContents, historyWithoutSecrets } from "./redaction.ts";
 
@@ -50,6 +51,13 @@ type Deps = {
 
 type Plan = { target: Target; answer: PlanResponse; proposal: Proposal };
 
+/** `skipped` has the items of the site that stay as they are. */
+type Draft = ReadDescription & {
+  hash: string;
+  siteFiles: WantedFiles | undefined;
+  skipped: readonly string[];
+};
+
 /** Returns the desired state that a cluster file describes. The file is parsed when it is needed, in a worker thread. */
 export function clusterFile({
   text,
@@ -57,13 +65,20 @@ export function clusterFile({
   merge = false,
   sources = [],
   siteFiles: entries,
+  unreadFiles = [],
 }: PlanRequest): Described {
   // The plan's hash is computed from this text, so it must change with the referenced files and with a merge.
   const whole = [
     text,
-    ...[sources, entries ?? []].flatMap((list) => (list.length === 0 ? [] : JSON.stringify(list))),
+    ...[sources, entries ?? [], unreadFiles].flatMap((list) =>
+      list.length === 0 ? [] : JSON.stringify(list),
+    ),
   ].join("\0");
-  const siteFiles = entries && { entries, merge };
+  const siteFiles = entries && {
+    entries,
+    merge,
+    unread: unreadFiles.map((fault) => ({ ...fault, path: [] })),
+  };
   if (!merge) return { text: whole, siteFiles, read: () => readClusterAside(text, file, sources) };
   return {
     text: `merge\0${whole}`,
@@ -167,24 +182,79 @@ export class ClusterUseCases {
     return planHash(this.#inventory.changeNumber, parts.join("\0"));
   }
 
-  async #plan({ text, read, siteFiles }: Described, view: InventoryView): Promise<Plan> {
+  /**
+   * Without `overrideEdits`, the plan overrides the head's edits if the site's versions are valid. The hash is the same either way,
+   * because `apply` makes that choice after the plan has been reviewed.
+   */
+  async #plan(
+    { text, read, siteFiles }: Described,
+    view: InventoryView,
+    overrideEdits?: boolean,
+  ): Promise<Plan> {
+    const skipped = unreadOf(siteFiles).flatMap(itemsOfFault);
+    const proposal = this.#site.propose(siteFiles, skipped);
+    const { overridden } = proposal;
+    const draft = { ...(await read()), hash: this.#hash(text, proposal), siteFiles, skipped };
+    if (overridden.length === 0 || overrideEdits === true) return this.#planDraft(draft, view);
+    const warnings = [...(draft.warnings ?? [])];
+    let obstacle: AppError | undefined;
+    try {
+      if (overrideEdits === undefined) return await this.#planDraft(draft, view);
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+      obstacle = error;
+      const causes = error.faults.length === 0 ? [error.message] : error.faults.map(formatError);
+      warnings.push(...causes.map((cause) => `the head's edits cannot be overridden: ${cause}`));
+    }
+    for (const { item, place } of overridden) {
+      skipped.push(item);
+      warnings.push(`${item} is not applied, because the head's own ${place} differs`);
+    }
+    const plan = await this.#planDraft({ ...draft, skipped, warnings }, view).catch((error: unknown) => {
+      throw obstacle ?? error;
+    });
+    return { ...plan, answer: { ...plan.answer, keptEdits: overridden.map(({ place }) => place) } };
+  }
+
+  async #planDraft(draft: Draft, view: InventoryView): Promise<Plan> {
     const { isUp, newTemplateErrors } = this.#inventory;
-    const { description, warnings = [], check: checkInventory } = await read();
-    const proposal = this.#site.propose(siteFiles);
+    const {
+      description,
+      warnings = [],
+      suspects = [],
+      check: checkInventory,
+      hash,
+      siteFiles,
+      skipped,
+    } = draft;
+    const proposal = this.#site.propose(siteFiles, skipped);
     const tooLarge = await inSlices(sizeErrors(description, view.directory));
     if (tooLarge.length > 0) await checkInventory(tooLarge);
     const { target, faults } = await inSlices(
       planTarget({ ...description, siteFiles: proposal.files }, view),
     );
+    const unread = unreadOf(siteFiles);
+    const missing = new Set(unread).difference(
+      new Set(this.#site.harmless(unread, target.directory, true).faults),
+    );
+    if (missing.size > 0) throw siteError([...missing]);
     // The inventory must be valid before Slurm and the images are checked against it.
     const inventoryFaults = [...faults, ...(await this.#frontend.check(target.checkedServices))];
     await checkInventory(inventoryFaults);
     const review = await this.#site.review(proposal, target.directory);
+    const harmless = this.#site.harmless(review.faults, target.directory);
+    if (harmless.items.some((item) => !skipped.includes(item)))
+      return this.#planDraft(
+        {
+          ...draft,
+          skipped: [...skipped, ...harmless.items],
+          warnings: [...warnings, ...limitErrors(harmless.faults).map(skipWarning)],
+        },
+        view,
+      );
     const check = (found: readonly ValidationError[]): Promise<void> =>
       checkTogether(checkInventory(found), review.faults);
-    const answer = await inSlices(
-      planResponse(target, view.directory, { hash: this.#hash(text, proposal), isUp }),
-    );
+    const answer = await inSlices(planResponse(target, view.directory, { hash, isUp }));
     Object.assign(
       answer,
       await inSlices(secretChanges(target, view.directory, description.isFormer === true)),
@@ -193,6 +263,7 @@ export class ClusterUseCases {
     const unused = await inSlices(localBootWarnings(touched, target.directory));
     const allWarnings = [
       ...warnings,
+      ...limitErrors(unread).map(skipWarning),
       ...sshdWarnings(description),
       ...machineWarnings(target.updated, view.directory, isUp),
       ...laneWarnings([...target.added.map((after) => ({ after })), ...target.updated]),
@@ -202,11 +273,16 @@ export class ClusterUseCases {
     await check(await newTemplateErrors(touched, target.directory));
     await check(await this.#inventory.fitErrors(target, (message) => allWarnings.push(message)));
     if (allWarnings.length > 0) answer.warnings = allWarnings;
+    const owners = [view.directory, target.directory].flatMap((each) => [...each.groups(), ...each.nodes()]);
+    const privateFiles = (await inSlices(privatePathsOf(owners))).union(new Set(suspects));
+    if (privateFiles.size > 0) answer.privateFiles = [...privateFiles];
     await this.#inventory.checkServers(target);
     const shown = this.#liveUpdates ? withLiveUpdates(answer) : answer;
     const plan = { target, proposal, answer: await this.#site.complete(shown, target, proposal, review) };
     // Ports and certificates can change without a change to the inventory, so they are checked again.
-    this.#cached = target.savedServices.length === 0 ? plan : undefined;
+    // Which files are skipped or overridden depends on the head and on the request.
+    this.#cached =
+      target.savedServices.length + skipped.length + proposal.overridden.length === 0 ? plan : undefined;
     return plan;
   }
 
@@ -231,7 +307,8 @@ export class ClusterUseCases {
     author: Author,
   ): Promise<PlanResponse> {
     const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired, view);
-    const { target, answer } = cached ?? (await this.#plan(desired, view));
+    const overrideEdits = options.overrideEdits ?? (options.dryRun === true ? undefined : false);
+    const { target, answer } = cached ?? (await this.#plan(desired, view, overrideEdits));
     // The site's slurm.conf may have changed since the plan was made.
     if (cached !== undefined) await this.#inventory.checkServers(target);
     checkPlan(answer, options);
@@ -241,6 +318,10 @@ export class ClusterUseCases {
     if (answer.services !== undefined) await this.#frontend.sync();
     return { ...answer, applied: true, number: this.#inventory.changeNumber };
   }
+}
+
+function unreadOf(wanted: WantedFiles | undefined): readonly ValidationError[] {
+  return wanted !== undefined && "entries" in wanted ? (wanted.unread ?? []) : [];
 }
 
 /** Reports the errors of the site's files together with those of the inventory. */

@@ -20,6 +20,8 @@ export type Described = {
 export type ReadDescription = {
   description: Description;
   warnings?: readonly string[];
+  /** The paths of the nodes' files that may be secrets without a mark. */
+  suspects?: readonly string[];
   check: (faults: readonly ValidationError[]) => Promise<void>;
 };
 

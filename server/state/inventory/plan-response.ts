@@ -146,26 +146,12 @@ export function isEmptyPlan({ groups, nodes, services, siteFiles }: PlanResponse
 /** @throws AppError("conflict") if the plan differs from the reviewed one, or would remove or reassign nodes that are up */
 export function checkPlan(
   answer: PlanResponse,
-  {
-    plan,
-    force,
-    dryRun,
-    overrideEdits,
-  }: { plan?: string; overrideEdits?: boolean; force?: boolean; dryRun?: boolean },
+  { plan, force, dryRun }: { plan?: string; force?: boolean; dryRun?: boolean },
 ): void {
   if (plan !== undefined && plan !== answer.hash) {
     throw new AppError("conflict", `the inventory or the file has changed since plan ${plan} was created`, {
       hint: "create a new plan, review it and apply that one",
     });
-  }
-  if (answer.overriddenEdits !== undefined && overrideEdits !== true && dryRun !== true) {
-    throw new AppError(
-      "conflict",
-      `this change would override the head's own ${answer.overriddenEdits.join(", ")}`,
-      {
-        hint: "copy those edits to the site's directory, or confirm that they are overridden",
-      },
-    );
   }
   if (force === true || dryRun === true) return;
   const refuse = (what: string, names: readonly string[] = []): void => {

@@ -50,6 +50,13 @@ export const planRequestSchema = z.strictObject({
     .describe(
       "All templates, Slurm files and image definitions of the site. If absent, the stored ones are kept.",
     ),
+  unreadFiles: z
+    .array(z.strictObject({ source: text, message: text }))
+    .max(limits.sourceFiles)
+    .exactOptional()
+    .describe(
+      "The paths that `siteFiles` lacks because they are unusable, with the reasons. Each is an error if the cluster needs it, and otherwise a warning.",
+    ),
 });
 export type PlanRequest = z.output<typeof planRequestSchema>;
 
@@ -57,11 +64,11 @@ const confirmed = {
   plan: optionalText.describe("The hash of a plan. The request is rejected if that plan is out of date."),
   force: flag.describe("Also remove nodes that are up, or give their machines to other nodes."),
   overrideEdits: flag.describe(
-    "Let the site's files take precedence over files that were edited on the head.",
+    "Let the site's files take precedence over files that were edited on the head. Otherwise those stay in use. In a dry run, the default is true.",
   ),
 };
 
-export const applySchema = planRequestSchema.extend(confirmed);
+export const applySchema = planRequestSchema.extend({ ...confirmed, dryRun });
 
 export const rollbackSchema = z.strictObject({
   to: z

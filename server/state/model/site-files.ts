@@ -44,6 +44,11 @@ export function itemOf(path: string): string {
   return kindOf(path) === "image" ? path.split("/", 2).join("/") : path;
 }
 
+/** Returns true if `path` is `whole` or is below it. */
+export function isPartOf(whole: string, path: string): boolean {
+  return `${path}/`.startsWith(`${whole}/`);
+}
+
 /** Returns true for the files of Slurm that are installed with their own permissions. */
 export function keepsMode(path: string): boolean {
   return kindOf(path) === "slurm" && path !== "slurm.conf" && path !== "slurmdbd.conf";

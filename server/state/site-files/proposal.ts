@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
+import type { ValidationError } from "../../base/lib/errors.ts";
 import {
+  isPartOf,
   itemOf,
   keepsMode,
   type SiteEntry,
@@ -11,7 +13,7 @@ import { digestOf, itemsOf, outranks, type OwnItem } from "./own-files.ts";
 
 /** The files of a directory, or for a rollback the former value of each path that has changed since. */
 export type WantedFiles =
-  | { entries: readonly SiteEntry[]; merge: boolean }
+  | { entries: readonly SiteEntry[]; merge: boolean; unread?: readonly ValidationError[] }
   | { former: ReadonlyMap<string, StoredEntry | undefined> };
 
 export type EntryChange = { path: string; before: SiteEntry | undefined; after: SiteEntry | undefined };
@@ -24,19 +26,22 @@ export type Proposal = {
   /** Compares what is in effect before and after, which may be a file of the head. */
   changes: EntryChange[];
   /** The head's local files that are in use, differ from the site's, and would be overridden. */
-  overridden: OwnItem[];
+  overridden: (OwnItem & { item: string })[];
   warnings: string[];
 };
 
-/** Decides what to store, and which of the head's local files that overrides. */
+/** Decides what to store, and which of the head's local files that overrides. The `skipped` items and directories stay as they are. */
 export function proposeFiles(
   stored: SiteFiles,
   wanted: WantedFiles | undefined,
   ownItem: (item: string) => OwnItem | undefined,
+  skipped: readonly string[] = [],
 ): Proposal {
   const proposal: Proposal = { files: stored, requested: [], changes: [], overridden: [], warnings: [] };
   if (wanted === undefined) return proposal;
-  const edits = editsOf(stored, wanted);
+  const edits = new Map(
+    [...editsOf(stored, wanted)].filter(([path]) => !skipped.some((each) => isPartOf(each, path))),
+  );
   const present = itemsOf(stored.values());
   const next = itemsOf(new Map([...stored, ...edits]).values().filter((entry) => entry !== undefined));
   const privateEntries = [...stored.values()].filter((entry) => entry.private === true);
@@ -56,7 +61,7 @@ export function proposeFiles(
     const [usesOwn, willUseOwn] = [before, after].map((entries) =>
       own && outranks(own, entries) ? own : undefined,
     );
-    if (usesOwn && !willUseOwn && overrides?.isEdit === true) proposal.overridden.push(usesOwn);
+    if (usesOwn && !willUseOwn && overrides?.isEdit === true) proposal.overridden.push({ ...usesOwn, item });
     if (willUseOwn)
       proposal.warnings.push(`the head's own ${willUseOwn.place} will be used; delete it if it is obsolete`);
     else if (own?.digest === digestOf(before) && own.digest !== digestOf(after))

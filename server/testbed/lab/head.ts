@@ -32,7 +32,7 @@ export type LabHead = {
   events: (range: string | undefined, limit: number) => Promise<{ events: readonly EventResponse[] }>;
   addNodes: (request: { range: string; macs: readonly string[]; ip?: string }) => Promise<ChangeResponse>;
   /** Makes the inventory that of a cluster file. */
-  apply: (request: PlanRequest) => Promise<unknown>;
+  apply: (request: PlanRequest) => Promise<{ warnings?: readonly string[] }>;
   enableSlurm: (request: EnableSlurmRequest) => Promise<Pick<SlurmChangeResponse, "images">>;
 };
 

@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { readKnownSecrets } from "../../../server/admin/bug-report/known-secrets.ts";
 import type { Directory } from "../../../server/state/model/directory.ts";
 import { formatError } from "../../../server/base/lib/errors.ts";
+import { checkDefinitions } from "../../../server/cli/commands/lab/site-images.ts";
 import { readSite } from "../../../server/cli/site-directory.ts";
 import { loadConfig } from "../../../server/state/config/load.ts";
 import { limits } from "../../../server/base/lib/limits.ts";
@@ -98,14 +99,15 @@ test("each fault is reported with its file and line, and nothing changes", async
     "apply",
     writeSiteFiles(site, {
       "templates/motd.hbs": "\n{{variables.nmae}}\n",
-      "templates/unused.hbs": "\n\n{{#if}\n",
+      "cluster.yaml": `${siteVersion(1)["cluster.yaml"]}  n2: {settings: {slurm: {enabled: true}, files: {/a: {template: a}}}}\n`,
+      "templates/a.hbs": "\n\n{{#if}\n",
       "slurm.conf": "# comment\nSlurmUser=slurm\n",
       "images.d/work/image.yaml": "from: debian-13\npackges: []\n",
     }),
   );
   for (const fault of [
     /motd\.hbs:2: .*nmae/,
-    /unused\.hbs:3: /,
+    /a\.hbs:3: /,
     /slurm\.conf:2: SlurmUser/,
     / images\.d\/work\/image\.yaml:2 packges/,
   ])
@@ -138,8 +140,46 @@ test("each fault is reported with its file and line, and nothing changes", async
   assert.equal(await inEffect(), "Lab 1, 1-0");
 });
 
-test("only a whole directory removes stored files, after a question", async (t) => {
-  const { site, run, refusal, inEffect } = scene(t);
+test("an unusable file that the cluster does not need is named, and is neither stored nor quoted", async (t) => {
+  const { site, run, withCore } = scene(t);
+  writeSiteFiles(site, {
+    "templates/draft.hbs": "{{#hunter2}}{{/a}}",
+    "slurm.conf": "SlurmctldHost=ctl\n",
+    "cgroup.conf": "",
+  });
+  symlinkSync("../../provision.yaml", join(site, "templates/out.hbs"));
+  for (const { status, stdout, stderr } of [await run("site", "check", site), await run("apply", site)]) {
+    assert.equal(status, 0);
+    for (const place of ["draft.hbs:1", "slurm.conf:1", "out.hbs"])
+      assert.match(stdout + stderr, new RegExp(`${place}: .*not applied`));
+    assert.doesNotMatch(stdout + stderr, /hunter2/);
+  }
+  assert.deepEqual(await withCore(({ directory }) => [...directory.siteFiles().keys()]), [
+    "images.d/work/image.yaml",
+    "images.d/work/rootfs/etc/version",
+    "templates/motd.hbs",
+  ]);
+});
+
+test("a broken file is refused in a base image, in a checkout that the head reads, and in place of an edit", async (t) => {
+  const { site, directory, config, refusal } = scene(t);
+  appendFileSync(config, `templates: ${site}/templates\n`);
+  writeSiteFiles(site, {
+    "templates/motd.hbs": "<<<<<<< a\n=======\n>>>>>>> b\n",
+    "images.d/work/image.yaml": "from: base\n",
+    "images.d/base/driver.run": "version https://git-lfs.github.com/spec/v1\n",
+  });
+  assert.match(await refusal("apply", site), /merge conflict.*LFS pointer/s);
+  const ofLab = await readSite(site);
+  assert.throws(() => checkDefinitions(ofLab, ["work"]), /the site has 1 error/);
+  checkDefinitions(ofLab, ["debian-13"]);
+  writeSiteFiles(directory, siteVersion(1));
+  writeSiteFiles(site, { ...siteVersion(1), "images.d/work/image.yaml": "from: debian-13\npackges: []\n" });
+  assert.match(await refusal("apply", site, "--override-edits"), /packges/);
+});
+
+test("only a whole directory removes stored files, and asks if Slurm uses one", async (t) => {
+  const { site, run, refusal, inEffect, withCore } = scene(t);
   await run("apply", site);
   rmSync(join(site, "slurm.conf"));
   appendFileSync(join(site, "cluster.yaml"), "  n2: {}\n");
@@ -148,7 +188,8 @@ test("only a whole directory removes stored files, after a question", async (t) 
     /give its directory to include templates/,
   );
   await run("apply", writeSiteFiles(site, { "templates/motd.hbs": "merged" }), "--merge");
-  assert.match(await refusal("apply", site), /--yes.*removes 1 site file/);
+  await withCore(({ slurm }) => slurm.save({ allNodes: false, mungeKey: btoa("k".repeat(32)) }));
+  assert.match(await refusal("apply", site), /--yes.*removes 1 file that Slurm uses/);
   assert.equal(await inEffect(), "merged, 1-0");
   await run("apply", site, "--yes");
   assert.equal(await inEffect(), "merged, undefined");
@@ -169,7 +210,12 @@ test("an edit on the head takes effect, and is overridden only on request", asyn
   writeSiteFiles(directory, siteVersion(7));
   assert.equal(await inEffect(), "Lab 2, 7-0");
   assert.match(await build(), /would build/);
-  assert.match(await refusal("apply", site, "--yes"), /--override-edits.*images\.d\/work, .*slurm\.conf/);
+  assert.match(
+    (await run("apply", site, "--yes")).stderr,
+    /images\.d\/work, .*slurm\.conf, add --override-edits/,
+  );
+  assert.equal((await json("rollback", "1", "--yes", "--dry-run")).keptEdits.length, 2);
+  assert.equal(await inEffect(), "Lab 2, 7-0");
   const { hash } = await json("plan", site);
   writeSiteFiles(directory, siteVersion(8));
   assert.match(await refusal("apply", site, "--override-edits", "--plan", hash), /has changed since plan/);

@@ -53,7 +53,6 @@ test("one run finds a broken template and image definition, and lists slurm.conf
   };
   const { places, causes, gaps } = await check(t, files, example);
   assert.deepEqual(places, [
-    "images.d/other/image.yaml:3",
     "images.d/site/image.yaml:2",
     "slurm.conf:2",
     "templates/firewall.hbs:3",

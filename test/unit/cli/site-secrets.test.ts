@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { readSite } from "../../../server/cli/site-directory.ts";
 import { readCluster } from "../../../server/state/inventory/file/read-cluster.ts";
 import { offlineHead } from "../../support/offline-head.ts";
+import { writeSiteFiles } from "../../support/site-checkout.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 const password = "Plum-4471";
@@ -49,11 +50,6 @@ test("a copy of a secret or a well-known secret needs an explicit mark", async (
   const marked = "/etc/db.conf: {secret: true}";
   for (const [name, text, message] of [
     ["notes", `${password}\n`, /has the content of the secret \/etc\/db.conf/],
-    ...["db.conf.2026", "db copy.conf", "db (2).conf", "old-db.conf"].map((copy) => [
-      copy,
-      "old",
-      /may be a copy/,
-    ]),
     ["host.kt", "\u0005\u0002\0\0\0G", /holds Kerberos keys/],
     ["munge.key", "k", /holds a key of MUNGE/],
     ["sssd.conf", "[domain/a]\nldap_default_authtok = x", /holds a password/],
@@ -62,25 +58,60 @@ test("a copy of a secret or a well-known secret needs an explicit mark", async (
     assert.match((await read(t, withFiles(marked), files)).errors, message);
     assert.equal((await read(t, withFiles(`${marked}, "/etc/${name}": {secret: false}`), files)).errors, "");
   }
+  for (const copy of ["db.conf.2026", "db copy.conf", "db (2).conf", "old-db.conf"]) {
+    const { errors, warnings } = await read(t, withFiles(marked), {
+      "etc/db.conf": password,
+      [`etc/${copy}`]: "old",
+    });
+    assert.equal(errors, "");
+    assert.match(String(warnings), /may be a copy/);
+  }
   const unrelated = {
     "etc/db.conf": password,
     "etc/db.conf.pub": "a",
     "etc/db.crt": "b",
     "etc/mariadb.conf": "c",
   };
-  assert.equal((await read(t, withFiles(marked), unrelated)).errors, "");
+  const { errors, warnings } = await read(t, withFiles(marked), unrelated);
+  assert.deepEqual([errors, warnings], ["", []]);
 });
 
 test("a file counts as private only in comparison with the others", async (t) => {
   const files = { "etc/a": "a", "etc/b": "b", "etc/own/c": "c" };
-  const errors = async (modes, umask?) => (await read(t, withFiles(), files, modes, umask)).errors;
-  for (const umask of [0o002, 0o027, 0o077]) assert.equal(await errors({}, umask), "");
-  assert.match(await errors({ "etc/own/c": 0o640 }), /^etc\/own\/c has stricter permissions.*$/);
-  assert.match(await errors({ "etc/own": 0o700 }), /^etc\/own\/c has stricter permissions.*$/);
+  const warnings = async (modes, umask?) =>
+    (await read(t, withFiles(), files, modes, umask)).warnings.join("\n");
+  for (const umask of [0o002, 0o027, 0o077]) assert.equal(await warnings({}, umask), "");
+  assert.match(await warnings({ "etc/own/c": 0o640 }), /^etc\/own\/c has stricter permissions.*$/);
+  assert.match(await warnings({ "etc/own": 0o700 }), /^etc\/own\/c has stricter permissions.*$/);
   assert.match(
-    await errors({ "etc/a": 0o600, "cluster.yaml": 0o600 }),
+    await warnings({ "etc/a": 0o600, "cluster.yaml": 0o600 }),
     /^etc\/a has stricter permissions.*$/,
   );
+});
+
+test("a mode stands in for the mark only if no node gets a public one", async (t) => {
+  const errors = async (mode: string) => {
+    const cluster = `groups: {a: {settings: {files: {/etc: {from: etc, mode: "0600"}}}}}
+nodes: {n1: {groups: [a]}, n2: {groups: [a], settings: {files: {/etc/ldap: {mode: "${mode}"}}}}}`;
+    return (await read(t, cluster, { "etc/ldap": `bindpw ${password}` })).errors;
+  };
+  assert.equal(await errors("0640"), "");
+  assert.match(await errors("0644"), /holds a password/);
+});
+
+test("no diff shows a file that may be private", async (t) => {
+  const { directory, run } = offlineHead(t);
+  const site = join(directory, "site");
+  const write = (files: string) =>
+    writeSiteFiles(site, { "cluster.yaml": `version: 1\ngroups: {compute: {}}\n${withFiles(files)}` });
+  writeSiteFiles(site, { "etc/db": `user\n${password}\n` }, 0o600);
+  assert.match((await run("plan", write("/etc/db: {secret: false}"))).stdout, /Plum/);
+  assert.doesNotMatch((await run("plan", write(""))).stdout, /Plum/);
+  for (const words of [
+    ["apply", write('/etc/db: {mode: "0600"}')],
+    ["history", "1"],
+  ])
+    assert.doesNotMatch((await run(...words)).stdout, /Plum/);
 });
 
 test("a mark protects only the nodes that inherit it", async (t) => {
@@ -131,7 +162,7 @@ test("a BMC password can come from a file, and is in no error", async (t) => {
     assert.notEqual((await read(t, bmc(start + password), {})).errors, "");
 });
 
-test("apply keeps BMC secrets, and asks before it loses or publishes another secret", async (t) => {
+test("apply keeps BMC secrets, and refuses to lose or publish another secret", async (t) => {
   const head = offlineHead(t);
   const file = (files = "") =>
     head.write(
@@ -145,14 +176,17 @@ test("apply keeps BMC secrets, and asks before it loses or publishes another sec
   await head.run("apply", file(`/k: {content: ${password}, secret: true}`), "--yes");
   assert.match(await stored(), /Fig-key.*n2.*Pear-1/s);
 
-  assert.match(await head.failure("apply", file()), /removes the secret \/k/);
-  assert.match(await head.failure("apply", file("/k: {owner: adm}"), "--merge"), /publishes the secret \/k/);
+  assert.match(await head.failure("apply", file()), /would remove secrets: \/k/);
+  assert.match(
+    await head.failure("apply", file("/k: {owner: adm}"), "--merge"),
+    /would publish secrets: \/k/,
+  );
   const { stdout, stderr } = await head.run("plan", file(`/moved: {content: ${password}}`));
   assert.match(stderr, /\/moved of n2 would no longer be secret/);
   assert.ok(!stdout.includes(password), stdout);
-  assert.match(await head.failure("rollback", "2"), /removes 2 secrets/);
+  assert.match((await head.run("rollback", "2", "--dry-run")).stderr, /\/k of n/);
   await head.run("set-node", "n2", "--setting", `bmc.password=@${head.write("pw", "Pear-2")}`);
-  assert.match(await head.failure("rollback", "4"), /replaces the secret bmc.password/);
+  assert.match((await head.run("rollback", "4", "--dry-run")).stderr, /bmc.password of n2/);
   assert.ok((await stored()).includes(password));
 
   await head.run("set-node", "n2", "--unset", "bmc.password");

@@ -211,7 +211,12 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     options: [{ name: "force", label: "Also remove nodes that are up, or exchange their machines" }],
     run: async (values, { useCases, author, dryRun, hash }) => {
       if (!/^\d{1,9}$/.test(values("to"))) throw new AppError("invalid", "expected the number of a change");
-      const request = { to: Number(values("to")), force: values("force") !== "", dryRun };
+      const request = {
+        to: Number(values("to")),
+        force: values("force") !== "",
+        dryRun,
+        overrideEdits: false,
+      };
       const plan = await useCases.cluster.rollback(
         { ...request, ...(hash === undefined ? {} : { plan: hash }) },
         author,

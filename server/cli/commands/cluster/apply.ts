@@ -1,7 +1,4 @@
 import type { Command } from "commander";
-import type { PlanResponse } from "../../../state/model/responses/changes.ts";
-import { itemOf, type SiteEntry } from "../../../state/model/site-files.ts";
-import type { HeadClient } from "../../client.ts";
 import { carryOut, type CarryOutFlags } from "./carry-out.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
@@ -14,7 +11,7 @@ const text: CommandText = {
 
 The file describes the whole inventory, so nodes, groups and services that are not in it are removed. Removal needs confirmation or --yes, and removing nodes that are up or secrets that the file omits also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
 
-With a directory, the same change stores its templates, Slurm's files and image definitions, and removes the stored ones that it lacks. A single file leaves them as they are. The head's local files are never written; if one of them has an edit that would no longer be used, the command asks.
+With a directory, the same change stores its templates, Slurm's files and image definitions, and removes the stored ones that it lacks. A single file leaves them as they are. The head's local files are never written; if one of them has been edited, the command asks. With --yes or without a terminal, the edit stays in use unless you add --override-edits.
 
 With --merge, the file may describe a part of the inventory. Its nodes and groups are added or updated, and a field that it omits keeps its value.
 
@@ -49,52 +46,15 @@ export function addApply(program: Command, context: CliContext): void {
       "also remove omitted secrets and nodes that are up, or give their machines to other nodes",
     );
   act<CarryOutFlags & { merge?: boolean }>(command, text, "changes", context, async (run, file = "") => {
-    let request = {
+    const request = {
       ...(await readSite(file, (message) => run.log().warn({}, message))),
       ...(run.options.merge === true && { merge: true }),
     };
     await carryOut(
       run,
-      async (head) => {
-        const plan = (): Promise<PlanResponse> =>
-          sendSite(request, (site) => head.call("POST /api/v1/cluster/plan", site));
-        const whole = await plan();
-        const { yes, overrideEdits, plan: hash } = run.options;
-        if (yes !== true || overrideEdits === true || hash !== undefined) return whole;
-        const { siteFiles = [] } = request;
-        const kept = await itemsKeptOnHead(head, siteFiles, whole);
-        if (kept.size === 0) return whole;
-        for (const [item, place] of kept)
-          run
-            .log()
-            .warn(
-              {},
-              `${item} is not applied, because the head's own ${place} differs; to apply it, add --override-edits`,
-            );
-        request = { ...request, siteFiles: siteFiles.filter(({ path }) => !kept.has(itemOf(path))) };
-        return plan();
-      },
+      (head) => sendSite(request, (site) => head.call("POST /api/v1/cluster/plan", site)),
       (head, confirmed) =>
         sendSite(request, (site) => head.call("POST /api/v1/cluster/apply", { ...site, ...confirmed })),
     );
   });
-}
-
-/** Returns the overridden items that were never applied, with their places. Such a site maintains them on the head, and its scripts must not fail. */
-async function itemsKeptOnHead(
-  head: HeadClient,
-  entries: readonly SiteEntry[],
-  { overriddenEdits = [] }: PlanResponse,
-): Promise<Map<string, string>> {
-  const kept = new Map<string, string>();
-  if (overriddenEdits.length === 0) return kept;
-  const { files } = await head.call("GET /api/v1/cluster/files");
-  const longestFirst = entries
-    .map(({ path }) => itemOf(path))
-    .sort((one, other) => other.length - one.length);
-  for (const place of overriddenEdits) {
-    const item = longestFirst.find((each) => place.endsWith(`/${each.replace(/^templates\//, "")}`));
-    if (item !== undefined && !files.some(({ path }) => itemOf(path) === item)) kept.set(item, place);
-  }
-  return kept;
 }

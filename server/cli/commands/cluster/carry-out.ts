@@ -14,12 +14,16 @@ export async function carryOut(
   plan: (head: HeadClient) => Promise<PlanResponse>,
   apply: (
     head: HeadClient,
-    confirmed: { plan: string; force: boolean | undefined; overrideEdits?: boolean },
+    confirmed: { plan?: string; force?: boolean | undefined; overrideEdits?: boolean; dryRun?: boolean },
   ) => Promise<PlanResponse>,
 ): Promise<void> {
-  const { json = false, dryRun = false, force } = run.options;
+  const { json = false, dryRun = false, force, yes = false, overrideEdits = false } = run.options;
   await run.head(async (head) => {
-    const planned = await withFlagWording(plan(head));
+    let planned = await withFlagWording(plan(head));
+    // A script must neither fail because of a repair that was made on the head, nor undo it.
+    const isScript = yes || (!dryRun && !canAsk(run));
+    if (overrideEdits ? planned.keptEdits !== undefined : planned.overriddenEdits !== undefined && isScript)
+      planned = await withFlagWording(apply(head, { dryRun: true, overrideEdits }));
     if (!json) reportPlan(run, planned);
     if (dryRun) {
       if (json) run.json(planned);
@@ -31,8 +35,7 @@ export async function carryOut(
     }
     await confirm(run, planned);
     const { overriddenEdits } = planned;
-    // Scripts routinely pass --yes, which must not undo a repair that was made on the head.
-    if (overriddenEdits !== undefined && run.options.overrideEdits !== true)
+    if (overriddenEdits !== undefined && !overrideEdits)
       await askOrRequire(
         run,
         "--override-edits",
@@ -46,6 +49,8 @@ export async function carryOut(
         ...(overriddenEdits && { overrideEdits: true }),
       }),
     );
+    if (done.keptEdits !== undefined)
+      run.log().warn({}, `to override the head's own ${done.keptEdits.join(", ")}, add --override-edits`);
     if (json) return run.json(done);
     for (const warning of new Set(done.warnings).difference(new Set(planned.warnings)))
       run.log().warn({}, warning);
@@ -77,12 +82,17 @@ async function confirm(
   const removed = [
     ...removedText([...nodes, ...groups], "node or group", "nodes or groups"),
     ...removedText(services, "service", "services"),
-    ...removedText(siteFiles, "site file", "site files"),
+    ...removedText(
+      siteFiles.filter(({ inUse }) => inUse),
+      "file that Slurm uses",
+      "files that Slurm uses",
+    ),
   ];
   const verbs = { removed: "removes", replaced: "replaces", published: "publishes" };
   const effects = [
     ...(removed.length === 0 ? [] : [`removes ${removed.join(" and ")}`]),
-    ...[...Map.groupBy(secrets, ({ change }) => change)].map(
+    // A script gets only the warnings, because the head refuses to drop or publish a secret by omission.
+    ...[...Map.groupBy(canAsk(run) ? secrets : [], ({ change }) => change)].map(
       ([change, some]) =>
         `${verbs[change]} ${some.length === 1 ? `the secret ${some[0]?.path}` : `${some.length} secrets`}`,
     ),
@@ -94,9 +104,13 @@ async function confirm(
   await askOrRequire(run, "--yes", `this change ${effects.join(", and ")}`);
 }
 
-async function askOrRequire(run: Run, flag: string, what: string): Promise<void> {
+function canAsk(run: Run): boolean {
   // After `apply -` has read the file from the terminal, no answer can be read from it.
-  if (run.terminal.interactive && run.options.json !== true && !process.stdin.readableEnded) {
+  return run.terminal.interactive && run.options.json !== true && !process.stdin.readableEnded;
+}
+
+async function askOrRequire(run: Run, flag: string, what: string): Promise<void> {
+  if (canAsk(run)) {
     if (await ask(`Warning: ${what}. Continue? [y/N] `, run.context.interrupt())) return;
     throw usageError("", "cancelled; nothing was changed");
   }

@@ -17,7 +17,7 @@ const signs: Readonly<Record<PlannedChange["change"], { sign: string; style: Sty
 /** Prints a plan. Nodes whose values are equal or count up are printed once, as a range. */
 export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
   const { groups, nodes, services = [], siteFiles = [], reboots } = answer;
-  const printer: Printer = { terminal, diffs: new FileDiffs(), printed: new Map() };
+  const printer: Printer = { terminal, diffs: new FileDiffs(answer.privateFiles), printed: new Map() };
   for (const group of groups) printChange(printer, `group ${group.name}`, [group]);
   for (const alike of foldChanges(nodes)) printChange(printer, namesOf(alike), alike);
   for (const service of services) printChange(printer, `service ${service.name}`, [service]);

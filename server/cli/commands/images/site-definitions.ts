@@ -31,9 +31,8 @@ async function appliedEntries(run: Run): Promise<SiteEntry[]> {
     const hidden = new Set(outranked.filter((path) => path.endsWith("/image.yaml")));
     return files.filter(({ path }) => kindOf(path) === "image" && !hidden.has(path));
   } catch (error) {
-    // A dry run needs no privileges, and a definition on the command line needs no working head.
-    if (!(error instanceof AppError) || (error.code !== "forbidden" && !("definition" in run.options)))
-      throw error;
+    // A build needs no working head, and a dry run needs no privileges.
+    if (!(error instanceof AppError)) throw error;
     run.terminal.err(`provision: warning: the applied image definitions are ignored: ${error.message}`);
     return [];
   }

@@ -190,7 +190,7 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
   const { planClusterLab } = await import("./lab-cluster.ts");
   const { availableMiB } = await import("../../../testbed/lab/checks.ts");
   const site = await readSite(file);
-  site.siteFiles ??= await templatesBeside(site.file);
+  if (site.siteFiles === undefined) Object.assign(site, await templatesBeside(site.file));
   const { nodes, architecture, firmware, memory, cpus, tpm } = options;
   const plan = planClusterLab(site.text, site.file, {
     ...(nodes === undefined ? {} : { nodes }),
@@ -205,19 +205,26 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
   const { unreachableInSite } = await import("../../../testbed/isolation/unreachable.ts");
   const unreachable = unreachableInSite(plan.description, { kind: "lab", addresses: plan.addresses });
   for (const note of [...plan.notes, ...unreachable]) terminal.err(note);
+  const apply: NonNullable<Wanted["describeNodes"]> = async (head) => {
+    for (const warning of (await head.apply(site)).warnings ?? []) run.log().warn({}, warning);
+  };
   const lab: Wanted = {
     machines: plan.machines,
     addresses: plan.addresses,
-    describeNodes: async (head) => void (await head.apply(site)),
+    describeNodes: apply,
   };
   if (!isSiteDirectory(file)) return lab;
   const { enableSlurm } = await import("../../../testbed/lab/site.ts");
-  const { buildSiteImages } = await import("./site-images.ts");
+  const { buildSiteImages, checkDefinitions } = await import("./site-images.ts");
   const { createLabStore } = await import("../../../nodes/image/lab-store.ts");
   const store = resolve(options.imageStore ?? storeOf(run));
   // The lab's head needs its default image, even if no node boots it.
   const wanted = plan.images.flatMap(({ reference, architecture: each }) =>
     [options.image, reference ?? options.image].map((name) => ({ reference: name, architecture: each })),
+  );
+  checkDefinitions(
+    site,
+    wanted.map(({ reference }) => reference),
   );
   const images = { wanted, siteDirectory: resolve(file, "images.d"), store };
   return {
@@ -227,7 +234,7 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
       await buildSiteImages(run, images);
     },
     describeNodes: async (head) => {
-      await head.apply(site);
+      await apply(head);
       if (plan.slurmNodes.length > 0) await enableSlurm(head, plan.slurmNodes);
     },
   };

@@ -1,3 +1,7 @@
+import { affectedItems, neededImages } from "../../../admin/site-plan/needed-items.ts";
+import { siteError } from "../../../admin/site-plan/site-planner.ts";
+import type { PlanRequest } from "../../../state/model/requests.ts";
+import { siteFilesOf } from "../../../state/model/site-files.ts";
 import { existsSync, realpathSync } from "node:fs";
 import { AppError, orUndefined } from "../../../base/lib/errors.ts";
 import { buildRequested, findRequested } from "../../../nodes/image/build-recipe.ts";
@@ -52,4 +56,16 @@ function isStoreOfHead(run: Run, store: string): boolean {
   if (!existsSync(run.configFile())) return false;
   const { imageStore } = run.config();
   return orUndefined(() => realpathSync(imageStore)) === realpathSync(store);
+}
+
+/** The lab builds from the checkout before a head has checked it. @throws AppError if one of these images has an unusable file */
+export function checkDefinitions(
+  { siteFiles = [], unreadFiles = [] }: PlanRequest,
+  references: readonly string[],
+): void {
+  const needed = neededImages(references, siteFilesOf(siteFiles));
+  const faults = unreadFiles
+    .map((fault) => ({ ...fault, path: [] }))
+    .filter((fault) => affectedItems(fault, needed).length > 0);
+  if (faults.length > 0) throw siteError(faults);
 }

@@ -3,10 +3,11 @@ import { exceedsLimit, limits } from "../../../base/lib/limits.ts";
 import type { Description } from "../../model/description.ts";
 import { bmcSecrets } from "../../model/settings/hidden.ts";
 import { contentOf, type FileContent } from "../../model/settings/file-content.ts";
+import { isPublicMode } from "../../model/settings/secret-files.ts";
 import { octal } from "../../model/settings/field-types.ts";
 import type { SourceFile } from "../../model/source-file.ts";
 import { below, type Report } from "../validate/report.ts";
-import { contentFault, contentUnavailable, contentWarning } from "./source-content.ts";
+import { contentFault, contentUnavailable, contentWarning, encryptionOf } from "./source-content.ts";
 import { reportUnmarkedSecrets, type UnmarkedFile } from "./unmarked-secrets.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -19,6 +20,7 @@ type Entry = { fields: unknown; source?: SourceFile; hasOwnMode?: boolean };
 
 const notSent =
   "the file was not sent with the cluster file; only provision plan, apply and lab up read references";
+const encryptedName = /\b(?:gpg|pgp|asc|age|enc|encrypted|sops|vault)\b[^/]*$/;
 const contentFields = ["template", "content", "link"];
 /** The fields that have no meaning for a link. */
 const linkless = ["mode", "owner", "secret"];
@@ -61,10 +63,14 @@ export class FileReferences {
   readonly #sources: ReadonlyMap<string, readonly SourceFile[]>;
   readonly #unmarked: UnmarkedFile[] = [];
   readonly #secretNames = new Set<string>();
+  /** The `from` fields of the files that any level marks as secret. */
+  readonly #secretSources: ReadonlySet<string>;
   #files = 0;
   #bytes = 0;
 
-  constructor(sources: readonly SourceFile[]) {
+  constructor(sources: readonly SourceFile[], document: unknown) {
+    const references = sources.length === 0 ? [] : fileReferences(document);
+    this.#secretSources = new Set(references.filter(({ isSecret }) => isSecret).map(({ from }) => from));
     this.#sources = Map.groupBy(sources, ({ from }) => from);
   }
 
@@ -73,9 +79,11 @@ export class FileReferences {
     return this.#withFiles(this.#withBmcSecrets(settings, report), report);
   }
 
-  /** Reports the resolved files that may be secrets and are not marked. Call it when the whole cluster file has been read. */
-  checkSecrets(description: Description): void {
-    reportUnmarkedSecrets(this.#unmarked, this.#secretNames, description);
+  /** Reports the resolved files that may be secrets and are not marked, and returns their paths. Call it when the whole cluster file has been read. */
+  checkSecrets(description: Description): string[] {
+    return reportUnmarkedSecrets(this.#unmarked, this.#secretNames, description, (message) =>
+      this.warnings.add(message),
+    );
   }
 
   #withBmcSecrets(settings: unknown, report: Report): unknown {
@@ -138,9 +146,19 @@ export class FileReferences {
     if (source === undefined) return fields;
     const given = fieldsOf(fields);
     if (source.link !== undefined) return { ...without(given, linkless), link: source.link };
-    const content = usableContent(source, given["secret"] === false, report);
+    const program =
+      given["secret"] === false ? undefined : encryptionOf(Buffer.from(source.base64 ?? "", "base64"));
+    const isSecret = given["secret"] === true || this.#secretSources.has(source.from);
+    // A node may decrypt the file itself. But git-crypt works only in Git, and ciphertext must not replace a secret in plain text.
+    const isLocked =
+      program === "git-crypt" || (program !== undefined && isSecret && !encryptedName.test(path));
+    const content = usableContent(source, !isLocked, report);
     if (content === undefined) return { ...given, content: noContent };
     const name = joined(source.from, source.path);
+    if (program !== undefined && !encryptedName.test(path))
+      this.warnings.add(
+        `${name} is still encrypted by ${program}; decrypt it, or set secret to false to confirm that`,
+      );
     const warning = contentWarning(name, path, content);
     if (warning !== undefined) this.warnings.add(`${name}: ${warning}`);
     if (given["secret"] === true) this.#secretNames.add(normalize(name));
@@ -149,6 +167,7 @@ export class FileReferences {
         name: normalize(name),
         path,
         content,
+        mode: octal.safeParse(given["mode"]).data,
         isPrivate: source.private === true,
         report,
       });
@@ -204,7 +223,7 @@ function usableContent(source: SourceFile, mayBeEncrypted: boolean, report: Repo
 
 /** Adds a file's own fields to those of its directory. A secret does not take over a mode that lets all users read it. */
 function combined(directory: Fields, own: Fields): Fields {
-  const isPublic = /[4-7]$/.test(octal.safeParse(directory["mode"]).data ?? "");
+  const isPublic = isPublicMode(octal.safeParse(directory["mode"]).data ?? "");
   return { ...(own["secret"] === true && isPublic ? without(directory, ["mode"]) : directory), ...own };
 }
 

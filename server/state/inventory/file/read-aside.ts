@@ -22,6 +22,7 @@ type Summary = Pick<Description, "groups" | "services"> & {
   faults: readonly ValidationError[];
   ownFaults: number;
   warnings: readonly string[];
+  suspects: readonly string[];
 };
 
 /** The thread sends one summary, and then the nodes in batches. */
@@ -46,10 +47,12 @@ export async function readClusterAside(
     faults,
     ownFaults,
     warnings,
+    suspects,
   } = await readInThread({ text, file, sources, found: [] });
   return {
     description: { groups, nodes, ...(services.length === 0 ? {} : { services }) },
     warnings,
+    suspects,
     check: async (found) => {
       const placed =
         found.length === 0

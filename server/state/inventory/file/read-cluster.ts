@@ -39,6 +39,8 @@ export type ReadCluster = {
   faults: readonly ValidationError[];
   /** Messages about text that is valid, but may not mean what its author intended. */
   warnings: readonly string[];
+  /** The paths of the nodes' files that may be secrets without a mark. */
+  suspects: readonly string[];
   /** Adds the position in the text to an error of a node or group. */
   placed: (error: ValidationError) => ValidationError;
 };
@@ -49,7 +51,7 @@ export function readCluster(text: string, file: string, sources: readonly Source
   const faults: ValidationError[] = [...yaml.faults];
   const add: Report = (path, message, reason) =>
     void faults.push({ ...placedAt(yaml, file, path, message), ...(reason && { reason }) });
-  const references = new FileReferences(sources);
+  const references = new FileReferences(sources, yaml.value);
   const resolved = (entry: unknown, report: Report): unknown => {
     const { settings } = Object(entry) as { settings?: unknown };
     const withFiles = references.resolve(settings, below(report, ["settings"]));
@@ -92,9 +94,9 @@ export function readCluster(text: string, file: string, sources: readonly Source
     return placedAt(yaml, file, [...entry, ...path], detail);
   };
   const description = { groups, nodes, ...(services.length === 0 ? {} : { services }) };
-  references.checkSecrets(description);
+  const suspects = references.checkSecrets(description);
   const warnings = [...firstFaults(yaml.unclear).map(formatError), ...references.warnings];
-  return { description, faults, warnings: warnings.slice(0, limits.errors), placed };
+  return { description, faults, warnings: warnings.slice(0, limits.errors), suspects, placed };
 }
 
 /** Returns the errors that are reported: the first ones in the order of the text. */

@@ -11,13 +11,14 @@ const nodesPerMessage = 1000;
 /** A thread of its own: reads one cluster file, and ends. */
 function answer({ text, file, sources, found, port }: ReadRequest): void {
   const post = (message: ReadMessage): void => port.postMessage(message, []);
-  const { description, faults, warnings, placed } = readCluster(text, file, sources);
+  const { description, faults, warnings, suspects, placed } = readCluster(text, file, sources);
   post({
     groups: description.groups,
     services: description.services ?? [],
     faults: firstFaults([...faults, ...found.map(placed)]),
     ownFaults: faults.length,
     warnings,
+    suspects,
   });
   if (found.length === 0) for (const nodes of inBatches(description.nodes, nodesPerMessage)) post({ nodes });
 }

@@ -17,6 +17,12 @@ const encryptions: Readonly<Record<string, RegExp>> = {
   OpenSSL: /^(?:Salted__|U2FsdGVkX1)/,
 };
 
+/** Returns the program that has encrypted a file. */
+export function encryptionOf(bytes: Buffer): string | undefined {
+  const text = bytes.toString("latin1");
+  return Object.entries(encryptions).find(([, pattern]) => pattern.test(text))?.[0];
+}
+
 /** Returns why a file of a checkout is not what its author wrote. The message never quotes the file. */
 export function contentFault(name: string, bytes: Buffer, mayBeEncrypted = false): ContentFault | undefined {
   const text = bytes.toString("latin1");
@@ -25,8 +31,8 @@ export function contentFault(name: string, bytes: Buffer, mayBeEncrypted = false
       message: `${name} is a Git LFS pointer and not the file itself; run git lfs pull`,
       isUnavailable: true,
     };
-  const [program] = Object.entries(encryptions).find(([, pattern]) => pattern.test(text)) ?? [];
-  if (program !== undefined && !mayBeEncrypted)
+  const program = mayBeEncrypted ? undefined : encryptionOf(bytes);
+  if (program !== undefined)
     return { message: `${name} is still encrypted by ${program}; decrypt it first`, isUnavailable: true };
   const start = text.search(/^<{7} /m);
   const rest = start === -1 || text.includes("\0") ? "" : text.slice(start);

@@ -3,7 +3,7 @@ import type { Description } from "../../model/description.ts";
 import { lineagesOf } from "../../model/lineage.ts";
 import { effectiveSettings } from "../../model/settings/effective.ts";
 import type { FileContent } from "../../model/settings/file-content.ts";
-import { secretPathsOf, secretsOf } from "../../model/settings/secret-files.ts";
+import { isPublicMode, secretPathsOf, secretsOf } from "../../model/settings/secret-files.ts";
 import { copyKeyOf, secretKindOf } from "../../model/settings/secret-kinds.ts";
 import type { Report } from "../validate/report.ts";
 
@@ -12,20 +12,26 @@ export type UnmarkedFile = {
   name: string;
   path: string;
   content: FileContent;
+  mode: string | undefined;
   isPrivate: boolean;
   report: Report;
 };
 
+/** A file is `marked` if it sets `secret` to false. Without that field, its mode decides whether it is `public` or `restricted`. */
+type Access = "secret" | "marked" | "restricted" | "public";
+
 /**
- * Reports the files that may be secrets. Git does not record that a file is private, so the default mode would publish them to all
- * users of a node. `secretNames` are the paths of the known secrets in the checkout.
+ * Reports the files that may be secrets, and returns their paths. Git does not record that a file is private, so the default mode
+ * would publish them to all users of a node. That is an error for a known secret, and a warning for a suspected one.
+ * `secretNames` are the paths of the marked secrets in the checkout.
  */
 export function reportUnmarkedSecrets(
   files: readonly UnmarkedFile[],
   secretNames: ReadonlySet<string>,
   description: Description,
-): void {
-  if (files.length === 0) return;
+  warn: (message: string) => void,
+): string[] {
+  if (files.length === 0) return [];
   const owners = [...description.groups, ...description.nodes];
   const secretPaths = secretPathsOf(owners);
   const originals = new Map(
@@ -37,41 +43,58 @@ export function reportUnmarkedSecrets(
   const byDirectory = Map.groupBy([...secretPaths, ...secretNames], (path) => dirname(path));
   const namesake = (file: string): string | undefined =>
     byDirectory.get(dirname(file))?.find((secret) => isNamedAfter(basename(file), basename(secret)));
-  const suspicionOf = ({ name, path, content, isPrivate }: UnmarkedFile): string | undefined => {
+  const evidenceOf = ({ name, path, content }: UnmarkedFile): string | undefined => {
     const kind = secretKindOf(path, content) ?? secretKindOf(name, content);
     if (kind !== undefined) return `holds ${kind}`;
     const original = originals.get(copyKeyOf(content));
     if (original !== undefined && original !== path) return `has the content of the secret ${original}`;
-    if (secretPaths.has(path) && markedCopy(path, content)) return "is secret for other nodes";
+    return secretPaths.has(path) && accessTo(path, content).has("secret")
+      ? "is secret for other nodes"
+      : undefined;
+  };
+  const suspicionOf = ({ name, path, isPrivate }: UnmarkedFile): string | undefined => {
     const other = namesake(path) ?? namesake(name);
     if (other !== undefined) return `may be a copy of the secret ${other}`;
     return isPrivate ? "has stricter permissions than the site's other files" : undefined;
   };
-  const marks = marksIn(description);
-  const markedCopy = (path: string, content: FileContent): boolean => marks(path, content).has(true);
-  for (const file of files) {
-    const suspicion = file.content === "" ? undefined : suspicionOf(file);
-    if (suspicion === undefined) continue;
-    const found = marks(file.path, file.content);
-    if (found.size === 0 || found.has(undefined))
-      file.report([], `${file.name} ${suspicion}; set secret to true, or to false if all users may read it`);
-  }
+  const accessTo = accessIn(description);
+  return files.flatMap((file) => {
+    const { name, path, content } = file;
+    const evidence = evidenceOf(file);
+    const finding = evidence ?? suspicionOf(file);
+    if (content === "" || finding === undefined) return [];
+    const onNodes = accessTo(path, content);
+    const access = onNodes.size > 0 ? onNodes : new Set([accessOf(file)]);
+    const isPublic = access.has("public");
+    if (!isPublic && !access.has("restricted")) return [];
+    const message = `${name} ${finding}; set secret to true, or to false if ${isPublic ? "all users may read it" : "plans and exports may show it"}`;
+    // No mode keeps a key out of an export.
+    const isKey = typeof content === "string" && /^-----BEGIN [A-Z ]*PRIVATE KEY-----/m.test(content);
+    if (isKey || (isPublic && evidence !== undefined)) file.report([], message);
+    else warn(message);
+    return path;
+  });
 }
 
-/** Returns a function that gives the values of `secret` with which nodes get a file, since another level may set that field. */
-function marksIn({
+function accessOf({ secret, mode = "0644" }: { secret?: boolean; mode?: string | undefined }): Access {
+  if (secret !== undefined) return secret ? "secret" : "marked";
+  return isPublicMode(mode) ? "public" : "restricted";
+}
+
+/** Returns a function that gives the kinds of access with which nodes get a file, since another level may set its fields. */
+function accessIn({
   groups,
   nodes,
-}: Description): (path: string, content: FileContent) => ReadonlySet<boolean | undefined> {
+}: Description): (path: string, content: FileContent) => ReadonlySet<Access> {
   const byName = new Map(groups.map((group) => [group.name, group]));
   const lineage = lineagesOf((name) => byName.get(name));
   const keyOf = (content: FileContent): string => (typeof content === "string" ? content : content.base64);
-  const known = new Map<string, Map<string, Set<boolean | undefined>>>();
-  const collect = (path: string): Map<string, Set<boolean | undefined>> => {
-    const byContent = new Map<string, Set<boolean | undefined>>();
+  const known = new Map<string, Map<string, Set<Access>>>();
+  const collect = (path: string): Map<string, Set<Access>> => {
+    const byContent = new Map<string, Set<Access>>();
     for (const node of nodes) {
-      const { content, secret } = effectiveSettings(node, { lineage }).files?.[path] ?? {};
-      if (content !== undefined) byContent.getOrInsert(keyOf(content), new Set()).add(secret);
+      const { content, ...fields } = effectiveSettings(node, { lineage }).files?.[path] ?? {};
+      if (content !== undefined) byContent.getOrInsert(keyOf(content), new Set()).add(accessOf(fields));
     }
     return byContent;
   };

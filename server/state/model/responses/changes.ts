@@ -66,6 +66,9 @@ const siteFileChanges = rows({
   before: optionalText.describe("The text that is in effect now. Absent if there is none, or it is hidden."),
   after: optionalText.describe("The new text. Absent if there is none, or it is hidden."),
   hidden: z.enum(["secret", "binary"]).exactOptional().describe("Why the texts are not shown."),
+  inUse: flag
+    .exactOptional()
+    .describe("True if Slurm uses this removed file, and the head has no copy of it."),
   mode: z
     .strictObject({ before: text, after: text })
     .exactOptional()
@@ -93,6 +96,14 @@ export const planSchema = named("Plan", "The changes that lead to a cluster file
     .describe(
       "The files on the head that would no longer be used, which requires `overrideEdits`. Absent if there are none.",
     ),
+  keptEdits: texts
+    .exactOptional()
+    .describe(
+      "The files on the head that stay in use, although the site's differ. Absent if there are none.",
+    ),
+  privateFiles: texts
+    .exactOptional()
+    .describe("The nodes' files that may be secrets without a mark, so that no diff should show them."),
   remaining: remainingSteps
     .exactOptional()
     .describe("What remains to do after the change, in order. Absent if nothing does."),

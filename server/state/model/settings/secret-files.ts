@@ -52,6 +52,21 @@ export function* hiddenPathsOf(owners: readonly Owner[]): Steps<ReadonlySet<stri
   return hidden;
 }
 
+/** Returns true if a mode in octal lets all users read a file. */
+export function isPublicMode(mode: string): boolean {
+  return /[4-7]$/.test(mode);
+}
+
+/** Returns the paths of the files that only their mode protects, because they do not set `secret`. */
+export function* privatePathsOf(owners: readonly Owner[]): Steps<ReadonlySet<string>> {
+  const paths = new Set<string>();
+  yield* eachInSteps(new Set(owners.map(({ settings }) => settings?.files)), (files) => {
+    for (const [path, file] of Object.entries(files ?? {}))
+      if (file?.mode !== undefined && file.secret === undefined && !isPublicMode(file.mode)) paths.add(path);
+  });
+  return paths;
+}
+
 /** Returns the settings without the secrets in `secretPaths`. */
 export function withoutSecrets(settings: Settings, secretPaths: ReadonlySet<string>): Settings {
   let shown = withoutSecretFiles(settings, secretPaths);
