@@ -58,9 +58,9 @@ function isStoreOfHead(run: Run, store: string): boolean {
   return orUndefined(() => realpathSync(imageStore)) === realpathSync(store);
 }
 
-/** The lab builds from the checkout before a head has checked it. @throws AppError if one of these images has an unusable file */
+/** A test cluster builds from the checkout before a head has checked it. @throws AppError if one of these images has an unusable file */
 export function checkDefinitions(
-  { siteFiles = [], unreadFiles = [] }: PlanRequest,
+  { siteFiles = [], unreadFiles = [] }: Pick<PlanRequest, "siteFiles" | "unreadFiles">,
   references: readonly string[],
 ): void {
   const needed = neededImages(references, siteFilesOf(siteFiles));

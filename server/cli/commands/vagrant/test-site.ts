@@ -15,6 +15,7 @@ import {
   readSources,
 } from "../../site-directory.ts";
 import { readTextFile } from "../../text-file.ts";
+import { checkDefinitions } from "../lab/site-images.ts";
 
 /** A site's directory or a cluster file, as the commands for Vagrant read it. */
 export type TestSite = Checkout & {
@@ -43,7 +44,14 @@ export async function readTestSite(argument: string): Promise<TestSite> {
   // A project may have a directory with this name for another purpose.
   const besideFile = /\btemplate\b/.test(text) ? ["templates"] : [];
   const names = isDirectory ? namesToStore(sources, warn) : besideFile;
-  const entries = directory === undefined ? [] : await readEntries(directory, names, warn);
+  const stored = directory === undefined ? {} : await readEntries(directory, names, warn);
+  const { siteFiles: entries = [], unreadFiles = [] } = stored;
+  checkDefinitions(
+    stored,
+    [...description.groups, ...description.nodes].flatMap(({ image }) => image ?? []),
+  );
+  // The test head refuses the other unusable files if it needs them.
+  for (const { source, message } of unreadFiles) warn(`${source}: ${message}`);
   const site: TestSite = {
     text,
     file,

@@ -93,7 +93,13 @@ describe("a site under Vagrant", () => {
     const cases: [Record<string, string>, RegExp][] = [
       [{ "cluster.yaml": oneNode("files: { /etc/motd: { template: motd } }") }, /motd/],
       [{ "cluster.yaml": oneNode("files: { /etc/motd: { from: motd } }") }, /cannot read motd/],
-      [{ "cluster.yaml": oneNode(""), "templates/motd.hbs": "{{#if" }, /templates\/motd\.hbs/],
+      [
+        {
+          "cluster.yaml": oneNode("files: { /etc/motd: { template: motd } }"),
+          "templates/motd.hbs": "{{#if",
+        },
+        /templates\/motd\.hbs/,
+      ],
       [{ "cluster.yaml": oneNode("tpm: { required: true }, arrays: { a: { level: 5 } }") }, /yaml:3:/],
     ];
     for (const [files, expected] of cases) {
