@@ -86,7 +86,9 @@ const power: Step[] = [
 ];
 
 const services: Step[] = [
-  cli("add-service shop --nodes n008 --port 3000 --listen :8081 --dry-run --json"),
+  cli(
+    "add-service shop --nodes n008 --port 3000 --listen :8081 --trusted-proxies 192.0.2.1 --dry-run --json",
+  ),
   fails(cli("add-service shop --nodes missing --port 0 --listen nonsense --check bad")),
   cli("set-service web --no-check --no-certificate --no-key --dry-run --json"),
   cli(

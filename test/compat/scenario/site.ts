@@ -102,7 +102,7 @@ export const setupSite: Step[] = [
     "site/linux": kernel,
     "site/initrd": "the installer",
     "site/preseed": "{{node.name}} in {{variables.rack}}\n",
-    "site/password.txt": "from a file\n",
+    "site/password.txt": "the password of a BMC\n",
     "site/tasks.txt": tasks,
     "templates/variables.hbs": template,
     ...Object.fromEntries(images.map(([file, text]) => [`site/${file}`, text])),
@@ -135,19 +135,25 @@ const program = { name: "memtest", sha256: hash("sha256", `${kernel}2`) };
 /** Reads and uses what `setupSite` stored. */
 export const storedSite: Step[] = [
   useSite,
+  fails(cli("status --check")),
   start(),
   api("GET /api/cluster"),
   cli("plan site --json"),
   api("GET /api/v1/cluster/files"),
   shapeOnly(cli("rollback 0 --override-edits --dry-run --json")),
-  shapeOnly(cli("site check site --json")),
+  // The template `variables` is only on the head.
+  fails(shapeOnly(cli("site check site --json"))),
+  write({
+    "checked/cluster.yaml": 'version: 1\nnodes:\n  n1: { macs: ["52:54:00:00:00:01"], ip: 10.77.0.11 }\n',
+  }),
+  shapeOnly(cli("site check checked --json")),
   shapeOnly(cli("site schema image --json")),
   api("GET /api/v1/history/1/files"),
   api("GET /api/render/n001"),
   api("GET /api/v1/rack-check"),
   shapeOnly(cli("health notify --json")),
   shapeOnly(api("POST /api/v1/test-notification", { dryRun: true })),
-  shapeOnly(cli("status --check --json")),
+  shapeOnly(cli("health notify --dry-run --json")),
 
   // The controller still has the former version of the nodes' image, so only the newer one is a change.
   cli(`slurm upgrade work@${versions[1]} --json`),
