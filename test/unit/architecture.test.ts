@@ -69,6 +69,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   admin: [
     "import",
     "install",
+    "upgrade",
     "doctor",
     "bug-report",
     "notifications",

@@ -3,7 +3,6 @@ import { initrdChecks, ipxeAgeChecks } from "../../netboot/boot/doctor.ts";
 import { cacheChecks } from "../../netboot/caches/doctor.ts";
 import { switchChecks } from "../../nodes/discovery/doctor.ts";
 import { healthWarnings } from "../../nodes/health/doctor.ts";
-import { imageUpdateChecks } from "../../nodes/image/doctor.ts";
 import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
 import { nodeClockChecks } from "../../nodes/time/doctor.ts";
 import { identityChecks } from "../../nodes/tpm/doctor.ts";
@@ -11,9 +10,9 @@ import { managementChecks } from "../../site/management/doctor.ts";
 import { standbyChecks, type StandbyFacts } from "../../standby/doctor.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Check } from "../../state/model/check.ts";
-import type { ImageVersion } from "../../state/model/image.ts";
 import type { ComponentStatus, StatusResponse, UpgradeStep } from "../../state/model/responses/head.ts";
 import type { IdentitySummary } from "../../state/model/responses/identities.ts";
+import type { ImageResponse } from "../../state/model/responses/images.ts";
 import type { PlainNodeResponse } from "../../state/model/responses/plain-nodes.ts";
 import { serviceChecks } from "../../workload/balancer/doctor.ts";
 import { slurmChecks } from "../../workload/slurm/doctor.ts";
@@ -32,7 +31,7 @@ import { isolationChecks } from "../../testbed/isolation/doctor.ts";
 /** These facts come from the head or its database. All fields are absent if neither can be read. */
 export type Reported = {
   status?: StatusResponse;
-  images?: readonly ImageVersion[];
+  images?: readonly ImageResponse[];
   hasOldSlurmLimits?: boolean;
   upgradeSteps?: readonly UpgradeStep[];
   identities?: IdentitySummary | undefined;
@@ -47,7 +46,6 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   isolationChecks,
   ({ config, searchPath }) => firewallChecks(config, searchPath),
   () => selinuxChecks(),
-  imageUpdateChecks,
   ({ config }) => foreignFileChecks(config),
   slurmChecks,
   serviceChecks,

@@ -41,7 +41,7 @@ import { createSnapshot } from "./snapshots.ts";
 import { StatusUseCases } from "./status.ts";
 import { storedDataProblems } from "./stored-data.ts";
 import { TokenUseCases } from "./tokens.ts";
-import { upgradeSteps } from "./upgrade-steps.ts";
+import { upgradeSteps } from "../upgrade/steps.ts";
 import { SitePlanner } from "../site-plan/site-planner.ts";
 
 /** Every use case of the head. They take and return typed values and know nothing of flags, HTTP or terminals. */

@@ -32,7 +32,7 @@ nodes:
       filesystems: { /data: { on: { array: safe }, type: ext4 } }
 `;
 
-const stepNames = ["image updates", "degraded bonds", "unchecked parity", "old agents", "head release"];
+const stepNames = ["degraded bonds", "image updates", "unchecked parity", "old agents", "head release"];
 let digests = "";
 
 const run = async ({ provision }: BootLab, ...words: string[]) =>

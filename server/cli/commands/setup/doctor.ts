@@ -11,7 +11,7 @@ import { type HeadFacts, headChecks } from "../../../admin/doctor/head-checks.ts
 import { machineChecks } from "../../../admin/doctor/machine-checks.ts";
 import { failoverChecks } from "../../../standby/doctor.ts";
 import { serverChecks } from "../../../admin/doctor/server-checks.ts";
-import { upgradeChecks } from "../../../admin/doctor/upgrade-checks.ts";
+import { upgradeChecks } from "../../../admin/upgrade/doctor.ts";
 import { readMembership } from "../../../standby/membership.ts";
 import { AppError, formatError, orUndefined } from "../../../base/lib/errors.ts";
 import type { Ipv4 } from "../../../base/lib/ipv4.ts";

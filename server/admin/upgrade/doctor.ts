@@ -1,17 +1,20 @@
 import { naturalOrder } from "../../../common/natural-order.ts";
+import { imageUpdateChecks } from "../../nodes/image/doctor.ts";
 import { provisionVersion } from "../../paths.ts";
 import { type Check, warn } from "../../state/model/check.ts";
 import type { StatusResponse, UpgradeStep } from "../../state/model/responses/head.ts";
 import type { HeadsResponse } from "../../state/model/responses/heads.ts";
+import type { ImageResponse } from "../../state/model/responses/images.ts";
 
 type Facts = {
+  images?: readonly ImageResponse[];
   status?: Pick<StatusResponse, "version">;
   heads?: Pick<HeadsResponse, "members" | "self"> | undefined;
   upgradeSteps?: readonly UpgradeStep[];
 };
 
-/** Names the steps that remain after an upgrade. Only a head that runs the new release can find those of the nodes. */
-export function upgradeChecks({ status, heads, upgradeSteps = [] }: Facts): Check[] {
+/** Names the steps that remain after an upgrade, in the order in which to do them. Only a head that runs the new release can find those of the nodes. */
+export function upgradeChecks({ status, heads, images = [], upgradeSteps = [] }: Facts): Check[] {
   const checks: Check[] = [];
   const members = heads?.members ?? [];
   // On a standby, the status is that of the active head.
@@ -29,5 +32,14 @@ export function upgradeChecks({ status, heads, upgradeSteps = [] }: Facts): Chec
     const hint = `install ${newest} there before you reboot a node; if that head is active, first run provision head handover`;
     checks.push(warn("old heads", `an earlier release still runs on ${older.join(" and ")}`, hint));
   }
-  return [...checks, ...upgradeSteps.map(({ name, message, hint }) => warn(name, message, hint))];
+  // A version that no node would boot again needs only a reboot, which must follow the builds and the steps' cautions.
+  const { selected = [], replaced = [] } = Object.groupBy(images, ({ users }) =>
+    users.site || users.groups.length + users.nodes.length > 0 ? "selected" : "replaced",
+  );
+  return [
+    ...checks,
+    ...imageUpdateChecks({ images: selected }),
+    ...upgradeSteps.map(({ name, message, hint }) => warn(name, message, hint)),
+    ...imageUpdateChecks({ images: replaced }),
+  ];
 }

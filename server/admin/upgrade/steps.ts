@@ -1,8 +1,11 @@
 import { foldNames } from "../../../common/fold-names.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
 import { pacer } from "../../base/lib/steps.ts";
+import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
 import { ancestryOf } from "../../nodes/image/ancestry.ts";
+import type { ImageUseDeps } from "../../nodes/image/uses.ts";
 import { findAll } from "../../nodes/image/versions.ts";
+import type { LiveUpdates } from "../../nodes/overlay/live-updates.ts";
 import { provisionVersion } from "../../paths.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -10,20 +13,15 @@ import type { UpgradeStep } from "../../state/model/responses/head.ts";
 import { defaultBondMode } from "../../state/model/settings/bond-options.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
-import type { UseCaseDeps } from "./deps.ts";
+import type { BootStore } from "../../state/store/boot-store.ts";
+import type { Frontend } from "../../workload/balancer/frontend.ts";
 
-type Deps = Pick<
-  UseCaseDeps,
-  | "config"
-  | "directory"
-  | "catalog"
-  | "tracker"
-  | "bootStore"
-  | "bootPlans"
-  | "liveUpdates"
-  | "storage"
-  | "frontend"
->;
+type Deps = ImageUseDeps & {
+  bootStore: BootStore;
+  liveUpdates: LiveUpdates;
+  storage: StorageWatch;
+  frontend: Frontend;
+};
 
 /** A node whose last boot got its agent from another release. */
 type OldNode = { node: ClusterNode; release: string; isUp: boolean };
@@ -146,20 +144,12 @@ function probingBondGuards({ directory }: Deps, old: readonly OldNode[]): Upgrad
     "old bond guards",
     affected,
     (names) =>
-      `the bonds of ${names} can keep a returning head or router from taking its address, so reboot these nodes before that machine`,
+      `the bonds of ${names} can keep a returning head or router from taking its address, so reboot these nodes before that machine\nuntil then, nmcli connection modify NAME ipv4.dad-timeout 0 protects a machine with NetworkManager`,
   );
 }
 
 function oldAgents(_: Deps, old: readonly OldNode[]): UpgradeStep[] {
-  const losesFiles = old.some(({ release, isUp }) => isUp && isBefore(release, "0.6.0"));
-  return rebootStep("old agents", old, (names) =>
-    [
-      `the agent on ${names} is not that of ${provisionVersion}; reboot after any image updates above`,
-      ...(losesFiles
-        ? ["first let migratable jobs with temporary files finish: they lose those files if they move"]
-        : []),
-    ].join("\n"),
-  );
+  return rebootStep("old agents", old, (names) => `the agent on ${names} is not that of ${provisionVersion}`);
 }
 
 /** Leaves out the nodes that are not up, because `reboot` refuses them, and they get the new agent when they boot. */
@@ -170,8 +160,15 @@ function rebootStep(
 ): UpgradeStep[] {
   const names = old.filter(({ isUp }) => isUp).map(({ node }) => node.name);
   if (names.length === 0) return [];
+  const caution = old.some(({ release, isUp }) => isUp && isBefore(release, "0.6.0"))
+    ? "\nfirst let migratable jobs with temporary files finish: they lose those files if they move"
+    : "";
   return [
-    { name, message: message(namesText(names)), hint: `provision reboot '${foldNames(names)}' --batch 10%` },
+    {
+      name,
+      message: message(namesText(names)) + caution,
+      hint: `provision reboot '${foldNames(names)}' --batch 10%`,
+    },
   ];
 }
 

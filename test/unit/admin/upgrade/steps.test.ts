@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { test, type TestContext } from "node:test";
 import { installedFile } from "../../../../common/updates.ts";
-import { upgradeChecks } from "../../../../server/admin/doctor/upgrade-checks.ts";
+import { upgradeChecks } from "../../../../server/admin/upgrade/doctor.ts";
 import { provisionVersion } from "../../../../server/paths.ts";
 import { loadConfig } from "../../../../server/state/config/load.ts";
 import type { Core } from "../../../../server/wiring/core.ts";
@@ -156,4 +156,19 @@ test("a head or a member that still runs an earlier release is named", () => {
   assert.deepEqual(messages({ status, heads: { self: "b", members } }), [
     "an earlier release still runs on a",
   ]);
+});
+
+test("builds come before the steps, and an image's reboot after them", () => {
+  const image = (site: boolean, hint: string) => ({
+    users: { site, groups: [], nodes: [] },
+    outdated: { hint },
+  });
+  const checks = upgradeChecks({
+    images: [image(false, "reboot"), image(true, "build")],
+    upgradeSteps: [{ hint: "step" }],
+  });
+  assert.deepEqual(
+    checks.map(({ hint }) => hint),
+    ["build", "step", "reboot"],
+  );
 });
