@@ -1,6 +1,6 @@
 /** The Vagrantfile in real Vagrant. libvirt's built-in test driver takes the place of the daemon; no machine boots. */
 import assert from "node:assert/strict";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { provisionCommand, vagrantDirectory } from "../../server/paths.ts";
@@ -30,6 +30,15 @@ describe("the Vagrantfile", () => {
     assert.equal(result.exitCode, 1, result.all);
     assert.doesNotMatch(result.all, /\.rb:\d+/, "no backtrace");
     return result.all;
+  }
+
+  function writeProjectWith(machine: string, directory: string): void {
+    cpSync(project, directory, { recursive: true });
+    const state = join(directory, ".vagrant/machines", machine, "libvirt");
+    mkdirSync(state, { recursive: true });
+    // The test driver has a domain with this UUID.
+    writeFileSync(join(state, "id"), "6695eb01-f6a4-8304-79aa-97f2502e193f");
+    writeFileSync(join(state, "vagrant_cwd"), directory);
   }
 
   it("is valid with the default cluster file and with cabinet.yaml", async () => {
@@ -82,6 +91,55 @@ describe("the Vagrantfile", () => {
     assert.match(
       output,
       /box provision-head is not installed[^]*sudo provision vagrant box[^]*vagrant box add/,
+    );
+  });
+
+  it("uses the pool that has the default directory, and explains a machine that it has no record of", async () => {
+    const directory = join(host.directory, "used");
+    cpSync(project, directory, { recursive: true });
+    writeFileSync(
+      join(directory, "host.xml"),
+      `<node>
+        <pool type="dir"><name>images</name><target><path>/var/lib/libvirt/images</path></target></pool>
+        <domain type="test"><name>old_pc1</name><memory>8192</memory><os><type>hvm</type></os></domain>
+      </node>`,
+    );
+    appendFileSync(
+      join(directory, "Vagrantfile"),
+      `Vagrant.configure("2") { |c| c.vm.define("pc1") { |m| m.vm.provider(:libvirt) { |l| l.default_prefix = "old_" } } }
+      ProvisionCluster::Checks.define_singleton_method(:box) { |machine, _| puts "pool #{machine.provider_config.storage_pool_name}" }`,
+    );
+    const env = { LIBVIRT_DEFAULT_URI: `test://${directory}/host.xml` };
+    const { all } = await host.run(["vagrant", "up", "pc1"], { cwd: directory, env });
+    assert.match(all, /^pool images$/m);
+    assert.match(all, /undefine old_pc1/);
+  });
+
+  it("leaves the machines of the original alone in a copy, but not after a move", async () => {
+    const [original, copy] = [join(host.directory, "original"), join(host.directory, "copy")];
+    writeProjectWith("pc1", original);
+    cpSync(original, copy, { recursive: true });
+    const options = { cwd: copy, env: { LIBVIRT_DEFAULT_URI: "test:///default" } };
+    assert.match((await host.run(["vagrant", "status", "n001"], options)).all, /is a copy of .*original/);
+    rmSync(original, { recursive: true });
+    assert.match((await host.run(["vagrant", "status", "n001"], options)).all, /n001 +not created/);
+  });
+
+  it("starts the pool before it destroys a machine, as after a restart of the host", async () => {
+    const cwd = join(host.directory, "restarted");
+    writeProjectWith("n001", cwd);
+    // The test driver's state lasts only as long as the process.
+    appendFileSync(
+      join(cwd, "Vagrantfile"),
+      `require "libvirt"
+      $libvirt = Libvirt.open("test:///default")
+      pool = $libvirt.define_storage_pool_xml("<pool type='dir'><name>default</name><target><path>/a</path></target></pool>")
+      VagrantPlugins::ProviderLibvirt::Action::DestroyDomain.define_method(:call) { |_| puts "active: #{pool.active?}" }`,
+    );
+    const env = { LIBVIRT_DEFAULT_URI: "test:///default" };
+    assert.match(
+      (await host.run(["vagrant", "destroy", "--force", "n001"], { cwd, env })).all,
+      /active: true/,
     );
   });
 

@@ -16,14 +16,51 @@ module ProvisionCluster
 
     # The plugin creates a missing pool, but that one does not start with the host.
     def self.pool(machine)
-      name = machine.provider_config.storage_pool_name
-      pool = machine.provider.driver.connection.client.list_all_storage_pools.find { |each| each.name == name }
+      config = machine.provider_config
+      pools = machine.provider.driver.connection.client.list_all_storage_pools
+      pool = pools.find { |each| each.name == config.storage_pool_name } || adopt_pool(config, pools)
+      name = config.storage_pool_name
       pool.create unless pool.nil? || pool.active?
     rescue Libvirt::Error => e
-      return if pool&.active? # Another head's thread has started it.
+      return if pool&.active? # Another machine's thread has started it.
 
       raise Error.new("Cannot start the libvirt storage pool #{name} (#{e.message}).",
                       "virsh --connect #{machine.provider_config.uri} pool-start #{name} --build")
+    end
+
+    # libvirt refuses to create the pool "default" if another one has its directory, such as "images" from virt-install.
+    def self.adopt_pool(config, pools)
+      return unless config.storage_pool_name == "default"
+
+      path = config.storage_pool_path || "/var/lib/libvirt/images"
+      pool = pools.find { |each| Nokogiri::XML(each.xml_desc).at("/pool/target/path")&.text == path } or return
+      config.snapshot_pool_name = pool.name if config.snapshot_pool_name == "default"
+      config.storage_pool_name = pool.name
+      pool
+    end
+
+    # `cp -r` also copies the machines' IDs, with which `vagrant destroy` would remove the machines of the original.
+    def self.not_copied(root)
+      Dir.glob(".vagrant/machines/*/libvirt/id", base: root).each do |id|
+        own = File.join(root, id)
+        record = File.join(File.dirname(own), "vagrant_cwd")
+        next unless File.exist?(record)
+
+        origin = File.read(record, encoding: "UTF-8").chomp
+        other = File.join(origin, id)
+        next unless File.readable?(other) && File.read(other) == File.read(own)
+        next if File.identical?(File.dirname(other), File.dirname(own))
+
+        raise Error.new("This project is a copy of #{origin}, and would control its machines.",
+                        "rm -r #{File.join(root, '.vagrant').shellescape}")
+      end
+    end
+
+    # The plugin advises to repeat `vagrant up`, which cannot help.
+    def self.name_taken_error(uri, domain)
+      Error.new("The machine #{domain} belongs to an earlier project in this directory. If you have moved that project, use " \
+                "`vagrant destroy` there. If its .vagrant is lost, delete each of its machines with their disks.",
+                "virsh --connect #{uri.shellescape} 'destroy #{domain}; undefine #{domain} --remove-all-storage'")
     end
 
     # Vagrant downloads a box that has a URL or a name such as debian/trixie64.

@@ -17,6 +17,7 @@ module ProvisionCluster
   @members = {}
 
   def self.define(config, root, **defaults)
+    Checks.not_copied(root) unless ENV.key?("VAGRANT_DOTFILE_PATH")
     project = Project.new(File.realpath(root), defaults)
     head = Head.new(project)
     joiners = project.joiner_names.map { |name| Joiner.new(project, head, name) }

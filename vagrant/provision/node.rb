@@ -53,6 +53,7 @@ module ProvisionCluster
       return yield if state == :not_created && env[:action_name] == :machine_action_reload
       raise Error.new("#{name} boots from #{@head.name}, which is not running.", "vagrant up #{@head.name} #{name}") unless @head.ssh(env[:env])
 
+      Checks.pool(machine)
       Checks.firmware(@spec["firmwareFile"]) unless machine.provider_config.connect_via_ssh
       @head.started(env)
       # Only a machine that is being created gets these: with them, the plugin prints false warnings at `destroy`.

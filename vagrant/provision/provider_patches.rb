@@ -13,6 +13,8 @@ module ProvisionCluster
 
     def call(env)
       @handler.call(env) { @app.call(env) }
+    rescue VagrantPlugins::ProviderLibvirt::Errors::DomainNameExists => e
+      raise Checks.name_taken_error(env[:machine].provider_config.uri, e.extra_data[:domain_name])
     end
   end
 
@@ -35,7 +37,10 @@ module ProvisionCluster
       builder = Vagrant::Action::Builder.new
       case name.to_sym
       when :up, :reload then builder.use(Around, member.method(:start)).use(super)
-      when :destroy then builder.use(Around, member.method(:destroy)).use(super)
+      when :destroy
+        # The plugin removes a domain first, and then fails to find its disks in an inactive pool.
+        Checks.pool(@machine) if @machine.id
+        builder.use(Around, member.method(:destroy)).use(super)
       when :snapshot_save then member.is_a?(Node) ? builder.use(Around, member.method(:save_snapshot)).use(super) : super
       else super
       end
