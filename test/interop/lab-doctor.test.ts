@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync } from "node:fs";
+import { appendFileSync, mkdirSync } from "node:fs";
 import { test } from "node:test";
 import { execa } from "execa";
 import { provisionCommand } from "../../server/paths.ts";
@@ -38,4 +38,9 @@ test("doctor finds a lab's interface, and the lab has the defaults of init", tim
     const states = checks.filter(({ detail }) => subject.test(detail)).map(({ state }) => state);
     assert.deepEqual([...new Set(states)], ["ok"], `${subject}: ${stdout}`);
   }
+  appendFileSync(paths.config, "notifications: { command: cat }\n");
+  await assert.rejects(
+    execa(provisionCommand, ["health", "notify", "--config", paths.config]),
+    /set testCluster\.allowNotifications/,
+  );
 });

@@ -169,7 +169,13 @@ test(
     const networks = [{ subnet: "198.51.100.0/24", router: "198.51.100.1" }];
     write(
       "provision.yaml",
-      stringify({ ...keys, networks, networkServices: { nat: true }, sharedSource: `${production}:/shared` }),
+      stringify({
+        ...keys,
+        testCluster: { allowHosts: [production], allowNotifications: true },
+        networks,
+        networkServices: { nat: true },
+        sharedSource: `${production}:/shared`,
+      }),
     );
     const cluster = stringify({ version: 1, nodes: { n001, n002: { macs: [macOf(2)], ip: realNode } } });
     assert.match(await provision(`apply ${write("cluster.yaml", cluster)} --yes`), /^0/);

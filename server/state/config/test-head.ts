@@ -1,9 +1,11 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { orUndefined } from "../../base/lib/errors.ts";
 import { isAllowedHost, type Isolation, type TestKind, testKinds } from "../model/isolation.ts";
 import { parseNfsSource } from "../model/mounts.ts";
 import type { Config } from "./config.ts";
 import { headName } from "./head-name.ts";
+import { testClusterSchema } from "./test-keys.ts";
 
 /** The Vagrant set-up of every release writes this file before the head first starts. No backup contains it. */
 const vagrantMachineFile = "/var/lib/provision-vagrant/address";
@@ -48,8 +50,11 @@ export function withIsolation(config: Config, text: string): Config {
   const kind = testKindOf(config.file, text);
   if (kind === undefined) return config;
   const { testCluster, networks, management, networkServices, sharedSource, file } = config;
+  // A file without the mark was restored or copied to the VM, so its exceptions were meant for another machine.
+  const exceptions =
+    kind === "vagrant" && !markPattern.test(text) ? testClusterSchema.parse({}) : testCluster;
   const isolation: Isolation = {
-    ...testCluster,
+    ...exceptions,
     kind,
     headName: headName(config),
     labSubnets: kind === "lab" ? [networks, management ?? []].flat().map(({ subnet }) => subnet) : [],
@@ -64,6 +69,9 @@ export function withIsolation(config: Config, text: string): Config {
   const ignoredKeys = [
     ...(networkServices.nat ? ["networkServices.nat"] : []),
     ...(ignoresSource ? ["sharedSource"] : []),
+    ...(isDeepStrictEqual(exceptions, testCluster)
+      ? []
+      : ["testCluster in a restored or copied configuration"]),
   ];
   return {
     ...(ignoresSource ? withOwnShared : config),

@@ -23,4 +23,8 @@ export const testClusterSchema = section({
     "The values of the setting `bmc.command` that the head may run.",
   ),
   allowNotifications: toggle(false, "Whether the head runs `notifications.command`."),
+  absentServers: described(
+    z.array(z.string()).default([]),
+    "The nodes that serve mounts but have no virtual machine, so that other nodes do not wait for them. The lab and Vagrant write this key.",
+  ),
 });

@@ -47,12 +47,13 @@ export function changedMounts(
   const all = mountsOf(settings, head.exports);
   for (const [target, mount] of all) {
     const server = serverOf(mount);
-    if (server === undefined || isAllowedHost(isolation, server) || isTestMachine(server, head, inventory))
-      continue;
-    // The user may have connected a server with that address to the lab's switch.
+    if (server === undefined || isAllowedHost(isolation, server) || isHead(server, head)) continue;
+    const node = servingNode(mount, head.domain, inventory);
+    if (node !== undefined && !isolation.absentServers.includes(node)) continue;
+    // The node may get a machine later, or the user may connect a server with that address to the lab's switch.
     changed.set(target, {
       ...mount,
-      ...(isLabHost(isolation, server) ? { required: false } : { enabled: false }),
+      ...(node !== undefined || isLabHost(isolation, server) ? { required: false } : { enabled: false }),
     });
   }
   // The loop also visits the entries that it adds, so it follows a chain of bind mounts.
@@ -71,14 +72,24 @@ function serverOf({ source = "", type = "" }: NodeMount): string | undefined {
   return isRemote ? (/\[.*?\]|[\w.-]+/.exec(source)?.[0] ?? type) : undefined;
 }
 
-function isTestMachine(
-  server: string,
-  { address, domain, isolation }: MountingHead,
+function isHead(server: string, { address, domain, isolation }: MountingHead): boolean {
+  const names = [headAlias, isolation?.headName ?? []].flat();
+  return server === address || names.some((name) => isNameOf(server, name, domain));
+}
+
+/** Returns the name of the diskless node that a mount's source names. */
+export function servingNode(
+  mount: NodeMount,
+  domain: string | undefined,
   inventory: TestInventory,
-): boolean {
-  const isNamed = (name: string): boolean => [name, `${name}.${domain}`].includes(server.toLowerCase());
-  if (server === address || [headAlias, isolation?.headName ?? []].flat().some(isNamed)) return true;
-  const node = inventory.nodes().find(({ name, ip }) => ip === server || isNamed(name));
+): string | undefined {
+  const server = serverOf(mount);
+  if (server === undefined) return undefined;
+  const node = inventory.nodes().find(({ name, ip }) => ip === server || isNameOf(server, name, domain));
   // The disks of a test machine are blank, so one that boots from them serves nothing.
-  return node !== undefined && effectiveSettings(node, inventory).boot !== "local";
+  return node && effectiveSettings(node, inventory).boot !== "local" ? node.name : undefined;
+}
+
+function isNameOf(server: string, name: string, domain: string | undefined): boolean {
+  return [name, `${name}.${domain}`].includes(server.toLowerCase());
 }

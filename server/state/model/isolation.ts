@@ -10,12 +10,16 @@ export const testKinds = ["vagrant", "lab", "simulator"] as const;
 
 export type TestKind = (typeof testKinds)[number];
 
+/** The file in a Vagrant project that has the key `testCluster`. */
+export const exceptionsFile = "vagrant-allow.yaml";
+
 export type Isolation = {
   kind: TestKind;
   headName: string;
   allowHosts: readonly string[];
   allowPowerPrograms: readonly string[];
   allowNotifications: boolean;
+  absentServers: readonly string[];
   /** The subnets inside a lab's network namespace. */
   labSubnets: readonly Subnet[];
   /** True for a command that runs on a lab's host, where even the lab's addresses may lead to production. */
@@ -91,14 +95,18 @@ export function notificationRefusal(isolation: Isolation | undefined): AppError 
 }
 
 function refusal(
-  { isOutsideLab }: Isolation,
+  { kind, isOutsideLab }: Isolation,
   isAllowed: boolean,
   action: string,
   remedy: string,
 ): AppError | undefined {
   const message = `a test cluster does not ${action}`;
   if (!isAllowed) {
-    const hint = `if it belongs to the test, ${remedy} in the head's configuration, and restart the head`;
+    const place =
+      kind === "vagrant"
+        ? `the project's ${exceptionsFile}, and run vagrant provision`
+        : "the head's configuration, and restart the head";
+    const hint = `if it belongs to the test, ${remedy} in ${place}`;
     return new AppError("conflict", message, { hint });
   }
   return isOutsideLab

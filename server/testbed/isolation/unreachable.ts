@@ -2,7 +2,12 @@ import { foldNames } from "../../../common/fold-names.ts";
 import { type Ipv4, parseSubnet } from "../../base/lib/ipv4.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Description } from "../../state/model/description.ts";
-import { changedMounts, type MountingHead, type TestInventory } from "../../state/model/isolated-mounts.ts";
+import {
+  changedMounts,
+  type MountingHead,
+  servingNode,
+  type TestInventory,
+} from "../../state/model/isolated-mounts.ts";
 import {
   bmcRefusal,
   controllerRefusal,
@@ -11,6 +16,7 @@ import {
   notificationRefusal,
 } from "../../state/model/isolation.ts";
 import { lineagesOf } from "../../state/model/lineage.ts";
+import { mountsOf } from "../../state/model/mounts.ts";
 import { bmcOf } from "../../state/model/settings/bmc.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import { isolatedConf } from "../../workload/slurm/isolated-conf.ts";
@@ -18,10 +24,31 @@ import { labManagement, labNetwork, labServers } from "../lab/addresses.ts";
 import type { LabAddresses } from "../lab/lab-subnet.ts";
 import { labMembers } from "../lab/paths.ts";
 
+/** Returns the nodes from which one of the machines mounts a file system, and which have no machine themselves. */
+export function absentServersOf(site: Description, machines: readonly { name: string }[]): string[] {
+  const inventory = inventoryOf(site);
+  const present = new Set(machines.map(({ name }) => name));
+  const servers = site.nodes
+    .filter(({ name }) => present.has(name))
+    .flatMap((node) => Array.from(mountsOf(effectiveSettings(node, inventory), [])))
+    .flatMap(([, mount]) => servingNode(mount, labNetwork.domain, inventory) ?? []);
+  return [...new Set(servers).difference(present)];
+}
+
+function inventoryOf({ groups, nodes }: Description): TestInventory {
+  const byName = new Map(groups.map((group) => [group.name, group]));
+  return { nodes: () => nodes, lineage: lineagesOf((name) => byName.get(name)) };
+}
+
 /** Lists what a new test cluster will leave out of a site, as notes for the user. `slurmConf` is the text of its slurm.conf. */
 export function unreachableInSite(
-  { groups, nodes }: Description,
-  test: { kind: "vagrant" | "lab"; addresses: LabAddresses; slurmConf?: string | undefined },
+  site: Description,
+  test: {
+    kind: "vagrant" | "lab";
+    addresses: LabAddresses;
+    slurmConf?: string | undefined;
+    testCluster?: Partial<Config["testCluster"]>;
+  },
 ): string[] {
   const { kind, addresses, slurmConf = "" } = test;
   const isolation: Isolation = {
@@ -30,14 +57,14 @@ export function unreachableInSite(
     allowHosts: kind === "lab" ? labServers(addresses.subnet) : [],
     allowPowerPrograms: [],
     allowNotifications: false,
+    absentServers: [],
+    ...test.testCluster,
     labSubnets: [addresses.subnet, labManagement.subnet].flatMap((subnet) => parseSubnet(subnet) ?? []),
     isOutsideLab: false,
     ignoredKeys: [],
   };
-  const byName = new Map(groups.map((group) => [group.name, group]));
-  const inventory = { nodes: () => nodes, lineage: lineagesOf((name) => byName.get(name)) };
   const head = { isolation, address: addresses.address, domain: labNetwork.domain, exports: [] };
-  return [...nodeNotes(head, inventory), ...slurmNotes(isolation, slurmConf)];
+  return [...nodeNotes(head, inventoryOf(site)), ...slurmNotes(isolation, slurmConf)];
 }
 
 /** Lists what a test head leaves out of its configuration, its inventory and its Slurm setup. */

@@ -46,6 +46,7 @@ export type HeadSettings = {
   imageStore: string;
   accelerator: Accelerator;
   addresses: LabAddresses;
+  absentServers?: readonly string[];
   rootJobs?: boolean;
   machineCount: number;
 };
@@ -94,8 +95,12 @@ export async function prepareSite(paths: LabPaths, options: HeadSettings): Promi
     nfsBackend: "ganesha",
     // The images of releases without TLS must still boot.
     ...(createImageCatalog(options.imageStore).list().every(hasTlsInitrd) ? {} : { requireTls: false }),
-    // No site or backup changes this file, so a command in it is one that the user has added for the lab.
-    testCluster: { allowHosts: labServers(options.addresses.subnet), allowNotifications: true },
+    testCluster: {
+      allowHosts: labServers(options.addresses.subnet),
+      // A command such as `mail` reaches people through the host's files, although the lab has no route outside.
+      allowNotifications: false,
+      absentServers: options.absentServers ?? [],
+    },
     ...(options.rootJobs === true ? { rootJobs: true } : {}),
     ...gossipSlowdownFor(options),
     // All of them act within the lab's namespace, from which the host's DNS servers are unreachable.

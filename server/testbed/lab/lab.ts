@@ -36,6 +36,8 @@ export type LabUpOptions = {
   machines: readonly WantedMachine[];
   /** Subnet, head address and DHCP pool. */
   addresses: LabAddresses;
+  /** Sets `testCluster.absentServers` in the head's configuration. */
+  absentServers?: readonly string[];
   image: string;
   imageStore: string;
   accelerator: "auto" | Accelerator;

@@ -1,11 +1,13 @@
 // A project runs the host's current `provision`, but its head is usually as old as the project, and rejects unknown keys.
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseDocument } from "yaml";
 import { orUndefined } from "../../base/lib/errors.ts";
+import { exceptionsFile } from "../../state/model/isolation.ts";
 
 /** For each release, the configuration keys that it added, and a text that it added to a support file. Projects record no version. */
 const releases = {
+  "0.7.0": { file: "project.rb", text: "hide_state_from_git", keys: ["testCluster"] },
   "0.6.0": {
     file: "project.rb",
     text: "FileUtils.rm_f(",
@@ -26,6 +28,8 @@ const releases = {
 
 /** Returns the head's configuration without the keys that are newer than the project in `directory`, if that has one. */
 export function configForProject(config: string, directory: string): string {
+  // Only a current head can use this file, so the project's head has been upgraded.
+  if (existsSync(join(directory, exceptionsFile))) return config;
   const newer: string[] = [];
   for (const { file, text, keys } of Object.values(releases)) {
     const content = orUndefined(() => readFileSync(join(directory, "provision", file), "utf8"));

@@ -1,3 +1,4 @@
+import type { Config } from "../../state/config/config.ts";
 import { newHeadValues, renderConfigFile } from "../../state/config/template.ts";
 import { labNetwork } from "../lab/addresses.ts";
 import { labKernelArguments } from "../lab/kernel-arguments.ts";
@@ -13,6 +14,7 @@ export function headConfig(
   { address, subnet, pool }: LabAddresses,
   accelerator: Accelerator,
   site: Description = { groups: [], nodes: [] },
+  testCluster: Partial<Config["testCluster"]> = {},
 ): string {
   // An export would hide these files, and `apply` would refuse them.
   const hasHomeFiles = [...site.groups, ...site.nodes].some(({ settings }) =>
@@ -34,6 +36,8 @@ export function headConfig(
     nicNumbering: "firmware",
     // NAT would let the nodes reach production.
     networkServices: { ...newHeadValues.networkServices, nat: false },
+    // A box older than 0.7.0 rejects this key.
+    ...(Object.keys(testCluster).length > 0 && { testCluster }),
   });
   return testMark("vagrant") + text;
 }

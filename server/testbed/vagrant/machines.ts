@@ -10,6 +10,7 @@ import { labMembers } from "../lab/paths.ts";
 import { type Accelerator, codeBufferMiB, emulatedCpu } from "../lab/qemu.ts";
 import { buildHardware, portsPerZnyxCard } from "../lab/wanted-hardware.ts";
 import { AppError } from "../../base/lib/errors.ts";
+import type { Config } from "../../state/config/config.ts";
 import type { Description } from "../../state/model/description.ts";
 import { parseReference } from "../../state/model/image-reference.ts";
 import { lineagesOf } from "../../state/model/lineage.ts";
@@ -66,6 +67,7 @@ type TestCluster = {
   text: string;
   description: Description;
   files: Omit<VagrantSite, "images" | "slurmNodes"> | undefined;
+  exceptions: Partial<Config["testCluster"]>;
   definedImages: readonly string[];
   slurmNodes: readonly string[];
 };
@@ -131,7 +133,7 @@ export function vagrantMachines(
       mac: machineMac(0),
       address: `${address}/${prefixBits}`,
       memoryMiB: headMemoryMiB,
-      config: headConfig(lab.addresses, accelerator, cluster.description),
+      config: headConfig(lab.addresses, accelerator, cluster.description, cluster.exceptions),
       images: [...new Set([...booted, ...named])].filter((image) => !isDefined(image)),
       packages: headPackages,
       ...(own && { ownAddress: `${own.pc1}/${prefixBits}`, takeoverSeconds: takeoverSeconds[accelerator] }),

@@ -8,12 +8,12 @@ const accountingHostKeys = [
   "accountingstorageexternalhost",
 ];
 
-/** These keys make the controller run a site's programs, send job records away, or use another controller's address. */
+/** These keys make the controller or slurmdbd run a site's programs, send job records away, or use another controller's address. */
 const outwardKeys =
-  /^(?:(?:suspend|resume|resumefail)program|suspendtime|(?:prolog|epilog)slurmctld|resv(?:prolog|epilog)|slurmctldprimary(?:on|off)prog|jobcomp\w+|slurmctldaddr|backup(?:controller|addr))$/;
+  /^(?:(?:suspend|resume|resumefail)program|suspendtime|(?:prolog|epilog)slurmctld|resv(?:prolog|epilog)|slurmctldprimary(?:on|off)prog|jobcomp\w+|archivescript|slurmctldaddr|backup(?:controller|addr))$/;
 
 /**
- * Returns the site's slurm.conf without the keys by which the controller of a Vagrant head would act on production, and names them.
+ * Returns the site's slurm.conf or slurmdbd.conf without the keys by which a Vagrant head would act on production, and names them.
  * The controllers of other test clusters have no route outside.
  */
 export function isolatedConf(

@@ -31,6 +31,7 @@ import { AccountingRegistration } from "./registration.ts";
 import { type RosterDeps, SlurmRoster } from "./roster.ts";
 import type { Site } from "./site.ts";
 import type { Source } from "./source.ts";
+import { isolatedConf } from "./isolated-conf.ts";
 
 export type SupervisorDeps = RosterDeps & {
   accounts: () => Accounts | undefined;
@@ -277,7 +278,8 @@ export class SlurmSupervisor {
     this.accounting.apply(
       setup,
       source.accountingRoot,
-      cluster.siteConf({ file: cluster.layout.accounting.siteConf }).text,
+      isolatedConf(cluster.isolation, cluster.siteConf({ file: cluster.layout.accounting.siteConf }).text)
+        .conf,
     );
     this.#registration.noteOutage();
     if (pauses) return;

@@ -38,6 +38,10 @@ before(async () => {
   await inLab("up", clusterFile, "--image-store", imageStore, "--no-wait");
   await inLab("power", "n001", "off");
   await inLab("head", "kill");
+  writeFileSync(
+    paths.config,
+    readOrEmpty(paths.config).replace("allowNotifications: false", "allowNotifications: true"),
+  );
   appendFileSync(paths.config, `notifications: { format: json, command: "cat >>${mailbox}" }\n`);
   await inLab("head", "start");
   await inLab("power", "n001", "on");

@@ -163,7 +163,10 @@ function patienceSeconds(machines: number, processors: number): number {
   return Math.max(600, Math.ceil((120 * machines) / processors));
 }
 
-type Wanted = Pick<LabUpOptions, "machines" | "addresses" | "describeNodes" | "buildImages">;
+type Wanted = Pick<
+  LabUpOptions,
+  "machines" | "addresses" | "absentServers" | "describeNodes" | "buildImages"
+>;
 
 async function plainLab(options: UpOptions): Promise<Wanted> {
   const { plainMachine } = await import("../../../testbed/lab/machines.ts");
@@ -202,8 +205,13 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
     availableMiB: availableMiB(),
     sources: site.sources,
   });
-  const { unreachableInSite } = await import("../../../testbed/isolation/unreachable.ts");
-  const unreachable = unreachableInSite(plan.description, { kind: "lab", addresses: plan.addresses });
+  const { absentServersOf, unreachableInSite } = await import("../../../testbed/isolation/unreachable.ts");
+  const absentServers = absentServersOf(plan.description, plan.machines);
+  const unreachable = unreachableInSite(plan.description, {
+    kind: "lab",
+    addresses: plan.addresses,
+    testCluster: { absentServers },
+  });
   for (const note of [...plan.notes, ...unreachable]) terminal.err(note);
   const apply: NonNullable<Wanted["describeNodes"]> = async (head) => {
     for (const warning of (await head.apply(site)).warnings ?? []) run.log().warn({}, warning);
@@ -211,6 +219,7 @@ async function labOfFile(run: Run<UpOptions>, file: string): Promise<Wanted> {
   const lab: Wanted = {
     machines: plan.machines,
     addresses: plan.addresses,
+    absentServers,
     describeNodes: apply,
   };
   if (!isSiteDirectory(file)) return lab;

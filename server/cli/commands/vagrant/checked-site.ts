@@ -9,9 +9,9 @@ import { readTestSite } from "./test-site.ts";
 export type CheckedSite = ProjectSite & { notes: string[]; warnings: string[] };
 
 /** Checks that the test head would accept a site. @throws AppError with the errors in the site */
-export async function checkedSite(argument: string): Promise<CheckedSite> {
+export async function checkedSite(argument: string, project: string): Promise<CheckedSite> {
   const site = await readTestSite(argument);
-  const plan = planMachines(site, { memory: 512, cpus: 1, accelerator: "tcg" });
+  const plan = planMachines(site, { memory: 512, cpus: 1, accelerator: "tcg" }, project);
   const config = parseConfig(plan.head.config, "/nonexistent/provision.yaml");
   const applied = { ...site, text: plan.clusterFile, faults: [] };
   const { errors, warnings } = await checkSite(applied, config);

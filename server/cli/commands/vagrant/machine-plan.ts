@@ -2,13 +2,14 @@ import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { parseConfig } from "../../../state/config/load.ts";
 import { parseClusterYaml } from "../../../state/inventory/file/cluster-schema.ts";
-import { unreachableInSite } from "../../../testbed/isolation/unreachable.ts";
+import { absentServersOf, unreachableInSite } from "../../../testbed/isolation/unreachable.ts";
 import { maxMachines } from "../../../testbed/lab/addresses.ts";
 import type { Firmware } from "../../../testbed/lab/firmware.ts";
 import { hasVirtualization } from "../../../testbed/lab/kvm-probe.ts";
 import type { Accelerator } from "../../../testbed/lab/qemu.ts";
 import { bytesOf, definedImages, siteFilesOf } from "../../../state/model/site-files.ts";
 import { labAddresses } from "../../../testbed/lab/lab-subnet.ts";
+import { readExceptions } from "../../../testbed/vagrant/exceptions.ts";
 import { headConfig } from "../../../testbed/vagrant/head-config.ts";
 import { withSubstitutes } from "../../../testbed/vagrant/substitutes.ts";
 import { headMemoryMiB, type VagrantMachines, vagrantMachines } from "../../../testbed/vagrant/machines.ts";
@@ -29,8 +30,8 @@ export type MachineFlags = {
 /** The share of this machine's memory that the virtual machines may take. */
 const memoryShare = 0.75;
 
-/** Returns the machines for a site. @throws AppError if it cannot be used with Vagrant */
-export function planMachines(site: TestSite, flags: MachineFlags): VagrantMachines {
+/** Returns the machines for a site, in the directory `project`. @throws AppError if it cannot be used with Vagrant */
+export function planMachines(site: TestSite, flags: MachineFlags, project = "."): VagrantMachines {
   const count = /^\d+$/.test(flags.nodes ?? "") ? Number(flags.nodes) : 0;
   if (count > maxMachines) throw usageError("--nodes", `${count}: at most ${maxMachines} nodes are possible`);
   const { file, sources } = site;
@@ -56,11 +57,19 @@ export function planMachines(site: TestSite, flags: MachineFlags): VagrantMachin
   });
   const { description, addresses } = lab;
   const slurmConf = bytesOf(siteFiles.get("slurm.conf") ?? { path: "" }).toString();
-  const unreachable = unreachableInSite(description, { kind: "vagrant", addresses, slurmConf });
+  const absentServers = absentServersOf(description, lab.machines);
+  const exceptions = { ...readExceptions(project), ...(absentServers.length > 0 && { absentServers }) };
+  const unreachable = unreachableInSite(description, {
+    kind: "vagrant",
+    addresses,
+    slurmConf,
+    testCluster: exceptions,
+  });
   return vagrantMachines(
     {
       text,
       description,
+      exceptions,
       files: site.files,
       definedImages: definedImages(siteFiles),
       slurmNodes: site.isDirectory ? lab.slurmNodes : [],

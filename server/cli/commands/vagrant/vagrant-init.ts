@@ -1,10 +1,11 @@
 import { existsSync } from "node:fs";
-import { join, relative, resolve } from "node:path";
+import { basename, join, relative, resolve } from "node:path";
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { AppError, formatError } from "../../../base/lib/errors.ts";
 import { shellQuoted } from "../../../base/lib/shell-quote.ts";
 import { act, type CommandText, define } from "../../define.ts";
+import { keepBeside } from "../../kept-file.ts";
 import { checkOutput } from "../../output-file.ts";
 import type { CliContext } from "../../run.ts";
 import { isSiteDirectory, namesToStore } from "../../site-directory.ts";
@@ -42,12 +43,12 @@ export function addVagrantInit(vagrant: Command, context: CliContext): void {
       "cluster file, a directory with cluster.yaml, or - for standard input (default: two nodes)",
     )
     .option("--directory <directory>", "directory of the project (default: the current directory)")
-    .option("--force", "overwrite existing files");
+    .option("--force", "overwrite existing files; a Vagrantfile or cluster.yaml is kept as FILE.~N~");
   act<Options>(command, text, "changes", context, async (run, file: string | undefined) => {
     const { projectFiles, writeProject } = await import("../../../testbed/vagrant/project.ts");
     const { checkedSite } = await import("./checked-site.ts");
     const { directory = ".", force = false, dryRun = false } = run.options;
-    const site = await (file === undefined ? existingSite(directory) : checkedSite(file));
+    const site = await (file === undefined ? existingSite(directory) : checkedSite(file, directory));
     const { notes = [], warnings = [] } = site ?? {};
     const files = projectFiles(directory, site);
     const existing = files.filter(({ change }) => change === "replace").map(({ path }) => path);
@@ -59,11 +60,15 @@ export function addVagrantInit(vagrant: Command, context: CliContext): void {
     const inputs = file === undefined || isSiteDirectory(file) ? [] : [file];
     for (const { path, change } of files)
       if (change !== "unchanged") checkOutput(run, join(directory, path), { inputs });
+    // Users edit these files, unlike those in provision/.
+    const edited = dryRun ? [] : existing.filter((path) => !path.includes("/"));
+    const kept = edited.map((path) => basename(keepBeside(join(directory, path))));
     if (!dryRun) writeProject(directory, files);
     if (run.options.json === true) {
       run.json({
         directory: resolve(directory),
         files: files.map(({ path, change }) => ({ path, change })),
+        kept,
         notes,
         warnings,
       });
@@ -73,6 +78,7 @@ export function addVagrantInit(vagrant: Command, context: CliContext): void {
       const verb = change === "unchanged" ? change : dryRun ? `would ${change}` : `${change}d`;
       run.terminal.out(`${verb} ${path}`);
     }
+    for (const name of kept) run.terminal.out(`kept the former file as ${name}`);
     for (const warning of warnings) run.terminal.err(`provision: warning: ${escapeControls(warning)}`);
     if (notes.length > 0) run.terminal.out("The test cluster differs from the site:");
     for (const note of notes) run.terminal.out(`  ${escapeControls(note)}`);
@@ -94,7 +100,7 @@ async function existingSite(directory: string): Promise<CheckedSite | undefined>
   const isSite = namesToStore([]).some((name) => existsSync(join(directory, name)));
   const file = isSite ? directory : clusterFile;
   try {
-    return { ...(await checkedSite(file)), inPlace: true };
+    return { ...(await checkedSite(file, directory)), inPlace: true };
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
     const warnings = [error.message, ...error.faults.map(formatError)];

@@ -196,6 +196,7 @@ PartitionName=main QOS=short Nodes=ALL`;
     isolatedConf(vagrantConfig("testCluster: { allowHosts: [db] }").isolation, site).conf,
     /= db.*QOS/s,
   );
+  assert.equal(isolatedConf(isolation, "ArchiveScript=/usr/local/bin/upload").conf, "");
   assert.equal(isolatedConf(undefined, site).conf, site);
   assert.deepEqual(isolatedParameters(isolation, ["NodeAddr=n1-ib", "Weight=2"]), ["Weight=2"]);
 });

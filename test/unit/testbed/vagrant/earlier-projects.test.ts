@@ -10,7 +10,7 @@ import { configForProject } from "../../../../server/testbed/vagrant/earlier-pro
 import { headConfig } from "../../../../server/testbed/vagrant/head-config.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 
-const config = headConfig(labAddresses([]), "tcg");
+const config = headConfig(labAddresses([]), "tcg", undefined, { absentServers: ["store"] });
 
 /** The releases from the newest down, each with the support file that the next one changed. */
 const releases = [

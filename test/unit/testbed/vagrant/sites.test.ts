@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { execa } from "execa";
 import { AppError, formatError } from "../../../../server/base/lib/errors.ts";
+import { parseConfig } from "../../../../server/state/config/load.ts";
 import { readCluster } from "../../../../server/state/inventory/file/read-cluster.ts";
 import type { DescribedNode } from "../../../../server/state/model/description.ts";
 import type { VagrantMachines } from "../../../../server/testbed/vagrant/machines.ts";
@@ -110,6 +111,41 @@ describe("a site under Vagrant", () => {
       );
       assert.ok(!existsSync(join(site, "Vagrantfile")));
     }
+  });
+
+  it("takes its exceptions from the project, and checks them", async (context) => {
+    const site = siteWith(context, {
+      "cluster.yaml": oneNode("bmc: { address: 192.0.2.1, user: a, password: b }"),
+      "vagrant-allow.yaml": "testCluster: { allowHosts: [192.0.2.1] }",
+    });
+    assert.doesNotMatch(await vagrant("init", site, "--directory", site), /BMC/);
+    const former = process.cwd();
+    process.chdir(site);
+    const { head } = await planOf(".").finally(() => process.chdir(former));
+    assert.deepEqual(parseConfig(head.config, "").isolation?.allowHosts, ["192.0.2.1"]);
+    for (const text of ["testCluster: { allowHosts: [10.0.0.0/8] }", "allowHosts: [a]", "["]) {
+      writeFileSync(join(site, "vagrant-allow.yaml"), text);
+      await assert.rejects(vagrant("init", site, "--directory", site), /vagrant-allow\.yaml/);
+    }
+  });
+
+  it("waits for a node's mount only if that node has a machine", async (context) => {
+    const text = `${oneNode('mounts: { /data: { source: "store:/data" } }')}  store: { macs: ["52:54:00:77:00:02"] }`;
+    const site = siteWith(context, { "cluster.yaml": text });
+    const { head, notes } = await planOf(site, "--nodes", "n001");
+    assert.deepEqual(parseConfig(head.config, "").isolation?.absentServers, ["store"]);
+    assert.equal(notes[0], "n001: a test cluster does not wait for /data from store:/data");
+    const both = await planOf(site, "--nodes", "2");
+    assert.deepEqual(both.notes, []);
+    assert.doesNotMatch(both.head.config, /^testCluster/m);
+  });
+
+  it("keeps the Vagrantfile and the cluster file that --force replaces", async (context) => {
+    const site = siteWith(context, { "cluster.yaml": "mine", Vagrantfile: "mine" });
+    const other = join(siteWith(context, { "rack.yaml": oneNode("") }), "rack.yaml");
+    await vagrant("init", other, "--directory", site, "--force");
+    for (const name of ["cluster.yaml.~1~", "Vagrantfile.~1~"])
+      assert.equal(readFileSync(join(site, name), "utf8"), "mine");
   });
 
   it("gives its images to the box", async (context) => {
