@@ -4,7 +4,9 @@ import type { DatabaseSync } from "node:sqlite";
 import { Kysely } from "kysely";
 import pLimit from "p-limit";
 import { systemClock } from "../../base/lib/clock.ts";
+import { orUndefined } from "../../base/lib/errors.ts";
 import { copyTo } from "./backups/copy.ts";
+import { hasReleaseMark, setReleaseMark } from "./backups/release-mark.ts";
 import { followsOtherRelease } from "./backups/retention.ts";
 import { type BackupOptions, writeBackup } from "./backups/write.ts";
 import { explainFailure } from "./database-errors.ts";
@@ -83,10 +85,15 @@ async function prepare(
   const db = new Kysely<Tables>({ dialect: sqliteDialect(raw, (error) => health.failed(error)) });
   const source = { raw, stateDirectory, health };
   const backUp = (): Promise<string> => writeBackup(source, systemClock.nowMs(), { kind: "migration" });
-  const isNew = appliedMigrations(raw).length === 0;
+  const schema = appliedMigrations(raw).length;
   await migrate(db, stateDirectory, backUp);
+  // A pair rebuilds its database from a snapshot, which can be older than the mark.
+  const isUpgrade =
+    (replication === undefined && !hasReleaseMark(raw)) ||
+    followsOtherRelease(backupDirectory(stateDirectory));
   // Without a migration, the earlier release can still open the database, so a full disk need not keep the head from starting.
-  if (!isNew && followsOtherRelease(backupDirectory(stateDirectory))) await backUp().catch(() => undefined);
+  if (isUpgrade && appliedMigrations(raw).length === schema) await backUp().catch(() => undefined);
+  orUndefined(() => setReleaseMark(raw));
   mkdirSync(backupDirectory(stateDirectory), { recursive: true, mode: 0o700 });
   const checkTables = (tables: readonly string[]): void => {
     const damage = firstDamage(raw, tables);

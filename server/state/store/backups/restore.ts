@@ -15,6 +15,7 @@ import { backupDirectory, databaseFile } from "../state-files.ts";
 import { type CancelledRequests, cancelRequests, type HeadFiles, readHeadFiles } from "./contents.ts";
 import { namesIn } from "./directory.ts";
 import { type Backup, inspectBackup } from "./inspect.ts";
+import { setReleaseMark } from "./release-mark.ts";
 
 /** The prefix of the directory in which a restore prepares the new database. */
 const stagingPrefix = ".restore-";
@@ -100,7 +101,8 @@ async function stage(file: string, staging: string, { load, signal }: RestoreOpt
     signal.throwIfAborted();
     const files = readHeadFiles(copy);
     const cancelled = edit(copy, (raw) => {
-      raw.exec("DROP TABLE IF EXISTS backup; PRAGMA application_id=0; PRAGMA user_version=0");
+      raw.exec("DROP TABLE IF EXISTS backup; PRAGMA application_id=0");
+      setReleaseMark(raw);
       // The free pages of a large dump would otherwise be copied into every later backup.
       if (Number(raw.prepare("PRAGMA freelist_count").get()?.["freelist_count"]) > maxFreePages)
         raw.exec("VACUUM");

@@ -11,6 +11,9 @@ import { immutableUri } from "./integrity.ts";
 /** Number of backups to retain. Automatic and manual backups are counted separately. */
 const backupsKept = 14;
 
+/** A second upgrade after a downgrade must not displace the backup of the first. */
+const upgradesKept = 5;
+
 type Identity = BackupOrigin & { name: string; schema: number; headKey: unknown; hasNodes: boolean };
 
 /**
@@ -25,9 +28,11 @@ export async function rotate(directory: string, latest: string, manual: boolean)
     .flatMap(({ name }) => identityOf(directory, name) ?? [])
     .filter((other) => !other.hasNodes || (own.hasNodes && own.headKey === other.headKey));
   // A downgrade needs the backup from before the upgrade, and the earlier release's last one has its configuration.
-  const lastOfGeneration = new Map(replaceable.map((backup) => [generationOf(backup), backup]));
+  const lasting = [...Map.groupBy(replaceable, generationOf).values()].flatMap((generation) =>
+    generation.slice(generation[0]?.isBeforeUpgrade === true ? -upgradesKept : -1),
+  );
   for (const backup of replaceable.slice(0, -backupsKept)) {
-    const isKept = !manual && backup.hasNodes && lastOfGeneration.get(generationOf(backup)) === backup;
+    const isKept = !manual && backup.hasNodes && lasting.includes(backup);
     if (!isKept) await rm(join(directory, backup.name));
   }
 }

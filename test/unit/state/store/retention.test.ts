@@ -44,3 +44,24 @@ for (const [kind, schema] of [
     assert.deepEqual(await head.nodeNames(), ["n1", "n2"]);
   });
 }
+
+test("each upgrade writes a backup that stays, even if the earlier release has written none", async (t) => {
+  const head = offlineHead(t);
+  const nodeCounts = async () =>
+    (await head.json("list-backups")).backups
+      .filter((each) => each.beforeUpgradeTo)
+      .map(({ nodes }) => nodes);
+  for (const name of ["n1", "n2"]) {
+    await head.run("add-node", name);
+    // An earlier release leaves this value in a database that it creates or restores.
+    editDatabase(head.database, "PRAGMA user_version=0");
+  }
+  await head.run("add-node", "n3");
+  assert.deepEqual(await nodeCounts(), [2, 1]);
+  await head.withCore(async ({ database }) => {
+    for (let night = 0; night < 15; night++) await database.backup(Date.now());
+  });
+  await head.run("restore");
+  await head.run("add-node", "n4");
+  assert.deepEqual(await nodeCounts(), [2, 1]);
+});
