@@ -31,10 +31,13 @@ export async function filesOfChange(
     (each) => each !== undefined,
   );
   const secret = await inSlices(hiddenPathsOf([...groups, ...nodes]));
-  const uses = await inSlices(templateUses([{ groups: () => groups, nodes: () => nodes }], secret));
+  const privateFiles = await inSlices(privatePathsOf([...groups, ...nodes]));
+  const uses = await inSlices(
+    templateUses([{ groups: () => groups, nodes: () => nodes }], secret.union(privateFiles)),
+  );
   const files = directory.siteFiles();
   return changedFiles({
-    privateFiles: [...(await inSlices(privatePathsOf([...groups, ...nodes])))],
+    privateFiles: [...privateFiles],
     groups: pairs(own.groups, later.groups, (name) => directory.group(name)).map(({ before, after }) =>
       diffGroup(before, after, secret),
     ),

@@ -182,17 +182,24 @@ export class SitePlanner {
     review: SiteReview,
   ): Promise<PlanResponse> {
     const directories = changes.length === 0 ? [] : [this.#deps.directory, target.directory];
-    const uses = await inSlices(templateUses(directories, target.secret));
+    const uses = await inSlices(templateUses(directories, target.secret.union(new Set(answer.privateFiles))));
     const warnings = [...(answer.warnings ?? []), ...review.warnings];
     const remaining = this.#remaining(answer, review);
     const { config, slurm } = this.#deps;
+    const needed = changes.some(({ after }) => after === undefined)
+      ? neededItems(target.directory, target.directory.siteFiles(), {
+          defaultImage: config.image,
+          slurm: slurm.setup,
+        })
+      : [];
     const siteFiles = changes.map((change) => {
       const { path, after } = change;
       const inUse =
         after === undefined &&
-        kindOf(path) === "slurm" &&
-        slurm.setup !== undefined &&
-        readOwnItem(config, path) === undefined;
+        (kindOf(path) === "slurm"
+          ? slurm.setup !== undefined
+          : needed.includes(itemOf(path)) && path === `${itemOf(path)}/image.yaml`) &&
+        readOwnItem(config, itemOf(path)) === undefined;
       return { ...shownChange(change, uses), ...(inUse && { inUse }) };
     });
     return {

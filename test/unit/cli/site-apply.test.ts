@@ -178,6 +178,14 @@ test("a broken file is refused in a base image, in a checkout that the head read
   assert.match(await refusal("apply", site, "--override-edits"), /packges/);
 });
 
+test("apply asks before it removes the only definition of an image in use", async (t) => {
+  const { site, run, refusal, markBuilt } = scene(t);
+  await run("apply", site, "--yes");
+  markBuilt();
+  rmSync(join(site, "images.d"), { recursive: true });
+  assert.match(await refusal("apply", site), /--yes.*removes \d site files? in use/);
+});
+
 test("only a whole directory removes stored files, and asks if Slurm uses one", async (t) => {
   const { site, run, refusal, inEffect, withCore } = scene(t);
   await run("apply", site);
@@ -189,7 +197,7 @@ test("only a whole directory removes stored files, and asks if Slurm uses one", 
   );
   await run("apply", writeSiteFiles(site, { "templates/motd.hbs": "merged" }), "--merge");
   await withCore(({ slurm }) => slurm.save({ allNodes: false, mungeKey: btoa("k".repeat(32)) }));
-  assert.match(await refusal("apply", site), /--yes.*removes 1 file that Slurm uses/);
+  assert.match(await refusal("apply", site), /--yes.*removes 1 site file in use/);
   assert.equal(await inEffect(), "merged, 1-0");
   await run("apply", site, "--yes");
   assert.equal(await inEffect(), "merged, undefined");

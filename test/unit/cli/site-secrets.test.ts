@@ -152,6 +152,33 @@ test("a file that is locked, not fetched or in conflict is refused", async (t) =
   assert.match(String(warnings), /motd.hbs: from installs this file without rendering/);
 });
 
+test("a secret is installed as ciphertext only if its name says so", async (t) => {
+  const errors = async (name: string, fields = "secret: true") =>
+    (
+      await read(t, withFiles(`/etc/${name}: {${fields}}`), {
+        [`etc/${name}`]: "$ANSIBLE_VAULT;1.1;AES256\n",
+      })
+    ).errors;
+  for (const name of [".vault-token", "vault.hcl", "age.key", "gpg-passphrase", "default/vault"])
+    assert.match(await errors(name), /still encrypted/, name);
+  for (const name of ["munge.key", "krb5.keytab"])
+    assert.match(await errors(name, 'mode: "0400"'), /still encrypted/, name);
+  for (const name of ["token.age", "munge.key.enc", "db.sops.yaml", "vault.yml"])
+    assert.equal(await errors(name), "");
+});
+
+test("no diff shows the template of a file with a private mode", async (t) => {
+  const { directory, run } = offlineHead(t);
+  const write = (fields: string) =>
+    writeSiteFiles(join(directory, "site"), {
+      "cluster.yaml": `version: 1\ngroups: {compute: {settings: {files: {/db: {template: db, mode: "0600", ${fields}}}}}}`,
+      "templates/db.hbs": password,
+    });
+  assert.match((await run("plan", write("secret: false"))).stdout, /Plum/);
+  assert.doesNotMatch((await run("apply", write(""))).stdout, /Plum/);
+  assert.doesNotMatch((await run("history", "1")).stdout, /Plum/);
+});
+
 test("a BMC password can come from a file, and is in no error", async (t) => {
   const bmc = (value: string) => `nodes:\n n1:\n  settings:\n   bmc:\n    password: ${value}`;
   for (const text of [password, `${password}\n \n`, `\uFEFF${password}\r\n`])

@@ -84,8 +84,8 @@ async function confirm(
     ...removedText(services, "service", "services"),
     ...removedText(
       siteFiles.filter(({ inUse }) => inUse),
-      "file that Slurm uses",
-      "files that Slurm uses",
+      "site file in use",
+      "site files in use",
     ),
   ];
   const verbs = { removed: "removes", replaced: "replaces", published: "publishes" };

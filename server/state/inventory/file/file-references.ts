@@ -4,6 +4,7 @@ import type { Description } from "../../model/description.ts";
 import { bmcSecrets } from "../../model/settings/hidden.ts";
 import { contentOf, type FileContent } from "../../model/settings/file-content.ts";
 import { isPublicMode } from "../../model/settings/secret-files.ts";
+import { isSecretName } from "../../model/settings/secret-kinds.ts";
 import { octal } from "../../model/settings/field-types.ts";
 import type { SourceFile } from "../../model/source-file.ts";
 import { below, type Report } from "../validate/report.ts";
@@ -20,7 +21,8 @@ type Entry = { fields: unknown; source?: SourceFile; hasOwnMode?: boolean };
 
 const notSent =
   "the file was not sent with the cluster file; only provision plan, apply and lab up read references";
-const encryptedName = /\b(?:gpg|pgp|asc|age|enc|encrypted|sops|vault)\b[^/]*$/;
+const encryptedName =
+  /\.(?:gpg|pgp|asc|age|enc|encrypted|sops|vault)(?:\.(?:ya?ml|json|env|ini))?$|\/vault\.ya?ml$/;
 const contentFields = ["template", "content", "link"];
 /** The fields that have no meaning for a link. */
 const linkless = ["mode", "owner", "secret"];
@@ -148,7 +150,7 @@ export class FileReferences {
     if (source.link !== undefined) return { ...without(given, linkless), link: source.link };
     const program =
       given["secret"] === false ? undefined : encryptionOf(Buffer.from(source.base64 ?? "", "base64"));
-    const isSecret = given["secret"] === true || this.#secretSources.has(source.from);
+    const isSecret = given["secret"] === true || this.#secretSources.has(source.from) || isSecretName(path);
     // A node may decrypt the file itself. But git-crypt works only in Git, and ciphertext must not replace a secret in plain text.
     const isLocked =
       program === "git-crypt" || (program !== undefined && isSecret && !encryptedName.test(path));

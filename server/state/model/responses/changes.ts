@@ -68,7 +68,9 @@ const siteFileChanges = rows({
   hidden: z.enum(["secret", "binary"]).exactOptional().describe("Why the texts are not shown."),
   inUse: flag
     .exactOptional()
-    .describe("True if Slurm uses this removed file, and the head has no copy of it."),
+    .describe(
+      "True if Slurm uses this removed file or it defines an image in use, and the head has no copy of it.",
+    ),
   mode: z
     .strictObject({ before: text, after: text })
     .exactOptional()

@@ -28,6 +28,11 @@ export function secretKindOf(file: string, content: FileContent): string | undef
   )?.kind;
 }
 
+/** Returns true if a file with this name is a well-known secret, whatever its content. */
+export function isSecretName(file: string): boolean {
+  return kinds.some(({ path }) => path?.test(file) === true);
+}
+
 /** Returns a text that is equal for two copies of a secret. It is undefined for content so short that it could be equal by chance. */
 export function copyKeyOf(content: FileContent): string | undefined {
   const text = (typeof content === "string" ? content : content.base64).trim();
