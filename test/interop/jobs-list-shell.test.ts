@@ -144,6 +144,15 @@ describe("the shell of a list", timeLimit(170), () => {
     await assertRefused(["cat >out <<END"], /line 1 starts a here-document/);
   });
 
+  it("only warns of a file that sets up the shell for its own work", async () => {
+    const list = listOf(". ./job", "true");
+    list.write("job", "set -e\nexport SEED=4\nprintenv SEED >out\necho done\n");
+    const { exitCode, stderr } = await list.run();
+    assert.equal(exitCode, 0, stderr);
+    assert.match(stderr, /warning: .*line 1 has no effect on later lines/);
+    assert.deepEqual(list.lines("out"), ["4"]);
+  });
+
   it("accepts POSIX lines that resemble those", async () => {
     const list = listOf(
       ...linesOf(String.raw`

@@ -21,6 +21,7 @@ struct effects {
   bool may_work;        /* in a substitution or in a file that it reads */
   bool ends_with_test;  /* whose status is then the task's result */
   bool ends_with_setup; /* its last command serves only further commands, as in `mkdir out && cd out` */
+  bool ends_with_work;  /* apart from messages and the like, which also end files of settings */
   unsigned directory_changes, sourced_files;
   char sourced[SCAN_WORD_BYTES];
 };
@@ -38,6 +39,10 @@ static bool only_changes_shell(const struct simple_command *command) {
          is_listed("load unload purge swap switch use restore activate deactivate", first);
 }
 
+static bool is_incidental(const char *name, const struct simple_command *command) {
+  return is_listed("hash rehash true : return exit wait cd popd mkdir", name) || (is_listed("echo printf", name) && !command->writes);
+}
+
 static void add_effect(struct scan *scan, const struct simple_command *command) {
   struct effects *effects = scan->context;
   const char *name = command->count > 0 ? command->words[0] : "";
@@ -45,6 +50,8 @@ static void add_effect(struct scan *scan, const struct simple_command *command) 
   effects->ends_with_test = is_listed("[ [[ test", name);
   effects->ends_with_setup = (is_listed("cd pushd", name) && effects->directory_changes++ == 0) || strcmp(name, "export") == 0;
   effects->ends_with_setup &= !command->writes;
+  if (!effects->ends_with_test && !is_incidental(name, command))
+    effects->ends_with_work = !only_changes_shell(command) && !is_listed(". source eval module ml", name);
   if (is_listed(". source", name) && command->count > 1 && !command->writes) {
     effects->sourced_files++;
     strcpy(effects->sourced, command->words[1]);
@@ -86,6 +93,7 @@ static void add_sourced(const struct list_shell *shell, struct effects *effects)
   const char *text = effects->directory_changes == 0 ? read_sourced(shell, effects->sourced) : NULL;
   const struct effects file = text == NULL ? (struct effects){.may_work = true} : effects_of(text, &(struct scan){0});
   effects->works = file.works && !file.changes_shell && file.sourced_files == 0;
+  effects->ends_with_work = file.ends_with_work;
   effects->may_work |= file.works || file.may_work || file.sourced_files > 0 || effects->sourced_files > 1;
   effects->changes_shell = true;
 }
@@ -115,5 +123,6 @@ struct command_check command_check(const struct list_shell *shell, const char *l
     snprintf(message, sizeof message, "contains %s, which needs bash; start the list with #!/bin/bash, or use --shell bash", feature);
     check.error = message;
   } else check.may_prepare = effects.works ? effects.ends_with_setup : effects.may_work;
+  check.is_likely_task = effects.ends_with_work && !effects.ends_with_setup;
   return check;
 }

@@ -7,6 +7,7 @@
 struct command_check {
   const char *error; /* why the line is invalid, as the end of a sentence about it, or NULL; valid until the next check */
   bool may_prepare;  /* it may do work, or may be meant to set up the shell for later lines, as `x=$(program)` can */
+  bool is_likely_task; /* its settings are followed by work, as in a job script that it reads with `.` */
   bool needs_bash;   /* it works with this machine's /bin/sh only because that is bash */
 };
 

@@ -60,7 +60,12 @@ struct list_check {
   const struct list_shell *shell;
   uint32_t errors;
   uint32_t preparing_line; /* the first line since the last ordinary task that may be meant to set up the shell, or 0 */
+  uint32_t suspect_line;   /* the first such line that is more likely a task, or 0 */
+  bool has_warned;
 };
+
+static const char no_later_effect[] =
+    "has no effect on later lines, because each has its own shell; join it to them with &&, or put it in ( ) if it is a task";
 
 static void report_line(struct list_check *list, uint32_t line, const char *error) {
   if (++list->errors <= MAX_REPORTED_LINES) say("%s: line %u %s", name_of(list->path), line, error);
@@ -71,11 +76,15 @@ static void check_task(struct list_check *list, struct task *task) {
   if (strlen(task->command) <= MAX_LINE_BYTES) check = command_check(list->shell, task->command);
   task->needs_bash = check.needs_bash;
   if (check.error != NULL) report_line(list, task->line, check.error);
-  else if (check.may_prepare) list->preparing_line = list->preparing_line != 0 ? list->preparing_line : task->line;
-  else if (list->preparing_line != 0) {
-    report_line(list, list->preparing_line,
-                "has no effect on later lines, because each has its own shell; join it to them with &&, or put it in ( ) if it is a task");
+  else if (check.may_prepare) {
+    uint32_t *first = check.is_likely_task ? &list->suspect_line : &list->preparing_line;
+    if (*first == 0) *first = task->line;
+  } else if (list->preparing_line != 0) {
+    report_line(list, list->preparing_line, no_later_effect);
     list->preparing_line = 0;
+  } else if (list->suspect_line != 0 && !list->has_warned) {
+    say("warning: %s: line %u %s", name_of(list->path), list->suspect_line, no_later_effect);
+    list->has_warned = true;
   }
 }
 
