@@ -4,7 +4,6 @@ import type { DatabaseSync } from "node:sqlite";
 import { Kysely } from "kysely";
 import pLimit from "p-limit";
 import { systemClock } from "../../base/lib/clock.ts";
-import { orUndefined } from "../../base/lib/errors.ts";
 import { copyTo } from "./backups/copy.ts";
 import { hasReleaseMark, setReleaseMark } from "./backups/release-mark.ts";
 import { followsOtherRelease } from "./backups/retention.ts";
@@ -91,9 +90,12 @@ async function prepare(
   const isUpgrade =
     (replication === undefined && !hasReleaseMark(raw)) ||
     followsOtherRelease(backupDirectory(stateDirectory));
-  // Without a migration, the earlier release can still open the database, so a full disk need not keep the head from starting.
-  if (isUpgrade && appliedMigrations(raw).length === schema) await backUp().catch(() => undefined);
-  orUndefined(() => setReleaseMark(raw));
+  try {
+    if (isUpgrade && appliedMigrations(raw).length === schema) await backUp();
+    setReleaseMark(raw);
+  } catch {
+    // The next start tries again. The earlier release can still open this schema, so a full disk need not keep the head from starting.
+  }
   mkdirSync(backupDirectory(stateDirectory), { recursive: true, mode: 0o700 });
   const checkTables = (tables: readonly string[]): void => {
     const damage = firstDamage(raw, tables);
