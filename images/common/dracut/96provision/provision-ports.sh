@@ -19,10 +19,24 @@ provision_cards() {
         provision_cards_in_pci_order "$@"
         return
     fi
+    _zeroth=$(provision_zeroth_port)
     provision_cards_in_pci_order "$@" | while read -r _card _port _address _further; do
         [ -z "$_further" ] && provision_has_onboard_index "$SYS/bus/pci/devices/$_address" || _index=0
+        if [ -n "$_zeroth" ] && { [ "$_index" != 0 ] || [ "$_address$_further" = "$_zeroth" ]; }; then _index=$((_index + 1)); fi
         echo "$_card $_port $_index $_address $_further"
     done | provision_sort_onboard | provision_renumber
+}
+
+# Prints the address of the first port if the firmware counts from 0. Only on-board devices have an index from SMBIOS, but an ACPI index of 0
+# usually means that there is none, so it counts only if the chip's next port has 1.
+provision_zeroth_port() {
+    [ "$NUMBERING" = firmware ] || return 0
+    for _dev in "$SYS"/bus/pci/devices/*; do
+        read -r _class 2>/dev/null <"$_dev/class" && [ "$_class" = 0x020000 ] || continue
+        if grep -qsx 0 "$_dev/index" || { grep -qsx 0 "$_dev/acpi_index" && grep -qsx 1 "${_dev%.0}.1/acpi_index"; }; then
+            echo "${_dev##*/}"
+        fi
+    done | awk '{ address = $0 } END { if (NR == 1) print address }'
 }
 
 # Sorts the on-board lines that have an index by it. If two chips share an index, each counts its own ports, and the PCI order stays.

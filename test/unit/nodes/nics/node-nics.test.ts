@@ -257,6 +257,8 @@ test("with firmware-order, on-board port 1 is the firmware's first", async (t) =
   for (const [chips, expected] of [
     [thirdFirst, "lan0=01 lan1=02"],
     [cardFirst, "lan0=01 lan1=02"],
+    [[labelled("01", "03 04", 2, 3), labelled("18", "01 02", 0, 1)], "lan0=01 lan1=02"],
+    [[labelled("01", "03 04", 0, 0), labelled("18", "01 02", 1, 2)], "lan0=01 lan1=02"],
     [[labelled("01", "02 03", 10, 11), labelled("18", "01", 9)], "lan0=01 lan1=02"],
     [[labelled("01", "03 04", 2, 2), labelled("18", "01 02", 1, 1)], "lan0=01 lan1=02"],
     [[labelled("01", "01 02", 1, 2), labelled("18", "03 04", 1, 2)], "lan0=01 lan1=02"],
