@@ -7,12 +7,12 @@ module ProvisionCluster
 
     class << self
       # libvirt cannot describe the CPU that QEMU emulates fastest, so it is passed as an argument.
-      def tune_emulation(xml, plan)
+      def tune_emulation(xml, plan, buffer = "codeBufferMiB")
         xml.root["type"] = plan["accelerator"] == "kvm" ? "kvm" : "qemu"
         xml.search("/domain/features/tcg").remove
         emulation = plan["emulation"]
         set_argument(xml, "-cpu", "", emulation&.fetch("cpu"))
-        add(xml, "features") { |x| x.tcg { x.send(:"tb-cache", emulation["codeBufferMiB"], unit: "MiB") } } if emulation
+        add(xml, "features") { |x| x.tcg { x.send(:"tb-cache", emulation[buffer], unit: "MiB") } } if emulation
       end
 
       # Firmware without its variables cannot be loaded as a ROM, which is all that the plugin offers without an NVRAM file.

@@ -61,7 +61,7 @@ module ProvisionCluster
     # Runs before each boot.
     def customize(xml, _ui)
       @has_booted = true
-      DomainXml.tune_emulation(xml, @project.plan)
+      DomainXml.tune_emulation(xml, @project.plan, "headCodeBufferMiB")
     end
 
     # Makes the head serve the site, at most once in each run of Vagrant.

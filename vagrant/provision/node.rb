@@ -3,8 +3,9 @@ require "etc"
 module ProvisionCluster
   # A node's machine. It has no box: it boots from the head, and SSH reaches it through the head.
   class Node
-    # Limits how many nodes boot at the same time.
-    BOOT_SLOTS = SizedQueue.new(2 * Etc.nprocessors)
+    # Limits how many nodes boot at the same time. An emulated node uses a whole CPU even while it waits for the head, and a
+    # head without enough CPU time answers DHCP requests too late.
+    BOOT_SLOTS = { "kvm" => 2 * Etc.nprocessors, "tcg" => [Etc.nprocessors - 2, 1].max }.transform_values { |n| SizedQueue.new(n) }.freeze
 
     attr_reader :name
 
@@ -133,10 +134,11 @@ module ProvisionCluster
     end
 
     def with_boot_slot
-      BOOT_SLOTS.push(name)
+      slots = BOOT_SLOTS[@project.plan["accelerator"]]
+      slots.push(name)
       yield
     ensure
-      BOOT_SLOTS.pop
+      slots.pop
     end
 
     def details(vagrant)

@@ -21,7 +21,7 @@ import { defaultImage, headPackages } from "./head-contents.ts";
 export type VagrantMachines = {
   accelerator: Accelerator;
   /** Absent with KVM. */
-  emulation?: { cpu: string; codeBufferMiB: number };
+  emulation?: { cpu: string; codeBufferMiB: number; headCodeBufferMiB: number };
   head: {
     name: string;
     /** Of the NIC on the cluster network. */
@@ -87,6 +87,9 @@ type VagrantNode = {
 
 export const headMemoryMiB = 1024;
 
+/** A head runs much more code than a node. With a node's buffer, QEMU discards all translated code several times a minute. */
+const headCodeBufferMiB = 512;
+
 const headName = "pc1";
 
 /** An emulated head can be silent for a long time without having failed. */
@@ -127,7 +130,7 @@ export function vagrantMachines(
   const named = [...groups, ...nodes].flatMap(({ image }) => image ?? []);
   return {
     accelerator,
-    ...(accelerator === "tcg" ? { emulation: { cpu: emulatedCpu, codeBufferMiB } } : {}),
+    ...(accelerator === "tcg" ? { emulation: { cpu: emulatedCpu, codeBufferMiB, headCodeBufferMiB } } : {}),
     head: {
       name: headName,
       mac: machineMac(0),

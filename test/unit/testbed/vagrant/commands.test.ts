@@ -44,6 +44,7 @@ describe("provision vagrant machines", () => {
     assert.ok(parseConfig(head.config, "provision.yaml").kernelArguments.includes("mitigations=off"));
     assert.equal(parseConfig(head.config, "provision.yaml").networkServices.ntp, true);
     assert.match(emulation?.cpu ?? "", /^max,/);
+    assert.deepEqual([emulation?.codeBufferMiB, emulation?.headCodeBufferMiB], [128, 512]);
   });
 
   it("leaves out the settings for emulation with KVM", async () => {
