@@ -3,7 +3,10 @@ import { type Action, isObject, type Json, type RecordedStep } from "./fixtures.
 import { root } from "./sandbox/layout.ts";
 
 /** These fields are sentences, although earlier recordings hold their text. */
-const wording = /\.errors\.(?:firmware|settings|log)$/;
+const wording = /\.errors\.(?:firmware|settings|log)$|\.warnings\[\d+]$/;
+
+/** A rotation has this field only until a timer ends its wait, so its presence depends on the machine's speed. */
+const transient = /\.waitsFor$/;
 
 /** This list has an entry for each check that could not run, so a new check adds one. */
 const growingList = /\.unchecked$/;
@@ -42,6 +45,7 @@ export function placeholderOf(value: Json): string {
  */
 export function differences(expected: Json, actual: Json | undefined, known = new Set<string>()): string[] {
   const compare = (want: Json, got: Json | undefined, path: string): string[] => {
+    if (got === undefined && transient.test(path)) return [];
     if (got === undefined) return [`${path}: is missing; expected ${JSON.stringify(want)}`];
     if (want === got || want === placeholderOf(got)) return [];
     if (wording.test(path) && typeof got === "string") return [];

@@ -17,13 +17,17 @@ const nowAccepted = new Set([
 
 /**
  * Completes the truncated key, which the releases accepted, in each `init` and in the file that is read after it. Other steps
- * keep it, because a head whose configuration has it must still work.
+ * keep it, because a head whose configuration has it must still work. That file also has the corrected order of on-board ports.
  */
-function withWholeKey<T extends { step: Step }>(steps: readonly T[]): T[] {
+function withCurrentInit<T extends { step: Step }>(steps: readonly T[]): T[] {
   const isInit = (step?: Step): boolean => step?.kind === "cli" && step.argv[0] === "init";
   return steps.map((each, index) =>
     isInit(each.step) || (each.step.kind === "read" && isInit(steps[index - 1]?.step))
-      ? (JSON.parse(JSON.stringify(each).replaceAll(authorizedKey, wholeKey)) as T)
+      ? (JSON.parse(
+          JSON.stringify(each)
+            .replaceAll(authorizedKey, wholeKey)
+            .replace('"nicNumbering":"firmware"', '"nicNumbering":"firmware-order"'),
+        ) as T)
       : each,
   );
 }
@@ -43,7 +47,7 @@ export async function replaySuites(
   const hasDiskRoot = release.interface.settings?.includes("rootDisk") === true;
   const recorded = Object.entries(release.suites)
     .filter(([name]) => names.includes(name))
-    .map(([name, steps]) => [name, withWholeKey(hasDiskRoot ? steps : withInvalidRoot(steps))] as const);
+    .map(([name, steps]) => [name, withCurrentInit(hasDiskRoot ? steps : withInvalidRoot(steps))] as const);
   const suites = Object.fromEntries(recorded.map(([name, steps]) => [name, steps.map(({ step }) => step)]));
   const { results } = await runInSandbox({
     checkout,

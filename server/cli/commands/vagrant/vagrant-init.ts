@@ -69,7 +69,7 @@ export function addVagrantInit(vagrant: Command, context: CliContext): void {
         directory: resolve(directory),
         files: files.map(({ path, change }) => ({ path, change })),
         kept,
-        notes,
+        differences: notes,
         warnings,
       });
       return;

@@ -193,7 +193,7 @@ test("events, states, hardware and discovered machines survive reopening", async
           event: bare(each) as unknown as BootEvent,
           begun: index === 0 ? boot : undefined,
         }));
-        const hardware = { kernel: "6", nics: [] } as never;
+        const hardware = { kernel: "6", nics: [], disks: [] } as never;
         await reopened(
           t,
           (database) => ({

@@ -26,9 +26,10 @@ const ours = renderConfigFile({
   ports: { http: 8081 },
 });
 
-test("the sandbox's configuration differs from the real head's only in its paths, NFS server, agent and API port", () => {
+test("the sandbox's configuration differs from the real head's only in its paths, NFS server, agent, API port and isolation", () => {
   const head = parseConfig(ours, "head.yaml");
-  const sandbox = parseConfig(sandboxConfig(ours, places), "sandbox.yaml");
+  const { isolation, ...sandbox } = parseConfig(sandboxConfig(ours, places), "sandbox.yaml");
+  assert.equal(isolation?.kind, "simulator");
   const cluster = { ...head.cluster, agent: false };
   assert.deepEqual(sandbox, {
     ...head,
