@@ -28,11 +28,13 @@ export async function rotate(directory: string, latest: string, manual: boolean)
     .flatMap(({ name }) => identityOf(directory, name) ?? [])
     .filter((other) => !other.hasNodes || (own.hasNodes && own.headKey === other.headKey));
   // A downgrade needs the backup from before the upgrade, and the earlier release's last one has its configuration.
-  const lasting = [...Map.groupBy(replaceable, generationOf).values()].flatMap((generation) =>
-    generation.slice(generation[0]?.isBeforeUpgrade === true ? -upgradesKept : -1),
+  const lasting = new Set(
+    [...Map.groupBy(replaceable, generationOf).values()].flatMap((generation) =>
+      generation.slice(generation[0]?.isBeforeUpgrade === true ? -upgradesKept : -1),
+    ),
   );
   for (const backup of replaceable.slice(0, -backupsKept)) {
-    const isKept = !manual && backup.hasNodes && lasting.includes(backup);
+    const isKept = !manual && backup.hasNodes && lasting.has(backup);
     if (!isKept) await rm(join(directory, backup.name));
   }
 }
