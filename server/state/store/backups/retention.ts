@@ -39,6 +39,20 @@ export async function rotate(directory: string, latest: string, manual: boolean)
   }
 }
 
+/**
+ * Keeps only the first and the last of consecutive backups before one upgrade. systemd restarts a head whose migration fails without limit,
+ * so these backups would fill the disk.
+ */
+export async function removeRepeatedAttempt(directory: string): Promise<void> {
+  const [first, repeated, last] = backupNames(directory)
+    .slice(-3)
+    .map(({ name }) => identityOf(directory, name));
+  if (first === undefined || repeated === undefined || last?.isBeforeUpgrade !== true) return;
+  const isAttempt = (other: Identity): boolean =>
+    generationOf(other) === generationOf(last) && other.headKey === last.headKey;
+  if (isAttempt(first) && isAttempt(repeated)) await rm(join(directory, repeated.name));
+}
+
 /** Returns true if the newest readable backup is from another release, which means that this one has just been installed. */
 export function followsOtherRelease(directory: string): boolean {
   for (const { name } of (orUndefined(() => backupNames(directory)) ?? []).toReversed()) {

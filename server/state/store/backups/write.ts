@@ -18,12 +18,12 @@ import { copyTo } from "./copy.ts";
 import { nextBackupName } from "./directory.ts";
 import { immutableUri, integrityError } from "./integrity.ts";
 import { memoryPrefix, removeLeftovers, removeStaleMemoryDirectories, unfinished } from "./leftovers.ts";
-import { rotate } from "./retention.ts";
+import { removeRepeatedAttempt, rotate } from "./retention.ts";
 
 export type BackupOptions = {
   /**
    * Default: `automatic`. `temporary`: the caller copies the backup and then deletes it. `migration`: written before an upgrade; it is not
-   * verified, so that minor damage cannot block the upgrade, and it causes no deletion of older backups.
+   * verified, so that minor damage cannot block the upgrade, and it replaces only the backup of a repeated attempt.
    */
   kind?: "automatic" | "manual" | "temporary" | "migration";
   files?: HeadFiles;
@@ -86,6 +86,7 @@ async function writeInto(
     renameSync(draft, join(directory, name));
     await flush(directory);
     if (kind === "automatic" || kind === "manual") await rotate(directory, name, kind === "manual");
+    if (kind === "migration") await removeRepeatedAttempt(directory);
     return join(directory, name);
   } finally {
     await rm(draft, { force: true }).catch(() => undefined);

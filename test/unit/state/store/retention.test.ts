@@ -65,3 +65,20 @@ test("each upgrade writes a backup that stays, even if the earlier release has w
   await head.run("add-node", "n4");
   assert.deepEqual(await nodeCounts(), [2, 1]);
 });
+
+test("a migration that fails at every start keeps only its first and its last backup", async (t) => {
+  const head = offlineHead(t);
+  const backups = () => readdirSync(join(head.state, "backups")).sort();
+  await head.run("add-node", "n1");
+  // The migration cannot create a table that exists.
+  editDatabase(head.database, "DELETE FROM kysely_migration WHERE name LIKE '0026-%'");
+  const written = new Set<string>();
+  for (let start = 0; start < 5; start++) {
+    await assert.rejects(
+      head.withCore(async () => undefined),
+      /cannot migrate/,
+    );
+    for (const name of backups()) written.add(name);
+  }
+  assert.deepEqual(backups(), [[...written][0], [...written][4]]);
+});
