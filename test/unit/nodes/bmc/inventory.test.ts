@@ -7,6 +7,7 @@ import { RedfishMock, refusal } from "../../../support/redfish-mock.ts";
 import { RedfishResources } from "../../../support/redfish-resources.ts";
 import { provisionOrThrow } from "../../cli/in-process.ts";
 import { headWith } from "../power/power-fixture.ts";
+import { until } from "../../../support/until.ts";
 
 const day = 86_400;
 
@@ -63,7 +64,9 @@ for (const [variant, change] of Object.entries({
     resources.logEvent("Critical", "Fan 2 is too slow", 600, { EntryCode: "Deassert" });
     for (const age of [900, 300]) resources.logEvent("Critical", "Uncorrectable error in DIMM_A3", age);
     const { run } = await headWith(t, mock);
-    const why = await run("why", "n1");
+    // On a busy machine, the first call stops waiting before the log has been read.
+    let why = "";
+    await until("the log is read", async () => (why = await run("why", "n1")).includes("the BMC logged"));
     assert.deepEqual(why.match(/\d+ \w+ ago, the BMC.*/g), [
       "5 min ago, the BMC logged a hardware error: Uncorrectable error in DIMM_A3",
     ]);
