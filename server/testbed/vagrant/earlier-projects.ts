@@ -26,18 +26,22 @@ const releases = {
   },
 };
 
-/** Returns the head's configuration without the keys that are newer than the project in `directory`, if that has one. */
+/** Returns the head's configuration without what is newer than the project in `directory`, if that has one. */
 export function configForProject(config: string, directory: string): string {
-  // Only a current head can use this file, so the project's head has been upgraded.
-  if (existsSync(join(directory, exceptionsFile))) return config;
+  const lacks = (file: string, text: string): boolean =>
+    orUndefined(() => readFileSync(join(directory, "provision", file), "utf8"))?.includes(text) === false;
+  const document = parseDocument(config);
+  // Boxes before 0.5.0 have no chronyd. Their set-up does not check that, and would wait for the failed NTP server.
+  const lacksChronyd = lacks("setup-head.sh", "chronyd");
+  if (lacksChronyd) document.setIn(["networkServices", "ntp"], false);
   const newer: string[] = [];
+  // Only a current head can use this file, so the project's head has been upgraded.
+  const isUpgraded = existsSync(join(directory, exceptionsFile));
   for (const { file, text, keys } of Object.values(releases)) {
-    const content = orUndefined(() => readFileSync(join(directory, "provision", file), "utf8"));
-    if (content === undefined || content.includes(text)) break;
+    if (isUpgraded || !lacks(file, text)) break;
     newer.push(...keys);
   }
-  if (newer.length === 0) return config;
-  const document = parseDocument(config);
+  if (newer.length === 0 && !lacksChronyd) return config;
   for (const key of newer) document.deleteIn(key.split("."));
   return document.toString({ lineWidth: 0 });
 }

@@ -47,3 +47,15 @@ test("the project of an earlier release gets exactly the keys that its head know
     assert.ok(text.startsWith(testMark("vagrant")));
   }
 });
+
+test("a project whose set-up does not look for chronyd gets no NTP server", (context) => {
+  const project = temporaryDirectory(context);
+  mkdirSync(join(project, "provision"));
+  writeFileSync(join(project, "provision/project.rb"), "");
+  assert.match(configForProject(config, project), /^ +ntp: true/m);
+  writeFileSync(join(project, "provision/setup-head.sh"), "");
+  assert.match(configForProject(config, project), /^ +ntp: false/m);
+  // An upgrade of the head's package leaves its images as they are.
+  writeFileSync(join(project, "vagrant-allow.yaml"), "");
+  assert.match(configForProject(config, project), /^ +ntp: false/m);
+});
