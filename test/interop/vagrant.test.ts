@@ -143,6 +143,30 @@ describe("the Vagrantfile", () => {
     );
   });
 
+  it("destroys the disks that have lost their machines, also in a pool with another name", async () => {
+    const cwd = join(host.directory, "stale");
+    cpSync(project, cwd, { recursive: true });
+    const volumes = ["old_pc1.img", "old_n001-sda.qcow2", "old_n0010-sda.qcow2"].map(
+      (name) => `<volume><name>${name}</name><capacity>1024</capacity><target/></volume>`,
+    );
+    writeFileSync(
+      join(cwd, "host.xml"),
+      `<node><pool type="dir">
+        <name>images</name><target><path>/var/lib/libvirt/images</path></target>${volumes.join("")}
+      </pool></node>`,
+    );
+    appendFileSync(
+      join(cwd, "Vagrantfile"),
+      `Vagrant.configure("2") do |c|
+        %w[pc1 n001].each { |name| c.vm.define(name) { |m| m.vm.provider(:libvirt) { |l| l.default_prefix = "old_" } } }
+      end`,
+    );
+    const env = { LIBVIRT_DEFAULT_URI: `test://${cwd}/host.xml` };
+    const { all } = await host.run(["vagrant", "destroy", "--force"], { cwd, env });
+    assert.match(all, /pc1: Remove stale volume/);
+    assert.deepEqual(all.match(/(?<=Removing the stale disk )\S+qcow2/g), ["old_n001-sda.qcow2"]);
+  });
+
   it("uses the system's libvirt although the default is a session, as on Fedora", async () => {
     const home = join(host.directory, "fedora");
     mkdirSync(home);

@@ -62,6 +62,11 @@ module ProvisionCluster
       @was_running = env[:action_name] == :machine_action_up && %i[running paused].include?(state)
       @is_starting = true
       with_boot_slot(&block)
+    rescue VagrantPlugins::ProviderLibvirt::Errors::FogCreateDomainVolumeError => e
+      raise unless e.message.include?("exists already")
+
+      raise Error.new("The disks of an earlier #{name} are still in the storage pool, and must be deleted.",
+                      "vagrant destroy #{name} && vagrant up #{name}")
     end
 
     def customize(xml, ui)
@@ -111,8 +116,10 @@ module ProvisionCluster
     end
 
     # Wraps `vagrant destroy`.
-    def destroy(_env)
+    def destroy(env)
+      is_absent = env[:machine].state.id == :not_created
       yield
+      remove_stale_disks(env) if is_absent
       @project.remove_unused_state
     end
 
@@ -131,6 +138,17 @@ module ProvisionCluster
       thread = Thread.list.find { |each| each[:machine]&.name.to_s == @head.name }
       thread&.join
       !@head.failed?
+    end
+
+    # The plugin does this only for a machine with a box. It has already checked that no domain has this name.
+    def remove_stale_disks(env)
+      machine = env[:machine]
+      pools = machine.provider.driver.connection.client.list_all_storage_pools
+      pool = pools.find { |each| each.name == machine.provider_config.storage_pool_name } or return
+      pool.list_volumes.grep(/\A#{Regexp.escape(env[:domain_name])}-sd[a-z]+\.qcow2\z/).each do |volume|
+        machine.ui.info("Removing the stale disk #{volume}...")
+        pool.lookup_volume_by_name(volume).delete
+      end
     end
 
     def with_boot_slot

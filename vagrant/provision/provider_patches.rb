@@ -38,8 +38,8 @@ module ProvisionCluster
       case name.to_sym
       when :up, :reload then builder.use(Around, member.method(:start)).use(super)
       when :destroy
-        # The plugin removes a domain first, and then fails to find its disks in an inactive pool.
-        Checks.pool(@machine) if @machine.id
+        # The plugin finds disks only in an active pool of the configured name. A failed `up` leaves a disk without a domain.
+        Checks.pool(@machine)
         builder.use(Around, member.method(:destroy)).use(super)
       when :snapshot_save then member.is_a?(Node) ? builder.use(Around, member.method(:save_snapshot)).use(super) : super
       else super
