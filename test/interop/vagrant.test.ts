@@ -167,6 +167,17 @@ describe("the Vagrantfile", () => {
     assert.deepEqual(all.match(/(?<=Removing the stale disk )\S+qcow2/g), ["old_n001-sda.qcow2"]);
   });
 
+  it("gives libvirt valid XML although the project's path has an ampersand", async () => {
+    const cwd = join(host.directory, "R&D");
+    cpSync(project, cwd, { recursive: true });
+    appendFileSync(
+      join(cwd, "Vagrantfile"),
+      "ProvisionCluster::Checks.define_singleton_method(:box) { |machine, _| abort machine.provider_config.description }",
+    );
+    const env = { LIBVIRT_DEFAULT_URI: "test:///default" };
+    assert.match((await host.run(["vagrant", "up", "pc1"], { cwd, env })).all, /R&amp;D\/Vagrantfile/);
+  });
+
   it("uses the system's libvirt although the default is a session, as on Fedora", async () => {
     const home = join(host.directory, "fedora");
     mkdirSync(home);

@@ -43,6 +43,8 @@ module ProvisionCluster
     uri = ENV.fetch("LIBVIRT_DEFAULT_URI", "")
     libvirt.uri = uri unless uri.empty? || uri.include?("/session")
     libvirt.default_prefix = "#{File.basename(project.root)}-#{project.id}_"
+    # The plugin writes this path into XML without escaping it.
+    libvirt.description = "Source: #{File.join(project.root, 'Vagrantfile')}".encode(xml: :text)
     # The head refuses a known MAC address that appears with a new UUID, so a recreated node needs its old one.
     libvirt.uuid = Digest::SHA256.hexdigest("#{project.id} #{name}").unpack("a8a4a4a4a12").join("-")
     libvirt.machine_type = "pc"
