@@ -43,13 +43,17 @@ async function expectDown(expected: string): Promise<void> {
   }
 }
 
+let loopCount = 0;
+
 /** Repeats a command on every node during a fault. Returns the longest time between two successes on each, in seconds. */
 async function pausesOf(command: string, fault: () => Promise<unknown>): Promise<number[]> {
-  const loop = `while [ -e going ]; do ${command} && read -r now _ </proc/uptime && echo $now >>times; ./sleep 0.1; done`;
-  await onAll(`cd /run/tools; : >times; : >going; ./setsid ./sh -c '${loop}' </dev/null >/dev/null 2>&1 &
-    until [ -s times ]; do sleep 0.2; done`);
+  // The previous loop may still be in its last command, so each loop has its own files.
+  const [going, log] = [`going${++loopCount}`, `times${loopCount}`];
+  const loop = `while [ -e ${going} ]; do ${command} && read -r now _ </proc/uptime && echo $now >>${log}; ./sleep 0.1; done`;
+  await onAll(`cd /run/tools; : >${going}; ./setsid ./sh -c '${loop}' </dev/null >/dev/null 2>&1 &
+    until [ -s ${log} ]; do sleep 0.2; done`);
   await fault();
-  const outputs = await onAll("cd /run/tools; rm going; cat times /proc/uptime");
+  const outputs = await onAll(`cd /run/tools; rm ${going}; cat ${log} /proc/uptime`);
   return outputs.map((output) => {
     const times = output.split("\n").map((line) => Number.parseFloat(line));
     return Math.max(...times.slice(1).map((time, at) => time - times[at]));
