@@ -1,12 +1,14 @@
 import { editorSchema, schemaNames } from "../../server/cli/commands/site/editor-schemas.ts";
 import { renderCliPage } from "./cli-page.ts";
 import { renderConfigurationPage } from "./configuration-page.ts";
+import { renderProblemsPage } from "./problems-page.ts";
 import { renderRoutesPage } from "./routes-page.ts";
 
 /** The generated pages, by file name in `docs/`. Their text does not depend on the machine or the environment. */
 const generatedPages: Readonly<Record<string, () => string>> = {
   "cli.md": renderCliPage,
   "configuration.md": renderConfigurationPage,
+  "problems.md": renderProblemsPage,
   "routes.md": renderRoutesPage,
 };
 

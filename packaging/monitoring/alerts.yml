@@ -11,6 +11,16 @@ groups:
           summary: "Prometheus cannot scrape the head {{ $labels.instance }}"
           description: Run provision status on the head. If it is running, check with provision list-tokens that the token has not expired.
 
+      # This covers every kind of problem. The rules below it name some of them in more detail, and add trends.
+      - alert: ProvisionProblem
+        expr: provision_problems > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ with $labels.node }}Node {{ . }}{{ else }}The head{{ end }} has a problem ({{ $labels.kind }})"
+          description: Run provision status, which shows the cause and its remedy.
+
       - alert: ProvisionComponentDown
         expr: provision_component_up{component!~"caches|heads|health|recovery|schedules|image-builds"} == 0
         for: 2m
@@ -95,7 +105,7 @@ groups:
           description: More than a quarter of the running nodes are lost. Check the switches and the power supply.
 
       - alert: ProvisionBootFailed
-        expr: provision_node_phase{phase="failed"}
+        expr: provision_node_phase{phase="failed"} unless on (job, instance, node) provision_node_drained
         for: 1m
         labels:
           severity: warning
@@ -104,7 +114,7 @@ groups:
           description: "Run provision why {{ $labels.node }}."
 
       - alert: ProvisionBootStuck
-        expr: sum without (phase) (provision_node_phase{phase!~"new|up|lost|down|failed|local"})
+        expr: sum without (phase) (provision_node_phase{phase!~"new|up|lost|down|failed|local"}) unless on (job, instance, node) provision_node_drained
         for: 15m
         labels:
           severity: warning
@@ -113,7 +123,7 @@ groups:
           description: "Run provision why {{ $labels.node }}."
 
       - alert: ProvisionBondDegraded
-        expr: provision_node_bond_degraded > 0
+        expr: provision_node_bond_degraded > 0 unless on (job, instance, node) provision_node_drained
         for: 5m
         labels:
           severity: warning
@@ -122,7 +132,7 @@ groups:
           description: "Run provision show-node {{ $labels.node }}, then check the cable and the switch port."
 
       - alert: ProvisionArrayDegraded
-        expr: provision_node_array_state{state=~"degraded|unknown"}
+        expr: provision_node_array_state{state=~"degraded|unknown"} unless on (job, instance, node) provision_node_drained
         for: 1m
         labels:
           severity: warning
@@ -140,7 +150,7 @@ groups:
           description: "Run provision show-node {{ $labels.node }}."
 
       - alert: ProvisionNodeProblem
-        expr: provision_node_problems > 0
+        expr: provision_node_problems > 0 unless on (job, instance, node) provision_node_drained
         for: 10m
         labels:
           severity: warning

@@ -1,5 +1,4 @@
 import { DelayedWriter } from "../base/lib/delayed-writer.ts";
-import { messageOf } from "../base/lib/errors.ts";
 import type { Ipv4 } from "../base/lib/ipv4.ts";
 import type { Log } from "../base/lib/log.ts";
 import type { Lease } from "../state/model/node.ts";
@@ -38,7 +37,8 @@ export class LeaseCopy {
           addresses.flatMap((ip) => (ip === "all" ? [] : (this.#leases.get(ip) ?? []))),
           all,
         ),
-      onFailure: (error) => log.error({ error: messageOf(error) }, "cannot update the lease file; retrying"),
+      log,
+      failure: "cannot update the lease file",
     });
     // The first save of a lease log writes all leases.
     writer.changed("all");

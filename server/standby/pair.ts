@@ -25,6 +25,8 @@ import { obstacleOf } from "./member.ts";
 import { type Membership, otherHead } from "./membership.ts";
 import { Seats } from "./seats.ts";
 import { continueAlone, dissolve } from "./transitions.ts";
+import { reportOf } from "../state/problems/component-report.ts";
+import type { HeadFinding } from "../state/problems/open-problem.ts";
 
 export type PairDeps = Omit<AssessmentDeps, "seatFailure"> & {
   restart: Restart;
@@ -93,13 +95,20 @@ export class Pair {
         const states = members.map(
           ({ name, role, state }) => `${name} ${state === "running" ? role : state}`,
         );
-        const obstacle = problems.find(({ blocks }) => blocks)?.message;
-        const verdict = canFailOver ? "a failover would work" : `no failover: ${obstacle}`;
+        const blocking = problems.filter(({ blocks }) => blocks);
         const missing = this.#deps.findings.missingSource();
-        return {
-          state: canFailOver && missing === undefined ? "running" : "degraded",
-          detail: [missing ?? [], verdict, states.join(", ")].flat().join("; "),
-        };
+        const found = blocking.slice(0, 1).map(({ message, hint }): HeadFinding => ({
+          kind: "failover",
+          subject: "no failover",
+          text: `no failover: ${message}`,
+          remedy: hint,
+          severity: blocking.length,
+        }));
+        if (missing !== undefined) found.push({ kind: "failover", subject: "", text: missing });
+        return reportOf(
+          [...(canFailOver ? ["a failover would work"] : []), states.join(", ")].join("; "),
+          found,
+        );
       },
     };
   }
@@ -216,9 +225,8 @@ export class Pair {
     const step = (): Promise<boolean> => this.#seats.step();
     const haveAllVotes = (): boolean =>
       this.membership().roster.members.filter(({ seat }) => seat?.votes).length === 3;
-    every<boolean | undefined>(
-      { pauseMs, now: true, signal, log: this.#deps.log, failure, level: "warn" },
-      () => (haveAllVotes() ? gate(step) : step()),
+    every<boolean | undefined>({ pauseMs, now: true, signal, log: this.#deps.log, failure }, () =>
+      haveAllVotes() ? gate(step) : step(),
     );
   }
 }

@@ -13,6 +13,7 @@ import { keys, numbered } from "./keys.ts";
 import { type Change, encodeBatch } from "./log-format.ts";
 import { replaceSnapshot, type Snapshot, uploadSnapshot } from "./snapshot.ts";
 import type { Term } from "./term.ts";
+import { RepeatedWork } from "../base/lib/repeated-work.ts";
 
 /** A new snapshot is written when the log exceeds one of these, and is also at least as large as the last snapshot. */
 export const defaultLogLimits = { entries: 5000, bytes: 16 * 1024 * 1024 };
@@ -45,12 +46,14 @@ export class Publisher implements Replication {
   #batchStart: number;
   #copyDatabase: ((name: string) => Promise<string>) | undefined;
   #snapshotting: Promise<void> | undefined;
+  readonly #snapshots: RepeatedWork;
   readonly #oneComparison = pLimit(1);
   readonly #closed = new AbortController();
 
   constructor(options: PublisherOptions) {
     this.#options = options;
     this.#batchStart = options.state.next;
+    this.#snapshots = new RepeatedWork(options.log, "cannot write a snapshot to etcd");
   }
 
   readonly opened: Replication["opened"] = async ({ snapshot, wasMigrated }) => {
@@ -92,6 +95,7 @@ export class Publisher implements Replication {
   async close(): Promise<void> {
     this.#closed.abort();
     await this.#snapshotting;
+    this.#snapshots.clear();
   }
 
   #publish(change: Change): Promise<void> {
@@ -142,12 +146,12 @@ export class Publisher implements Replication {
   }
 
   async #shortenLog({ epoch }: Snapshot): Promise<void> {
-    const { term, log } = this.#options;
+    const { term } = this.#options;
     try {
       await this.#writeSnapshot(epoch, { verify: true });
+      this.#snapshots.clear();
     } catch (error) {
-      if (!term.ended.aborted)
-        log.error({ error: messageOf(error) }, "cannot write a snapshot to etcd; retrying");
+      if (!term.ended.aborted) this.#snapshots.failed(error);
       await pause(snapshotRetryMs, this.#closed.signal);
     }
     this.#snapshotting = undefined;

@@ -8,7 +8,6 @@ import { SmallInitrdStore } from "../nodes/image/initrd/small-initrd-store.ts";
 import { OneTimeFiles } from "../nodes/boot-once/files.ts";
 import { RackCaches } from "../netboot/caches/rack-caches.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
-import { messageOf } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
 import { identityOf } from "../state/model/boot-identity.ts";
 import { hostArchitecture } from "../state/model/image-architecture.ts";
@@ -40,7 +39,7 @@ type Shared =
   | "slurm"
   | "registry"
   | "serialReports";
-type Deps = Stores & BootAccessParts & Pick<UseCaseDeps, Shared> & { log: Log; retryLog: Log };
+type Deps = Stores & BootAccessParts & Pick<UseCaseDeps, Shared> & { log: Log };
 
 /** The objects that render what a node boots. `accounts` is undefined unless nodes get the head's accounts. */
 export type BootFiles = ReturnType<typeof createBootFiles>;
@@ -65,8 +64,7 @@ export function createBootFiles(deps: Deps) {
     directory,
     store: new NodeValuesStore(deps.database, "node_initrds"),
     files: smallInitrds,
-    onUnsaved: (error) =>
-      deps.retryLog.error({ error: messageOf(error) }, "cannot save node hardware; retrying"),
+    log,
   });
   const caches: RackCaches = new RackCaches({
     networks: config.networks.filter(

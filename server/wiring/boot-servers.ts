@@ -36,6 +36,7 @@ import { initrdSettings } from "../nodes/tpm/decide.ts";
 import type { Core } from "./core.ts";
 import { dhcp6Port, headAddresses, heartbeatListeners, httpListeners } from "./listeners.ts";
 import type { ClusterNode } from "../state/model/node.ts";
+import { reportOf } from "../state/problems/component-report.ts";
 
 // The servers that a node boots from, as components of the head.
 
@@ -248,7 +249,10 @@ export function dhcpComponent(config: Config, server: DhcpServer, log: Log): Com
     name: "dhcp",
     reads: ["mac"],
     ...server,
-    status: () => ({ detail: endpoint(config, config.ports.dhcp), counters: server.counters() }),
+    status: () => ({
+      ...reportOf(endpoint(config, config.ports.dhcp), server.problems()),
+      counters: server.counters(),
+    }),
   };
   return watchingRivals(component, { device: config.interface, port: config.ports.dhcp }, log);
 }

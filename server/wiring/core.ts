@@ -125,7 +125,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     hasBeenUp: (node) => tracker.stateOf(node).lastHeartbeatMs !== undefined,
     isLoading: (node) => bootFiles.bootQueue.isLoading(node),
     onReleased: (node) => nodeChecks.evaluate(node),
-    onUnsaved: (error) => retryLog.error({ error: messageOf(error) }, "cannot save node recovery; retrying"),
+    log,
   });
   tracker.subscribe(recoveryHistory.observe);
   const { crashProblemOf } = recoveryHistory;
@@ -221,22 +221,31 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     restart,
     running: () => running,
     setRunning: (value) => void (running = value),
-    close: async () => {
-      await core.power.stop();
-      await tracking.incidents.flush();
-      await tracker.flush();
-      await credentials.stop();
-      await addresses.stop();
-      await bootFiles.smallInitrds.stop();
-      await bootFiles.initrds.stop();
-      await nodeChecks.stop();
-      await nodeNics.stop();
-      await recoveryHistory.stop();
-      await leaseLog.close();
-      await database.close();
-    },
+    close: () => close(core),
   };
   return Object.assign(core, { useCases: createUseCases(core) });
+}
+
+/** Writes what is still unsaved, and closes the stores. */
+async function close(core: Omit<Core, "useCases">): Promise<void> {
+  await core.power.stop();
+  await core.incidents.flush();
+  await core.tracker.flush();
+  const { credentials, addresses, smallInitrds, initrds, storage, nodeChecks, nodeNics, recoveryHistory } =
+    core;
+  for (const writer of [
+    credentials,
+    addresses,
+    smallInitrds,
+    initrds,
+    storage,
+    nodeChecks,
+    nodeNics,
+    recoveryHistory,
+  ])
+    await writer.stop();
+  await core.leaseLog.close();
+  await core.database.close();
 }
 
 /** Loads stored state in order. An unexpected error means that the database is damaged. */

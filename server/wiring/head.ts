@@ -43,6 +43,7 @@ import { natComponent, serverComponents } from "./network-servers.ts";
 import { agentComponent, nfsComponent, nfsFaults, nfsNodes, slurmComponent } from "./programs.ts";
 import { recoveryComponent } from "./recovery.ts";
 import { prohibitRealNodes } from "../testbed/isolation/routes.ts";
+import { FailedBuildStore } from "../state/store/failed-builds.ts";
 
 /** Maximum number of invalid inventory values that are logged at the start. */
 const maxLoggedErrors = 20;
@@ -120,7 +121,12 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       { name: "mirror", start: async () => onServing?.(core), stop: async () => onServing?.(undefined) },
       ...(pair === undefined ? [] : [pair.component(useCases.heads.site())]),
       backupComponent(useCases, log),
-      imageBuildComponent(core, log),
+      createImageSchedules({
+        ...core,
+        actions: useCases.actions,
+        build: buildByCommand(config),
+        store: new FailedBuildStore(database),
+      }),
       ...(accounts === undefined ? [] : [componentOf("accounts", accounts)]),
       componentOf("consoles", useCases.consoles),
       {
@@ -132,6 +138,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
         stop: async () => link.stop(),
       },
       { name: "metrics", start: () => useCases.metrics.start(), stop: async () => {} },
+      { name: "problems", start: useCases.problems.start, stop: useCases.problems.stop },
       { name: "rack", start: useCases.rack.start, stop: useCases.rack.stop },
       { name: "listener", start: listener.start, stop: listener.stop },
       startNfs,
@@ -176,6 +183,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
     slurm: slurm.supervisor,
     powerCycles: recovery.powerCycles,
     components: () => components.statuses(),
+    problems: () => components.problems(),
   };
   core.setRunning(running);
   onClockStep(({ byMs, move }) => {
@@ -195,16 +203,6 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
       await components.stop();
       await core.close();
     },
-  };
-}
-
-function imageBuildComponent({ config, catalog, useCases }: Core, log: Log): Component {
-  const builds = Object.entries(config.images).map(([name, { schedule }]) => `${name} (${schedule})`);
-  const { actions } = useCases;
-  return {
-    name: "image-builds",
-    ...createImageSchedules({ config, log, catalog, actions, build: buildByCommand(config) }),
-    status: () => ({ detail: builds.length === 0 ? "none scheduled" : builds.join(", ") }),
   };
 }
 

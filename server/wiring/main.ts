@@ -6,7 +6,7 @@ import type { HeadFactory } from "./member.ts";
 import { createRole } from "./role.ts";
 import { asProxy, type Config } from "../state/config/config.ts";
 import { parseConfig, readConfigText } from "../state/config/load.ts";
-import type { Log } from "../base/lib/log.ts";
+import type { FailingWork, Log } from "../base/lib/log.ts";
 import type { Restart } from "../state/model/member.ts";
 
 /** A request that restarts the head has this long to send its response. */
@@ -22,10 +22,11 @@ export async function serve(
   configFile: string,
   { proxy, interfaceTimeoutMs }: { proxy: boolean; interfaceTimeoutMs: number },
 ): Promise<number> {
-  const log: Log = pino(
+  const logger = pino(
     { level: process.env["PROVISION_LOG"] ?? "info", hooks: { streamWrite: escapeControlsInLines } },
     pino.destination({ fd: 1, sync: true }),
   );
+  const log: Log = Object.assign(logger, { failing: new Set<FailingWork>() });
   const stopped = Promise.withResolvers<NodeJS.Signals>();
   const signals: NodeJS.Signals[] = ["SIGTERM", "SIGINT", "SIGHUP"];
   for (const signal of signals) process.on(signal, () => stopped.resolve(signal));

@@ -24,6 +24,8 @@ import { optionalComponent } from "../state/host/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../state/host/server-programs.ts";
 import type { Core } from "./core.ts";
 import { dnsListeners, dnsPort, headAddresses, logListener } from "./listeners.ts";
+import { reportOf } from "../state/problems/component-report.ts";
+import type { HeadFinding } from "../state/problems/open-problem.ts";
 
 // DNS, NAT, NTP and the log receiver as components of the head.
 
@@ -83,16 +85,22 @@ export function dnsComponent(
   });
   const status: Component["status"] = () => {
     const servers = server.forwarder.servers().join(", ");
-    const isFailing = server.forwarder.failures >= failuresUntilDegraded;
-    const forwarding = isFailing ? `no response from the forwarders ${servers}` : `forwarding to ${servers}`;
-    const detail = `${address}:${dnsPort} on ${device}, ${domain}; ${servers === "" ? "no forwarders" : forwarding}`;
+    const problems: HeadFinding[] = [];
+    if (server.forwarder.failures >= failuresUntilDegraded && servers !== "")
+      problems.push({
+        kind: "dns-forwarders",
+        subject: name,
+        text: `no response from the forwarders ${servers}, or they refuse the head's queries`,
+      });
     const taken = Object.keys(dnsRecords).filter((each) => hosts.recordOf(each) === undefined);
-    const ignored = `; ignoring the dnsRecords ${namesText(taken)}, because a node or the head has the same name`;
-    return {
-      detail: taken.length === 0 ? detail : detail + ignored,
-      counters: server.counters(),
-      ...((isFailing && servers !== "") || taken.length > 0 ? { state: "degraded" } : {}),
-    };
+    if (taken.length > 0)
+      problems.push({
+        kind: "dns-records",
+        subject: name,
+        text: `ignoring the dnsRecords ${namesText(taken)}, because a node or the head has the same name`,
+      });
+    const summary = `${address}:${dnsPort} on ${device}, ${domain}; ${servers === "" ? "no forwarders" : `forwarding to ${servers}`}`;
+    return { ...reportOf(summary, problems), counters: server.counters() };
   };
   return optionalComponent({ name, start: () => server.start(), stop: () => server.stop(), status }, log);
 }
@@ -178,12 +186,14 @@ function logsComponent(core: Core, log: Log): Component {
   });
   const status: Component["status"] = () => {
     const { writeError, connectedNodes } = receiver;
-    const counters = receiver.counters();
-    if (writeError !== undefined)
-      return { state: "degraded", detail: `cannot write to ${journals.directory}: ${writeError}`, counters };
+    const text = `cannot write to ${journals.directory}: ${writeError}`;
     const senders = `${connectedNodes} node${connectedNodes === 1 ? "" : "s"} connected`;
     const space = `up to ${formatBytes(journals.bytesPerNode)} each`;
-    return { detail: `${address}:${ports.logs} on ${device}; ${senders}, ${space}`, counters };
+    const summary = `${address}:${ports.logs} on ${device}; ${senders}, ${space}`;
+    return {
+      ...reportOf(summary, writeError === undefined ? [] : [{ kind: "node-logs", subject: "", text }]),
+      counters: receiver.counters(),
+    };
   };
   const start = async (): Promise<void> => {
     await journals.prune();

@@ -33,11 +33,12 @@ export function nfsComponent(config: Config, nfs: NfsServer): Component {
     name: "nfs",
     ...nfs,
     status: () => {
-      const { state, restarts, backend, message, unconfined } = nfs.status();
+      const { state, restarts, backend, message, unconfined, problems } = nfs.status();
       const server = `${backend ?? "no server"} at ${endpoint(config, config.ports.nfs)}`;
       const restarted = restarts === 0 ? "" : `, restarted ${restarts} time${restarts === 1 ? "" : "s"}`;
       const detail = `${server}${restarted}${message === undefined ? "" : `: ${message}`}`;
-      return { state, detail, counters: { restarts, ...(unconfined ? { unconfined: 1 } : {}) } };
+      const counters = { restarts, ...(unconfined ? { unconfined: 1 } : {}) };
+      return { state, detail, counters, problems: state === "running" ? problems : [] };
     },
   };
 }

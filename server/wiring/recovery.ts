@@ -34,7 +34,7 @@ export function recoveryComponent(core: Core, log: Log): { component: Component;
     },
     status,
     isShown: () =>
-      Object.values(status().counters).some((count) => count > 0) ||
+      Object.values(status().counters ?? {}).some((count) => count > 0) ||
       powerCycles.standings().some(({ needsStart }) => needsStart),
   };
   return { component, powerCycles };

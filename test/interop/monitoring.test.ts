@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
@@ -10,6 +10,8 @@ import { temporaryDirectory } from "../support/temporary.ts";
 import { leaseByUdhcpc } from "../support/udhcpc.ts";
 import { until } from "../support/until.ts";
 import { serveApi } from "../unit/admin/api/api-fixture.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
+import { startReportingNodes } from "../support/reporting-nodes.ts";
 
 const shipped = join(import.meta.dirname, "../../packaging/monitoring");
 
@@ -54,6 +56,7 @@ test("promtool accepts the metrics and rules, every alert fires for its fault, a
     [
       faulty,
       [
+        "Problem",
         "ComponentDown",
         "ComponentRestarting",
         "ServiceDown",
@@ -134,4 +137,64 @@ test("Prometheus scrapes a running head with the shipped configuration", async (
   );
   prometheus.kill("SIGKILL");
   await Promise.all([prometheus, head.stop()]);
+});
+
+test("Prometheus raises alerts for a failed scheduled build and for wrong parity", async (t) => {
+  const rack = await createRack({ clients: [{ name: "a", address: "10.77.0.9/24" }] });
+  t.after(rack.dispose);
+  const directory = temporaryDirectory(t);
+  const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
+  writeSyntheticImage(join(directory, "images"), "debian-13", 4096);
+  const gone = join(directory, "no-mirror");
+  appendFileSync(
+    head.config,
+    `boot: { natAddresses: [10.77.0.9] }
+images: { debian-13: { schedule: "*/20 * * * * *" } }
+mirrors: { debian: ${gone}, debianSecurity: ${gone} }
+`,
+  );
+  await head.start();
+  t.after(() => head.stop());
+  const mac = "52:54:00:00:00:01";
+  await head.provision("add-node", "n1", "--mac", mac);
+  const storage = {
+    ...{ filesystems: [], disks: [], done: [] },
+    arrays: [{ name: "safe", level: 5, state: "clean", devices: 3, working: 3, bytes: 1e12, created: false }],
+    refusals: [
+      { kind: "parity", array: "safe", subject: "parity of array safe", reason: "8 mismatched sectors" },
+    ],
+  };
+  const nodes = [{ mac, busy: 0, report: { storage } }];
+  t.after(
+    await startReportingNodes(rack, rack.client("a"), { base: "http://10.77.0.1:8080", directory, nodes }),
+  );
+
+  // Only the times differ from the shipped files.
+  const copy = (name: string, edit: (text: string) => string): void =>
+    writeFileSync(join(directory, name), edit(readFileSync(join(shipped, name), "utf8")));
+  copy("alerts.yml", (text) => text.replaceAll(/for: \d+m/g, "for: 2s"));
+  copy("prometheus.yml", (text) => `global: { evaluation_interval: 1s }\n${text.replace("15s", "2s")}`);
+  writeFileSync(join(directory, "provision.token"), (await head.provision("add-token", "prometheus")).stdout);
+  const flags = [
+    `--config.file=${directory}/prometheus.yml`,
+    `--storage.tsdb.path=${directory}/tsdb`,
+    "--web.listen-address=127.0.0.1:9090",
+  ];
+  const prometheus = rack.spawn(rack.head, ["prometheus", ...flags], { stdio: "ignore" });
+  t.after(() => prometheus.kill("SIGKILL"));
+  const isFiring = async (summary: string): Promise<boolean> => {
+    const { stdout } = await rack.exec(rack.head, ["curl", "-s", "http://127.0.0.1:9090/api/v1/alerts"], {
+      reject: false,
+    });
+    const alerts = stdout.startsWith("{") ? JSON.parse(stdout).data.alerts : [];
+    return alerts.some(({ state, annotations }) => state === "firing" && annotations.summary === summary);
+  };
+  await until("the build has failed", () => head.said().includes("the scheduled image build failed"));
+  for (const summary of [
+    "Node n1 has a problem (parity)",
+    "The head has a problem (image-build)",
+    "A scheduled task of the head has failed (image-builds)",
+  ])
+    await until(summary, () => isFiring(summary));
+  assert.equal((await head.provision("status", "--check")).exitCode, 1);
 });

@@ -7,7 +7,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { connectHead } from "../../agent/session/head-client.ts";
 import { upgradeStorage } from "../../server/state/model/older-agents.ts";
-import { storageProblems, storageWord } from "../../server/state/model/storage-word.ts";
+import { storageWord } from "../../server/state/model/storage-word.ts";
+import { storageProblems } from "../../server/state/problems/storage-problems.ts";
 import { openBootRack } from "../support/boot-rack.ts";
 import { checkOut } from "../support/release-checkout.ts";
 import { idleMachine, runSimulatedAgent } from "../support/simulated-agent.ts";
@@ -15,6 +16,7 @@ import { temporaryDirectory } from "../support/temporary.ts";
 import { timeLimit } from "../support/time-limit.ts";
 import { troubledReport } from "../support/troubled-node.ts";
 import { raid5Reports } from "../unit/agent/storage/reports.ts";
+import { ownKey } from "../../server/state/problems/open-problem.ts";
 
 const { hardware, bonds, problems } = troubledReport;
 
@@ -96,7 +98,19 @@ for (const [release, commit] of [
         await nextReport();
         const known = rack.storage.stateOf(node.id);
         const word = storageWord(report);
-        if (release === "0.6.0") assert.deepEqual(old.storageProblems(known), storageProblems(report), name);
+        // An upgrade must keep the keys, under which notifications are stored. That release names a lost member only in its array.
+        const keys = storageProblems(report)
+          .filter(({ kind, check }) => kind !== "disk-lost" || check === undefined)
+          .map(ownKey);
+        if (release === "0.6.0")
+          assert.deepEqual(
+            old
+              .storageProblems(known)
+              .map(({ key }) => key)
+              .toSorted(),
+            keys.toSorted(),
+            name,
+          );
         const oldWord =
           release === "0.6.0" ? word : word.replace(/^(?:inconsistent|incomplete) .*/, "refused");
         assert.equal(old.storageWord(known), oldWord, name);
@@ -126,7 +140,7 @@ test("the agent of 0.6.0 and this one cause the same storage problems", timeLimi
   const old = await (await import(join(checkout, "test", scenario))).raid5Reports();
   for (const [name, report] of Object.entries(await raid5Reports())) {
     const [before, now] = [upgradeStorage(old[name]), report].map((each) => ({
-      keys: storageProblems(each).map(({ key }) => key),
+      keys: storageProblems(each).map(ownKey),
       refusals: each.refusals.map(({ kind, array, disk }) => [kind, array, disk]),
       own: each.disks.map(({ own }) => own),
     }));

@@ -15,7 +15,7 @@ const subjects = {
     "{images,image-*,import-*,{derived,foreign,overlay,time-from}-image,apt-kernel,container-base,distributions,dnf,local-mirror,mirrors,software}",
   arm64: "{arm64,*architectures,cross-build}",
   nodes: "{rack,debian-node,busybox-node,ordinary-linux,accounts*,node-logs,ram-files,ssh,image-programs}",
-  recovery: "{health,recovery,power-cut,watchdog,rollouts,head-away,link-away}",
+  recovery: "{health,recovery,planned-work,power-cut,watchdog,rollouts,head-away,link-away}",
   hardware: "{new-rack,nics,bmc-setup,management-*,power,serial-number,switches}",
   security: "{access,remote-api,rotate*,secure-boot,tls-boot,tpm*}",
   jobs: "{jobs-*,mpmake*,mpcc,cluster*,gossip,head-agent,quiet-agents,sanitizers,build-tools,el-userlands,one-computer,rack}",

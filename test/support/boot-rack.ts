@@ -150,7 +150,7 @@ export async function openBootRack(
     ipv6: "fd77::1" as Ipv6,
     phaseOf: (node) => tracker.stateOf(node).phase,
     discovered: (mac) => tracker.machineAt(mac),
-    onUnsaved: () => undefined,
+    log: silentLog,
   });
   await addresses.load();
   const access = new BootAccess({
@@ -186,7 +186,7 @@ export async function openBootRack(
     directory,
     store: new NodeValuesStore(database, "node_initrds"),
     files: smallInitrds,
-    onUnsaved: () => undefined,
+    log: silentLog,
   });
   await initrds.load();
   const caches: RackCaches = new RackCaches({

@@ -124,6 +124,7 @@ export async function fillMetrics(core: Core): Promise<void> {
   });
   core.setRunning({
     hasStarted: () => true,
+    problems: () => [],
     startedAtMs: startMs,
     components: () =>
       Object.entries(parts).map(([name, counters]) => ({

@@ -74,6 +74,7 @@ async function openHead(t: TestContext, state: string, config: string, world: Wo
   const running = {
     startedAtMs: 0,
     hasStarted: () => true,
+    problems: () => [],
     components: () => [],
     leases: () => [],
     faults: () => [],

@@ -40,7 +40,7 @@ function isIn(file: string, paths: readonly string[]): boolean {
 const groups: Readonly<Record<string, readonly string[]>> = {
   "paths.ts": [],
   base: ["lib", "os", "net", "template"],
-  state: ["model", "dhcp-options", "config", "host", "store", "site-files", "inventory"],
+  state: ["model", "problems", "dhcp-options", "config", "host", "store", "site-files", "inventory"],
   netboot: ["dhcp", "dhcp6", "tftp", "nfs", "boot", "tracker", "http", "caches"],
   site: ["dns", "nat", "ntp", "logs", "management"],
   nodes: [
@@ -201,6 +201,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   ],
   "server/state/inventory": ["file/read-aside.ts", "file/read-thread.ts"],
   "server/admin/import": [],
+  "server/state/problems": [],
   "server/state/dhcp-options": [],
   "server/netboot/dhcp": [],
   "server/netboot/dhcp6": ["server.ts"],

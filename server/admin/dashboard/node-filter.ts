@@ -25,7 +25,7 @@ export async function filterNodes(
   const tests = [
     ...(range === "" ? [] : [isSearch ? isFound : within(range)]),
     ...(group === "" ? [] : [within(`@${group}`)]),
-    ...(issue === "" ? [] : [({ issues }: RackNode) => issues.some((each) => each.startsWith(issue))]),
+    ...(issue === "" ? [] : [(node: RackNode) => issuesOf(node).some((each) => each.startsWith(issue))]),
   ];
   return tests.length === 0
     ? nodes
@@ -36,4 +36,9 @@ export async function filterNodes(
 export function inState(nodes: readonly RackNode[], values: Values): readonly RackNode[] {
   const wanted = values("state");
   return wanted === "" ? nodes : nodes.filter(({ state }) => state === wanted);
+}
+
+/** Returns the texts of a node's problems and reminders. */
+export function issuesOf({ problems, reminders }: RackNode): string[] {
+  return [...problems.map(({ text }) => text), ...reminders];
 }

@@ -14,7 +14,6 @@ import type { ComponentStatus, StatusResponse, UpgradeStep } from "../../state/m
 import type { IdentitySummary } from "../../state/model/responses/identities.ts";
 import type { ImageResponse } from "../../state/model/responses/images.ts";
 import type { PlainNodeResponse } from "../../state/model/responses/plain-nodes.ts";
-import { serviceChecks } from "../../workload/balancer/doctor.ts";
 import { slurmChecks } from "../../workload/slurm/doctor.ts";
 import { accountChecks } from "./account-checks.ts";
 import { apiChecks } from "./api-checks.ts";
@@ -48,7 +47,6 @@ export const featureChecks: readonly ((facts: Facts) => readonly Check[] | Promi
   () => selinuxChecks(),
   ({ config }) => foreignFileChecks(config),
   slurmChecks,
-  serviceChecks,
   standbyChecks,
   ({ images = [], searchPath }) => architectureChecks(images, searchPath),
   ({ config, status }) => (status ? heartbeatChecks(config.ports.http, status, Date.now()) : []),

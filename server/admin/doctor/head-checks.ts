@@ -21,6 +21,7 @@ import { type Check, fail, ok, warn } from "../../state/model/check.ts";
 import { kernelArgumentChecks } from "./kernel-argument-checks.ts";
 import { exportChecks, kernelServerAdvice, nfsAccessChecks } from "./nfs-checks.ts";
 import type { DhcpSearch } from "./other-servers.ts";
+import { problemChecks } from "./problem-checks.ts";
 
 /** A TCP or UDP port that the head listens on. `problem` is set if it could not be bound. */
 export type PortFact = { server: string; port: number; problem?: AppError };
@@ -60,6 +61,11 @@ const stateBytes = gibi / 4;
 
 /** Checks that the head can run with this configuration and that nodes can boot from it. */
 export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
+  // A running head reports low space as a problem, and does so earlier.
+  const isLow =
+    !facts.isStandby &&
+    "status" in facts.store &&
+    facts.store.status.problems?.some(({ kind }) => kind === "head-disk");
   return [
     configurationCheck(config),
     interfaceCheck(config, facts),
@@ -71,7 +77,7 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     ...portChecks(config, facts),
     ...otherServersCheck(config, facts),
     spaceCheck("image store space", config.imageStore, storeBytes, facts),
-    spaceCheck("state space", config.stateDirectory, stateBytes, facts),
+    ...(isLow ? [] : [spaceCheck("state space", config.stateDirectory, stateBytes, facts)]),
     ...storeChecks(config, facts),
   ];
 }
@@ -275,13 +281,6 @@ function storeChecks(config: Config, { store, fileExists }: HeadFacts): readonly
   const database = hasProcess(status)
     ? ok("database", `in use by the head, process ${status.pid}`)
     : ok("database", `opened successfully in ${config.stateDirectory}`);
-  // The rack caches and the standby have checks of their own, because nodes boot without them.
-  const idle = status.parts.filter(
-    ({ name, state }) =>
-      state !== "running" &&
-      !["caches", "heads"].includes(name) &&
-      !problems.some(({ subject }) => subject === name),
-  );
   return [
     ...(problems.some(({ subject }) => subject === "database") ? [] : [database]),
     ...problems.map(({ subject, message, hint }) =>
@@ -290,9 +289,7 @@ function storeChecks(config: Config, { store, fileExists }: HeadFacts): readonly
     hasProcess(status)
       ? ok("head", `${status.running ? "running" : "starting"}, process ${status.pid}`)
       : warn("head", "not running", "provision serve"),
-    ...idle.map(({ name, state, detail }) =>
-      fail(`head: ${name}`, `${state}: ${detail}`, "provision status"),
-    ),
+    ...problemChecks(status),
     imageCheck(config.image, images, fileExists),
     settingsCheck(config, faults),
   ];

@@ -1,9 +1,7 @@
 import type { Log } from "../../base/lib/log.ts";
-import type { KeyedProblem } from "../../state/model/node-condition.ts";
+import { byCause, type OpenProblem } from "../../state/problems/open-problem.ts";
 import type { ProblemRecord } from "../../state/store/problem-store.ts";
-
-/** A current problem of a node or, without `node`, of the head. Its key is unique in the cluster. */
-export type Sighting = KeyedProblem & Pick<ProblemRecord, "node" | "nodeId">;
+import { underEarlierKeys } from "./earlier-release.ts";
 
 /** `elapsedMs` is monotonic. `wallMs` is only shown. */
 export type Time = { elapsedMs: number; wallMs: number };
@@ -47,8 +45,8 @@ export class ProblemLedger {
   }
 
   /** `isUnknown` returns true if the absence of a problem proves nothing, as while its node boots. */
-  update(sightings: readonly Sighting[], isUnknown: (record: ProblemRecord) => boolean, time: Time): void {
-    const current = new Map(sightings.map((each) => [each.key, each]));
+  update(sightings: readonly OpenProblem[], isUnknown: (record: ProblemRecord) => boolean, time: Time): void {
+    const current = new Map(underEarlierKeys(sightings, this.#open()).map((each) => [each.key, each]));
     for (const sighting of current.values()) this.#see(sighting, time);
     for (const [key, entry] of this.#entries) {
       if (current.has(key)) continue;
@@ -86,11 +84,16 @@ export class ProblemLedger {
     return entry && (isOpen(entry) || isUnsent(entry)) ? entry.record : undefined;
   }
 
+  /** The consequences of a problem are not counted. */
   openCount(): number {
-    return [...this.#entries.values()].filter(isOpen).length;
+    return byCause(this.#open()).length;
   }
 
-  #see(sighting: Sighting, { elapsedMs, wallMs }: Time): void {
+  #open(): ProblemRecord[] {
+    return [...this.#entries.values()].filter(isOpen).map(({ record }) => record);
+  }
+
+  #see(sighting: OpenProblem, { elapsedMs, wallMs }: Time): void {
     const { holdMs, holdFactor, memoryMs } = ledgerLimits;
     const before = this.#entries.get(sighting.key);
     const open = before?.record.endedAtMs === undefined ? before?.record : undefined;

@@ -1,8 +1,8 @@
 import { hostname } from "node:os";
 import { type Clock, monotonicClock, systemClock } from "../../base/lib/clock.ts";
 import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
-import { AppError, messageOf } from "../../base/lib/errors.ts";
-import { type Log, withoutRepeatedErrors } from "../../base/lib/log.ts";
+import { AppError } from "../../base/lib/errors.ts";
+import type { Log } from "../../base/lib/log.ts";
 import { every, type Loop } from "../../base/os/every.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Component } from "../../state/host/components.ts";
@@ -11,20 +11,20 @@ import type { ChangeResponse } from "../../state/model/responses/changes.ts";
 import type { Database } from "../../state/store/database.ts";
 import { type ProblemRecord, ProblemStore } from "../../state/store/problem-store.ts";
 import { deliver } from "./command.ts";
-import { ProblemLedger, type Sighting } from "./ledger.ts";
+import { ProblemLedger } from "./ledger.ts";
 import { messageAbout, testMessage } from "./message.ts";
 import { Sender } from "./sender.ts";
 import { notificationRefusal } from "../../state/model/isolation.ts";
+import { reportOf } from "../../state/problems/component-report.ts";
+import type { OpenProblem } from "../../state/problems/open-problem.ts";
 
 type Deps = { config: Config; database: Database; directory: Directory; log: Log };
 
 /** Finds the current problems. `ProblemLedger.update` describes both functions. */
 export type ProblemFinder = {
-  all: () => Promise<readonly Sighting[]>;
+  all: () => Promise<readonly OpenProblem[]>;
   isUnknown: (record: ProblemRecord) => boolean;
 };
-
-export const notificationsName = "notifications";
 
 const intervalMs = 2000;
 
@@ -42,7 +42,6 @@ export class NotificationUseCases {
 
   constructor(deps: Deps, finder: ProblemFinder, clock: Clock = monotonicClock) {
     const { config, log } = deps;
-    const retryLog = withoutRepeatedErrors(log, clock);
     this.#deps = deps;
     this.#finder = finder;
     this.#clock = clock;
@@ -52,8 +51,8 @@ export class NotificationUseCases {
     this.#writer = new DelayedWriter({
       delayMs: 1000,
       write: (keys) => this.#store.save(keys.map((key) => [key, this.#ledger.toStore(key)])),
-      onFailure: (error) =>
-        retryLog.error({ error: messageOf(error) }, "cannot save the open problems; retrying"),
+      log,
+      failure: "cannot save the open problems",
     });
     const send = (changes: readonly ProblemRecord[]): Promise<void> =>
       deliver(
@@ -71,7 +70,7 @@ export class NotificationUseCases {
 
   component(): Component {
     return {
-      name: notificationsName,
+      name: "notifications",
       start: () => this.#start(),
       stop: async () => {
         this.#stopping.abort();
@@ -80,12 +79,12 @@ export class NotificationUseCases {
       },
       isShown: () => this.#hasCommand,
       status: () => {
-        const error = this.#sender.error ?? this.#loops[0]?.error();
-        const counters = { ...this.#sender.counters };
-        const detail = `${this.#ledger.openCount()} open, ${this.#ledger.unsent().length} to send`;
-        return error === undefined
-          ? { detail, counters }
-          : { state: "degraded", detail: `${detail}; ${error}`, counters };
+        const { error: text, counters } = this.#sender;
+        const summary = `${this.#ledger.openCount()} open, ${this.#ledger.unsent().length} to send`;
+        return {
+          ...reportOf(summary, text === undefined ? [] : [{ kind: "notification", subject: "", text }]),
+          counters: { ...counters },
+        };
       },
     };
   }

@@ -1,4 +1,4 @@
-import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { type AppError, messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { every, type Loop } from "../../base/os/every.ts";
 import type { Component } from "../../state/host/components.ts";
@@ -6,6 +6,10 @@ import type { BackupUseCases } from "../use-cases/backups.ts";
 import { type CronSchedule, scheduleCron } from "./cron.ts";
 import type { UseCaseDeps } from "../use-cases/deps.ts";
 import type { UseCases } from "../use-cases/use-cases.ts";
+import { dirname } from "node:path";
+import { formatBytes } from "../../../common/sizes.ts";
+import { reportOf } from "../../state/problems/component-report.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
 
 type Deps = Pick<UseCaseDeps, "database" | "leaseLog"> & { backups: BackupUseCases };
 
@@ -55,8 +59,15 @@ export function databaseComponent({ database, leaseLog, backups }: Deps, log: Lo
       await rescue;
     },
     status: () => {
-      const found = problem();
-      return found === undefined ? { detail: database.file } : degraded(found, rescued);
+      const [found, low] = [problem(), database.health.lowSpace()];
+      const problems: HeadFinding[] = [];
+      if (found)
+        problems.push({ kind: "database", subject: "", text: found.message + rescued, remedy: found.hint });
+      if (low) {
+        const text = `the disk of ${dirname(database.file)} is nearly full: only ${formatBytes(low.freeBytes)} of space is left`;
+        problems.push({ kind: "head-disk", subject: "", text, severity: Number(low.isUrgent) });
+      }
+      return reportOf(database.file, problems);
     },
   };
 }
@@ -87,7 +98,7 @@ export function backupComponent(
         { intervalMs: checkEveryMs, log, failure: "cannot end expired tokens" },
         () => void tokens.sweep(),
       );
-      nightly = scheduleCron("17 3 * * *", backUp);
+      nightly = scheduleCron("17 3 * * *", backUp, { log, failure: "cannot start the nightly backup" });
     },
     // Closing the database waits for a backup in progress.
     stop: async () => {
@@ -97,15 +108,11 @@ export function backupComponent(
       await sweeping?.stop();
     },
     status: () => {
-      if (backups.failure === undefined) return { detail: "nightly backup of the database" };
-      const message = `the last backup failed: ${messageOf(backups.failure)}`;
-      return degraded(
-        new AppError("environment", message, { hint: "fix the cause, then run provision backup" }),
+      const text = `the last backup failed: ${messageOf(backups.failure)}`;
+      return reportOf(
+        "nightly backup of the database",
+        backups.failure === undefined ? [] : [{ kind: "backup", subject: "", text }],
       );
     },
   };
-}
-
-function degraded({ message, hint }: AppError, addition = ""): { state: "degraded"; detail: string } {
-  return { state: "degraded", detail: `${message}${addition}${hint === undefined ? "" : `; try: ${hint}`}` };
 }

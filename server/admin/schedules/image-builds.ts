@@ -9,6 +9,12 @@ import { execa } from "../../base/os/execa.ts";
 import { provisionCommand } from "../../paths.ts";
 import { type CronSchedule, scheduleCron } from "./cron.ts";
 import type { ActionUseCases } from "../use-cases/actions.ts";
+import { systemClock } from "../../base/lib/clock.ts";
+import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
+import type { Component } from "../../state/host/components.ts";
+import { reportOf } from "../../state/problems/component-report.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
+import type { FailedBuild, FailedBuildStore } from "../../state/store/failed-builds.ts";
 
 /** One build, to its end; rejects with what went wrong. Aborted: it is ended, and leaves nothing. */
 export type BuildImage = (
@@ -27,6 +33,7 @@ export type ImageSchedulesDeps = {
   actions: Pick<ActionUseCases, "run">;
   catalog: Pick<ImageCatalog, "find">;
   build: BuildImage;
+  store: Pick<FailedBuildStore, "all" | "save">;
   log: Log;
   /** Replaced in tests. */
   schedule?: typeof scheduleCron;
@@ -36,14 +43,23 @@ export type ImageSchedulesDeps = {
  * Rebuilds images on their schedules, one at a time because the store allows only one build. The tag moves only after a
  * successful build, so after a failure nodes keep booting the previous version.
  */
-export function createImageSchedules(deps: ImageSchedulesDeps): {
-  start: () => Promise<void>;
-  stop: () => Promise<void>;
-} {
-  const { config, log } = deps;
+export function createImageSchedules(deps: ImageSchedulesDeps): Component {
+  const { config, catalog, store, log } = deps;
   const begin = deps.schedule ?? scheduleCron;
   const end = new AbortController();
   let tasks: CronSchedule[] = [];
+  let failed: FailedBuild[] = [];
+  const writer = new DelayedWriter<void>({
+    delayMs: 1000,
+    write: () => store.save(failed),
+    log,
+    failure: "cannot save the results of scheduled builds",
+  });
+  const record = (image: string, architecture: ImageArchitecture, error?: string): void => {
+    failed = failed.filter((each) => each.image !== image || each.architecture !== architecture);
+    if (error !== undefined) failed.push({ image, architecture, atMs: systemClock.nowMs(), error });
+    writer.changed();
+  };
   const serially = pLimit(1);
   const rebuildFor = async (
     image: string,
@@ -60,8 +76,10 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
           { name, keep: config.images[name]?.keep ?? keep },
           { user: scheduleUser, command: "collect-images" },
         );
+      record(image, architecture);
     } catch (error) {
       if (end.signal.aborted) return;
+      record(image, architecture, messageOf(error));
       log.error(
         { image, architecture, error: messageOf(error) },
         "the scheduled image build failed; nodes continue to boot the previous version",
@@ -72,18 +90,52 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
     for (const architecture of architecturesOf(deps.catalog, image, settings.tag))
       await rebuildFor(image, settings, architecture);
   };
+  const builds = Object.entries(config.images).map(([name, { schedule }]) => `${name} (${schedule})`);
   return {
+    name: "image-builds",
+    status: () =>
+      reportOf(
+        builds.join(", ") || "none scheduled",
+        failed.flatMap((each) => problemOf(each, config, catalog)),
+      ),
     start: async () => {
+      failed = await store.all();
       tasks = Object.entries(config.images).map(([image, settings]) =>
-        begin(settings.schedule, () => serially(rebuild, image, settings)),
+        begin(settings.schedule, () => serially(rebuild, image, settings), {
+          log,
+          failure: `cannot start the scheduled build of ${image}`,
+        }),
       );
     },
     stop: async () => {
       end.abort();
       for (const task of tasks) task.destroy();
       await serially(() => undefined);
+      await writer.stop();
     },
   };
+}
+
+/** A failure has ended if its schedule is gone, or if an administrator has built the tag since. */
+function problemOf(
+  { image, architecture, atMs, error }: FailedBuild,
+  config: ImageSchedulesDeps["config"],
+  catalog: ImageSchedulesDeps["catalog"],
+): HeadFinding[] {
+  const { tag, update } = config.images[image] ?? {};
+  if (tag === undefined || (catalog.find(`${image}:${tag}`, architecture)?.builtAtMs ?? 0) > atMs) return [];
+  return [
+    {
+      kind: "image-build",
+      subject: `${image} ${architecture}`,
+      text: `the scheduled build of ${image} for ${architecture} has failed: ${error}`,
+      remedy: `fix the cause, then run: provision ${buildWords(image, tag, architecture, update).join(" ")}`,
+    },
+  ];
+}
+
+function buildWords(name: string, tag: string, architecture: ImageArchitecture, update = false): string[] {
+  return ["build-image", name, update ? "--update" : "--force", "--tag", tag, "--architecture", architecture];
 }
 
 /** Returns the names of an image and of its bases. Each update adds a version to all of them. */
@@ -119,18 +171,7 @@ function architecturesOf(
 /** Returns a builder that runs the CLI in a child process at the lowest priority, so that the head stays responsive. */
 export function buildByCommand({ file }: Pick<Config, "file">): BuildImage {
   return async (name, tag, signal, architecture, update) => {
-    const words = [
-      provisionCommand,
-      "build-image",
-      name,
-      update ? "--update" : "--force",
-      "--tag",
-      tag,
-      "--architecture",
-      architecture,
-      "--config",
-      file,
-    ];
+    const words = [provisionCommand, ...buildWords(name, tag, architecture, update), "--config", file];
     const result = await execa("nice", ["-n", "19", ...words], {
       env: { SUDO_USER: scheduleUser },
       reject: false,

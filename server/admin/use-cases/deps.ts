@@ -36,6 +36,7 @@ import type { Power } from "../../nodes/power/create.ts";
 import type { Bmcs } from "../../nodes/bmc/create.ts";
 import type { OneTimeFiles } from "../../nodes/boot-once/files.ts";
 import type { NodeTasks } from "../../nodes/tasks/node-tasks.ts";
+import type { OpenProblem } from "../../state/problems/open-problem.ts";
 
 /** State that exists only while the head's network servers run. */
 export type RunningHead = {
@@ -47,6 +48,7 @@ export type RunningHead = {
   slurm?: SlurmSupervisor;
   powerCycles?: PowerCycles;
   components: () => readonly ComponentStatus[];
+  problems: () => readonly OpenProblem[];
   leases: () => readonly Lease[];
   /** Returns the problems of the head's servers that would stop a boot. */
   faults: () => readonly HeadFault[];

@@ -16,11 +16,14 @@ import type { HeadFault } from "../../state/model/problem.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
 import { isAccessRefusal, withAccessFindings } from "../../netboot/tracker/access-findings.ts";
-import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
 import { diagnose } from "../../netboot/tracker/diagnosis.ts";
-import type { PowerLookup } from "../../state/model/findings.ts";
+import { type PowerLookup, withFindings } from "../../state/model/findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { featureFindings } from "./findings.ts";
+import { byCause, ofNode, type OpenProblem, problemResponses } from "../../state/problems/open-problem.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import { storageProblems } from "../../state/problems/storage-problems.ts";
+import type { ProblemList } from "./problems.ts";
 
 /** A healthy node is up well within this time after its initrd has started. */
 const slowStartMs = 120_000;
@@ -28,9 +31,11 @@ const slowStartMs = 120_000;
 /** Explains how far a boot got and why it stopped. */
 export class DiagnoseUseCases {
   readonly #deps: UseCaseDeps;
+  readonly #problems: ProblemList;
   readonly #rootChecks = new RootFileChecks();
 
-  constructor(deps: UseCaseDeps) {
+  constructor(deps: UseCaseDeps, problems: ProblemList) {
+    this.#problems = problems;
     this.#deps = deps;
   }
 
@@ -64,7 +69,7 @@ export class DiagnoseUseCases {
       subject: node?.name ?? mac ?? subject,
       phase: state?.phase ?? (mac === undefined ? "new" : tracker.phaseOfMachine(mac)),
       phaseSinceMs: state?.phaseSinceMs ?? 0,
-      ...(node === undefined ? {} : { node, linkTroubles: linkTroubles(tracker.statusOf(node)) }),
+      ...(node === undefined ? {} : { node }),
       ...(machine === undefined ? {} : { machine }),
       ...(state?.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),
       ...(before === undefined ? {} : { before }),
@@ -79,10 +84,23 @@ export class DiagnoseUseCases {
     });
     let why = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
     if (node === undefined) return withMatchFindings(why, mac, deps);
+    why = withProblems(why, await this.#problemsOf(node, why));
     const lastBoot = { node, bootId: boot?.id, events: timeline, powerOf };
     for (const feature of featureFindings)
       why = (await feature.why?.(why, { ...lastBoot, nowMs: systemClock.nowMs() }, deps)) ?? why;
     return why;
+  }
+
+  /** Leaves out what the diagnosis of the boot explains. The disks of a node that is not up are as it last reported them. */
+  async #problemsOf(node: ClusterNode, { phase, findings }: WhyResponse): Promise<OpenProblem[]> {
+    const { storage, directory, nextBoots } = this.#deps;
+    const obstacle = (await nextBoots.obstacles([node])).get(node.id);
+    const explained = new Set(["lost", "boot", ...(phase === "up" ? [] : ["wait"])]);
+    if (obstacle && findings.some((finding) => finding.includes(obstacle.detail))) explained.add("next-boot");
+    const disks = phase === "up" ? undefined : storage.stateOf(node.id);
+    const last = disks ? storageProblems(disks, effectiveSettings(node, directory).filesystems) : [];
+    const problems = [...(await this.#problems.refreshed(node)), ...last.map((each) => ofNode(node, each))];
+    return problems.filter(({ kind }) => !explained.has(kind));
   }
 
   /** Checks the head's copy of the root file that a node has booted. That reads the whole file, so it is done only for a node in trouble. */
@@ -150,6 +168,22 @@ export class DiagnoseUseCases {
     }));
     return [...proven.slice(-1), ...contacts];
   }
+}
+
+/** Shows each cause once, with its consequences on the lines below it. Only a cause has a remedy. */
+function withProblems(why: WhyResponse, problems: readonly OpenProblem[]): WhyResponse {
+  if (problems.length === 0) return why;
+  const causes = byCause(problems);
+  const count =
+    why.phase === "up" ? `; it has ${causes.length} problem${causes.length === 1 ? "" : "s"}` : "";
+  const findings = causes.map(({ problem, consequences }) =>
+    [problem, ...consequences].map(({ text }) => text).join("\n"),
+  );
+  const remedies = causes.flatMap(({ problem }) => (problem.kind === "wait" ? [] : problem.remedy));
+  return {
+    ...withFindings({ ...why, summary: why.summary + count }, findings, remedies),
+    problems: problemResponses(problems).map(({ response }) => response),
+  };
 }
 
 function unreadableImageFaults({ catalog, bootPlans }: UseCaseDeps, node: ClusterNode): HeadFault[] {

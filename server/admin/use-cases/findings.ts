@@ -1,14 +1,13 @@
 import { systemClock } from "../../base/lib/clock.ts";
 import { cacheFindings } from "../../netboot/caches/findings.ts";
 import { withIncidentFindings } from "../../netboot/tracker/incident-findings.ts";
-import { withNodeFindings } from "../../netboot/tracker/node-findings.ts";
+import { withWait } from "../../netboot/tracker/node-findings.ts";
 import { waitOf } from "../../netboot/tracker/readiness.ts";
 import { withUpdateFindings } from "../../netboot/tracker/update-findings.ts";
 import { bmcFindings } from "../../nodes/bmc/findings.ts";
 import { bootOnceFindings } from "../../nodes/boot-once/findings.ts";
 import { discoveryFindings } from "../../nodes/discovery/findings.ts";
 import { healthFindings } from "../../nodes/health/findings.ts";
-import { obstacleText } from "../../nodes/overlay/next-boots.ts";
 import { powerFindings } from "../../nodes/power/findings.ts";
 import { recoveryFindings } from "../../nodes/recovery/findings.ts";
 import { rebootFindings } from "../../nodes/rollouts/findings.ts";
@@ -17,7 +16,7 @@ import { managementFindings } from "../../site/management/findings.ts";
 import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
-import { rootNotes, storageFindings } from "../../state/model/storage-word.ts";
+import { rootNotes } from "../../state/model/storage-word.ts";
 import { serviceFindings } from "../../workload/balancer/findings.ts";
 import { slurmFindings } from "../../workload/slurm/findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
@@ -28,7 +27,7 @@ type Findings = FeatureFindings<UseCaseDeps>;
 const diskFindings: Findings = {
   why: (why, { node }, { storage }) => {
     const disks = storage.stateOf(node.id);
-    return disks === undefined ? why : withFindings(why, [...storageFindings(disks), ...rootNotes(disks)]);
+    return disks === undefined ? why : withFindings(why, rootNotes(disks));
   },
 };
 
@@ -42,15 +41,6 @@ const jobFindings: Findings = {
       error && `it cannot run jobs: ${error.message}${hint}`,
       registry.limitError(node.id),
     ]);
-  },
-};
-
-const nextBootFindings: Findings = {
-  why: async (why, { node }, { nextBoots }) => {
-    const obstacle = (await nextBoots.obstacles([node])).get(node.id);
-    if (obstacle === undefined || why.findings.some((finding) => finding.includes(obstacle.detail)))
-      return why;
-    return withFindings(why, [obstacleText(obstacle)]);
   },
 };
 
@@ -83,10 +73,8 @@ export const featureFindings: readonly Findings[] = [
     why: async (why, { node }, { liveUpdates, bootPlans }) =>
       withUpdateFindings(why, await liveUpdates.stateOf(node, bootPlans.planOf(node))),
   },
-  nextBootFindings,
   {
-    why: (why, { node, nowMs }, { tracker }) =>
-      withNodeFindings(why, { ...tracker.statusOf(node), ip: node.ip, nowMs }),
+    why: (why, { node, nowMs }, { tracker }) => withWait(why, tracker.statusOf(node).wait, nowMs),
     status: waitingNodes,
   },
   { why: async (why, boot, { incidents }) => withIncidentFindings(why, await incidents.of(boot.node), boot) },

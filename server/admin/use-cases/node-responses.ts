@@ -23,7 +23,7 @@ import { identityText } from "../../state/model/node-identity.ts";
 import type { NodeUpdates } from "../../state/model/node-updates.ts";
 import type { ClusterNode, DhcpOption, Group } from "../../state/model/node.ts";
 import type { Settings } from "../../state/model/settings/settings.ts";
-import { bondTrouble, linkTroubles } from "../../netboot/tracker/bond-changes.ts";
+import { bondTrouble, linkProblems } from "../../netboot/tracker/bond-changes.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
 import { oneTimeBootResponse, type OneTimeOrder } from "../../state/model/one-time-boot.ts";
 import { withDiskProblems } from "../../state/model/health.ts";
@@ -111,7 +111,7 @@ export function briefNodeResponse(node: NodeResponse): BriefNodeResponse {
       nics: nics.map((nic) => ({ name: nic.name, linkUp: nic.linkUp })),
     };
   }
-  const troubles = linkTroubles(node);
+  const troubles = linkProblems(node).map(({ text }) => text);
   if (troubles.length > 0) brief.linkTroubles = troubles;
   if (node.problems !== undefined) brief.problems = node.problems;
   if (node.updates !== undefined) brief.updates = node.updates;

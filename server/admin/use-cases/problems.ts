@@ -1,88 +1,149 @@
-import { smartCheck } from "../../../common/health-checks.ts";
 import { systemClock } from "../../base/lib/clock.ts";
-import { notificationsName, type ProblemFinder } from "../notifications/use-cases.ts";
+import { RepeatedWork } from "../../base/lib/repeated-work.ts";
+import { mapInSlices } from "../../base/lib/steps.ts";
+import { every } from "../../base/os/every.ts";
+import { waitOf } from "../../netboot/tracker/readiness.ts";
+import { reportedProblems } from "../../netboot/tracker/reported-problems.ts";
+import { type BootObstacles, obstacleText } from "../../nodes/overlay/next-boots.ts";
+import { failuresText } from "../../state/model/health.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import { type NodeFinding, ofHead, ofNode, type OpenProblem } from "../../state/problems/open-problem.ts";
+import { effectiveSettings } from "../../state/model/settings/effective.ts";
+import { Absences } from "./absences.ts";
 import type { UseCaseDeps } from "./deps.ts";
-import { nextBootKey, type RackUseCases } from "./rack.ts";
+import { UpdateSurvey } from "./update-survey.ts";
 
-/** An agent has read the SMART data of all its disks within this time. */
-const smartReadMs = 180_000;
+/** A node that has waited this long for a mount or a check has a problem. */
+const longWaitMs = 300_000;
 
-/** Finds the problems that notifications report. They are those of the dashboard, without its reminders. */
-export function problemFinder(deps: UseCaseDeps, rack: RackUseCases): ProblemFinder {
-  const { directory, tracker } = deps;
-  const unreadDisksOf = unreadDisks(tracker);
-  // These are the keys of the problems that cannot be seen at present.
-  let hidden = new Set<string>();
-  return {
-    all: async () => {
-      // The front end lists its problems one by one, because a second service that fails does not change its state.
-      const services = (deps.running()?.components() ?? []).filter(
-        ({ name }) => name !== notificationsName && name !== "frontend",
-      );
-      const ofNodes = (await rack.problems()).flatMap(({ node: { id, name }, problems }) =>
-        problems.map((each) => ({ ...each, key: `${id} ${each.key}`, node: name, nodeId: id })),
-      );
-      hidden = new Set([
-        ...services.filter(({ state }) => state === "starting").map(({ name }) => `head ${name}`),
-        ...ofNodes.flatMap(({ key }) => keysHiddenBy(key)),
-      ]);
-      const ofHead = services
-        .filter(({ state }) => state !== "running" && state !== "starting")
-        .map(({ name, state, detail }) => ({
-          key: `head ${name}`,
-          text: `service ${name} ${state}: ${detail}`,
-          severity: state === "degraded" ? 0 : 1,
-        }));
-      return [...ofHead, ...deps.frontend.problems(), ...ofNodes];
-    },
-    isUnknown: ({ key, cause, nodeId, check }) => {
-      if (hidden.has(key)) return true;
-      const node = nodeId === undefined ? undefined : directory.byId(nodeId);
-      if (node === undefined || key === `${node.id} ${nextBootKey}`) return false;
-      const { phase, phaseSinceMs } = tracker.stateOf(node);
-      if (phase === "local") return false;
-      const report = phase === "up" ? tracker.reportOf(node) : undefined;
-      if (report === undefined) return true;
-      if (check === smartCheck && systemClock.nowMs() - phaseSinceMs < smartReadMs) return true;
-      // An agent forgets its readings when it restarts, and a failing disk may be asleep or no longer respond.
-      if (cause === "smart")
-        return unreadDisksOf(node.id)?.some((disk) => key === `${node.id} disk ${disk}`) ?? true;
-      return check !== undefined && report.pendingChecks?.includes(check) === true;
-    },
+/** Without an open dashboard, the survey of updates advances at this interval. */
+const surveyIntervalMs = 15_000;
+
+/** Lists the problems of the head and the nodes. Every report reads this list. */
+export class ProblemList {
+  readonly updates: UpdateSurvey;
+  readonly #deps: UseCaseDeps;
+  readonly #absences: Absences;
+  readonly #obstacleSearch: RepeatedWork;
+  #obstacles: BootObstacles = new Map();
+  #stop: (() => Promise<void>) | undefined;
+
+  constructor(deps: UseCaseDeps) {
+    this.#deps = deps;
+    this.updates = new UpdateSurvey(deps);
+    this.#absences = new Absences(deps);
+    this.#obstacleSearch = new RepeatedWork(deps.log, "cannot check the next boots of nodes");
+  }
+
+  /** Starts to follow boots and updates. */
+  readonly start = async (): Promise<void> => {
+    const { tracker, log } = this.#deps;
+    const unsubscribe = tracker.subscribe((recorded) => {
+      const { nodeId, event } = recorded;
+      if (nodeId === undefined) return;
+      this.#absences.observe(nodeId, recorded);
+      if (event.kind === "script") this.updates.forget(nodeId);
+    });
+    const failure = "cannot check the updates of nodes";
+    const survey = every({ intervalMs: surveyIntervalMs, log, failure }, () => this.updates.advance());
+    this.#stop = () => {
+      unsubscribe();
+      this.#obstacleSearch.clear();
+      return survey.stop();
+    };
   };
-}
 
-/** An array reports only its worst state, so its lesser problems disappear without having ended. */
-function keysHiddenBy(key: string): string[] {
-  const [, array, state] = /^(\d+ array \S+) (failed|degraded)$/.exec(key) ?? [];
-  if (array === undefined) return [];
-  const lesser = state === "failed" ? ["degraded", "incomplete", "parity"] : ["incomplete"];
-  return lesser.map((kind) => `${array} ${kind}`);
-}
+  readonly stop = async (): Promise<void> => this.#stop?.();
 
-/**
- * Returns a function that lists a node's disks whose SMART result is missing. Each call returns the result of an earlier query, if
- * any, because a message must not wait for the database.
- */
-function unreadDisks(tracker: UseCaseDeps["tracker"]): (nodeId: number) => string[] | undefined {
-  const known = new Map<number, string[]>();
-  const loading = new Set<number>();
-  const load = async (nodeId: number): Promise<void> => {
-    loading.add(nodeId);
-    try {
-      const { disks = [] } = (await tracker.hardwareOf([nodeId])).get(nodeId) ?? {};
-      const unread = disks.filter(({ smartState }) => smartState === "unread" || smartState === "unknown");
-      known.set(
-        nodeId,
-        unread.map(({ serial, name }) => serial ?? name),
-      );
-    } catch {
-      known.delete(nodeId);
+  /** Returns all problems, also those that planned work explains. */
+  async all(): Promise<OpenProblem[]> {
+    const nodes = [...this.#deps.directory.nodes()];
+    await this.#findObstacles(nodes);
+    const nowMs = systemClock.nowMs();
+    return [...this.ofHead(), ...(await mapInSlices(nodes, (node) => this.ofNode(node, nowMs))).flat()];
+  }
+
+  ofHead(): OpenProblem[] {
+    const { running, log } = this.#deps;
+    const ofComponents = running()?.problems() ?? [];
+    const database = ofComponents.find(({ kind }) => kind === "database");
+    const tasks = [...(log.failing ?? [])].map(({ failure, error, isWrite }) =>
+      ofHead(undefined, {
+        kind: "task",
+        subject: failure,
+        text: `${failure}: ${error}`,
+        follows: isWrite ? database : undefined,
+      }),
+    );
+    return [...ofComponents, ...tasks];
+  }
+
+  /** Returns a node's problems, after the slow checks have been repeated for it. */
+  async refreshed(node: ClusterNode): Promise<OpenProblem[]> {
+    await this.#findObstacles([node]);
+    await this.updates.check(node);
+    return this.ofNode(node, systemClock.nowMs());
+  }
+
+  /** A drain announces work on the node, so its problems raise no alarm unless they lose data. */
+  ofNode(node: ClusterNode, nowMs: number): OpenProblem[] {
+    const isDrained = this.#deps.jobRules.of(node.id).drained !== undefined;
+    return this.#findingsOf(node, nowMs).map((finding) =>
+      ofNode(node, isDrained && !finding.losesData ? { ...finding, isPlanned: true } : finding),
+    );
+  }
+
+  #findingsOf(node: ClusterNode, nowMs: number): NodeFinding[] {
+    const { tracker } = this.#deps;
+    const { phase, phaseSinceMs } = tracker.stateOf(node);
+    const findings =
+      phase === "up" ? this.#whileUp(node) : [this.#absences.problemOf(node, nowMs) ?? []].flat();
+    const obstacle = this.#obstacles.get(node.id);
+    if (obstacle !== undefined)
+      findings.push({ kind: "next-boot", subject: "", text: obstacleText(obstacle) });
+    const waitingFor = nowMs - phaseSinceMs < longWaitMs ? undefined : waitOf(tracker, node, nowMs);
+    if (waitingFor !== undefined)
+      findings.push({ kind: "wait", subject: "", text: `waiting for ${waitingFor}` });
+    return findings;
+  }
+
+  #whileUp(node: ClusterNode): NodeFinding[] {
+    const { tracker, storage, directory, jobRules, nodeChecks } = this.#deps;
+    const findings = reportedProblems(tracker.statusOf(node), storage.stateOf(node.id), () =>
+      effectiveSettings(node, directory),
+    );
+    const obstacle = this.#obstacles.get(node.id);
+    for (const text of this.updates.of(node)?.errors ?? [])
+      if (obstacle === undefined || !text.includes(obstacle.detail))
+        findings.push({
+          kind: "rendering",
+          subject: "",
+          text: `${text}; the node keeps the last good version`,
+        });
+    const report = tracker.reportOf(node);
+    for (const failure of jobRules.of(node.id).unhealthy ?? []) {
+      const { check } = failure;
+      // A drain outlasts a reboot until its check has run again.
+      const isPlanned = report === undefined || report.pendingChecks?.includes(check) === true;
+      const fails = nodeChecks.failures.get(node.id)?.some((each) => each.check === check) === true;
+      if (fails && !findings.some((each) => each.check === check))
+        findings.push({
+          kind: "unhealthy",
+          subject: check,
+          text: `drained for ${failuresText([failure])}`,
+          isPlanned,
+        });
     }
-    loading.delete(nodeId);
-  };
-  return (nodeId) => {
-    if (!loading.has(nodeId)) void load(nodeId);
-    return known.get(nodeId);
-  };
+    return findings;
+  }
+
+  /** An unreadable image store leaves the earlier results in place, and must not hide the other problems. */
+  async #findObstacles(nodes: readonly ClusterNode[]): Promise<void> {
+    const found = await this.#obstacleSearch.attempt(() => this.#deps.nextBoots.obstacles(nodes));
+    if (found === undefined) return;
+    const obstacles = new Map([...this.#obstacles, ...found]);
+    // The survey is slower, so it would report a corrected template as a new problem.
+    for (const { id } of nodes) if (!found.has(id) && obstacles.delete(id)) this.updates.forget(id);
+    this.#obstacles = obstacles;
+  }
 }

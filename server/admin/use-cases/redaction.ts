@@ -54,6 +54,8 @@ const quotations: readonly { pattern: RegExp; replacement: string; readableBy: R
   },
   // The output of the command can contain the secret URL of a webhook.
   { pattern: /(notifications\.command failed \(.*?\)): .*/s, replacement: "$1", readableBy: "admin" },
+  // The output of a build can quote the definition of the image, and the address of a mirror.
+  { pattern: /(the scheduled build of \S+ for \w+ has failed): .*/s, replacement: "$1", readableBy: "admin" },
   // Slurm quotes the site's slurm.conf and scripts, which can hold the passwords of its database.
   {
     pattern: /(is invalid and was not applied|did not start with the new one): .*/s,

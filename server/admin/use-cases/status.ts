@@ -4,19 +4,20 @@ import { type LoaderKind, loaderKinds } from "../../state/model/arch.ts";
 import { withDiskProblems } from "../../state/model/health.ts";
 import { storageWord } from "../../state/model/storage-word.ts";
 import { provisionVersion } from "../../paths.ts";
-import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
+import { linkProblems } from "../../netboot/tracker/bond-changes.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { listLeases } from "./leases.ts";
-import type { RackUseCases } from "./rack.ts";
+import { type OpenProblem, problemResponses } from "../../state/problems/open-problem.ts";
+import type { ProblemList } from "./problems.ts";
 import { featureFindings } from "./findings.ts";
 
 /** Summarizes the state of the head and its nodes. */
 export class StatusUseCases {
   readonly #deps: UseCaseDeps;
-  readonly #rack: RackUseCases;
+  readonly #problems: ProblemList;
 
-  constructor(deps: UseCaseDeps, rack: RackUseCases) {
-    this.#rack = rack;
+  constructor(deps: UseCaseDeps, problems: ProblemList) {
+    this.#problems = problems;
     this.#deps = deps;
   }
 
@@ -35,12 +36,12 @@ export class StatusUseCases {
     for (const node of directory.nodes()) {
       const { phase } = tracker.stateOf(node);
       nodes[phase] = (nodes[phase] ?? 0) + 1;
-      if (linkTroubles(tracker.statusOf(node)).length > 0) degraded.push(node.name);
+      if (linkProblems(tracker.statusOf(node)).length > 0) degraded.push(node.name);
     }
     const features: Partial<StatusResponse> = {};
     for (const { status } of featureFindings) Object.assign(features, status?.(deps));
     const api = this.listener();
-    const problems = running === undefined ? [] : await this.#problems();
+    const problems = running === undefined ? [] : grouped(await this.#problems.all());
     return {
       version: provisionVersion,
       running: running?.hasStarted() === true,
@@ -76,17 +77,18 @@ export class StatusUseCases {
       ...(api === undefined ? {} : { api }),
     };
   }
+}
 
-  async #problems(): Promise<{ text: string; nodes: string[] }[]> {
-    const all = (await this.#rack.problems()).flatMap(({ node, problems }) =>
-      problems.map(({ text }) => ({ text, name: node.name })),
-    );
-    const byText = Map.groupBy(all, ({ text }) => text);
-    return [
-      ...this.#deps.frontend.problems().map(({ text }) => ({ text, nodes: [] })),
-      ...[...byText].map(([text, some]) => ({ text, nodes: [...new Set(some.map(({ name }) => name))] })),
-    ];
-  }
+/** Leaves out planned work, and joins the equal problems of several nodes. The remedy is that of the first. */
+function grouped(problems: readonly OpenProblem[]): NonNullable<StatusResponse["problems"]> {
+  const groups = Map.groupBy(
+    problemResponses(problems.filter(({ isPlanned }) => !isPlanned)),
+    ({ response }) => [response.component, response.cause, response.text].join("\n"),
+  );
+  return [...groups.values()].flatMap((same) => {
+    const nodes = [...new Set(same.flatMap(({ node }) => node ?? []))];
+    return same.slice(0, 1).map(({ response }) => ({ ...response, nodes }));
+  });
 }
 
 function storageCounts({ directory, storage, tracker }: UseCaseDeps): Record<string, number> {

@@ -48,6 +48,12 @@ export class UpdateSurvey {
     }
   }
 
+  /** Checks one node now. */
+  async check(node: ClusterNode): Promise<void> {
+    const { bootPlans, liveUpdates } = this.#deps;
+    this.#store(node, await liveUpdates.stateOf(node, bootPlans.planOf(node)));
+  }
+
   /** Discards the result of a node that has started another boot. */
   forget(nodeId: number): void {
     this.#byId.delete(nodeId);

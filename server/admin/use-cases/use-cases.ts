@@ -29,7 +29,8 @@ import { NodeReportUseCases } from "./node-reports.ts";
 import { NodeUseCases } from "./nodes.ts";
 import { listPlainNodes } from "./plain-nodes.ts";
 import { NotificationUseCases } from "../notifications/use-cases.ts";
-import { problemFinder } from "./problems.ts";
+import { problemFinder } from "./problem-finder.ts";
+import { ProblemList } from "./problems.ts";
 import { RackUseCases } from "./rack.ts";
 import { renderNode } from "./render.ts";
 import { RolloutUseCases } from "../../nodes/rollouts/rollouts.ts";
@@ -49,13 +50,13 @@ export type UseCases = ReturnType<typeof createUseCases>;
 
 export function createUseCases(deps: UseCaseDeps) {
   const { bmc, power, powerTargets } = deps;
-  const rack = new RackUseCases(deps);
-  const status = new StatusUseCases(deps, rack);
+  const problems = new ProblemList(deps);
+  const status = new StatusUseCases(deps, problems);
   const tokens = new TokenUseCases(deps);
   const jobRules = new JobRuleUseCases(deps);
   const nodes = new NodeUseCases(deps);
   const groups = new GroupUseCases(deps);
-  const diagnose = new DiagnoseUseCases(deps);
+  const diagnose = new DiagnoseUseCases(deps, problems);
   const fastReboots = new FastRebootUseCases(deps, power, systemClock);
   const discovery = new DiscoveryUseCases(deps);
   const backups = new BackupUseCases(deps);
@@ -70,7 +71,7 @@ export function createUseCases(deps: UseCaseDeps) {
     identities: new IdentityUseCases(deps),
     images: new ImageUseCases(deps),
     jobRules,
-    notifications: new NotificationUseCases(deps, problemFinder(deps, rack)),
+    notifications: new NotificationUseCases(deps, problemFinder(deps, problems)),
     power,
     rackCheck: new RackCheckUseCases({ ...deps, discovery }),
     rollouts: new RolloutUseCases(deps, { jobRules, diagnose }, systemClock),
@@ -95,7 +96,8 @@ export function createUseCases(deps: UseCaseDeps) {
     diagnose,
     status,
     plainNodes: { list: () => listPlainNodes(deps) },
-    rack,
+    problems,
+    rack: new RackUseCases(deps, problems),
     runningJobs: { on: (name: string) => listRunningJobs(deps, name) },
     logins: new LoginUseCases(status, tokens),
     render: { node: (name: string, wanted?: ImageArchitecture) => renderNode(deps, name, wanted) },
@@ -110,7 +112,7 @@ export function createUseCases(deps: UseCaseDeps) {
     backups,
     storedData: { problems: () => storedDataProblems(deps) },
     upgrade: { steps: () => upgradeSteps(deps) },
-    metrics: new MetricsUseCases(deps),
+    metrics: new MetricsUseCases(deps, problems),
     tokens,
   };
 }

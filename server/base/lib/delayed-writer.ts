@@ -1,11 +1,15 @@
 import pLimit from "p-limit";
+import type { Log } from "./log.ts";
+import { RepeatedWork } from "./repeated-work.ts";
 
 export type DelayedWriterOptions<Key> = {
   /** How long changes are collected, and how long the writer waits after a failure. */
   delayMs: number;
   /** Writes the current values of the keys. Calls never overlap. */
   write: (keys: Key[]) => Promise<void>;
-  onFailure: (error: unknown) => void;
+  log: Log;
+  /** Describes a failed write, in the log and in the list of problems. */
+  failure: string;
 };
 
 /** Collects the keys of changed values and writes them in one batch after a delay. It retries until the write succeeds. */
@@ -13,11 +17,13 @@ export class DelayedWriter<Key> {
   readonly #options: DelayedWriterOptions<Key>;
   readonly #unsaved = new Set<Key>();
   readonly #serially = pLimit(1);
+  readonly #writes: RepeatedWork;
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
 
   constructor(options: DelayedWriterOptions<Key>) {
     this.#options = options;
+    this.#writes = new RepeatedWork(options.log, options.failure, { isWrite: true });
   }
 
   changed(key: Key): void {
@@ -33,10 +39,12 @@ export class DelayedWriter<Key> {
       this.#unsaved.clear();
       try {
         if (keys.length > 0) await this.#options.write(keys);
+        this.#writes.clear();
       } catch (error) {
-        this.#options.onFailure(error);
+        this.#writes.failed(error);
         for (const key of keys) this.#unsaved.add(key);
-        if (!this.#isStopped) this.#schedule();
+        if (this.#isStopped) this.#writes.clear();
+        else this.#schedule();
       }
     });
   }

@@ -1,5 +1,5 @@
-import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { RepeatedWork } from "../lib/repeated-work.ts";
 import { pause } from "./timers.ts";
 
 type Timing<Result> =
@@ -14,9 +14,8 @@ type Options<Result> = Timing<Result> & {
   /** Ends the loop, as `stop` does. */
   signal?: AbortSignal;
   log: Log;
-  /** The message for a run that throws. It is logged again only for another error, or after a success. */
+  /** Describes a run that throws, in the log and in the list of problems. */
   failure: string;
-  level?: "warn";
 };
 
 export type Loop = {
@@ -33,34 +32,21 @@ export function every<Result>(
 ): Loop {
   const stopping = new AbortController();
   const signal = options.signal ? AbortSignal.any([options.signal, stopping.signal]) : stopping.signal;
-  let lastError: string | undefined;
-
-  async function attempt(): Promise<Result | undefined> {
-    try {
-      const result = await work(signal);
-      lastError = undefined;
-      return result;
-    } catch (error) {
-      // An error after the stop is usually caused by it.
-      if (messageOf(error) !== lastError && !signal.aborted)
-        options.log[options.level ?? "error"]({ error: messageOf(error) }, options.failure);
-      lastError = messageOf(error);
-      return undefined;
-    }
-  }
+  const runs = new RepeatedWork(options.log, options.failure);
 
   async function repeat(): Promise<void> {
     if (!options.now) await pause(delayMs(options, undefined, 0), signal);
     while (!signal.aborted) {
       const startedMs = performance.now();
-      const result = await attempt();
+      const result = await runs.attempt(() => work(signal), signal);
       await pause(delayMs(options, result, performance.now() - startedMs), signal);
     }
+    runs.clear();
   }
 
   const ended = repeat();
   return {
-    error: () => lastError,
+    error: () => runs.error,
     stop: () => {
       stopping.abort();
       return ended;

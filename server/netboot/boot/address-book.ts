@@ -11,6 +11,7 @@ import { configuredAddresses, type SeenAddresses } from "../../state/model/node-
 import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
 import type { NodeValues } from "../../state/store/node-values-store.ts";
+import type { Log } from "../../base/lib/log.ts";
 
 export type AddressBookDeps = {
   directory: Directory;
@@ -21,7 +22,7 @@ export type AddressBookDeps = {
   phaseOf: (node: ClusterNode) => Phase;
   /** Returns the discovery record of a MAC address, from the time before it was added to the inventory. */
   discovered: (mac: Mac) => DiscoveredMachine | undefined;
-  onUnsaved: (error: unknown) => void;
+  log: Log;
 };
 
 /** Maximum addresses in each list of `SeenAddresses`. Several are needed because each NIC and each boot stage can get its own. */
@@ -50,7 +51,8 @@ export class AddressBook {
     this.#writer = new DelayedWriter({
       delayMs: saveAfterMs,
       write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#seen.get(id)])),
-      onFailure: deps.onUnsaved,
+      log: deps.log,
+      failure: "cannot save the addresses of nodes",
     });
     onClockStep(({ move }) => {
       for (const [id, seen] of this.#seen) {

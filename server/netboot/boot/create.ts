@@ -8,7 +8,6 @@ import { Exchanges, type ExchangesDeps } from "./exchanges.ts";
 import { OneTimeBoots, type OneTimeBootsDeps } from "./one-time-boots.ts";
 import type { Config } from "../../state/config/config.ts";
 import { systemClock as clock } from "../../base/lib/clock.ts";
-import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import type { Database } from "../../state/store/database.ts";
@@ -30,17 +29,14 @@ type Deps = Required<Pick<ExchangesDeps, "otherObstacle">> & {
   };
   refusals: { record: (node: ClusterNode, refusal: AccessRefusal) => void };
   log: Log;
-  retryLog: Log;
 };
 
 /** These decide which client may boot as a node. */
 export type BootAccessParts = ReturnType<typeof createBootAccess>;
 
 export function createBootAccess(deps: Deps) {
-  const { config, database, directory, tracker, refusals, log, retryLog } = deps;
-  const credentials = new Credentials(new SecretStore(database), (error) =>
-    retryLog.error({ error: messageOf(error) }, "cannot save boot IDs; retrying"),
-  );
+  const { config, database, directory, tracker, refusals, log } = deps;
+  const credentials = new Credentials(new SecretStore(database), log);
   const addresses = new AddressBook({
     directory,
     store: new NodeValuesStore(database, "node_addresses"),
@@ -48,7 +44,7 @@ export function createBootAccess(deps: Deps) {
     ipv6: config.ipv6?.address,
     phaseOf: (node) => tracker.stateOf(node).phase,
     discovered: (mac) => tracker.machineAt(mac),
-    onUnsaved: (error) => log.error({ error: messageOf(error) }, "cannot save node addresses; retrying"),
+    log,
   });
   const access = new BootAccess({
     addresses,

@@ -4,6 +4,7 @@ import type { NodeSecret } from "../../state/model/node-secret.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { bootNumber, bootToken, equal, isGenuine, readToken, sequenceOf } from "./boot-number.ts";
 import { KeyedDigest } from "../../../common/keyed-digest.ts";
+import { type Log, silentLog } from "../../base/lib/log.ts";
 
 export type SecretStore = {
   load: () => Promise<NodeSecret[]>;
@@ -34,9 +35,14 @@ export class Credentials {
   readonly #random = randomDigits();
   #headKey = new KeyedDigest("");
 
-  constructor(store: SecretStore, onFailure: (error: unknown) => void = () => undefined) {
+  constructor(store: SecretStore, log: Log = silentLog) {
     this.#store = store;
-    this.#writer = new DelayedWriter({ delayMs: saveAfterMs, write: (ids) => this.#save(ids), onFailure });
+    this.#writer = new DelayedWriter({
+      delayMs: saveAfterMs,
+      write: (ids) => this.#save(ids),
+      log,
+      failure: "cannot save boot IDs",
+    });
   }
 
   async load(): Promise<void> {

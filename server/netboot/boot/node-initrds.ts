@@ -8,6 +8,7 @@ import type { ClusterNode } from "../../state/model/node.ts";
 import type { BootHardware, InitrdRecord, SmallInitrd } from "../../state/model/small-initrd.ts";
 import type { NodeValues } from "../../state/store/node-values-store.ts";
 import { afterReport } from "./initrd-record.ts";
+import type { Log } from "../../base/lib/log.ts";
 
 export type NodeInitrdsDeps = {
   config: { smallInitrds?: boolean | undefined; kernelArguments: readonly string[] };
@@ -18,7 +19,7 @@ export type NodeInitrdsDeps = {
     get: (image: ImageVersion, hardware: BootHardware) => Promise<SmallInitrd | undefined>;
     byId: (id: string) => SmallInitrd | undefined;
   };
-  onUnsaved: (error: unknown) => void;
+  log: Log;
 };
 
 /** The choice for a node's latest boot script. Without `hardware`, the boot gets the whole initrd. */
@@ -48,7 +49,8 @@ export class NodeInitrds {
     this.#writer = new DelayedWriter({
       delayMs: 250,
       write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#records.get(id)])),
-      onFailure: deps.onUnsaved,
+      log: deps.log,
+      failure: "cannot save the hardware for small initrds",
     });
   }
 

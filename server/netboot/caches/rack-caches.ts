@@ -15,10 +15,11 @@ import {
   emptyCacheFix,
   type RackCache,
 } from "../../state/model/rack-cache.ts";
-import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import type { SmallInitrd } from "../../state/model/small-initrd.ts";
 import { type CacheRequest, contentOf, contentOfFile, hasContent } from "./requests.ts";
 import type { Problem } from "../../state/model/problem.ts";
+import { type ComponentReport, reportOf } from "../../state/problems/component-report.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
 
 export const defaultCacheTiming = {
   /** The interval between two checks of a cache. */
@@ -137,16 +138,22 @@ export class RackCaches {
     return watched === undefined ? [] : problemsOf(watched);
   }
 
-  status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
+  status(): ComponentReport {
     const all = [...this.#watched].map(([name, watched]) => ({ name, problems: problemsOf(watched) }));
-    const messages = all.flatMap(({ problems }) => problems.slice(0, 1).map(({ message }) => message));
-    const summary = `${all.length - messages.length} of ${all.length} working`;
+    const found = all.flatMap(({ name, problems }) =>
+      problems.slice(0, 1).map(({ message, hint }): HeadFinding => ({
+        kind: "rack-cache",
+        subject: name,
+        text: message,
+        remedy: hint,
+      })),
+    );
+    const summary = `${all.length - found.length} of ${all.length} working`;
     const verified = [...this.#watched.values()]
       .flatMap(({ comparisons }) => [...comparisons.values()])
       .filter(({ isSmall, result }) => !isSmall && result !== undefined && result.problem === undefined);
     return {
-      state: messages.length === 0 ? "running" : "degraded",
-      detail: [summary, ...messages.slice(0, 5)].join("; "),
+      ...reportOf(summary, found),
       counters: {
         ...Object.fromEntries(all.map(({ name, problems }) => [`up.${name}`, Number(problems.length === 0)])),
         verified: verified.length,

@@ -92,6 +92,16 @@ export function chooseAddress(context: Context): Ipv4 | undefined {
   return undefined;
 }
 
+/** Returns the segments that have a pool, but no free address in it. */
+export function exhaustedLinks(view: DhcpView, nowMs: number): Link[] {
+  const links = [...Map.groupBy(view.site.networks, ({ wire }) => wire).values()] as unknown as Link[];
+  const hasFree = (link: Link): boolean =>
+    link.some(
+      (network) => view.leases.freeAddress(network, nowMs, (ip) => mayUse(ip, { link, view })) !== undefined,
+    );
+  return links.filter((link) => link.some(({ pools }) => pools.length > 0) && !hasFree(link));
+}
+
 /**
  * Returns true if a new client must not get a pool address, because the pool is half full and the rest is reserved for
  * machines that boot from the network. Normally this limit applies only to BMCs, which are recognized by their vendor

@@ -24,6 +24,9 @@ import { OfferProbes, type Reply } from "./offer-probes.ts";
 import { openConflictCheck, openReplyLink, type RawSocketOptions } from "./raw-sockets.ts";
 import type { BootUrls, DhcpSite, DhcpView } from "./site.ts";
 import { UuidSightings } from "../../state/model/uuid-sightings.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
+import { linkText } from "./link.ts";
+import { exhaustedLinks } from "./ownership.ts";
 
 export type DhcpServerOptions = {
   config: RawSocketOptions["config"] & Omit<DhcpSite, "urls">;
@@ -48,6 +51,7 @@ export type DhcpServer = {
   /** Returns the counters since the process started, such as `received`, `sent.ACK` and `dropped.<reason>`. */
   counters: () => Readonly<Record<string, number>>;
   leases: () => readonly Lease[];
+  problems: () => HeadFinding[];
   /** Returns the index of the host names that clients with a pool lease have sent. */
   names: () => LeaseNameIndex;
 };
@@ -60,6 +64,7 @@ export function createDhcpServer(options: DhcpServerOptions): DhcpServer {
     stop: () => server.stop(),
     counters: () => server.counters(),
     leases: () => server.leases(),
+    problems: () => server.problems(),
     names: () => server.names(),
   };
 }
@@ -165,6 +170,14 @@ class Server {
 
   leases(): readonly Lease[] {
     return [...this.#view.leases];
+  }
+
+  problems(): HeadFinding[] {
+    return exhaustedLinks(this.#view, this.#options.clock.nowMs()).map((link) => ({
+      kind: "dhcp-pool",
+      subject: linkText(link),
+      text: `the DHCP pool of ${linkText(link)} has no free address, so machines that are not in the inventory get none`,
+    }));
   }
 
   names(): LeaseNameIndex {

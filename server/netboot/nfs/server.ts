@@ -26,12 +26,15 @@ import { portableMarker, type PortableRoots, type PortableRootsDeps } from "./po
 import { type ProbeResult, createProbe } from "./probe.ts";
 import { nfsProgram, recordFile } from "./program.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
 
 export type NfsStatus = SupervisorStatus & {
   /** Absent before the start has chosen one. */
   backend?: BackendName;
   /** True if a guessed file handle can reach files outside the exports. */
   unconfined: boolean;
+  /** What is wrong apart from the server itself. */
+  problems: readonly HeadFinding[];
   exports: readonly { path: string; access: "ro" | "rw" }[];
 };
 
@@ -186,17 +189,23 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     },
     status: () => {
       const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
-      // The first three can have one cause. Each of the others lasts, and must not hide another.
-      const problems = [
-        status.message ?? clientsProblem(updates) ?? kernel.problem?.(),
+      const own = status.message ?? clientsProblem(updates);
+      // The kernel's problem can have the same cause. Each of the others lasts, and must not hide another.
+      const others = {
+        kernel: own === undefined ? kernel.problem?.() : undefined,
         omitted,
-        roots?.mounts.problem(),
-        recorderProblem(recorder),
-      ].filter((problem) => problem !== undefined);
+        roots: roots?.mounts.problem(),
+        recorder: recorderProblem(recorder),
+      };
+      const problems = Object.entries(others).flatMap(([subject, text]): HeadFinding[] =>
+        text === undefined ? [] : [{ kind: "exports", subject, text }],
+      );
+      const message = [own ?? [], problems.map(({ text }) => text)].flat().join("; ");
       return {
         ...status,
         ...(running === undefined ? {} : { backend: running.backend }),
-        ...(problems.length === 0 ? {} : { message: problems.join("; ") }),
+        ...(message !== "" && { message }),
+        problems,
         unconfined: running?.backend === "ganesha" && isUnconfined(status, exports, directory),
         exports: exports.directories.map(({ path, access }) => ({ path, access })),
       };

@@ -1,6 +1,6 @@
 import type { BondReport, NodeReport } from "../../../common/contract.ts";
 import type { BondChange } from "../../state/model/boot-event.ts";
-import type { KeyedProblem } from "../../state/model/node-condition.ts";
+import type { NodeFinding } from "../../state/problems/open-problem.ts";
 
 /** A change of a bond that is recorded as an event. */
 export type BondNews = { bond: string; change: BondChange; message: string };
@@ -38,25 +38,20 @@ function linkNews(before: BondReport | undefined, bond: BondReport): BondNews[] 
 type Links = Pick<NodeReport, "bonds" | "missingPorts">;
 
 /** Returns one problem for each missing NIC and each degraded bond. A bond's severity rises with each further fault. */
-export function linkProblems({ bonds = [], missingPorts = [] }: Links): KeyedProblem[] {
+export function linkProblems({ bonds = [], missingPorts = [] }: Links): NodeFinding[] {
   return [
-    ...missingPorts.map((port) => ({
-      key: `interface ${port}`,
+    ...missingPorts.map((port): NodeFinding => ({
+      kind: "interface",
+      subject: port,
       text: `interface ${port}: configured, but the node has no matching NIC`,
     })),
-    ...bonds.flatMap((bond) => {
-      const trouble = bondTrouble(bond);
-      const key = `bond ${bond.name}`;
+    ...bonds.flatMap((bond): NodeFinding[] => {
+      const [subject, trouble] = [bond.name, bondTrouble(bond)];
       return trouble === undefined
         ? []
-        : { key, text: `${key}: ${trouble}`, severity: faultsOf(bond).length };
+        : [{ kind: "bond", subject, text: `bond ${subject}: ${trouble}`, severity: faultsOf(bond).length }];
     }),
   ];
-}
-
-/** Returns one message for each missing NIC and each degraded bond. */
-export function linkTroubles(links: Links): string[] {
-  return linkProblems(links).map(({ text }) => text);
 }
 
 /** Describes what is wrong with a bond, or returns undefined if it is healthy. */

@@ -26,8 +26,6 @@ export type Case = Requests & {
   lastHeartbeatMs?: number;
   /** The number of machines ahead of this one in the boot queue. Absent if it is not queued. */
   before?: number;
-  /** The link problems that the node reports, such as `bond bond0: no link on zn2`. */
-  linkTroubles?: readonly string[];
   rules?: JobRules;
   /** The node has the setting `boot: local`. */
   bootsLocally?: boolean;
@@ -225,7 +223,6 @@ function isUp(given: Case): Verdict {
   const losses = given.events.filter((event) => event.kind === "lost").length;
   // Show DHCP refusals even though the node is up, because they can mean that another machine uses this node's identifiers.
   const refused = given.events.findLast((event) => event.kind === "refused" && event.step === "offered");
-  const troubles = given.linkTroubles ?? [];
   return {
     summary: `${given.subject} is up: it booted ${ago(up, given)} in ${formatRoundedDuration(up - started)}${heard}`,
     findings: [
@@ -237,10 +234,9 @@ function isUp(given: Case): Verdict {
       ...(refused?.kind === "refused" && refused.atMs > up
         ? [`DHCP reported a problem ${ago(refused.atMs, given)}: ${refused.message}`]
         : []),
-      ...troubles,
       ...networkFallback(given),
     ],
-    tryNext: troubles.length === 0 ? [] : ["check these NICs, their cables and their switch ports"],
+    tryNext: [],
     stuck: false,
   };
 }

@@ -23,7 +23,9 @@ export function withIncidentFindings(
   const lines = shown.map(
     (each) => `${formatRoundedDuration(Math.max(0, nowMs - each.atMs))} ago, ${incidentText(each)}`,
   );
-  const hasHardwareError = shown.some(({ kind }) => kind === "disk" || kind === "hardware");
+  // A problem of a disk has its own remedy.
+  const isExplained = answer.problems?.some(({ kind }) => ["disk-lost", "disk", "filesystem"].includes(kind));
+  const hasHardwareError = shown.some(({ kind }) => (kind === "disk" && !isExplained) || kind === "hardware");
   const logs = `provision logs ${answer.subject}    (shows the kernel's other messages about the error)`;
   return {
     ...withFindings(answer, lines, hasHardwareError ? [logs] : []),

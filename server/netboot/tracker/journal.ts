@@ -1,6 +1,5 @@
 import type { Hardware } from "../../../common/contract.ts";
 import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
-import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Mac } from "../../base/lib/mac.ts";
 import type { NodeState, TrackerBatch, WrittenEvent } from "../../state/model/boot-record.ts";
@@ -36,11 +35,8 @@ export class Journal {
     this.#writer = new DelayedWriter({
       delayMs: writeAfterMs,
       write: () => this.#writeAll(),
-      onFailure: (error) =>
-        deps.log.error(
-          { error: messageOf(error), events: this.#events.length },
-          "cannot save boot events; retrying",
-        ),
+      log: deps.log,
+      failure: "cannot save boot events",
     });
   }
 

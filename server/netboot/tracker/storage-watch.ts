@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { ArrayReport, StorageRefusal, StorageReport } from "../../../common/contract.ts";
 import type { Clock } from "../../base/lib/clock.ts";
-import { messageOf } from "../../base/lib/errors.ts";
+import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
@@ -33,9 +33,21 @@ export type StorageState = {
 export class StorageWatch {
   readonly #deps: StorageWatchDeps;
   readonly #states = new Map<number, StorageState>();
+  readonly #unsaved = new Map<number, StorageReport>();
+  readonly #writer: DelayedWriter<number>;
 
   constructor(deps: StorageWatchDeps) {
     this.#deps = deps;
+    this.#writer = new DelayedWriter({
+      delayMs: 1000,
+      write: async (nodeIds) => void (await Promise.all(nodeIds.map((id) => this.#save(id)))),
+      log: deps.log,
+      failure: "cannot save the storage reports of nodes",
+    });
+  }
+
+  stop(): Promise<void> {
+    return this.#writer.stop();
   }
 
   async load(): Promise<void> {
@@ -45,7 +57,7 @@ export class StorageWatch {
 
   /** Processes a node's storage report. */
   heard(node: ClusterNode, received: StorageReport): void {
-    const { store, record, subjectOf, clock, log } = this.#deps;
+    const { record, subjectOf, clock } = this.#deps;
     const before = this.#states.get(node.id);
     const report = withVanishedDisks(received, before);
     const after = {
@@ -61,10 +73,15 @@ export class StorageWatch {
     }
     // Skip the database write if only the progress percentage of a RAID array or a download has changed.
     if (before !== undefined && JSON.stringify(settled(before)) === JSON.stringify(settled(after))) return;
-    store.saveReport(node.id, report).catch((error: unknown) => {
-      log.error({ node: node.name, error: messageOf(error) }, "cannot save the node's storage report");
-      this.#states.delete(node.id); // This makes the next report retry the write.
-    });
+    this.#unsaved.set(node.id, report);
+    this.#writer.changed(node.id);
+    void this.#writer.flush();
+  }
+
+  async #save(nodeId: number): Promise<void> {
+    const report = this.#unsaved.get(nodeId);
+    if (report !== undefined) await this.#deps.store.saveReport(nodeId, report);
+    if (this.#unsaved.get(nodeId) === report) this.#unsaved.delete(nodeId);
   }
 
   stateOf(nodeId: number): StorageState | undefined {
@@ -75,7 +92,7 @@ export class StorageWatch {
   async reportOf(nodeId: number): Promise<StorageReport | undefined> {
     const state = this.#states.get(nodeId);
     if (state === undefined) return undefined;
-    const report = await this.#deps.store.reportOf(nodeId);
+    const report = this.#unsaved.get(nodeId) ?? (await this.#deps.store.reportOf(nodeId));
     return report && { ...report, arrays: state.arrays, ...(state.root && { root: state.root }) };
   }
 }

@@ -9,7 +9,6 @@ export function withUpdateFindings(answer: WhyResponse, updates: NodeUpdates | u
   const needsReboot = rebootFor.length > 0 && answer.phase === "up";
   const summary = answer.summary + (errors.length === 0 ? "" : "; the head cannot update it completely");
   const findings = [
-    ...errors.map((error) => `${error}; the node keeps the last good version`),
     ...(behind ? ["the node has not applied the latest update of its files and accounts"] : []),
     ...(needsReboot ? [`a reboot is needed to apply changes to: ${rebootFor.join(", ")}`] : []),
   ];

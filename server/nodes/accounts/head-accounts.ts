@@ -9,7 +9,6 @@ import { type Accounts, noAccounts } from "../../../common/accounts.ts";
 import type { Config } from "../../state/config/config.ts";
 import { errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
-import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { fileVersion } from "../../base/os/file-version.ts";
 import { replaceWithAsync } from "../../base/os/files.ts";
 import { every, type Loop } from "../../base/os/every.ts";
@@ -21,6 +20,8 @@ import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf 
 import { directoryOwners } from "./query.ts";
 import { emptyService, readService, type ServiceAccounts } from "./read-service.ts";
 import { type AccountRule, selectAccounts, selectedMembers } from "./select.ts";
+import { type ComponentReport, reportOf } from "../../state/problems/component-report.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
 
 const tickMs = 250;
 
@@ -108,14 +109,23 @@ export class HeadAccounts {
   }
 
   errors(): string[] {
-    return [...this.#services].flatMap(([name, { error }]) =>
-      error === undefined ? [] : [`cannot read the head's account source "${name}": ${error}`],
+    return this.#problems().map(({ text }) => text);
+  }
+
+  #problems(): HeadFinding[] {
+    return [...this.#services].flatMap(([subject, { error }]) =>
+      error === undefined
+        ? []
+        : {
+            kind: "account-source",
+            subject,
+            text: `cannot read the head's account source "${subject}": ${error}`,
+          },
     );
   }
 
-  status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
+  status(): ComponentReport {
     const { users, groups } = this.#selected.accounts;
-    const errors = this.errors();
     const { uidMin, uidMax } = this.#rule;
     const sources = [...this.#services.keys()].join(", ");
     const summary = `users: ${users.length}, groups: ${groups.length} (IDs ${uidMin}-${uidMax}, from ${sources})`;
@@ -129,8 +139,7 @@ export class HeadAccounts {
     if (unchecked !== undefined)
       findings.push(`cannot check for expired and disabled accounts: ${unchecked}`);
     return {
-      state: errors.length === 0 ? "running" : "degraded",
-      detail: [summary, ...errors, ...findings].join("; "),
+      ...reportOf(summary, this.#problems(), findings),
       counters: { users: users.length, groups: groups.length, changes: this.#revision },
     };
   }

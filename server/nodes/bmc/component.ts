@@ -2,6 +2,8 @@ import type { Log } from "../../base/lib/log.ts";
 import { every, type Loop } from "../../base/os/every.ts";
 import type { Component } from "../../state/host/components.ts";
 import type { BmcSetups } from "./setups.ts";
+import { reportOf } from "../../state/problems/component-report.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
 
 const checkMs = 2000;
 
@@ -23,9 +25,15 @@ export function bmcSetupComponent(setups: BmcSetups, log: Log): Component {
     status: () => {
       const { failed = [], ...others } = Object.groupBy(setups.all(), ({ state }) => state);
       const counts = Object.entries(others).map(([state, { length }]) => `${length} ${state}`);
-      if (failed.length === 0) return { detail: counts.join(", ") };
-      const detail = `${[...counts, `${failed.length} failed`].join(", ")}; see provision bmc status all`;
-      return { state: "degraded", detail };
+      const problems = failed.map(({ name, detail }): HeadFinding => ({
+        kind: "bmc-setup",
+        subject: name,
+        text: `the setup of the BMC of ${name} has failed: ${detail}`,
+      }));
+      return reportOf(
+        [...counts, ...(failed.length === 0 ? [] : [`${failed.length} failed`])].join(", "),
+        problems,
+      );
     },
   };
 }

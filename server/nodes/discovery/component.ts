@@ -3,18 +3,18 @@ import { every, type Loop } from "../../base/os/every.ts";
 import type { Component } from "../../state/host/components.ts";
 import type { Discovery } from "./create.ts";
 import type { DiscoveryUseCases } from "./use-cases.ts";
+import { reportOf } from "../../state/problems/component-report.ts";
 
 /** Machines that report within this time become one change in the history. */
 const learnEveryMs = 1000;
 
-/** Learns MAC addresses by serial number, and looks for unknown machines on the switches. It is shown only if one of these fails. */
+/** Learns MAC addresses by serial number, and looks for unknown machines on the switches. It is shown only if a switch cannot be read. */
 export function discoveryComponent(
   { switches }: Discovery,
   useCases: DiscoveryUseCases,
   log: Log,
 ): Component {
   let loops: Loop[] = [];
-  const errors = (): string[] => [...loops.flatMap((loop) => loop.error() ?? []), ...switches.failures()];
   return {
     name: "discovery",
     start: async () => {
@@ -28,7 +28,7 @@ export function discoveryComponent(
       if (switches.isConfigured) loops.push(every(locating, (signal) => useCases.locate(signal)));
     },
     stop: async () => void (await Promise.all(loops.map((loop) => loop.stop()))),
-    isShown: () => errors().length > 0,
-    status: () => ({ state: "degraded", detail: errors().slice(0, 3).join("; ") }),
+    isShown: () => switches.problems().length > 0,
+    status: () => reportOf("reads the switches", switches.problems()),
   };
 }

@@ -12,6 +12,7 @@ import {
   type SwitchTable,
 } from "./switch-table.ts";
 import { hostRefusal } from "../../state/model/isolation.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
 
 export type SwitchesDeps = {
   switches: Config["switches"];
@@ -79,11 +80,14 @@ export class Switches {
   }
 
   /** Returns the errors of the switches that the head has tried to read. A test cluster skips production's on purpose. */
-  failures(): string[] {
+  problems(): HeadFinding[] {
     const { switches, isolation } = this.#deps;
     return Object.entries(switches)
       .filter(([, { address }]) => hostRefusal(isolation, "switch", address) === undefined)
-      .flatMap(([name]) => this.#tables.get(name)?.error ?? []);
+      .flatMap(([subject]) => {
+        const text = this.#tables.get(subject)?.error;
+        return text === undefined ? [] : { kind: "switch", subject, text };
+      });
   }
 
   /** Returns what was missing the last time from switches that could be read. */

@@ -3,7 +3,6 @@ import { NodeChecks, type NodeChecksDeps } from "./node-checks.ts";
 import { NodeNics } from "../nics/node-nics.ts";
 import type { Config } from "../../state/config/config.ts";
 import { systemClock as clock } from "../../base/lib/clock.ts";
-import { messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { NodeValuesStore } from "../../state/store/node-values-store.ts";
 import type { Tracking } from "../../netboot/tracker/create.ts";
@@ -23,7 +22,7 @@ export function createHealth(deps: Deps): Health {
     ...deps,
     nodeNics,
     store: new NodeValuesStore(database, "expected_hardware"),
-    onUnsaved: (error) => log.error({ error: messageOf(error) }, "cannot save node hardware; retrying"),
+    log,
     clock,
   });
   const healthDrains = new HealthDrains({ checks: nodeChecks, directory, jobRules, tracker, clock, log });

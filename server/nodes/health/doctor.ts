@@ -3,16 +3,11 @@ import type { Config } from "../../state/config/config.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
 import { type Check, warn } from "../../state/model/check.ts";
 
-type Facts = { config: Config; status?: Pick<StatusResponse, "parts" | "unhealthy"> };
+type Facts = { config: Config; status?: Pick<StatusResponse, "unhealthy"> };
 
 /** Warns about the nodes' health checks. `status` is absent if the database cannot be read. */
 export function healthWarnings({ config: { health, file }, status }: Facts): Check[] {
   const checks: Check[] = [];
-  const alarms = status?.parts.find(({ name }) => name === "health");
-  if (alarms !== undefined) {
-    const fix = "provision why NODE; look for a common cause, such as a file server or the check itself";
-    checks.push(warn("health alarm", alarms.detail.split("; ").slice(1).join("\n"), fix));
-  }
   if (status?.unhealthy !== undefined) {
     const detail = `drained for a failed health check: ${namesText(status.unhealthy)}`;
     checks.push(warn("unhealthy nodes", detail, `provision why ${status.unhealthy[0]}`));

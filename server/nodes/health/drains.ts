@@ -11,12 +11,12 @@ import { type FailedCheck, failuresText } from "../../state/model/health.ts";
 import { without } from "../../state/model/job-rules.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import { type Alarm, type Failing, nextAlarm } from "./alarms.ts";
 import type { Failure } from "./failures.ts";
 import type { NodeChecks } from "./node-checks.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
+import { type ComponentReport, reportOf } from "../../state/problems/component-report.ts";
 
 export type HealthDrainsDeps = {
   checks: NodeChecks;
@@ -110,11 +110,17 @@ export class HealthDrains {
   }
 
   /** Describes the alarms for `provision status`. */
-  status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
+  status(): ComponentReport {
     const alarms = [...this.#alarms];
     return {
-      state: this.hasAlarms ? "degraded" : "running",
-      detail: ["alarm", ...alarms.map(([check, alarm]) => this.#alarmText(check, alarm))].join("; "),
+      ...reportOf(
+        "alarm",
+        alarms.map(([check, alarm]) => ({
+          kind: "health-alarm",
+          subject: check,
+          text: this.#alarmText(check, alarm),
+        })),
+      ),
       counters: Object.fromEntries(alarms.map(([check, { nodeIds }]) => [`alarm.${check}`, nodeIds.size])),
     };
   }

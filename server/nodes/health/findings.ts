@@ -1,4 +1,3 @@
-import { problemText } from "../../../common/contract.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
 import { failuresText, unhealthyText } from "../../state/model/health.ts";
@@ -15,13 +14,10 @@ export const healthFindings: FeatureFindings<Deps> = {
       .map((check) => `the health check ${check} fails on most nodes, so it drains none`);
     const { unhealthy } = jobRules.of(node.id);
     if (unhealthy === undefined) return withFindings(why, alarms);
-    // The line about the drain replaces the problems that have the same text.
-    const repeated = new Set(
-      unhealthy.map(({ check, message }) => problemText({ kind: "check", subject: check, message })),
-    );
-    const findings = why.findings.filter((line) => !repeated.has(line));
-    const summary = `${why.summary}; it ${unhealthyText(unhealthy)}`;
-    return withFindings({ ...why, summary, findings }, [...alarms, `drained for ${failuresText(unhealthy)}`]);
+    return withFindings({ ...why, summary: `${why.summary}; it ${unhealthyText(unhealthy)}` }, [
+      ...alarms,
+      ...(why.phase === "up" ? [] : [`drained for ${failuresText(unhealthy)}`]),
+    ]);
   },
   status: ({ directory, jobRules }) => {
     const nodes = directory.nodes().filter(({ id }) => jobRules.of(id).unhealthy !== undefined);

@@ -28,6 +28,7 @@ import type { NodeValues } from "../../state/store/node-values-store.ts";
 import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
 import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
 import { withTestMounts } from "../../state/model/isolated-mounts.ts";
+import type { Log } from "../../base/lib/log.ts";
 
 export type NodeChecksDeps = {
   directory: Directory;
@@ -39,7 +40,7 @@ export type NodeChecksDeps = {
   jobRules: Pick<JobRulesTable, "of">;
   /** Returns the message of the check `crashes`, if the node fails it. */
   crashProblemOf: (node: ClusterNode) => string | undefined;
-  onUnsaved: (error: unknown) => void;
+  log: Log;
   clock: Clock;
 };
 
@@ -63,7 +64,8 @@ export class NodeChecks {
     this.#writer = new DelayedWriter({
       delayMs: 1000,
       write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#records.get(id)])),
-      onFailure: deps.onUnsaved,
+      log: deps.log,
+      failure: "cannot save the expected hardware of nodes",
     });
     onClockStep(({ move }) => this.#moveTimes(move));
   }

@@ -47,8 +47,8 @@ export class NodeNics {
     this.#writer = new DelayedWriter({
       delayMs: 1000,
       write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#records.get(id)])),
-      onFailure: (error) =>
-        deps.retryLog.error({ error: messageOf(error) }, "cannot save the NICs of nodes; retrying"),
+      log: deps.retryLog,
+      failure: "cannot save the NICs of nodes",
     });
   }
 

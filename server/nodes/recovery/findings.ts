@@ -2,11 +2,12 @@ import { foldNames } from "../../../common/fold-names.ts";
 import { formatRoundedDuration } from "../../../common/time.ts";
 import { shellQuoted } from "../../base/lib/shell-quote.ts";
 import { namesText } from "../../state/model/names-text.ts";
-import type { ComponentStatus } from "../../state/model/responses/head.ts";
 import type { Verdict } from "./decide.ts";
 import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { RecoveryHistory } from "./history.ts";
+import { type ComponentReport, reportOf } from "../../state/problems/component-report.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
 
 /** What the head is doing about an absent node. `isOverdue` is true once the node has been away for longer than its silent time. */
 export type Standing = {
@@ -76,7 +77,7 @@ export const recoveryFindings: FeatureFindings<Deps> = {
 export function recoveryStatus(
   standings: readonly Standing[],
   counters: { attempts: number; failures: number },
-): Pick<ComponentStatus, "state" | "detail" | "counters"> {
+): ComponentReport {
   const givenUp = standings.filter(({ verdict }) => verdict.kind === "give-up");
   const held = standings.filter(({ verdict, isOverdue }) => verdict.kind === "hold" && isOverdue);
   const names = (some: readonly Standing[]): string =>
@@ -85,9 +86,21 @@ export function recoveryStatus(
       1000,
     );
   const byReason = Map.groupBy(held, ({ verdict }) => ("reason" in verdict ? verdict.reason : ""));
-  const findings = [
-    ...(givenUp.length === 0 ? [] : [`gave up on ${names(givenUp)}`]),
-    ...[...byReason].map(([reason, same]) => `not power-cycling ${names(same)}: ${reason}`),
+  const problem = (subject: string, some: readonly Standing[], text: string): HeadFinding[] =>
+    some.slice(0, 1).map(({ name }) => ({
+      kind: "recovery",
+      subject,
+      text: `${subject} ${text}`,
+      remedy: `provision why ${name}`,
+      severity: some.length,
+    }));
+  const problems = [
+    ...problem("gave up", givenUp, `on ${names(givenUp)}`),
+    ...problem(
+      "not power-cycling",
+      held,
+      [...byReason].map(([reason, same]) => `${names(same)}: ${reason}`).join("; "),
+    ),
   ];
   const reset = standings.filter(
     ({ wasReset, verdict }) => wasReset && ["wait", "queued", "inspect"].includes(verdict.kind),
@@ -99,8 +112,7 @@ export function recoveryStatus(
     ...startAdvice(standings.filter(({ needsStart }) => needsStart)),
   ];
   return {
-    state: findings.length === 0 ? "running" : "degraded",
-    detail: ["power-cycles silent nodes", ...findings, ...notes].join("; "),
+    ...reportOf("power-cycles silent nodes", problems, notes),
     counters: { ...counters, "nodes.gave-up": givenUp.length, "nodes.held": held.length },
   };
 }

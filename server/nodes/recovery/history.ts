@@ -17,13 +17,15 @@ import {
 } from "./records.ts";
 import { isBootProgress, StalledBoots, type StalledBootsDeps } from "./stalled-boots.ts";
 import type { NodeValues } from "../../state/store/node-values-store.ts";
+import type { Log } from "../../base/lib/log.ts";
+import type { BootEvent } from "../../state/model/boot-event.ts";
 
 export type RecoveryHistoryDeps = StalledBootsDeps & {
   defaults: Config["recovery"];
   store: NodeValues<RecoveryRecord>;
   /** Called when a node's crashes no longer drain it. */
   onReleased: (node: ClusterNode) => void;
-  onUnsaved: (error: unknown) => void;
+  log: Log;
 };
 
 /** One record is written this often, so that a head that is killed loses little of the time that it has counted. */
@@ -46,7 +48,8 @@ export class RecoveryHistory {
     this.#writer = new DelayedWriter({
       delayMs: 250,
       write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#stamped(this.#records.get(id))])),
-      onFailure: deps.onUnsaved,
+      log: deps.log,
+      failure: "cannot save the state of node recovery",
     });
   }
 
@@ -133,6 +136,7 @@ export class RecoveryHistory {
     if (isProgress || event.kind === "stopping") this.#stalls.note(node, this.#nowMs);
     if ((isProgress || isUp) && this.of(node).absence?.isStalled)
       this.set(node, { ...this.of(node), absence: undefined });
+    this.#noteStart(node, event);
     const record = this.of(node);
     if (event.kind === "powered-off" || event.kind === "reset") {
       if (event.by !== recoveryAuthor) this.#command(node);
@@ -173,6 +177,14 @@ export class RecoveryHistory {
       this.#deps.onReleased(node);
     }
     await this.#writer.flush();
+  }
+
+  #noteStart(node: ClusterNode, event: BootEvent): void {
+    const isStart = (event.kind === "powered-on" || event.kind === "reset") && event.by !== recoveryAuthor;
+    const endsStart =
+      isBootProgress(event) || ["powered-off", "stopping", "local", "once"].includes(event.kind);
+    if (isStart || (endsStart && this.of(node).startedMs !== undefined))
+      this.set(node, { ...this.of(node), startedMs: isStart ? this.#nowMs : undefined });
   }
 
   #command(node: ClusterNode): void {

@@ -37,7 +37,7 @@ export function withCrash(record: RecoveryRecord, atMs: number, policy: Policy):
 export function withoutExpired(record: RecoveryRecord, policy: Policy, nowMs: number): RecoveryRecord {
   const { commandedMs, attempts, upMs = nowMs, restartMs, crashesMs, isCrashing } = record;
   if (commandedMs !== undefined && nowMs - commandedMs >= commandMs)
-    return { ...record, commandedMs: undefined };
+    return { ...record, commandedMs: undefined, startedMs: undefined };
   if (attempts !== undefined && nowMs - upMs >= policy.silentMs)
     return { ...record, attempts: undefined, error: undefined };
   if (isCrashing) return nowMs - upMs >= policy.stableMs ? withoutCrashes(record) : record;
@@ -49,6 +49,13 @@ export function withoutCrashes(record: RecoveryRecord): RecoveryRecord {
   return { ...record, restartMs: undefined, crashesMs: undefined, isCrashing: undefined };
 }
 
-export function isEmpty({ absence, commandedMs, attempts, restartMs, crashesMs }: RecoveryRecord): boolean {
-  return (absence ?? commandedMs ?? attempts ?? restartMs ?? crashesMs) === undefined;
+export function isEmpty({
+  absence,
+  commandedMs,
+  startedMs,
+  attempts,
+  restartMs,
+  crashesMs,
+}: RecoveryRecord): boolean {
+  return (absence ?? commandedMs ?? startedMs ?? attempts ?? restartMs ?? crashesMs) === undefined;
 }

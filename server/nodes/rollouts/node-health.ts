@@ -1,4 +1,3 @@
-import { problemText } from "../../../common/contract.ts";
 import { isEnabled, settingsOfCheck, siteCheckDefaults } from "../../../common/health-checks.ts";
 import { type Clock, onClockStep } from "../../base/lib/clock.ts";
 import type { BootQueue } from "../../netboot/boot/boot-queue.ts";
@@ -6,15 +5,14 @@ import type { StorageWatch } from "../../netboot/tracker/storage-watch.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { RecordedEvent } from "../../state/model/boot-record.ts";
 import type { Directory } from "../../state/model/directory.ts";
-import { checkBehind } from "../../state/model/health.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { type Phase, stepIndex } from "../../state/model/phase.ts";
 import { crashCheck } from "../../state/model/recovery.ts";
 import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../state/model/rollout.ts";
 import type { ServiceNodes } from "../../state/model/service-availability.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
-import { storageProblems } from "../../state/model/storage-word.ts";
-import { linkTroubles } from "../../netboot/tracker/bond-changes.ts";
+import { type NodeFinding, ownKey } from "../../state/problems/open-problem.ts";
+import { reportedProblems } from "../../netboot/tracker/reported-problems.ts";
 import type { JobRulesTable } from "../../state/store/job-rules-table.ts";
 import type { NodeChecks } from "../health/node-checks.ts";
 
@@ -39,7 +37,7 @@ type Watched = {
 };
 
 /** The agent of an earlier release did not look for these problems, so the first reboot after an upgrade can reveal old ones. */
-const kindsOfNewAgents = /^(?:gpu|disk-space|clock) /;
+const kindsOfNewAgents: ReadonlySet<string> = new Set(["gpu", "disk-space", "clock"]);
 
 const newWatched = (): Watched => ({
   boots: new Set(),
@@ -99,7 +97,7 @@ export class NodeHealth {
       id: node.id,
       bootId: tracker.stateOf(node).bootId,
       image: tracker.bootFactsOf(node).image,
-      problems: [...this.#problemsOf(node).keys()],
+      problems: this.#problemsOf(node).map(subjectOf),
       ...(tracker.reportOf(node)?.pendingChecks !== undefined && { hadChecks: true }),
       ...(passed.length > 0 && { services: passed.map(({ name }) => name) }),
     };
@@ -123,11 +121,9 @@ export class NodeHealth {
     return verdictOn(before, {
       state,
       rules: jobRules.of(node.id),
-      newProblems: [...this.#problemsOf(node)].flatMap(([subject, text]) =>
-        before.problems.includes(subject) || (!before.hadChecks && kindsOfNewAgents.test(subject))
-          ? []
-          : text,
-      ),
+      newProblems: this.#problemsOf(node)
+        .filter((problem) => isNew(problem, before))
+        .map(({ text }) => text),
       serviceFailure: serviceFailure(before, services),
       boots: watched.boots.size,
       tryingMs: trying.spentMs,
@@ -146,29 +142,36 @@ export class NodeHealth {
     return stepIndex(phase) >= stepIndex("overlay") && bootQueue.isLoading(node);
   }
 
-  /** Returns a node's problems by their subjects, such as `unit x.service`, because the messages differ from boot to boot. */
-  #problemsOf(node: ClusterNode): Map<string, string> {
+  /** Returns the problems that can stop a rollout. */
+  #problemsOf(node: ClusterNode): NodeFinding[] {
     const { tracker, storage, nodeChecks, directory } = this.#deps;
-    const status = tracker.statusOf(node);
+    const [settings, disks] = [effectiveSettings(node, directory), storage.stateOf(node.id)];
+    const isNotStarted = ({ kind, subject }: NodeFinding): boolean =>
+      kind === "array-failed" &&
+      disks?.refusals.some((each) => each.kind === "array" && each.array === subject) === true;
     // A check that only reports must not stop a rollout either. In the configuration of an earlier release, all built-in ones do that.
-    const { healthChecks } = effectiveSettings(node, directory);
-    const counts = (check: string | undefined): boolean =>
+    const counts = ({ check }: NodeFinding): boolean =>
       check === undefined ||
       check === crashCheck ||
-      (isEnabled(healthChecks, check) && nodeChecks.drains(node, check));
-    const problems = status.problems.filter((problem) => counts(checkBehind(problem)));
-    const state = storage.stateOf(node.id);
-    const isNotStarted = (key: string): boolean =>
-      state?.refusals.some(({ kind, array }) => kind === "array" && key === `array ${array} failed`) ?? false;
-    const disks = (state === undefined ? [] : storageProblems(state)).filter(
-      ({ key }) => counts("arrays") || !key.startsWith("array ") || isNotStarted(key),
+      (isEnabled(settings.healthChecks, check) && nodeChecks.drains(node, check));
+    return reportedProblems(tracker.statusOf(node), disks, () => settings).filter(
+      (each) => counts(each) || isNotStarted(each),
     );
-    return new Map([
-      ...disks.map(({ key, severity = 0, text }) => [`${key} ${severity}`, text] as const),
-      ...linkTroubles(status).map((text) => [text, text] as const),
-      ...problems.map((problem) => [`${problem.kind} ${problem.subject}`, problemText(problem)] as const),
-    ]);
   }
+}
+
+/** Identifies a problem across a reboot, which can change its text. */
+function subjectOf(problem: NodeFinding): string {
+  return `${ownKey(problem)} ${problem.severity ?? 0}`;
+}
+
+function isNew(problem: NodeFinding, before: WaveNode): boolean {
+  // A rollout that an earlier release has started stores some problems by their key or their text, and lists only the arrays of a lost disk.
+  const isKnown = [subjectOf(problem), ownKey(problem), problem.text].some((each) =>
+    before.problems.includes(each),
+  );
+  const isMember = problem.kind === "disk-lost" && problem.check !== undefined;
+  return !isKnown && !isMember && (before.hadChecks === true || !kindsOfNewAgents.has(problem.kind));
 }
 
 function serviceFailure(before: WaveNode, services: readonly ServiceNodes[]): string | undefined {

@@ -3,6 +3,7 @@ import type { Log } from "../../base/lib/log.ts";
 import { every, type Loop } from "../../base/os/every.ts";
 import type { Component } from "../../state/host/components.ts";
 import type { RotationUseCases } from "./rotations.ts";
+import { reportOf } from "../../state/problems/component-report.ts";
 
 type Deps = { rotations: RotationUseCases; backups: { create: (kind: "automatic") => Promise<unknown> } };
 
@@ -30,10 +31,15 @@ export function rotationComponent({ rotations, backups }: Deps, log: Log): Compo
       const detail = unfinished
         .map(({ secret, state, step }) => `${secret}: ${state}, step ${step}`)
         .join("; ");
-      const hasStalled = unfinished.some(({ state }) => state === "stalled");
-      return hasStalled
-        ? { state: "degraded", detail: `${detail}; see provision rotate status` }
-        : { detail };
+      const stalled = unfinished.filter(({ state }) => state === "stalled");
+      return reportOf(
+        detail,
+        stalled.map(({ secret: subject }) => ({
+          kind: "rotation",
+          subject,
+          text: `the rotation of ${subject} has stalled`,
+        })),
+      );
     },
   };
 }

@@ -46,7 +46,7 @@ export class Forwarder {
     return this.#options.servers().slice(0, maxServers);
   }
 
-  /** Number of queries since the last response that no server has responded to. */
+  /** Number of queries in a row that no server has answered, or that the servers have refused. */
   get failures(): number {
     return this.#failures;
   }
@@ -69,7 +69,10 @@ export class Forwarder {
     const left = (this.#pendingByClient.get(client) ?? 1) - 1;
     if (left === 0) this.#pendingByClient.delete(client);
     else this.#pendingByClient.set(client, left);
-    this.#failures = response === undefined ? this.#failures + 1 : 0;
+    // SERVFAIL can also come from a broken domain, so it says nothing about the server.
+    const rcode = response && rcodeOf(response);
+    if (rcode === undefined || rcode === rcodes.REFUSED) this.#failures += 1;
+    else if (rcode !== rcodes.SERVFAIL) this.#failures = 0;
     if (response === undefined) this.#counters.add("forward.failed");
     response?.writeUInt16BE(request.bytes.readUInt16BE(0));
     return response;

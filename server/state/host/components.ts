@@ -2,6 +2,8 @@ import { AppError, messageOf } from "../../base/lib/errors.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
 import type { InterfaceProperty } from "./interface-monitor.ts";
+import type { ComponentReport } from "../problems/component-report.ts";
+import { ofHead, type OpenProblem } from "../problems/open-problem.ts";
 
 /** `stop` also releases whatever a failed `start` left open. */
 export type Lifecycle = { start: () => Promise<void>; stop: () => Promise<void> };
@@ -13,8 +15,8 @@ export type Component = Lifecycle & {
   reads?: readonly InterfaceProperty[];
   /** Replaces `stop` when a later component cannot start, so that what the previous head left running for the nodes continues. */
   leave?: () => Promise<void>;
-  /** Returns the line in `provision status`; without it the component is not shown. `state` overrides the default, `running`. */
-  status?: () => Pick<ComponentStatus, "detail"> & Partial<Pick<ComponentStatus, "counters" | "state">>;
+  /** Returns the line in `provision status` and the problems; without it the component is not shown. */
+  status?: () => ComponentReport;
   /** Hides the status while it returns false. */
   isShown?: () => boolean;
 };
@@ -60,6 +62,27 @@ export class Components {
 
   /** Returns the status of each visible component in reverse start order, which lists the boot protocols first. */
   statuses(): ComponentStatus[] {
+    return this.#reports().map((report) => {
+      const { problems: _, ...status } = report;
+      return status;
+    });
+  }
+
+  /** A component that does not run has a problem, even if it names none. */
+  problems(): OpenProblem[] {
+    return this.#reports().flatMap(({ name, state, detail, problems = [] }) => {
+      if (state === "starting") return [];
+      if (state === "running" || problems.length > 0) return problems.map((each) => ofHead(name, each));
+      return ofHead(name, {
+        kind: "service",
+        subject: name,
+        text: `service ${name} ${state}: ${detail}`,
+        severity: Number(state !== "degraded"),
+      });
+    });
+  }
+
+  #reports(): (ComponentStatus & ComponentReport)[] {
     return this.#components.toReversed().flatMap(({ name, status, isShown }) => {
       if (status === undefined || isShown?.() === false) return [];
       const state = this.#states.get(name) ?? "stopped";

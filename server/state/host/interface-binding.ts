@@ -6,10 +6,9 @@ import type { HeadFault } from "../model/problem.ts";
 import { RivalWatch } from "../../base/net/port-rivals.ts";
 import type { Component } from "./components.ts";
 import type { InterfaceMonitor } from "./interface-monitor.ts";
+import type { ComponentReport } from "../problems/component-report.ts";
 
 type Link = Pick<InterfaceMonitor, "versionOf" | "problem" | "addEventListener" | "removeEventListener">;
-
-type Status = ReturnType<NonNullable<Component["status"]>>;
 
 /** How soon a component that could not reopen its sockets tries again. */
 const defaultRetryMs = 2000;
@@ -85,7 +84,7 @@ export function reachedByInterface(component: Component, link: Link): Component 
   return { ...component, status: () => statusOn(component, link.problem) };
 }
 
-function statusOn(component: Component, problem: InterfaceProblem | undefined): Status {
+function statusOn(component: Component, problem: InterfaceProblem | undefined): ComponentReport {
   const status = component.status?.() ?? { detail: "" };
   if (problem === undefined || (problem.kind === "ipv6" && component.name !== "dhcp6")) return status;
   return problem.kind === "warning"
@@ -126,10 +125,16 @@ export function watchingRivals(
   };
 }
 
-function withNote(status: Status, note: string): Status {
-  return { ...status, detail: status.detail === "" ? note : `${status.detail}; ${note}` };
+function withNote(status: ComponentReport, note: string): ComponentReport {
+  const { detail, summary } = status;
+  return {
+    ...status,
+    detail: detail === "" ? note : `${detail}; ${note}`,
+    ...(summary !== undefined && { summary: `${summary}; ${note}` }),
+  };
 }
 
-function withFailure(status: Status, reason: string): Status {
-  return { ...withNote(status, reason), state: "failed" };
+/** The failure replaces the component's own problems. */
+function withFailure(status: ComponentReport, reason: string): ComponentReport {
+  return { ...withNote(status, reason), state: "failed", problems: [] };
 }

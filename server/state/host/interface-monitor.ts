@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Config } from "../config/config.ts";
 import { type InterfaceProblem, type InterfaceState, interfaceState } from "../config/interface-state.ts";
 import { checkMachine, machineFaults, type MachineNetwork, readMachineNetwork } from "../config/machine.ts";
-import { messageOf } from "../../base/lib/errors.ts";
+import { RepeatedWork } from "../../base/lib/repeated-work.ts";
 import type { Log } from "../../base/lib/log.ts";
 import { watchLinks } from "../../base/net/link-events.ts";
 
@@ -19,6 +19,7 @@ export class InterfaceMonitor extends EventTarget {
   readonly #log: Log;
   #network: MachineNetwork;
   #state: InterfaceState;
+  readonly #readings: RepeatedWork;
   #generation = 0;
   #wasRemoved = false;
   #timer: NodeJS.Timeout | undefined;
@@ -28,6 +29,7 @@ export class InterfaceMonitor extends EventTarget {
     super();
     this.#config = config;
     this.#log = log;
+    this.#readings = new RepeatedWork(log, "cannot read the network interfaces");
     this.#network = readMachineNetwork();
     this.#state = interfaceState(config, this.#network);
   }
@@ -59,6 +61,7 @@ export class InterfaceMonitor extends EventTarget {
 
   stop(): void {
     clearTimeout(this.#timer);
+    this.#readings.clear();
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;
   }
@@ -95,8 +98,9 @@ export class InterfaceMonitor extends EventTarget {
   #read(): void {
     try {
       this.#network = readMachineNetwork();
+      this.#readings.clear();
     } catch (error) {
-      this.#log.error({ error: messageOf(error) }, "cannot read the network interfaces; retrying");
+      this.#readings.failed(error);
       return this.#readSoon();
     }
     const before = this.#state;

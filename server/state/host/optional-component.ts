@@ -58,7 +58,9 @@ export function optionalComponent(
     },
     status: () => {
       const status = component.status?.() ?? { detail: "" };
-      return failure === undefined ? status : { ...status, state: "failed", detail: failure };
+      return failure === undefined
+        ? status
+        : { state: "failed", detail: failure, counters: status.counters ?? {} };
     },
   };
 }

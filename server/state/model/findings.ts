@@ -34,5 +34,9 @@ export function withFindings(
   tryNext: readonly string[] = [],
 ): WhyResponse {
   const found = findings.filter((finding) => finding !== undefined);
-  return { ...why, findings: [...why.findings, ...found], tryNext: [...why.tryNext, ...tryNext] };
+  return {
+    ...why,
+    findings: [...why.findings, ...found],
+    tryNext: [...new Set([...why.tryNext, ...tryNext])],
+  };
 }

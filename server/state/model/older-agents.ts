@@ -10,7 +10,6 @@ import type {
   StorageReport,
 } from "../../../common/contract.ts";
 import { smartCheck } from "../../../common/health-checks.ts";
-import type { KeyedProblem } from "./node-condition.ts";
 
 export function upgradePhase(report: PhaseReport): PhaseReport {
   const { phase, message = "" } = report;
@@ -74,7 +73,7 @@ function upgradeProblem(problem: NodeProblem): NodeProblem {
 }
 
 /** Upgrades an open problem that the notifications have stored. */
-export function upgradeStoredProblem<T extends KeyedProblem>(problem: T): T {
+export function upgradeStoredProblem<T extends { text: string; check?: string | undefined }>(problem: T): T {
   const isSmart = problem.check === smartCheck && problem.text.includes(smartFailure);
   return isSmart ? { cause: "smart", ...problem } : problem;
 }

@@ -1,13 +1,13 @@
 import type { ArrayReport, StorageRefusal } from "../../../common/contract.ts";
 import type { RootCopyReport, RootDiskReport } from "../../../common/root-disk.ts";
 
-type StorageState = {
+export type StorageState = {
   arrays: readonly ArrayReport[];
   refusals: readonly StorageRefusal[];
   root?: RootDiskReport | undefined;
 };
 
-const newerAgent = "only a later release knows its state, so upgrade the head";
+export const newerAgent = "only a later release knows its state, so upgrade the head";
 
 /** The array states to report, the most severe first. */
 const order = [
@@ -62,7 +62,7 @@ export function rootLines({ source, notes, next }: RootDiskReport): string[] {
 }
 
 /** Describes the disk's copy of the next root file, for example `debian-13@20261122-3f9a1c04 is being fetched: 45%`. */
-function rootCopyText({ image, state, percent = 0, error }: RootCopyReport): string {
+export function rootCopyText({ image, state, percent = 0, error }: RootCopyReport): string {
   switch (state) {
     case "stored": {
       return `${image} is on the disk`;
@@ -86,52 +86,6 @@ function rootCopyText({ image, state, percent = 0, error }: RootCopyReport): str
 export function arrayText(array: ArrayReport): string {
   const disks = `${array.working} of ${array.devices} disks`;
   return `${array.name}: level ${array.level}, ${array.state}${percentText(array)}, ${disks}`;
-}
-
-/** A `key` stays the same for as long as its problem lasts, although the text may change. `severity` is the number of lost members. */
-type StorageProblem = { key: string; text: string; severity?: number };
-
-/** Returns a node's storage problems. The keys of those that concern an array's redundancy start with `array`. */
-export function storageProblems({ arrays, refusals, root }: StorageState): StorageProblem[] {
-  const remaining = new Set(refusals);
-  const problems = arrays.flatMap((array) => arrayProblems(array, remaining));
-  for (const [subject, group] of Map.groupBy(remaining, (each) => each.subject)) {
-    const reasons = group.map(({ reason }) => reason).join("; ");
-    problems.push({ key: `disks ${subject}`, text: `disks: ${subject}: ${reasons}` });
-  }
-  if (root?.next.state === "failed" || root?.next.state === "unknown")
-    problems.push({ key: "root", text: `root=disk: ${rootCopyText(root.next)}` });
-  return problems;
-}
-
-function arrayProblems(array: ArrayReport, refusals: Set<StorageRefusal>): StorageProblem[] {
-  const { name, state, devices, working } = array;
-  const isDown = state === "failed" || state === "absent";
-  // An older agent reports a degraded array as `checking` during a scrub.
-  const kind = isDown
-    ? "failed"
-    : working < devices || state === "degraded" || state === "rebuilding"
-      ? "degraded"
-      : "incomplete";
-  const reasons = [...take(refusals, "members", name), ...(isDown ? take(refusals, "array", name) : [])];
-  if (state === "unknown") reasons.push(newerAgent);
-  const text = `array ${arrayText(array)}${reasons.length === 0 ? "" : `: ${reasons.join("; ")}`}`;
-  return [
-    ...(kind === "incomplete" && reasons.length === 0
-      ? []
-      : [
-          { key: `array ${name} ${kind}`, text, ...(kind === "degraded" && { severity: devices - working }) },
-        ]),
-    ...take(refusals, "parity", name).map((reason) => ({
-      key: `array ${name} parity`,
-      text: `array ${name}: ${reason}`,
-    })),
-  ];
-}
-
-/** Returns the storage problems to include in a node's diagnosis. */
-export function storageFindings(state: StorageState): string[] {
-  return storageProblems(state).map(({ text }) => text);
 }
 
 /** Explains a boot from NFS and any damage to a copy. These are not among the problems, because the node repairs them by itself. */

@@ -1,10 +1,13 @@
 import { statfsSync, statSync } from "node:fs";
-import { AppError } from "../../base/lib/errors.ts";
+import { AppError, orUndefined } from "../../base/lib/errors.ts";
 import { explainFailure, failureOf, lostDatabase } from "./database-errors.ts";
 import { databaseFile, probeFile } from "./state-files.ts";
 
 /** With less free space than this, the disk counts as full. */
 const minFreeBytes = 256 * 1024;
+
+/** Mail servers stop accepting messages well before the disk is full. */
+const urgentBytes = 256 * 1024 ** 2;
 
 /** Tracks what is wrong with an open database, for `status` and `doctor`. */
 export class DatabaseHealth {
@@ -81,13 +84,22 @@ export class DatabaseHealth {
     });
   }
 
+  /** Returns the free space if it is low enough for a warning: below 5% of the disk, but always below 256 MiB and never above 4 GiB. */
+  lowSpace(): { freeBytes: number; isUrgent: boolean } | undefined {
+    const { freeBytes, bytes } = this.#space();
+    const isUrgent = freeBytes < urgentBytes;
+    return isUrgent || freeBytes < Math.min(bytes / 20, 16 * urgentBytes)
+      ? { freeBytes, isUrgent }
+      : undefined;
+  }
+
   #freeBytes(): number {
-    try {
-      const { bavail, bsize, blocks } = statfsSync(this.#stateDirectory);
-      // A file system without a fixed size, such as ramfs, reports no blocks.
-      return blocks === 0 ? Infinity : bavail * bsize;
-    } catch {
-      return Infinity;
-    }
+    return this.#space().freeBytes;
+  }
+
+  #space(): { freeBytes: number; bytes: number } {
+    const { bavail = 0, bsize = 0, blocks = 0 } = orUndefined(() => statfsSync(this.#stateDirectory)) ?? {};
+    // A file system without a fixed size, such as ramfs, reports no blocks.
+    return { freeBytes: blocks === 0 ? Infinity : bavail * bsize, bytes: blocks * bsize };
   }
 }

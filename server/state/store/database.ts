@@ -33,7 +33,7 @@ export type Database = {
   backup: (nowMs: number, options?: BackupOptions) => Promise<string>;
   /** Writes a consistent copy to the named file in the state directory and returns its path. */
   snapshot: (name: string) => Promise<string>;
-  health: Pick<DatabaseHealth, "problem" | "lostFile" | "damaged">;
+  health: Pick<DatabaseHealth, "problem" | "lowSpace" | "lostFile" | "damaged">;
   /** Parses a JSON column. @throws AppError if it is damaged */
   parse: (json: string, reviver?: (key: string, value: unknown) => unknown) => unknown;
   /** @throws AppError if the head's key or the certificate authority is lost or invalid */
@@ -110,6 +110,7 @@ async function prepare(
     file,
     isReplicated: replication !== undefined,
     health: {
+      lowSpace: () => health.lowSpace(),
       problem: () => health.lostFile() ?? writer.failure() ?? health.problem(),
       lostFile: () => health.lostFile(),
       damaged: (reason, cause) => health.damaged(reason, cause),

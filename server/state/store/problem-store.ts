@@ -1,18 +1,17 @@
 import { inBatches } from "../../base/lib/steps.ts";
-import type { KeyedProblem } from "../model/node-condition.ts";
+import type { OpenProblem } from "../problems/open-problem.ts";
 import { upgradeStoredProblem } from "../model/older-agents.ts";
 import type { Database } from "./database.ts";
 import { upsertInto } from "./statements.ts";
 
-/** A problem of a node or, without `node`, of the head. */
-export type ProblemRecord = KeyedProblem & {
-  node?: string | undefined;
-  nodeId?: number;
-  startedAtMs: number;
-  endedAtMs?: number | undefined;
-  /** The last message reported the problem with this severity, or as ended. */
-  sent?: number | "ended" | undefined;
-};
+/** A problem as the notifications know it. Release 0.6.0 stored no kind, subject or remedy. */
+export type ProblemRecord = Pick<OpenProblem, "key" | "text"> &
+  Partial<OpenProblem> & {
+    startedAtMs: number;
+    endedAtMs?: number | undefined;
+    /** The last message reported the problem with this severity, or as ended. */
+    sent?: number | "ended" | undefined;
+  };
 
 const prefix = "problem/";
 const saveSetting = upsertInto("settings", "key", ["value"]);

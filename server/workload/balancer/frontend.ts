@@ -7,8 +7,7 @@ import type { ServiceResponse } from "../../state/model/responses/services.ts";
 import type { JobRules } from "../../state/model/job-rules.ts";
 import { existingNodesOfRange } from "../../state/model/node-lookup.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
-import type { ComponentStatus } from "../../state/model/responses/head.ts";
-import type { KeyedProblem } from "../../state/model/node-condition.ts";
+import type { ComponentReport } from "../../state/problems/component-report.ts";
 import type { ServiceNodes } from "../../state/model/service-availability.ts";
 import { drainUnhealthy, serviceNodesOf } from "./availability.ts";
 import { type Backend, serverEntries, weighBackends, type WeightedBackend } from "./backends.ts";
@@ -123,11 +122,6 @@ export class Frontend {
       .map(({ name }) => serviceNodesOf(name, this.#nodesOf(name, running)));
   }
 
-  /** Returns the problems of all services, if the head runs. */
-  problems(): KeyedProblem[] {
-    return this.#isStarted ? this.#describe().flatMap(serviceProblems) : [];
-  }
-
   /** Returns a node's open connections, or undefined if it has none and can get none. */
   connectionsOf(nodeId: number): number | undefined {
     if (this.#connections !== undefined) return this.#connections.get(nodeId);
@@ -144,7 +138,7 @@ export class Frontend {
     return this.#observed?.config.handsOver === false;
   }
 
-  status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
+  status(): ComponentReport {
     const services = this.#describe();
     const { pid, supervisor } = this.#haproxy;
     const summaries = services.map(({ name, listen, problem, backends }) => {
@@ -160,6 +154,7 @@ export class Frontend {
     return {
       state: pid === undefined ? absent : isHealthy ? "running" : "degraded",
       detail: summaries.join("; "),
+      problems: services.flatMap(serviceProblems),
       counters: { restarts: supervisor.status().restarts },
     };
   }

@@ -1,22 +1,24 @@
 import { systemClock } from "../../base/lib/clock.ts";
-import type { KeyedProblem } from "../../state/model/node-condition.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
 import type { ServiceResponse } from "../../state/model/responses/services.ts";
 import { timeText } from "./certificate-validity.ts";
 
-/** Returns what an administrator must know about a service. Each problem has its own key, so that one does not hide another. */
-export function serviceProblems(service: ServiceResponse): KeyedProblem[] {
-  const { name, state, problem } = service;
-  const key = `service ${name}`;
-  return [
-    ...(state === "down" ? [{ key: `${key} down`, text: outageText(service) }] : []),
-    ...(problem === undefined
-      ? []
-      : [{ key, text: `the service ${name}: ${problem}`, severity: state === "stopped" ? 1 : 0 }]),
-    ...expiryProblems(service, systemClock.nowMs()),
-  ];
+/** Returns what an administrator must know about a service. */
+export function serviceProblems(service: ServiceResponse): HeadFinding[] {
+  const { name: subject, state, problem } = service;
+  const problems: HeadFinding[] =
+    state === "down" ? [{ kind: "http-outage", subject, text: outageText(service) }] : [];
+  if (problem !== undefined)
+    problems.push({
+      kind: "http-service",
+      subject,
+      text: `the service ${subject}: ${problem}`,
+      severity: Number(state === "stopped"),
+    });
+  return [...problems, ...expiryProblems(service, systemClock.nowMs())];
 }
 
-function expiryProblems(service: ServiceResponse, nowMs: number): KeyedProblem[] {
+function expiryProblems(service: ServiceResponse, nowMs: number): HeadFinding[] {
   const { name, certificateExpiresAtMs: endMs, certificateRenewalDueAtMs: dueMs } = service;
   if (endMs === undefined || dueMs === undefined || nowMs < dueMs) return [];
   const hasExpired = nowMs > endMs;
@@ -24,7 +26,8 @@ function expiryProblems(service: ServiceResponse, nowMs: number): KeyedProblem[]
   const isUrgent = endMs - nowMs < (endMs - dueMs) / 7;
   return [
     {
-      key: `service ${name} certificate`,
+      kind: "certificate",
+      subject: name,
       text: `the certificate of the service ${name} ${hasExpired ? "expired" : "expires"} at ${timeText(endMs)}; renew it`,
       severity: Number(isUrgent) + Number(hasExpired),
     },

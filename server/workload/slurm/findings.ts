@@ -2,21 +2,38 @@ import { type FeatureFindings, withFindings } from "../../state/model/findings.t
 import { slurmHoldText } from "../../state/model/job-rules.ts";
 import type { SlurmCluster } from "./cluster.ts";
 import type { SlurmSupervisor } from "./supervisor.ts";
+import { type ComponentReport, reportOf } from "../../state/problems/component-report.ts";
+import type { HeadFinding } from "../../state/problems/open-problem.ts";
 
 /** Describes Slurm for `provision status` and the dashboard. */
-export function slurmStatus(
-  slurm: SlurmCluster,
-  supervisor: SlurmSupervisor,
-): { state?: "degraded"; detail: string } {
+export function slurmStatus(slurm: SlurmCluster, supervisor: SlurmSupervisor): ComponentReport {
   if (slurm.setup === undefined) return { detail: "disabled" };
   const { running, detail } = supervisor.status();
-  if (!running) return { state: "degraded", detail };
-  const problem = slurm.confError ?? supervisor.nodeProblem;
-  if (problem !== undefined) return { state: "degraded", detail: problem };
   const accounting = slurm.setup.accounting === true ? supervisor.accountingStatus() : undefined;
-  return accounting?.running === false
-    ? { state: "degraded", detail: `jobs start, but accounting is not running: ${accounting.detail}` }
-    : { detail };
+  const texts = {
+    controller: running ? undefined : detail,
+    configuration: slurm.confError,
+    nodes: supervisor.nodeProblem,
+    accounting: accounting?.running === false ? `accounting is not running: ${accounting.detail}` : undefined,
+  };
+  const cause = running ? undefined : ({ kind: "slurm", subject: "controller" } as const);
+  const problems = Object.entries(texts).flatMap(([subject, text]): HeadFinding[] =>
+    text === undefined
+      ? []
+      : [
+          {
+            kind: "slurm",
+            subject,
+            text: `Slurm: ${text}`,
+            isPlanned: supervisor.isPaused,
+            follows: subject === "controller" ? undefined : cause,
+          },
+        ],
+  );
+  const unswitched = (slurm.setup.powerOffIdleSeconds ?? 0) > 0 ? supervisor.powerSaving.problems() : [];
+  if (unswitched.length > 0)
+    problems.push({ kind: "slurm-power", subject: "", text: `Slurm ${unswitched.join("; ")}` });
+  return reportOf(running ? detail : "the controller is not running", problems);
 }
 
 export const slurmFindings: FeatureFindings<{ slurm: SlurmCluster }> = {

@@ -10,7 +10,8 @@ import {
 } from "../../../server/state/model/node-reports.ts";
 import { checked } from "../../../server/netboot/http/checked.ts";
 import { AppError } from "../../../server/base/lib/errors.ts";
-import { bondChanges, linkTroubles } from "../../../server/netboot/tracker/bond-changes.ts";
+import { bondChanges } from "../../../server/netboot/tracker/bond-changes.ts";
+import { linkTroubles } from "../../support/problem-texts.ts";
 import { networkFallbackText } from "../../../server/netboot/tracker/event-text.ts";
 import { storageChanges } from "../../../server/netboot/tracker/storage-changes.ts";
 import { isMemberKey } from "../../../server/nodes/trust/authority.ts";

@@ -1,5 +1,5 @@
 import { clipped } from "../../../base/lib/limits.ts";
-import type { RackState } from "../../../state/model/node-condition.ts";
+import type { RackState } from "../../../state/problems/node-condition.ts";
 import type { EventResponse } from "../../../state/model/responses/events.ts";
 
 /** Returns events for display, newest first, with their texts shortened to `length` characters. */

@@ -1,9 +1,9 @@
 import { AppError } from "../../../base/lib/errors.ts";
 import { clipped } from "../../../base/lib/limits.ts";
 import { inSlices, pollSockets, sortInSteps } from "../../../base/lib/steps.ts";
-import { rackStates } from "../../../state/model/node-condition.ts";
+import { rackStates } from "../../../state/problems/node-condition.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
-import { filterNodes, inState } from "../node-filter.ts";
+import { filterNodes, inState, issuesOf } from "../node-filter.ts";
 import { problemView } from "../problem-view.ts";
 import { pathWith, type Values } from "../text.ts";
 import { discovered } from "./discovered.ts";
@@ -88,10 +88,11 @@ function listPage(
   };
 }
 
-function rowOf({ usage, issues, ...node }: RackNode): object {
+function rowOf(rackNode: RackNode): object {
+  const { usage, problems: _, reminders: __, ...node } = rackNode;
   return {
     ...node,
-    issue: clipped(issues[0] ?? "", 120),
+    issue: clipped(issuesOf(rackNode)[0] ?? "", 120),
     usage: usage && {
       cpu: usage.load.cpuBusy,
       load: usage.load.average[0].toFixed(2),

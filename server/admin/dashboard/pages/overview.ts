@@ -1,5 +1,5 @@
 import { pollSockets } from "../../../base/lib/steps.ts";
-import { type RackState, rackStates } from "../../../state/model/node-condition.ts";
+import { type RackState, rackStates } from "../../../state/problems/node-condition.ts";
 import type { EventResponse } from "../../../state/model/responses/events.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
 import { lineChart, shareOf } from "../charts.ts";

@@ -1,6 +1,6 @@
 import { naturalOrder } from "../../../../common/natural-order.ts";
 import { inBatches, mapInSlices, pollSockets } from "../../../base/lib/steps.ts";
-import { rackStates } from "../../../state/model/node-condition.ts";
+import { rackStates } from "../../../state/problems/node-condition.ts";
 import { bootSteps, type Phase, stepIndex } from "../../../state/model/phase.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
 import { type Html, render } from "../templates.ts";

@@ -3,7 +3,7 @@ import type {
   BackendState,
   ServiceResponse,
 } from "../../../state/model/responses/services.ts";
-import type { RackState } from "../../../state/model/node-condition.ts";
+import type { RackState } from "../../../state/problems/node-condition.ts";
 import type { ComponentStatus } from "../../../state/model/responses/head.ts";
 import type { HeadsResponse, MemberResponse } from "../../../state/model/responses/heads.ts";
 import type { Page } from "./page.ts";

@@ -6,31 +6,42 @@ import { BootMetrics } from "./boot-metrics.ts";
 import { componentFamilies } from "./component-metrics.ts";
 import type { Family, Labels, Sample } from "../../../state/model/metrics.ts";
 import { headFamilies } from "./head-metrics.ts";
-import {
-  needsAttention,
-  nodeFamilies,
-  nodeSnapshot,
-  type NodeSnapshot,
-  totalFamilies,
-} from "./node-metrics.ts";
+import { nodeFamilies, nodeSnapshot, type NodeSnapshot, totalFamilies } from "./node-metrics.ts";
 import { imageFamilies } from "../../../nodes/image/metrics.ts";
 import { listImages } from "../../../nodes/image/use-cases.ts";
 import { pairFamilies } from "../../../standby/metrics.ts";
 import { serviceFamilies } from "../../../workload/balancer/metrics.ts";
+import type { OpenProblem } from "../../../state/problems/open-problem.ts";
+import type { ProblemList } from "../problems.ts";
 
 /** Nodes whose series are rendered between two pauses for the event loop. */
 const nodesAtOnce = 200;
 
+const problemFamily: Family<readonly OpenProblem[]> = {
+  name: "provision_problems",
+  help: "Problems on which an administrator should act, by kind. Those of the head have no node.",
+  samples: (problems) => {
+    const alarms = problems.filter(({ isPlanned }) => !isPlanned);
+    const namesNodes = alarms.length <= limits.metricNodes;
+    return alarms.map(({ kind, node }) => [1, { kind, ...(namesNodes && node !== undefined && { node }) }]);
+  },
+};
+
 /** Subscribes to boot events, and returns a function that renders all metrics. */
-export function startCollector(deps: UseCaseDeps): () => Promise<string> {
+export function startCollector(deps: UseCaseDeps, list: ProblemList): () => Promise<string> {
   const boots = new BootMetrics(deps);
   deps.tracker.subscribe((event) => boots.observe(event));
   return async () => {
     const nodes = await mapInSlices(deps.directory.nodes(), (node) => nodeSnapshot(deps, node));
+    const problems = await list.all();
+    const troubled = new Set(problems.map(({ node }) => node));
     const listed =
-      nodes.length <= limits.metricNodes ? nodes : nodes.filter(needsAttention).slice(0, limits.metricNodes);
+      nodes.length <= limits.metricNodes
+        ? nodes
+        : nodes.filter(({ name }) => troubled.has(name)).slice(0, limits.metricNodes);
     const heads = deps.pair?.status();
     return [
+      await renderFamilies([problemFamily], problems),
       await renderFamilies(headFamilies, deps),
       heads === undefined ? "" : await renderFamilies(pairFamilies, heads),
       await renderFamilies(componentFamilies, deps.running()?.components() ?? []),

@@ -1,12 +1,15 @@
 import type { UseCaseDeps } from "../deps.ts";
+import type { ProblemList } from "../problems.ts";
 
 /** Provides the Prometheus metrics. Counters start at zero when the head starts. */
 export class MetricsUseCases {
   readonly #deps: UseCaseDeps;
+  readonly #problems: ProblemList;
   #render: Promise<() => Promise<string>> | undefined;
   #scrape: Promise<string> | undefined;
 
-  constructor(deps: UseCaseDeps) {
+  constructor(deps: UseCaseDeps, problems: ProblemList) {
+    this.#problems = problems;
     this.#deps = deps;
   }
 
@@ -25,7 +28,9 @@ export class MetricsUseCases {
 
   /** Loads the library on first use, so that a command that opens the database starts without it. */
   #collector(): Promise<() => Promise<string>> {
-    this.#render ??= import("./collector.ts").then(({ startCollector }) => startCollector(this.#deps));
+    this.#render ??= import("./collector.ts").then(({ startCollector }) =>
+      startCollector(this.#deps, this.#problems),
+    );
     return this.#render;
   }
 }

@@ -86,19 +86,6 @@ export const totalFamilies: readonly Family<readonly NodeSnapshot[]>[] = [
   },
 ];
 
-/** Returns true if a node's own series are exported even in a cluster that is too large for those of all nodes. */
-export function needsAttention({ phase, bonds, arrays, missingNics, problems, jobs }: NodeSnapshot): boolean {
-  const hasFailed = phase === "lost" || phase === "failed";
-  return (
-    hasFailed ||
-    jobs.unhealthy !== undefined ||
-    missingNics > 0 ||
-    problems.length > 0 ||
-    bonds.some(isDegradedBond) ||
-    arrays.some(isDegradedArray)
-  );
-}
-
 function ifKnown(value: number | undefined): Sample[] {
   return value === undefined ? [] : [[value]];
 }

@@ -14,7 +14,7 @@ const text: CommandText = {
   description: `Shows whether the head is running, the networks it serves, and the number of nodes in each phase. Lists the state and counters of each service (DHCP, TFTP, HTTP, NFS, the database, scheduled tasks). If no head is running, the totals are read from the database.`,
   examples: [
     ["provision status", "show the head and its services"],
-    ["provision status --check", "also fail while a node has a problem, for a monitoring system"],
+    ["provision status --check", "also fail while there is any problem, for a monitoring system"],
     [
       "provision status --json | jq -r '.parts[] | select(.state != \"running\").name'",
       "print the names of the services that are not running",
@@ -23,7 +23,7 @@ const text: CommandText = {
   exitStatus: [
     "0  the head and all its services are running",
     "1  no head is running, or a service is degraded, stopped, failed or still starting;",
-    "   with --check, also if a node or an HTTP service has a problem",
+    "   with --check, also if the head or a node has any other problem",
     "2  usage error or invalid configuration",
   ],
 };
@@ -34,13 +34,14 @@ const maxCauses = 5;
 export function addStatus(program: Command, context: CliContext): void {
   const command = define(program, "status", text).option(
     "--check",
-    "also exit with 1 while a node or an HTTP service has a problem",
+    "also exit with 1 while the head or a node has any problem",
   );
   act<{ check?: boolean }>(command, text, "reads", context, async (run) => {
     const answer = await run.head((head) => head.call("GET /api/v1/status"));
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(describe(answer, run.terminal));
-    if (run.options.check === true && (answer.problems ?? answer.unhealthy) !== undefined) return 1;
+    const isUnhealthy = answer.unhealthy?.some((name) => !answer.drained.includes(name)) === true;
+    if (run.options.check === true && (answer.problems !== undefined || isUnhealthy)) return 1;
     return answer.running && answer.parts.every(({ state }) => state === "running") ? 0 : 1;
   });
 }
@@ -75,8 +76,11 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ["node storage", storage.join(", ") || undefined],
     ["drained", warning(foldNames(answer.drained))],
     ["unhealthy", warning(foldNames(answer.unhealthy ?? []))],
-    ...waitLines(answer).map((line): [string, string | undefined] => ["not ready", warning(line)]),
-    ...causeLines(answer.problems).map((line): [string, string | undefined] => ["problem", warning(line)]),
+    ...causeLines(
+      "not ready",
+      (answer.waiting ?? []).map(({ waitingFor, nodes }) => ({ text: `waiting for ${waitingFor}`, nodes })),
+    ).map(([label, line]) => [label, warning(line)] as const),
+    ...causeLines("problem", answer.problems ?? []).map(([label, line]) => [label, warning(line)] as const),
     ["unknown machines", String(answer.unknownMachines)],
     ["leases", String(answer.leases)],
     ["image versions", String(answer.images)],
@@ -86,33 +90,36 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
   return [renderFields(shown, paint), ...parts].join("\n");
 }
 
-/** Returns the table of components. The findings of some follow it, because a cell would cut them off. */
+/** Returns the table of components. Their notes follow it, because a cell would cut them off. */
 function describeComponents(components: readonly ComponentStatus[], terminal: Terminal): string[] {
-  const lines: string[] = [];
-  const rows = components.map((each) => {
-    if (!["accounts", "caches", "health", "recovery", "notifications"].includes(each.name)) return each;
-    const [summary = "", ...findings] = each.detail?.split("; ") ?? [];
-    lines.push(...findings.map((finding) => `${terminal.paint("yellow", `${each.name}:`)} ${finding}`));
-    return { ...each, detail: summary };
-  });
-  return [renderTable(componentColumns, rows, terminal), ...(lines.length === 0 ? [] : ["", ...lines])];
+  const lines = components.flatMap(({ name, notes = [] }) =>
+    notes.map((note) => `${terminal.paint("yellow", `${name}:`)} ${note}`),
+  );
+  return [renderTable(componentColumns, components, terminal), ...(lines.length === 0 ? [] : ["", ...lines])];
 }
 
-function waitLines({ waiting = [] }: StatusResponse): string[] {
-  return causeLines(waiting.map(({ waitingFor, nodes }) => ({ text: `waiting for ${waitingFor}`, nodes })));
-}
+type Cause = { text: string; nodes: readonly string[]; remedy?: string; cause?: string };
 
-/** An error can differ from node to node, so the number of causes is limited. */
-function causeLines(causes: StatusResponse["problems"] = []): string[] {
-  const { ofHead = [], ofNodes = [] } = Object.groupBy(causes, ({ nodes }) =>
+/** Returns each cause, with its consequences and its remedy below it. An error can differ from node to node, so the number of causes is limited. */
+function causeLines(label: string, all: readonly Cause[]): [label: string, line: string][] {
+  const byCause = Map.groupBy(all, ({ cause }) => cause);
+  const { ofHead = [], ofNodes = [] } = Object.groupBy(byCause.get(undefined) ?? [], ({ nodes }) =>
     nodes.length === 0 ? "ofHead" : "ofNodes",
   );
-  const lines = [
-    ...ofHead.map((cause) => escapeControls(cause.text)),
-    ...ofNodes.slice(0, maxCauses).map((cause) => `${foldNames(cause.nodes)}: ${escapeControls(cause.text)}`),
-  ];
+  const lines = [...ofHead, ...ofNodes.slice(0, maxCauses)].flatMap(
+    ({ text: line, nodes, remedy }): [string, string][] => {
+      const below = [
+        ...(byCause.get(line) ?? []).map((each) => each.text),
+        ...(remedy ? [`try: ${remedy}`] : []),
+      ];
+      return [
+        [label, `${nodes.length === 0 ? "" : `${foldNames(nodes)}: `}${escapeControls(line)}`],
+        ...below.map((each): [string, string] => ["", `  ${escapeControls(each)}`]),
+      ];
+    },
+  );
   const others = [...new Set(ofNodes.slice(maxCauses).flatMap(({ nodes }) => nodes))];
-  return others.length === 0 ? lines : [...lines, `${foldNames(others)}: see provision why`];
+  return others.length === 0 ? lines : [...lines, [label, `${foldNames(others)}: see provision why`]];
 }
 
 function addressesOf({ pool }: StatusResponse): string {
@@ -131,7 +138,7 @@ const stateStyles: Readonly<Record<ComponentStatus["state"], Style>> = {
 const componentColumns: readonly Column<ComponentStatus>[] = [
   { title: "SERVICE", value: (part) => part.name },
   { title: "STATE", value: (part) => part.state, style: (part) => stateStyles[part.state] },
-  { title: "DETAIL", value: (part) => part.detail || "-" },
+  { title: "DETAIL", value: (part) => (part.summary ?? part.detail) || "-" },
   {
     title: "COUNTERS",
     optional: 1,

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { bootSteps } from "../phase.ts";
 import { flag, list, named, number, optionalNumber, optionalText, rows, text, texts } from "./fields.ts";
+import { openProblemSchema } from "./open-problems.ts";
 
 export const phase = z
   .enum(["new", ...bootSteps, "lost", "down", "failed", "local", "once"])
@@ -22,6 +23,9 @@ export const whySchema = named("Diagnosis", "Where the boot of a machine stands,
     text,
   }).describe("The last boot, step by step."),
   findings: texts.describe("Further observations, one sentence each."),
+  problems: list(openProblemSchema)
+    .exactOptional()
+    .describe("The problems of a running node, also of a drained one, if any."),
   tryNext: texts.describe("Suggested next steps, as command lines where possible."),
   incidents: rows({
     kind: text.describe("The kind of incident, such as `panic`, `oom` or `disk`."),

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { loaderKinds } from "../arch.ts";
 import { flag, list, named, number, optionalFlag, optionalText, rows, text, texts } from "./fields.ts";
+import { openProblemSchema } from "./open-problems.ts";
 import { testKinds } from "../isolation.ts";
 
 const counters = z.record(text, number).readonly();
@@ -9,6 +10,8 @@ const component = z.strictObject({
   name: text.describe("The name of the component, such as `dhcp`, `nfs` or `database`."),
   state: z.enum(["running", "degraded", "starting", "backing-off", "failed", "stopped"]),
   detail: text,
+  summary: optionalText.describe("`detail` without the component's problems and notes, if it has any."),
+  notes: texts.exactOptional().describe("Findings that need no action."),
   counters,
 });
 export type ComponentStatus = z.output<typeof component>;
@@ -41,9 +44,11 @@ export const statusSchema = named("Status", "The state of the head, and a summar
   waiting: rows({ waitingFor: text, nodes: texts })
     .exactOptional()
     .describe("The nodes that take no work until a mount or a health check succeeds, by cause, if any."),
-  problems: rows({ text, nodes: texts })
+  problems: list(openProblemSchema.extend({ nodes: texts.describe("Empty for a problem of the head.") }))
     .exactOptional()
-    .describe("The current problems, if any. Those of HTTP services have no nodes."),
+    .describe(
+      "The problems on which an administrator should act, if any. Nodes with the same problem share an entry.",
+    ),
   unservedBmcs: texts
     .exactOptional()
     .describe("The nodes whose BMC has a DHCP reservation in no served network, if any."),

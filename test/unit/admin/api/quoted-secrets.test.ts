@@ -101,7 +101,14 @@ test("a viewer sees that Slurm rejected the site's file, but not the line", asyn
   const { core, expectHidden } = await watched(t);
   const detail = "/etc/provision/slurm.conf is invalid and was not applied: unrecognized key: hunter2";
   const components = () => [{ name: "slurm", state: "degraded", detail, counters: {} } as const];
-  core.setRunning({ startedAtMs: 0, hasStarted: () => true, components, leases: () => [], faults: () => [] });
+  core.setRunning({
+    startedAtMs: 0,
+    hasStarted: () => true,
+    problems: () => [],
+    components,
+    leases: () => [],
+    faults: () => [],
+  });
   await expectHidden(/slurm\.conf is invalid and was not applied/);
 });
 

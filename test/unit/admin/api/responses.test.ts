@@ -92,6 +92,7 @@ async function recordActivity({ directory, tracker, storage: watch, ...core }: C
   await tracker.flush();
   core.setRunning({
     hasStarted: () => true,
+    problems: () => [],
     startedAtMs: atMs,
     components: () => [{ name: "dhcp", state: "running", detail: "10.9.0.1:67", counters: { offers: 2 } }],
     leases: () => [

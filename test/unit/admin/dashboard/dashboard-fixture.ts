@@ -43,13 +43,16 @@ export async function serveDashboard(t: TestContext, extra = ""): Promise<Served
   const running = {
     startedAtMs: 0,
     hasStarted: () => true,
+    problems: () => [],
     components: () => [],
     leases: () => [],
     faults: () => [],
   };
   core.setRunning({ ...running, listener: () => ({ url }) });
-  await core.useCases.rack.start();
-  t.after(core.useCases.rack.stop);
+  for (const { start, stop } of [core.useCases.problems, core.useCases.rack]) {
+    await start();
+    t.after(stop);
+  }
   await head.run("add-node", "n[1-3]", "--mac", "52:54:00:00:00:01+", "--group", "compute");
 
   const send: ServedDashboard["send"] = async (path, { fields, headers = {} } = {}) => {

@@ -173,7 +173,10 @@ test("a boot that is silent or refused needs attention, as in why", async (t) =>
   });
   assert.equal((await rack.node("n2")).state, "booting");
   core.tracker.record({ kind: "refused", ...subject, step: "script", message: "no image" });
-  assert.deepEqual((await rack.node("n2")).issues, ["cannot boot: no image"]);
+  assert.deepEqual(
+    (await rack.node("n2")).problems.map(({ text }) => text),
+    ["cannot boot: no image"],
+  );
   core.tracker.record({ kind: "script", ...subject, bytes: 1, known: true });
   assert.equal((await rack.node("n2")).state, "booting");
 });

@@ -9,7 +9,8 @@ import { olderForms, rejectedFields } from "../../../../agent/session/older-head
 import { ownDisks, withVanishedDisks } from "../../../../server/netboot/tracker/vanished-disks.ts";
 import * as schemas from "../../../../server/state/model/node-reports.ts";
 import { upgradePhase, upgradeReport } from "../../../../server/state/model/older-agents.ts";
-import { storageFindings, storageWord } from "../../../../server/state/model/storage-word.ts";
+import { storageWord } from "../../../../server/state/model/storage-word.ts";
+import { storageFindings } from "../../../support/problem-texts.ts";
 import { ProblemStore } from "../../../../server/state/store/problem-store.ts";
 import { openBootRack } from "../../../support/boot-rack.ts";
 import { openInventory } from "../../../support/inventory.ts";

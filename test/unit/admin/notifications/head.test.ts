@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { test } from "node:test";
 import { systemClock } from "../../../../server/base/lib/clock.ts";
-import { storageProblems } from "../../../../server/state/model/storage-word.ts";
+import { storageProblems } from "../../../../server/state/problems/storage-problems.ts";
 import { NotificationUseCases } from "../../../../server/admin/notifications/use-cases.ts";
-import { problemFinder } from "../../../../server/admin/use-cases/problems.ts";
+import { problemFinder } from "../../../../server/admin/use-cases/problem-finder.ts";
 import { withoutQuotations } from "../../../../server/admin/use-cases/redaction.ts";
 import { readOrEmpty } from "../../../../server/base/os/files.ts";
 import { ProblemStore } from "../../../../server/state/store/problem-store.ts";
@@ -13,6 +13,7 @@ import { temporaryDirectory } from "../../../support/temporary.ts";
 import { until } from "../../../support/until.ts";
 import { provision } from "../../cli/in-process.ts";
 import { serveDashboard } from "../dashboard/dashboard-fixture.ts";
+import { ofHead, ofNode } from "../../../../server/state/problems/open-problem.ts";
 
 const problems = [
   { kind: "filesystem", subject: "/scratch", message: "cannot be written: I/O error, on sda" },
@@ -53,7 +54,7 @@ test("a dead scratch disk fails the check mounts and status --check, and storage
 test("a problem's absence counts only if the node is up and has run its check", async (t) => {
   const { core } = await serveDashboard(t);
   const { report, reboot } = healthScene(core);
-  const finder = problemFinder(core, core.useCases.rack);
+  const finder = problemFinder(core, core.useCases.problems);
   await report("n1", { problems });
   const [found] = await finder.all();
   reboot("n1");
@@ -70,7 +71,7 @@ test("a failing command shows in the status, and the message arrives once it wor
   const fastClock = { nowMs: () => performance.now() * 100 };
   const component = new NotificationUseCases(
     core,
-    problemFinder(core, core.useCases.rack),
+    problemFinder(core, core.useCases.problems),
     fastClock,
   ).component();
   await healthScene(core).report("n1", { problems });
@@ -86,7 +87,7 @@ test("a failing command shows in the status, and the message arrives once it wor
       /^1 open, 1 to send; .*\(exit status \d\)$/,
     );
     mkdirSync(mailbox);
-    await until("a success", () => component.status().state === undefined);
+    await until("a success", () => component.status().state === "running");
   } finally {
     await component.stop();
   }
@@ -102,7 +103,7 @@ test("a problem of an array does not end because the array gets worse", async (t
   await healthScene(core).report("n1");
   let found;
   const finder = problemFinder(core, {
-    problems: async () => [{ node: core.directory.byName("n1"), problems: found }],
+    all: async () => found.map((each) => ofNode(core.directory.byName("n1"), each)),
   });
   const see = async (state, working) => {
     found = storageProblems({
@@ -122,8 +123,10 @@ test("a problem of an array does not end because the array gets worse", async (t
 
 test("a service's problem does not end while the service is starting", async () => {
   let state = "failed";
-  const running = () => ({ components: () => [{ name: "nfs", state, detail: "" }] });
-  const finder = problemFinder({ running, frontend: { problems: () => [] } }, { problems: async () => [] });
+  const running = () => ({ startedAtMs: 0, components: () => [{ name: "nfs", state, detail: "" }] });
+  const all = async () =>
+    state === "failed" ? [ofHead("nfs", { kind: "service", subject: "nfs", text: "" })] : [];
+  const finder = problemFinder({ running }, { all });
   const [found] = await finder.all();
   for (state of ["starting", "running"])
     assert.deepEqual([await finder.all(), finder.isUnknown(found)], [[], state === "starting"]);
@@ -132,7 +135,7 @@ test("a service's problem does not end while the service is starting", async () 
 test("a failing disk that a new agent cannot read has not recovered", async (t) => {
   const { core } = await serveDashboard(t);
   const { report } = healthScene(core);
-  const finder = problemFinder(core, core.useCases.rack);
+  const finder = problemFinder(core, core.useCases.problems);
   await report("n1", {
     problems: [{ kind: "disk", subject: "Z1", message: "sda: SMART: failing (worn out)" }],
   });

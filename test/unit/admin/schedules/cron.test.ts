@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { cronPatterns } from "../../../../server/state/config/cron.ts";
 import { scheduleCron } from "../../../../server/admin/schedules/cron.ts";
+import { silentLog } from "../../../../server/base/lib/log.ts";
 
 // Daylight saving time skips 03:00 to 04:00 on 2027-03-28, and repeats that hour on 2027-10-31.
 process.env["TZ"] = "Europe/Helsinki";
@@ -13,7 +14,10 @@ function scheduled(t: TestContext, expression: string, start: string): (time: st
   // Mock timers follow the mock date, but real ones ignore changes of the clock.
   const interval = t.mock.method(globalThis, "setInterval", () => undefined);
   let runs = 0;
-  const schedule = scheduleCron(expression, async () => void (runs += 1));
+  const schedule = scheduleCron(expression, async () => void (runs += 1), {
+    log: silentLog,
+    failure: "cannot run",
+  });
   const tick = interval.mock.calls[0]?.arguments[0] as () => void;
   t.after(() => schedule.destroy());
   return (time) => {
@@ -72,4 +76,20 @@ test("a time that daylight saving repeats runs once", (t) => {
     times.map((time) => at(`2027-10-31T${time}`)),
     [1, 0, 0, 0],
   );
+});
+
+test("a task that rejects is failing work until its next success", async (t) => {
+  t.mock.timers.enable({ apis: ["Date", "setInterval"], now: Date.parse("2027-02-01T12:00") });
+  const log = { ...silentLog, failing: new Set() };
+  const results = [() => Promise.reject(new Error("no space")), async () => {}];
+  const schedule = scheduleCron("* * * * * *", () => results.shift()(), { log, failure: "cannot run" });
+  t.after(() => schedule.destroy());
+  for (const errors of [["no space"], []]) {
+    t.mock.timers.tick(1000);
+    await new Promise(setImmediate);
+    assert.deepEqual(
+      [...log.failing].map(({ error }) => error),
+      errors,
+    );
+  }
 });

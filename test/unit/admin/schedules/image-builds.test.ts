@@ -7,12 +7,15 @@ import { createImageSchedules } from "../../../../server/admin/schedules/image-b
 import { type Log, silentLog } from "../../../../server/base/lib/log.ts";
 import { addVersion, writeImageVersions } from "../../../support/image-versions.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
+import { withoutQuotations } from "../../../../server/admin/use-cases/redaction.ts";
+import { until } from "../../../support/until.ts";
 
 const nightly = { schedule: "0 3 * * *", tag: "canary", keep: 2 };
 
 function scheduled(
   build: (name: string, tag: string, signal: AbortSignal) => Promise<void>,
   store = "/nonexistent",
+  saved = { builds: [] },
 ) {
   const told: string[] = [];
   const architectures: string[] = [];
@@ -29,6 +32,7 @@ function scheduled(
       },
     },
     catalog: createImageCatalog(store),
+    store: { all: async () => saved.builds, save: async (builds) => void (saved.builds = builds) },
     build: async (name, tag, signal, architecture) => {
       told.push(`build ${name} ${tag}`);
       architectures.push(`${name} ${architecture}`);
@@ -104,6 +108,25 @@ describe("scheduled builds", () => {
   });
 });
 
+it("a failed build is a problem, also after a restart, until a newer version has the tag", async (t) => {
+  const [store, saved] = [temporaryDirectory(t), { builds: [] }];
+  const first = scheduled(() => Promise.reject(new Error("cannot fetch https://me:pw@mirror")), store, saved);
+  await first.schedules.start();
+  await first.tasks.get("0 3 * * *")();
+  await first.schedules.stop();
+  const { schedules } = scheduled(async () => {}, store, saved);
+  await schedules.start();
+  t.after(schedules.stop);
+  const { state, problems } = withoutQuotations(schedules.status(), { role: "viewer" });
+  assert.deepEqual(
+    [state, problems[0].text],
+    ["degraded", `the scheduled build of debian-13 for ${hostArchitecture} has failed`],
+  );
+  assert.match(problems[0].remedy, /provision build-image debian-13 --force --tag canary/);
+  addVersion(store, "debian-13", 0, "canary", { builtAtMs: Date.now() + 1 });
+  await until("the problem ends", () => schedules.status().state === "running");
+});
+
 it("a scheduled update also removes old versions of the bases", async (t) => {
   const store = temporaryDirectory(t);
   const reference = addVersion(store, "debian-13", 0, "canary");
@@ -120,6 +143,7 @@ it("a scheduled update also removes old versions of the bases", async (t) => {
     },
     catalog: createImageCatalog(store),
     build: async (_name, _tag, _signal, _architecture, update) => void calls.push(update),
+    store: { all: async () => [], save: async () => {} },
     log: silentLog,
     schedule: (_expression, task) => {
       tasks.push(task);

@@ -5,7 +5,8 @@ import { test, type TestContext } from "node:test";
 import { System } from "../../../../agent/probes/system.ts";
 import { bondGuardProblems } from "../../../../agent/problems/bond-guards.ts";
 import { bondsFile } from "../../../../common/bonds.ts";
-import { bondChanges, linkProblems, linkTroubles } from "../../../../server/netboot/tracker/bond-changes.ts";
+import { bondChanges, linkProblems } from "../../../../server/netboot/tracker/bond-changes.ts";
+import { linkTroubles } from "../../../support/problem-texts.ts";
 import { bondReportSchema } from "../../../../server/state/model/node-reports.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 

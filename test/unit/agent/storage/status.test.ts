@@ -4,13 +4,12 @@ import { arrayNow } from "../../../../agent/storage/status.ts";
 import { unfinishedReport } from "../../../../agent/storage/watch.ts";
 import type { StorageConfig, StorageReport } from "../../../../common/contract.ts";
 import { ownDisks, withVanishedDisks } from "../../../../server/netboot/tracker/vanished-disks.ts";
-import {
-  storageFindings,
-  storageProblems,
-  storageWord,
-} from "../../../../server/state/model/storage-word.ts";
+import { storageWord } from "../../../../server/state/model/storage-word.ts";
+import { storageProblems } from "../../../../server/state/problems/storage-problems.ts";
+import { storageFindings } from "../../../support/problem-texts.ts";
 import { raid5, reportOf, setUp, worldOf } from "./reports.ts";
 import { mark, simDisk } from "./world.ts";
+import { byCause, ofNode } from "../../../../server/state/problems/open-problem.ts";
 
 const received = (report: StorageReport, { disks, refusals }: StorageReport): StorageReport =>
   withVanishedDisks(report, { ownDisks: ownDisks(disks), refusals });
@@ -22,8 +21,13 @@ test("a pulled disk is one problem, with its serial number, from the first repor
   const expectProblem = (word: string): void => {
     report = received(reportOf(world, status), report);
     assert.deepEqual(
-      [storageWord(report), ...storageProblems(report).map(({ key }) => key)],
-      [word, "array safe degraded"],
+      [
+        storageWord(report),
+        ...byCause(storageProblems(report).map((each) => ofNode({ id: 1, name: "n1", ip: "" }, each))).map(
+          ({ problem, consequences }) => [problem, ...consequences].map(({ kind }) => kind).join(" > "),
+        ),
+      ],
+      [word, "disk-lost > array-degraded"],
     );
     assert.match(storageFindings(report).join(), /serial S1 at pci-/);
   };

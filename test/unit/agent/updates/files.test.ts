@@ -78,7 +78,7 @@ test("a broken template keeps its file, shows in why, and delays no other file",
   await set("files./etc/other.content=new");
   write("hosts.hbs", "I am {{node.nmae}}");
   await until("why shows the error", async () =>
-    /cannot render \/etc\/hosts: .*hosts\.hbs:1.*nmae/.test(await run("why", "n1")),
+    /next boot would fail: .*hosts\.hbs:1.*nmae/.test(await run("why", "n1")),
   );
   await node.sync();
   assert.deepEqual([node.read("/etc/hosts"), node.read("/etc/other")], ["I am n1", "new"]);

@@ -12,7 +12,8 @@ function scene(t: TestContext) {
       disk.writes.push(keys.toSorted((a, b) => a - b));
       return disk.result();
     },
-    onFailure: () => void (disk.failures += 1),
+    log: { error: () => void (disk.failures += 1) },
+    failure: "cannot save",
   });
   const pass = async (ms: number): Promise<void> => {
     t.mock.timers.tick(ms);

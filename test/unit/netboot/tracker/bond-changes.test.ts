@@ -1,12 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BondReport } from "../../../../common/contract.ts";
-import {
-  bondChanges,
-  bondTrouble,
-  linkProblems,
-  linkTroubles,
-} from "../../../../server/netboot/tracker/bond-changes.ts";
+import { bondChanges, bondTrouble, linkProblems } from "../../../../server/netboot/tracker/bond-changes.ts";
+import { linkTroubles } from "../../../support/problem-texts.ts";
 
 function bond(active: string | undefined, down: readonly string[] = [], failovers = 0): BondReport {
   const ports = ["zn1", "zn2", "zn3"].map((name) => ({ name, up: !down.includes(name), failures: 0 }));

@@ -228,18 +228,16 @@ test("a machine that matches two nodes is reported, whether the node is booting 
   assert.deepEqual(up.findings, [`DHCP reported a problem 1.0 s ago: ${message}`]);
 });
 
-test("a running node's lost link and its fallback to the boot NIC are reported", () => {
+test("a running node's fallback to the boot NIC is reported", () => {
   const message =
     "the described network (bond0) did not lead to the root within 90 s: this boot goes on by the port that booted alone; network up on lan2";
   const events = timeline(9, { kind: "starting", message });
-  const up = diagnose(caseOf("up", events, 1000, { linkTroubles: ["bond bond1: no link on zn2"] }));
+  const up = diagnose(caseOf("up", events, 1000));
   const fallback =
     "the root file system was not reachable over bond0 within 90 s, so this boot ignores the network settings and uses only the boot NIC";
-  assert.deepEqual(up.findings, ["bond bond1: no link on zn2", fallback]);
+  assert.deepEqual(up.findings, [fallback]);
   const step = up.steps.find(({ step: name }) => name === "starting");
   assert.equal(step?.text, `initrd is running: ${fallback}; network up on lan2`);
-  assert.deepEqual(up.tryNext, ["check these NICs, their cables and their switch ports"]);
-  assert.deepEqual(diagnose(caseOf("up", timeline(9), 1000, { linkTroubles: [] })).tryNext, []);
 });
 
 test("a boot that hangs or fails in the initrd is explained with the initrd's own report", () => {

@@ -34,7 +34,14 @@ export async function bootOnceScene(t: TestContext) {
   await run("add-node", "n[1-2]", "--mac", "52:54:00:00:00:01+");
   t.mock.method(core.liveUpdates, "stateOf", async () => undefined);
   const none = () => [];
-  core.setRunning({ startedAtMs: 0, hasStarted: () => true, components: none, leases: none, faults: none });
+  core.setRunning({
+    startedAtMs: 0,
+    hasStarted: () => true,
+    problems: () => [],
+    components: none,
+    leases: none,
+    faults: none,
+  });
   const node = core.directory.byName("n1") ?? assert.fail();
   const { listener } = nodeFacing({ ...core, clock: systemClock, log: silentLog } as never, {
     ...defaultNodeFacingLimits,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import type { NodeProblem, StorageReport } from "../../../../common/contract.ts";
-import { linkTroubles } from "../../../../server/netboot/tracker/bond-changes.ts";
+import { linkTroubles } from "../../../support/problem-texts.ts";
 import { healthWarnings } from "../../../../server/nodes/health/doctor.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
 import { alarmLimits } from "../../../../server/nodes/health/alarms.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { problemFinder } from "../../../../server/admin/use-cases/problems.ts";
+import { problemFinder } from "../../../../server/admin/use-cases/problem-finder.ts";
 import { silentLog } from "../../../../server/base/lib/log.ts";
 import { openCore } from "../../../../server/wiring/core.ts";
 import { configIn } from "../../../support/head-config.ts";
@@ -89,7 +89,7 @@ test("a node without a usable image is not rebooted, and one that boots from its
 
 test("the problem of a running or stopped node starts and ends with the error", async (t) => {
   const { core, edit } = await rack(t);
-  const finder = problemFinder(core, core.useCases.rack);
+  const finder = problemFinder(core, core.useCases.problems);
   assert.deepEqual(await finder.all(), []);
   edit(broken);
   const problems = await finder.all();
@@ -108,7 +108,7 @@ test("the problem of a running or stopped node starts and ends with the error", 
 test("the problem does not quote the template of a secret file", async (t) => {
   const { core, edit } = await rack(t, ["files./etc/motd.secret=true"]);
   edit(broken);
-  const text = JSON.stringify(await core.useCases.rack.problems());
+  const text = JSON.stringify(await core.useCases.problems.all());
   assert.match(text, /motd.hbs:2/);
   assert.doesNotMatch(text, /hunter2/);
 });

@@ -103,6 +103,7 @@ export async function rack(t: TestContext) {
   const running = {
     startedAtMs: 0,
     hasStarted: () => true,
+    problems: () => [],
     components: () => [],
     leases: () => [],
     faults: () => [],

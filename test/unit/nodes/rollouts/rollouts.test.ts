@@ -452,6 +452,7 @@ async function summaryOf({ core }: Pick<Head, "core">, name: string): Promise<st
   core.setRunning({
     startedAtMs: 0,
     hasStarted: () => true,
+    problems: () => [],
     components: nothing,
     leases: nothing,
     faults: nothing,

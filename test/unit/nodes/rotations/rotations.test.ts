@@ -32,6 +32,7 @@ async function rotationScene(t: TestContext, config?: string) {
   core.setRunning({
     startedAtMs: 0,
     hasStarted: () => true,
+    problems: () => [],
     slurm: controller as Partial<SlurmSupervisor> as SlurmSupervisor,
     components: nothing,
     leases: nothing,

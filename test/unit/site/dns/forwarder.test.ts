@@ -81,6 +81,17 @@ test("a server that refuses is skipped, and the one that responded is preferred"
   assert.deepEqual(received, [1, 2]);
 });
 
+test("a refusal by every server is a failure, but an error about one domain is not", async (t) => {
+  let flags = 5;
+  const { forwarder } = await setUp(t, [(query) => [{ ...query, flags }]]);
+  const counts = [];
+  for (flags of [5, 2, 5, 3]) {
+    await forwarder.forward(request);
+    counts.push(forwarder.failures);
+  }
+  assert.deepEqual(counts, [1, 1, 2, 0]);
+});
+
 test("a query times out and is counted", async (t) => {
   const { forwarder, counters } = await setUp(t, [silent], { timeoutMs: 20 });
   assert.equal(await forwarder.forward(request), undefined);

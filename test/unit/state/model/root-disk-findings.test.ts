@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RootCopyReport } from "../../../../common/root-disk.ts";
-import { rootNotes, storageFindings, storageWord } from "../../../../server/state/model/storage-word.ts";
+import { rootNotes, storageWord } from "../../../../server/state/model/storage-word.ts";
+import { storageFindings } from "../../../support/problem-texts.ts";
 
 const onNfs = (next: RootCopyReport) => ({
   arrays: [],

@@ -44,7 +44,14 @@ async function startingController(t: TestContext) {
   await core.useCases.slurm.enable({}, anna);
   const { supervisor } = slurmComponent(core, "/usr/sbin:/usr/bin:/sbin:/bin", silentLog);
   const none = (): never[] => [];
-  const rest = { startedAtMs: 0, hasStarted: () => true, components: none, leases: none, faults: none };
+  const rest = {
+    startedAtMs: 0,
+    hasStarted: () => true,
+    problems: () => [],
+    components: none,
+    leases: none,
+    faults: none,
+  };
   core.setRunning({ ...rest, slurm: supervisor });
   supervisor.start();
   return {

@@ -1,0 +1,35 @@
+import { type Check, fail, warn } from "../../state/model/check.ts";
+import { namesText } from "../../state/model/names-text.ts";
+import { type HeadKindDetails, headKinds } from "../../state/problems/kinds.ts";
+import type { StatusResponse } from "../../state/model/responses/head.ts";
+
+const kinds: Readonly<Record<string, HeadKindDetails>> = headKinds;
+
+/** These have checks of their own, which also work without an active head. */
+const checkedElsewhere: ReadonlySet<string> = new Set(["database", "failover"]);
+
+/** Reports each problem of the running head, and names the nodes that have any. */
+export function problemChecks({ problems = [], parts }: Pick<StatusResponse, "problems" | "parts">): Check[] {
+  const { ofHead = [], ofNodes = [] } = Object.groupBy(problems, ({ nodes }) =>
+    nodes.length === 0 ? "ofHead" : "ofNodes",
+  );
+  const checks = ofHead
+    .filter(({ kind }) => !checkedElsewhere.has(kind))
+    .map(({ kind, text, remedy, component = "task" }) => {
+      const { level, check = `head: ${component}` } = kinds[kind] ?? {};
+      return (level === "fail" ? fail : warn)(check, text, kind === "service" ? "provision status" : remedy);
+    });
+  // The list has no service that is starting, and that of an earlier release has none at all.
+  const unlisted = parts.filter(
+    ({ name, state }) =>
+      state !== "running" &&
+      !["caches", "heads", "database"].includes(name) &&
+      !ofHead.some(({ component }) => component === name),
+  );
+  for (const { name, state, detail } of unlisted)
+    checks.push(fail(`head: ${name}`, `${state}: ${detail}`, "provision status"));
+  const nodes = [...new Set(ofNodes.flatMap((each) => each.nodes))];
+  if (nodes.length > 0)
+    checks.push(warn("nodes", `there are problems on ${namesText(nodes)}`, `provision why ${nodes[0]}`));
+  return checks;
+}

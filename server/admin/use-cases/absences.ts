@@ -1,0 +1,82 @@
+import { formatRoundedDuration } from "../../../common/time.ts";
+import { onClockStep } from "../../base/lib/clock.ts";
+import { type Progress, progressAfter } from "../../netboot/tracker/boot-progress.ts";
+import { waitValidMs } from "../../netboot/tracker/node-findings.ts";
+import { patienceMs } from "../../netboot/tracker/stalls.ts";
+import type { RecordedEvent } from "../../state/model/boot-record.ts";
+import type { ClusterNode } from "../../state/model/node.ts";
+import type { NodeFinding } from "../../state/problems/open-problem.ts";
+import { stepIndex } from "../../state/model/phase.ts";
+import { bootsLocally } from "../../state/model/settings/local-boot.ts";
+import type { UseCaseDeps } from "./deps.ts";
+import { featureFindings } from "./findings.ts";
+
+/** A node may need this long to shut down, in addition to its `recovery.bootSeconds`. */
+const shutdownMs = 300_000;
+
+const bootProblem = (subject: string, text: string): NodeFinding => ({ kind: "boot", subject, text });
+
+/** Decides whether a node that is not up has a problem. The texts are not specific to the node, so that they can be grouped. */
+export class Absences {
+  readonly #deps: UseCaseDeps;
+  readonly #progress = new Map<number, Progress | undefined>();
+
+  constructor(deps: UseCaseDeps) {
+    this.#deps = deps;
+    onClockStep(({ move }) => {
+      for (const progress of this.#progress.values()) if (progress) progress.atMs = move(progress.atMs);
+    });
+  }
+
+  observe(nodeId: number, recorded: RecordedEvent): void {
+    this.#progress.set(nodeId, progressAfter(this.#progress.get(nodeId), recorded));
+  }
+
+  problemOf(node: ClusterNode, nowMs: number): NodeFinding | undefined {
+    const { tracker, jobRules, recoveryHistory, directory } = this.#deps;
+    const { phase, phaseSinceMs } = tracker.stateOf(node);
+    if (phase !== "lost" && phase !== "down") return this.#bootProblem(node, nowMs);
+    const isRebooting = jobRules.of(node.id).rebooting !== undefined;
+    const { commandedMs, startedMs } = recoveryHistory.of(node);
+    const limitMs = shutdownMs + recoveryHistory.policyOf(node).bootMs;
+    // A later power command replaces the order to reboot.
+    const rebootMs = isRebooting && commandedMs === undefined ? nowMs - phaseSinceMs : 0;
+    const awayMs = startedMs === undefined ? rebootMs : recoveryHistory.nowMs - startedMs;
+    // The firmware may start the system on the disk without a boot request.
+    if (awayMs > limitMs && !bootsLocally(node, directory))
+      return {
+        kind: "not-returned",
+        subject: "not returned",
+        text: "has not come back from its reboot or power-on",
+      };
+    if (phase === "down") return undefined;
+    // A reset, and a shutdown whose report was lost, look like a crash.
+    const isPlanned = (isRebooting || commandedMs !== undefined) && nowMs - phaseSinceMs <= limitMs;
+    return {
+      kind: "lost",
+      subject: phase,
+      text: "no heartbeat: powered off, crashed or disconnected",
+      isPlanned,
+    };
+  }
+
+  #bootProblem(node: ClusterNode, nowMs: number): NodeFinding | undefined {
+    const { tracker, bootQueue } = this.#deps;
+    const { phase, phaseSinceMs, bootId } = tracker.stateOf(node);
+    if (phase !== "failed" && stepIndex(phase) < 0) return undefined;
+    const known = this.#progress.get(node.id);
+    const progress = known?.bootId === bootId ? known : undefined;
+    let refusal = progress?.refusal?.message;
+    for (const feature of featureFindings) refusal ??= feature.refusal?.(node, this.#deps);
+    if (refusal !== undefined) return bootProblem("refused", `cannot boot: ${refusal}`);
+    if (phase === "failed") return bootProblem(phase, "failed to mount the root file system");
+    const limitMs = patienceMs[phase];
+    if (limitMs === undefined || nowMs - (progress?.atMs ?? phaseSinceMs) < limitMs) return undefined;
+    const isWaiting = nowMs - (tracker.statusOf(node).wait?.atMs ?? 0) < waitValidMs;
+    if (isWaiting || bootQueue.placeOf(node) !== undefined) return undefined;
+    return bootProblem(
+      "stalled",
+      `no progress for more than ${formatRoundedDuration(limitMs)} after boot step "${phase}"`,
+    );
+  }
+}

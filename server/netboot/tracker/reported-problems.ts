@@ -1,0 +1,31 @@
+import { type NodeProblem, problemText } from "../../../common/contract.ts";
+import { checkBehind } from "../../state/model/health.ts";
+import type { NodeFinding } from "../../state/problems/open-problem.ts";
+import { reportedKinds } from "../../state/problems/kinds.ts";
+import { crashCheck } from "../../state/model/recovery.ts";
+import type { EffectiveSettings } from "../../state/model/settings/settings.ts";
+import { storageProblems, withStorageCauses } from "../../state/problems/storage-problems.ts";
+import { linkProblems } from "./bond-changes.ts";
+import type { NodeStatus } from "./node-status.ts";
+import type { StorageState } from "./storage-watch.ts";
+
+/** Returns the problems in a node's latest reports. `settings` is called only for a node with storage, because it is slow. */
+export function reportedProblems(
+  status: Pick<NodeStatus, "bonds" | "missingPorts" | "problems">,
+  storage: StorageState | undefined,
+  settings: () => EffectiveSettings,
+): NodeFinding[] {
+  const others = [...linkProblems(status), ...status.problems.map(findingOf)];
+  if (storage === undefined) return others;
+  const { filesystems } = settings();
+  return withStorageCauses([...storageProblems(storage, filesystems), ...others], filesystems);
+}
+
+function findingOf(problem: NodeProblem): NodeFinding {
+  const { kind, subject, cause } = problem;
+  const facts = { text: problemText(problem), check: checkBehind(problem), ...(cause && { cause }) };
+  if (kind === "check" && subject === crashCheck) return { ...facts, kind: "crashes", subject };
+  return Object.hasOwn(reportedKinds, kind)
+    ? { ...facts, kind: kind as keyof typeof reportedKinds, subject }
+    : { ...facts, kind: "other", subject: `${kind} ${subject}` };
+}

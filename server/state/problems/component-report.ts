@@ -1,0 +1,27 @@
+import type { HeadFinding } from "./open-problem.ts";
+import { headKinds } from "./kinds.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
+
+/** What a component of the head says about itself. `state` overrides the default, `running`. */
+export type ComponentReport = Pick<ComponentStatus, "detail"> &
+  Partial<Omit<ComponentStatus, "name">> & { problems?: readonly HeadFinding[] };
+
+/** `detail` names this many problems. */
+const maxInDetail = 5;
+
+/** Returns the report of a component that runs. `notes` are findings that need no action. */
+export function reportOf(
+  summary: string,
+  problems: readonly HeadFinding[],
+  notes: readonly string[] = [],
+): ComponentReport {
+  const texts = [...problems.slice(0, maxInDetail).map(({ text }) => text), ...notes];
+  const isDegraded = problems.some(({ kind }) => headKinds[kind].level !== "notice");
+  return {
+    state: isDegraded ? "degraded" : "running",
+    detail: [summary, ...texts].join("; "),
+    ...(texts.length > 0 && { summary }),
+    ...(notes.length > 0 && { notes }),
+    problems,
+  };
+}

@@ -1,0 +1,297 @@
+// Every kind of problem is declared here. The metric, the alert, notifications and the manual's list follow from these tables.
+
+export type KindDetails = {
+  meaning: string;
+  /** A command line where possible. `NODE` and `ADDRESS` stand for the node's name and address. */
+  remedy: string;
+  /** Identifies a problem in the stored notifications and rollouts. `*` stands for its subject. The default is the kind and the subject. */
+  key?: string;
+};
+
+export type HeadKindDetails = KindDetails & {
+  /** `notice` leaves the problem's service `running`, and is a warning in `doctor`. The others make the service `degraded`. */
+  level: "notice" | "warn" | "fail";
+  /** The name of the check in `doctor`. The default is `head: SERVICE`. */
+  check?: string;
+};
+
+const why = "provision why NODE";
+const diskContents =
+  "provision show-node NODE    (shows what each disk holds; read the manual's storage.md before you replace one)";
+const origins = (what: string): string => `provision show-node NODE --origins    (shows ${what})`;
+const links = "check these NICs, their cables and their switch ports";
+const headLog = "journalctl -u provision";
+
+/** The head finds these problems of a node. A node that fails to return in several ways has one problem until it is up. */
+export const foundKinds = {
+  lost: { meaning: "A running node has stopped reporting", remedy: why, key: "down" },
+  boot: { meaning: "A boot has failed, has stalled or was refused", remedy: why, key: "down" },
+  "not-returned": {
+    meaning:
+      "A node has not begun to boot after a reboot, a reset or a power-on, within `recovery.bootSeconds` and five more minutes",
+    remedy: "provision console NODE",
+    key: "down",
+  },
+  wait: { meaning: "A node has waited five minutes for a mount or a health check", remedy: why, key: "wait" },
+  "next-boot": {
+    meaning: "A node's next boot would fail",
+    remedy: "provision render NODE    (shows whether the error is corrected)",
+    key: "next-boot",
+  },
+  rendering: {
+    meaning: "The head cannot render the files of a running node, which keeps their last good version",
+    remedy: "provision render NODE    (shows whether the error is corrected)",
+    key: "updates",
+  },
+  unhealthy: {
+    meaning: "A node takes no work because of a health check, and has no other problem that explains it",
+    remedy: origins("the node's health checks"),
+  },
+  "disk-lost": {
+    meaning: "A disk with data is missing, has failed or has bad blocks",
+    remedy:
+      "replace the disk with a blank one, unless provision show-node NODE lists it as needed by an array",
+    key: "disks disk with *",
+  },
+  "array-failed": {
+    meaning: "An array has stopped, or cannot start",
+    remedy: diskContents,
+    key: "array * failed",
+  },
+  "array-degraded": { meaning: "An array lacks redundancy", remedy: diskContents, key: "array * degraded" },
+  "array-incomplete": {
+    meaning: "An array lacks a spare, or has a member with bad blocks",
+    remedy: diskContents,
+    key: "array * incomplete",
+  },
+  parity: {
+    meaning: "The parity of an array does not match its data",
+    remedy: "compare the array's files with a backup, and remove no disk until the parity is repaired",
+    key: "array * parity",
+  },
+  storage: {
+    meaning: "A node has refused to set up a disk, an array or a file system",
+    remedy: diskContents,
+    key: "disks *",
+  },
+  "root-copy": {
+    meaning: "A node with `root=disk` cannot store its next root file",
+    remedy: diskContents,
+    key: "root",
+  },
+  interface: { meaning: "A configured interface has no NIC", remedy: links },
+  other: {
+    meaning: "A node reports a kind of problem that only a later release knows",
+    remedy: "provision logs NODE",
+    key: "*",
+  },
+  crashes: {
+    meaning: "A node keeps restarting unexpectedly",
+    remedy: "provision undrain NODE    (if the cause of its crashes has been removed)",
+    key: "check crashes",
+  },
+} as const satisfies Record<string, KindDetails>;
+
+/** These are the values of `kind` in a node's list of problems. */
+export const reportedKinds = {
+  bond: { meaning: "A bond has lost a link, or is down", remedy: links },
+  "bond-guard": { meaning: "The guard of a bond does not run", remedy: "provision logs NODE" },
+  nic: {
+    meaning: "Another NIC has taken the place of an interface's own",
+    remedy: "provision health accept NODE    (if the unused NIC has the right cable; then reboot the node)",
+  },
+  mount: {
+    meaning: "A file system is not mounted",
+    remedy: "provision status    (shows the state of the NFS server)",
+  },
+  nfs: {
+    meaning: "An NFS mount cannot be accessed",
+    remedy: "ssh root@ADDRESS findmnt -t nfs,nfs4    (shows the server of each mount)",
+  },
+  root: {
+    meaning: "The root file is damaged",
+    remedy:
+      "provision reboot NODE    (if the damage returns, rebuild the image with provision build-image --force)",
+  },
+  filesystem: {
+    meaning: "A local file system cannot be written",
+    remedy: "provision logs NODE    (shows the kernel's errors; a reboot checks and mounts the file system)",
+  },
+  disk: { meaning: "SMART shows damage, or the kernel has taken a disk offline", remedy: diskContents },
+  "disk-heat": { meaning: "A disk is too hot", remedy: "check the node's fans and airflow" },
+  "disk-space": {
+    meaning: "A file system is nearly full",
+    remedy: "ssh root@ADDRESS df    (with -i, it shows the inodes)",
+  },
+  hardware: {
+    meaning: "A node has less memory, or fewer CPUs, GPUs or links, than expected",
+    remedy: "provision health accept NODE    (if the change is intended)",
+  },
+  gpu: {
+    meaning: "A GPU is unusable",
+    remedy: "ssh root@ADDRESS dmesg    (shows why the driver has not loaded or has lost the GPU)",
+  },
+  check: {
+    meaning: "One of the site's health checks fails",
+    remedy: origins("the command of each health check"),
+  },
+  clock: {
+    meaning: "A node's clock differs from the head's",
+    remedy: "ssh root@ADDRESS date    (if it is right, correct the head's clock)",
+  },
+  unit: {
+    meaning: "A systemd unit has failed, or is not installed",
+    remedy: "ssh root@ADDRESS systemctl status --failed",
+  },
+  file: {
+    meaning: "A file could not be installed",
+    remedy: origins("the node's files and where they are set"),
+  },
+  update: { meaning: "A node cannot download its live updates", remedy: "provision logs NODE" },
+  account: {
+    meaning: "A user or group of the head clashes with one of the image",
+    remedy: "change the ID or the name on the head (usermod, groupmod), or in the image",
+  },
+  setting: {
+    meaning: "A setting cannot be applied on this machine",
+    remedy: origins("where each setting is made"),
+  },
+  limit: { meaning: "A limit for users cannot be applied", remedy: origins("where each setting is made") },
+  watchdog: { meaning: "No watchdog is armed", remedy: "provision logs NODE" },
+  agent: { meaning: "One of the agent's checks keeps failing to run", remedy: "provision logs NODE" },
+} as const satisfies Record<string, KindDetails>;
+
+export const headKinds = {
+  service: {
+    meaning: "A service of the head is not running",
+    remedy: "provision doctor",
+    level: "fail",
+    key: "*",
+  },
+  task: { meaning: "Periodic work, or saving its results, has failed", remedy: headLog, level: "notice" },
+  database: {
+    meaning: "The database or the lease file is damaged, lost or unwritable",
+    remedy: "provision doctor",
+    level: "fail",
+  },
+  "head-disk": {
+    meaning: "The disk of the state directory is nearly full",
+    remedy: "free up space, for example with provision collect-images",
+    level: "notice",
+    check: "state space",
+  },
+  backup: {
+    meaning: "The last backup has failed",
+    remedy: "fix the cause, then run provision backup",
+    level: "fail",
+  },
+  "image-build": {
+    meaning: "A scheduled image build has failed, and no newer version has been built since",
+    remedy: "fix the cause, then run provision build-image",
+    level: "warn",
+  },
+  "dhcp-pool": {
+    meaning: "A DHCP pool has no free address",
+    remedy: "provision list-leases    (add the discovered machines as nodes, or enlarge the pool)",
+    level: "notice",
+  },
+  exports: {
+    meaning: "The NFS server runs, but lacks an export or the protection of its clients",
+    remedy: "provision doctor",
+    level: "notice",
+  },
+  "dns-forwarders": {
+    meaning: "The DNS forwarders refuse queries, or do not respond",
+    remedy: "allow the head to query these servers, or change networkServices.dnsForwarders",
+    level: "fail",
+  },
+  "dns-records": {
+    meaning: "A node or the head has the name of a DNS record",
+    remedy: "rename the entry in networkServices.dnsRecords",
+    level: "fail",
+  },
+  "node-logs": {
+    meaning: "The logs of nodes cannot be stored",
+    remedy: "check the free space and the permissions of that directory",
+    level: "fail",
+  },
+  "account-source": {
+    meaning: "A source of the head's accounts cannot be read",
+    remedy: "getent passwd    (shows whether the source responds)",
+    level: "fail",
+  },
+  "rack-cache": {
+    meaning: "A rack cache is down, or has wrong files",
+    remedy: "run nginx with the output of provision cache config; empty a cache whose files differ",
+    level: "warn",
+    check: "rack caches",
+  },
+  "health-alarm": {
+    meaning: "Most nodes fail a health check, so it drains none",
+    remedy: "look for a common cause, such as a file server or the check itself",
+    level: "fail",
+    check: "health alarm",
+  },
+  recovery: {
+    meaning: "The head has given up on silent nodes, or holds back their power cycle",
+    remedy: "provision why NODE",
+    level: "fail",
+  },
+  "bmc-setup": {
+    meaning: "The setup of a BMC has failed",
+    remedy: "provision bmc status all",
+    level: "fail",
+  },
+  switch: { meaning: "A switch cannot be read", remedy: "provision discover", level: "fail" },
+  rotation: {
+    meaning: "The rotation of a secret has stalled",
+    remedy: "provision rotate status",
+    level: "fail",
+  },
+  slurm: {
+    meaning: "Slurm's controller, configuration, nodes or accounting do not work",
+    remedy: "provision slurm status",
+    level: "fail",
+  },
+  "slurm-power": {
+    meaning: "Slurm's power saving cannot switch a node",
+    remedy: "provision slurm status",
+    level: "notice",
+  },
+  "http-outage": {
+    meaning: "An HTTP service has no working node",
+    remedy: "provision list-services",
+    level: "fail",
+    check: "HTTP service",
+  },
+  "http-service": {
+    meaning: "An HTTP service cannot be served as configured",
+    remedy: "provision list-services",
+    level: "fail",
+    check: "HTTP service",
+  },
+  certificate: {
+    meaning: "The certificate of an HTTP service expires soon",
+    remedy: "renew the certificate",
+    level: "notice",
+    check: "HTTP service",
+  },
+  failover: { meaning: "The standby would not take over", remedy: "provision head status", level: "warn" },
+  notification: {
+    meaning: "`notifications.command` has failed",
+    remedy: "provision health notify",
+    level: "fail",
+  },
+} as const satisfies Record<string, HeadKindDetails>;
+
+export type NodeKind = keyof typeof foundKinds | keyof typeof reportedKinds;
+
+export type HeadKind = keyof typeof headKinds;
+
+export type ProblemKind = NodeKind | HeadKind;
+
+export const problemKinds: Readonly<Record<ProblemKind, KindDetails>> = {
+  ...foundKinds,
+  ...reportedKinds,
+  ...headKinds,
+};

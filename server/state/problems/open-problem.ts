@@ -1,0 +1,94 @@
+import type { NodeProblem } from "../../../common/contract.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { type HeadKind, type NodeKind, type ProblemKind, problemKinds } from "./kinds.ts";
+import type { OpenProblemResponse } from "../model/responses/open-problems.ts";
+
+/** Something that is wrong now, as a node or a component of the head returns it. Its text may change while it lasts. */
+export type Finding<Kind extends ProblemKind = ProblemKind> = {
+  kind: Kind;
+  /** Tells the problems of one kind apart, such as the name of an array. */
+  subject: string;
+  text: string;
+  /** Replaces the remedy of the kind. */
+  remedy?: string | undefined;
+  /** This rises when the problem gets worse, as when an array loses another disk. */
+  severity?: number;
+  /** The problem of the same owner from which this one follows. A cause has no cause itself. */
+  follows?: Pick<Finding, "kind" | "subject"> | undefined;
+  /** The health check that finds it. */
+  check?: string | undefined;
+  cause?: NodeProblem["cause"];
+  /** True if planned work explains it, so that it raises no alarm. */
+  isPlanned?: boolean;
+  /** True if data is being lost, which no planned work explains. */
+  losesData?: boolean;
+};
+
+export type NodeFinding = Finding<NodeKind>;
+
+export type HeadFinding = Finding<HeadKind>;
+
+/** An entry in the list of problems. It belongs to a node, to a component of the head, or to the head as a whole. */
+export type OpenProblem = Omit<Finding, "follows"> & {
+  /** Unique in the cluster, and the same for as long as the problem lasts. */
+  key: string;
+  remedy: string;
+  /** The key of its cause. */
+  causeKey?: string;
+  node?: string;
+  nodeId?: number;
+  component?: string;
+};
+
+/** Identifies a problem among those of its owner. */
+export function ownKey({ kind, subject }: Pick<Finding, "kind" | "subject">): string {
+  return (problemKinds[kind].key ?? `${kind} *`).replace("*", () => subject);
+}
+
+export function ofNode({ id, name, ip }: ClusterNode, { follows, ...finding }: NodeFinding): OpenProblem {
+  const remedy = finding.remedy ?? problemKinds[finding.kind].remedy;
+  return {
+    ...finding,
+    key: `${id} ${ownKey(finding)}`,
+    remedy: remedy.replace("ADDRESS", ip).replaceAll("NODE", name),
+    ...(follows && { causeKey: `${id} ${ownKey(follows)}` }),
+    node: name,
+    nodeId: id,
+  };
+}
+
+export function ofHead(component: string | undefined, { follows, ...finding }: HeadFinding): OpenProblem {
+  return {
+    ...finding,
+    key: `head ${ownKey(finding)}`,
+    remedy: finding.remedy ?? problemKinds[finding.kind].remedy,
+    ...(follows && { causeKey: `head ${ownKey(follows)}` }),
+    ...(component !== undefined && { component }),
+  };
+}
+
+/** Returns the problems whose cause is not in the list, each with its consequences. */
+export function byCause<Item extends { key: string; causeKey?: string | undefined }>(
+  problems: readonly Item[],
+): { problem: Item; consequences: Item[] }[] {
+  const keys = new Set(problems.map(({ key }) => key));
+  const groups = Map.groupBy(problems, ({ causeKey = "" }) => (keys.has(causeKey) ? causeKey : undefined));
+  return (groups.get(undefined) ?? []).map((problem) => ({
+    problem,
+    consequences: groups.get(problem.key) ?? [],
+  }));
+}
+
+/** Returns the problems in the API's form with their nodes, each cause before its consequences. */
+export function problemResponses(
+  problems: readonly OpenProblem[],
+): { response: OpenProblemResponse; node: string | undefined }[] {
+  const entryOf = ({ kind, subject, text, remedy, component, node }: OpenProblem, cause?: string) => ({
+    response: { kind, subject, text, remedy, ...(component && { component }), ...(cause && { cause }) },
+    node,
+  });
+  return byCause(problems).flatMap(({ problem, consequences }) => [
+    entryOf(problem),
+    ...consequences.map((each) => entryOf(each, problem.text)),
+  ]);
+}
