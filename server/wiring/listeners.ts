@@ -3,7 +3,7 @@ import type { Config } from "../state/config/config.ts";
 import type { Ipv4 } from "../base/lib/ipv4.ts";
 import type { Ip, Ipv6 } from "../base/lib/ipv6.ts";
 import { type DeviceAddress, everyDevice } from "../base/net/device-socket.ts";
-import { ntpPort } from "../site/ntp/probe.ts";
+import { ntpPort } from "../network-services/ntp/probe.ts";
 
 export type Listener = DeviceAddress & { server: string; transport: "tcp" | "udp" };
 

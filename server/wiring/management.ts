@@ -5,14 +5,14 @@ import { formatSubnet } from "../base/lib/ipv4.ts";
 import type { Log } from "../base/lib/log.ts";
 import type { LeaseStore } from "../netboot/dhcp/lease-writer.ts";
 import { createDhcpServer } from "../netboot/dhcp/server.ts";
-import { byMacOnly, managementDhcpConfig, splitLeaseStore } from "../site/management/dhcp.ts";
+import { byMacOnly, managementDhcpConfig, splitLeaseStore } from "../network-services/management/dhcp.ts";
 import {
   firewallOwner,
   ManagementFirewall,
   managementTable,
   removeFirewall,
   renderFirewall,
-} from "../site/management/firewall.ts";
+} from "../network-services/management/firewall.ts";
 import { timeComponent } from "../nodes/time/component.ts";
 import type { Config, ManagementNetwork } from "../state/config/config.ts";
 import type { Component } from "../state/host/components.ts";

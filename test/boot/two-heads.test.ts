@@ -162,7 +162,7 @@ test(
       await run(["ip", "netns", "delete", outside]);
     }
 
-    const probe = `import("${checkout}/server/site/ntp/probe.ts").then((ntp) => ntp.servesTime("10.77.0.1", 30000)).then(console.log)`;
+    const probe = `import("${checkout}/server/network-services/ntp/probe.ts").then((ntp) => ntp.servesTime("10.77.0.1", 30000)).then(console.log)`;
     assert.equal((await run(inNamespace(paths.namespace, [process.execPath, "-e", probe]))).trim(), "true");
 
     const { api } = await readFromHead<StatusResponse>(socket, "/api/v1/status");

@@ -78,7 +78,7 @@ test("a BMC gets its address, names and the time, and nothing to boot", async ()
   );
   assert.equal(await sh(bmc, "dig @10.16.0.1 +short +time=20 n1-bmc.cluster.lan"), "10.16.0.11");
   assert.equal(await sh(node, "dig @10.77.0.1 +short +time=20 -x 10.16.0.11"), "n1-bmc.cluster.lan.");
-  const probe = join(import.meta.dirname, "../../server/site/ntp/probe.ts");
+  const probe = join(import.meta.dirname, "../../server/network-services/ntp/probe.ts");
   const asksTime = `process.exit(await (await import("${probe}")).servesTime("10.16.0.1", 20000) ? 0 : 1)`;
   await rack.exec(bmc, [pinnedNode, "--input-type=module", "-e", asksTime]);
 });

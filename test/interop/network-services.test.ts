@@ -231,7 +231,7 @@ test("an unreachable forwarder delays no local answer, and shows in status", asy
   const script = `
     import dns from "${import.meta.resolve("dns-packet")}";
     import { connect } from "node:net";
-    import { messagesOf } from "${import.meta.resolve("../../server/site/dns/framing.ts")}";
+    import { messagesOf } from "${import.meta.resolve("../../server/network-services/dns/framing.ts")}";
     const names = [..."abcde"].map((each) => each + ".example.org").concat("n007.cluster.lan");
     const socket = connect({ port: 53, host: "10.77.0.1", allowHalfOpen: true });
     socket.end(Buffer.concat(names.map((name) => dns.streamEncode({ questions: [{ type: "A", name }] }))));
@@ -324,7 +324,7 @@ test("after a crash NAT keeps working, and switching it off undoes the changes",
 test("uninstall removes what a crashed head has left", async () => {
   const module = (path: string): string => `await import("${import.meta.resolve(`../../server/${path}`)}")`;
   const script = `
-    const { NatGateway } = ${module("site/nat/gateway.ts")};
+    const { NatGateway } = ${module("network-services/nat/gateway.ts")};
     const { removeLeftoverNat } = ${module("admin/install/leftover-nat.ts")};
     await new NatGateway("nft", { device: "br0", subnets: [{ base: "10.77.0.0", bits: 24 }] }).update();
     const report = ({ action, name }) => console.log(action, name);

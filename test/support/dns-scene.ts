@@ -1,8 +1,8 @@
 import dnsPacket, { type Packet, type RecordType } from "dns-packet";
 import { LeaseTable } from "../../server/netboot/dhcp/leases.ts";
-import { LiveHosts } from "../../server/site/dns/hosts.ts";
-import type { ResponderDeps } from "../../server/site/dns/responder.ts";
-import { SiteRecords } from "../../server/site/dns/site-records.ts";
+import { LiveHosts } from "../../server/network-services/dns/hosts.ts";
+import type { ResponderDeps } from "../../server/network-services/dns/responder.ts";
+import { SiteRecords } from "../../server/network-services/dns/site-records.ts";
 import { LiveDirectory } from "../../server/state/inventory/live-directory.ts";
 import { Counters } from "../../server/base/lib/counters.ts";
 import { type Ipv4, parseSubnet } from "../../server/base/lib/ipv4.ts";

@@ -20,7 +20,7 @@ import { createProbe } from "../../server/netboot/nfs/probe.ts";
 import { nfsProgram } from "../../server/netboot/nfs/program.ts";
 import { bundlePrograms } from "../../server/nodes/overlay/files/agent-bundle.ts";
 import { launchChronyd, requireChronyd } from "../../server/nodes/time/chronyd.ts";
-import { chronyProgram } from "../../server/site/ntp/chrony.ts";
+import { chronyProgram } from "../../server/network-services/ntp/chrony.ts";
 import type { Program } from "../../server/base/os/program.ts";
 import { machine, Supervisor } from "../../server/base/os/supervisor.ts";
 import { pause } from "../../server/base/os/timers.ts";

@@ -42,7 +42,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   base: ["lib", "os", "net", "template"],
   state: ["model", "problems", "dhcp-options", "config", "host", "store", "site-files", "inventory"],
   netboot: ["dhcp", "dhcp6", "tftp", "nfs", "boot", "tracker", "http", "caches"],
-  site: ["dns", "nat", "ntp", "logs", "management"],
+  "network-services": ["dns", "nat", "ntp", "logs", "management"],
   nodes: [
     "image",
     "time",
@@ -108,7 +108,7 @@ const unversioned = "server/admin/api/unversioned";
 /** These modules import none of the others. What one needs from another is passed as an argument. */
 const protocols = server(
   ...["dhcp", "dhcp6", "tftp", "nfs", "boot", "tracker"].map((name) => `netboot/${name}`),
-  ...["dns", "nat", "ntp", "logs"].map((name) => `site/${name}`),
+  ...["dns", "nat", "ntp", "logs"].map((name) => `network-services/${name}`),
 );
 
 /** The files of the agent that the head may import. */
@@ -205,7 +205,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "server/state/dhcp-options": [],
   "server/netboot/dhcp": [],
   "server/netboot/dhcp6": ["server.ts"],
-  "server/site/dns": ["forwarder.ts", "server.ts", "system-resolvers.ts"],
+  "server/network-services/dns": ["forwarder.ts", "server.ts", "system-resolvers.ts"],
   "server/netboot/tracker": [],
   "server/nodes/health": ["drains.ts"],
   "server/nodes/recovery": ["signs-of-life.ts"],
@@ -455,7 +455,7 @@ test("the shared mechanisms that CONTRIBUTING.md lists are not written again", (
         /setInterval\(\(\) => void |^( +)while \(!signal\.aborted\) \{\n(?:\1 (?!.*\breturn\b).*\n)*?\1  await pause\(/m,
       use: "every",
       // The DNS forwarder's timer belongs to one query.
-      home: ["server/base/os/every.ts", "server/site/dns/forwarder.ts", "agent"],
+      home: ["server/base/os/every.ts", "server/network-services/dns/forwarder.ts", "agent"],
     },
     { pattern: /instanceof Error \? \w+\.message : String\(/, use: "messageOf", home: "common/errors.ts" },
   ];

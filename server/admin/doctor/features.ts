@@ -6,7 +6,7 @@ import { healthWarnings } from "../../nodes/health/doctor.ts";
 import { recoveryChecks } from "../../nodes/recovery/doctor.ts";
 import { nodeClockChecks } from "../../nodes/time/doctor.ts";
 import { identityChecks } from "../../nodes/tpm/doctor.ts";
-import { managementChecks } from "../../site/management/doctor.ts";
+import { managementChecks } from "../../network-services/management/doctor.ts";
 import { standbyChecks, type StandbyFacts } from "../../standby/doctor.ts";
 import type { Config } from "../../state/config/config.ts";
 import type { Check } from "../../state/model/check.ts";

@@ -2,7 +2,7 @@ import { peerPort } from "../../../common/membership.ts";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import { execa } from "../../base/os/execa.ts";
 import { findProgram } from "../../base/os/processes.ts";
-import { ntpPort } from "../../site/ntp/probe.ts";
+import { ntpPort } from "../../network-services/ntp/probe.ts";
 import type { Config } from "../../state/config/config.ts";
 import { type Check, ok, warn } from "../../state/model/check.ts";
 import {

@@ -1,8 +1,8 @@
 import type { Config } from "../../state/config/config.ts";
-import { systemResolvers } from "../../site/dns/system-resolvers.ts";
+import { systemResolvers } from "../../network-services/dns/system-resolvers.ts";
 import { formatSubnet } from "../../base/lib/ipv4.ts";
 import type { ComponentStatus } from "../../state/model/responses/head.ts";
-import { droppingChains } from "../../site/nat/kernel.ts";
+import { droppingChains } from "../../network-services/nat/kernel.ts";
 import { createImageCatalog } from "../../nodes/image/versions.ts";
 import { findChronyd, noChronyd, originOf } from "../../nodes/time/chronyd.ts";
 import { findServerProgram } from "../../state/host/server-programs.ts";

@@ -1,5 +1,5 @@
 import type { Config } from "../../state/config/config.ts";
-import { ntpPort } from "../../site/ntp/probe.ts";
+import { ntpPort } from "../../network-services/ntp/probe.ts";
 import { run } from "../../base/os/processes.ts";
 import { installHint } from "../../base/os/system-packages.ts";
 import { findServerProgram, serverPrograms } from "../../state/host/server-programs.ts";

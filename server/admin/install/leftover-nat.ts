@@ -1,6 +1,10 @@
-import { firewallOwner, managementTable, removeFirewall } from "../../site/management/firewall.ts";
-import { readTable, removeNat } from "../../site/nat/kernel.ts";
-import { natTable } from "../../site/nat/ruleset.ts";
+import {
+  firewallOwner,
+  managementTable,
+  removeFirewall,
+} from "../../network-services/management/firewall.ts";
+import { readTable, removeNat } from "../../network-services/nat/kernel.ts";
+import { natTable } from "../../network-services/nat/ruleset.ts";
 import { findServerProgram } from "../../state/host/server-programs.ts";
 import type { Session } from "./session.ts";
 

@@ -12,7 +12,7 @@ import { powerFindings } from "../../nodes/power/findings.ts";
 import { recoveryFindings } from "../../nodes/recovery/findings.ts";
 import { rebootFindings } from "../../nodes/rollouts/findings.ts";
 import { identityFindings } from "../../nodes/tpm/findings.ts";
-import { managementFindings } from "../../site/management/findings.ts";
+import { managementFindings } from "../../network-services/management/findings.ts";
 import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";

@@ -1,6 +1,6 @@
 import type { Log } from "../../base/lib/log.ts";
-import { chronyProgram, type TimeServer } from "../../site/ntp/chrony.ts";
-import { ntpPort } from "../../site/ntp/probe.ts";
+import { chronyProgram, type TimeServer } from "../../network-services/ntp/chrony.ts";
+import { ntpPort } from "../../network-services/ntp/probe.ts";
 import type { Component } from "../../state/host/components.ts";
 import { optionalComponent } from "../../state/host/optional-component.ts";
 import { supervisedComponent } from "../../state/host/supervised-component.ts";

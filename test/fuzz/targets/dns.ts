@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import dnsPacket from "dns-packet";
-import { respond } from "../../../server/site/dns/responder.ts";
+import { respond } from "../../../server/network-services/dns/responder.ts";
 import type { Ipv4 } from "../../../server/base/lib/ipv4.ts";
 import { dnsQuery, dnsScene, withEdns } from "../../support/dns-scene.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
@@ -35,7 +35,7 @@ export const dnsRequest: FuzzTarget = {
     "\0\0\u0029",
   ].map((text) => new Uint8Array(Buffer.from(text, "latin1"))),
   longest: 1500,
-  rooms: ["/server/site/dns/", "/dns-packet/"],
+  rooms: ["/server/network-services/dns/", "/dns-packet/"],
   run: (bytes) => {
     const query = Buffer.from(bytes);
     const response = respond(deps, query, client, "udp");

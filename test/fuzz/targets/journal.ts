@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { parseJournalLine } from "../../../server/site/logs/journal-json.ts";
+import { parseJournalLine } from "../../../server/network-services/logs/journal-json.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const encoded = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
@@ -13,7 +13,7 @@ export const journalLine: FuzzTarget = {
   ].map(encoded),
   words: ["null", "[]", "[[", "-1", "1e99", '"99999999999999999999"', String.raw`\n`].map(encoded),
   longest: 1000,
-  rooms: ["/server/site/logs/"],
+  rooms: ["/server/network-services/logs/"],
   run: (bytes) => {
     const entry = parseJournalLine(Buffer.from(bytes).toString());
     if (entry === undefined) return;

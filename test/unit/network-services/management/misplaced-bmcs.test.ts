@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
-import { managementChecks } from "../../../../server/site/management/doctor.ts";
+import { managementChecks } from "../../../../server/network-services/management/doctor.ts";
 import type { Contact } from "../../../../server/state/model/contact.ts";
 import type { StatusResponse } from "../../../../server/state/model/responses/head.ts";
 import { serveHead } from "../../../support/served-head.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLog } from "../../../../server/base/lib/log.ts";
-import { splitLeaseStore } from "../../../../server/site/management/dhcp.ts";
+import { splitLeaseStore } from "../../../../server/network-services/management/dhcp.ts";
 import { checkConfig } from "../../../../server/state/config/check.ts";
 import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
 import { LeaseLog } from "../../../../server/state/store/leases/lease-log.ts";

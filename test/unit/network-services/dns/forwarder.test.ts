@@ -7,7 +7,7 @@ import {
   Forwarder,
   type ForwarderOptions,
   type ForwardRequest,
-} from "../../../../server/site/dns/forwarder.ts";
+} from "../../../../server/network-services/dns/forwarder.ts";
 import { Counters } from "../../../../server/base/lib/counters.ts";
 import { dnsQuery } from "../../../support/dns-scene.ts";
 import { until } from "../../../support/until.ts";

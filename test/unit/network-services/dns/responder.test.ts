@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import dnsPacket, { type OptAnswer } from "dns-packet";
-import type { Transport } from "../../../../server/site/dns/forwarder.ts";
-import { respond } from "../../../../server/site/dns/responder.ts";
-import { parseNameservers } from "../../../../server/site/dns/system-resolvers.ts";
+import type { Transport } from "../../../../server/network-services/dns/forwarder.ts";
+import { respond } from "../../../../server/network-services/dns/responder.ts";
+import { parseNameservers } from "../../../../server/network-services/dns/system-resolvers.ts";
 import type { Ipv4 } from "../../../../server/base/lib/ipv4.ts";
 import type { Mac } from "../../../../server/base/lib/mac.ts";
 import type { Lease } from "../../../../server/state/model/node.ts";

@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { appendFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { parseJournalLine, type ReceivedEntry } from "../../../../server/site/logs/journal-json.ts";
+import {
+  parseJournalLine,
+  type ReceivedEntry,
+} from "../../../../server/network-services/logs/journal-json.ts";
 import { serveHead } from "../../../support/served-head.ts";
 
 const [firstBoot, secondBoot] = ["a".repeat(32), "b".repeat(32)];
