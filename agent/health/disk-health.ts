@@ -6,11 +6,11 @@ import { type HealthChecks, settingsOfCheck, smartCheck } from "../../common/hea
 import { shorten } from "../../common/shorten.ts";
 import { readText } from "../lib/files.ts";
 import type { Run } from "../lib/run-program.ts";
-import { smartCommand, type SmartResult, smartResult, unread } from "./smart.ts";
+import { heatText, smartCommand, type SmartResult, smartResult, unread } from "./smart.ts";
 
 type Deps = { root: string; settings: () => HealthChecks; run: Run; nowMs: () => number };
 
-type Reading = { result?: SmartResult; dueMs: number };
+type Reading = { result?: SmartResult; dueMs: number; hangsAtMs?: number };
 
 /** The first reading waits this long, so that it does not compete with the boot. */
 const delayMs = 15_000;
@@ -70,26 +70,29 @@ export class DiskHealth {
     if (all.length > 0 && settingsOfCheck(this.#deps.settings(), smartCheck).enabled === false) {
       for (const { reading } of all) Object.assign(reading, { result: disabled, dueMs: nowMs });
     } else {
+      for (const { reading } of all)
+        if (reading.dueMs === Infinity && nowMs >= (reading.hangsAtMs ?? Infinity))
+          record(reading, unread("smartctl hangs"));
       const due = all.filter(({ reading }) => reading.dueMs <= nowMs);
       for (const { disk, reading } of due.slice(0, startsPerCheck)) void this.#read(disk, reading);
     }
     return all.flatMap(({ disk, reading: { result } }) => {
       const isDead = deadStates.has(readText(this.#fileOf(disk, "device/state")) ?? "");
-      if (!isDead && result?.state !== "failing") return [];
-      const message = `${diskText(disk)}: ${isDead ? "the kernel has taken it offline" : `SMART: ${result?.text}`}`;
       // The kernel's name of a disk can differ from boot to boot.
-      return {
-        kind: "disk",
-        subject: disk.serial ?? disk.name,
-        message,
-        cause: isDead ? "offline" : "smart",
-      };
+      const subject = disk.serial ?? disk.name;
+      if (!isDead && result?.state !== "failing")
+        return result?.isHot === true
+          ? { kind: "disk-heat", subject, message: `${diskText(disk)}: ${heatText}` }
+          : [];
+      const message = `${diskText(disk)}: ${isDead ? "the kernel has taken it offline" : `SMART: ${result?.text}`}`;
+      return { kind: "disk", subject, message, cause: isDead ? "offline" : "smart" };
     });
   };
 
   async #read(disk: DiskReport, reading: Reading): Promise<void> {
     // A smartctl that hangs in the kernel cannot be killed, and must not be started again.
     reading.dueMs = Infinity;
+    reading.hangsAtMs = this.#deps.nowMs() + intervalMs;
     // The kernel wakes a disk that it has suspended for any command, including the request for its power state.
     const result =
       readText(this.#fileOf(disk, "device/power/runtime_status")) === "suspended"
@@ -97,14 +100,18 @@ export class DiskHealth {
         : await Promise.try(this.#deps.run, smartCommand(disk.name)).then(smartResult, (error: unknown) =>
             unread(messageOf(error)),
           );
-    // A failing disk has not recovered when it sleeps or stops responding.
-    if (result.state !== "unread" || reading.result?.state !== "failing") reading.result = result;
+    record(reading, result);
     reading.dueMs = this.#deps.nowMs() + intervalMs;
   }
 
   #fileOf({ name }: DiskReport, file: string): string {
     return join(this.#deps.root, "sys/block", name, file);
   }
+}
+
+/** A failing disk has not recovered when it sleeps or stops responding. */
+function record(reading: Reading, result: SmartResult): void {
+  if (result.state !== "unread" || reading.result?.state !== "failing") reading.result = result;
 }
 
 function diskText({ name, serial = "unknown", path = "unknown" }: DiskReport): string {

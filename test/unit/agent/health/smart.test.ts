@@ -106,6 +106,7 @@ test("smartctl is not started for a suspended disk, a disabled check, or while i
   delete settings.smart;
   for (const seconds of [5, 3600]) await after(seconds, new Promise(() => {}));
   assert.equal(runs.length, 1);
+  assert.equal(health.watch([disk])[0].smart, "not read: smartctl hangs");
 });
 
 test("a disk that the kernel has taken offline is named, also by its partition", async (t) => {
@@ -134,4 +135,88 @@ test("only a later long self-test outdates a failed one of a SAS disk", () => {
     [stateOf(long, failed), stateOf(short, failed), stateOf(failed, long)],
     ["passed", "failing", "failing"],
   );
+});
+
+const attributes = (...table) => ({ ...good, ata_smart_attributes: { table } });
+const counting = (name, value, count) => attributes({ name, value, raw: { string: String(count) } });
+const nvme = (critical_warning, media_errors = 0) => ({
+  ...(critical_warning === 0 ? good : bad),
+  nvme_smart_health_information_log: { critical_warning, media_errors },
+});
+const textOf = (output) => smartResult(printed(output)).text;
+
+test("rates, packed figures and counters that have wrapped are not damage", () => {
+  for (const output of [
+    counting("Uncorrectable_Error_Cnt", 112, 45_000_000),
+    { ...counting("Uncorrectable_Error_Cnt", 80, 7000), model_name: "INTEL SSDSC2CW240A3" },
+    counting("Offline_Uncorrectable", 104, 9000 * 2 ** 32),
+    counting("Reported_Uncorrect", 100, 3 * 2 ** 16),
+    counting("Current_Pending_Sector", 1, 2 ** 32 - 3),
+    nvme(0, 2 ** 64),
+  ])
+    assert.equal(textOf(output), "passed", JSON.stringify(output));
+});
+
+test("large counts of real damage still fail a disk", () => {
+  for (const output of [
+    counting("Current_Pending_Sector", 100, 70_008),
+    counting("Current_Pending_Sector", 1, 2 ** 16),
+    counting("Reported_Uncorrect", 2, 1_500_000),
+    { ...counting("Reallocated_Sector_Ct", 100, 300), model_name: "INTEL SSDSC2CW240A3" },
+    nvme(0, 3_000_000),
+    {
+      ...counting("Uncorrectable_Error_Cnt", 100, 3_000_000),
+      ata_smart_error_log: { summary: { count: 9000 } },
+    },
+  ])
+    assert.match(textOf(output), /^failing/, JSON.stringify(output));
+  assert.equal(
+    textOf(counting("Reported_Uncorrect", 100, 5 * 2 ** 32 + 60)),
+    "failing (uncorrected errors: 60)",
+  );
+});
+
+test("a hot disk is a problem of its own until it has cooled", async (t) => {
+  const { health, after } = scene(t);
+  const airflow = { id: 190, name: "Airflow_Temperature_Cel", when_failed: "now" };
+  const exception = (asc, ascq) => ({ smart_status: { passed: false, scsi: { asc, ascq } } });
+  const kindsAfter = async (output) => {
+    await after(1800, output);
+    return health.problems().map(({ kind, subject }) => `${kind} ${subject}`);
+  };
+  for (const hot of [
+    attributes(airflow),
+    { ...attributes({ ...airflow, flags: { prefailure: true } }), ...bad },
+    nvme(2),
+    exception(0x0b, 1),
+  ]) {
+    assert.deepEqual(await kindsAfter(hot), ["disk-heat Z1"]);
+    assert.equal(health.watch([disk])[0].smart, "passed (its temperature is out of range)");
+    assert.deepEqual(await kindsAfter(attributes({ ...airflow, when_failed: "past" })), []);
+  }
+  for (const damaged of [
+    { ...attributes(airflow), ...bad },
+    attributes({ id: 231, name: "Temperature_Celsius", when_failed: "now" }),
+    nvme(2 | 4),
+    nvme(2 | 32),
+    nvme(2, 40),
+    exception(0x0b, 3),
+    exception(0x5d, 1),
+  ])
+    assert.deepEqual(await kindsAfter(damaged), ["disk Z1"], JSON.stringify(damaged));
+});
+
+test("the volume of a RAID controller or hypervisor does not pass", () => {
+  const scsi = { ...good, device: { protocol: "SCSI" }, temperature: { current: 0 } };
+  const warm = { ...scsi, temperature: { current: 31 } };
+  for (const volume of [
+    { ...scsi, model_name: "ACME Array 7" },
+    { ...warm, model_name: "HPE LOGICAL VOLUME" },
+    { ...counting("Reallocated_Sector_Ct", 100, 0), model_name: "QEMU HARDDISK" },
+    { ...nvme(0), model_name: "VMware Virtual NVMe Disk" },
+  ])
+    assert.match(textOf(volume), /^not read: it is a volume/, volume.model_name);
+  for (const real of [warm, { ...scsi, scsi_grown_defect_list: 0 }, { ...scsi, scsi_error_counter_log: {} }])
+    assert.equal(textOf(real), "passed");
+  assert.match(textOf({ ...scsi, ...bad }), /^failing/);
 });
