@@ -70,6 +70,14 @@ const runBriefly: Run = (argv) => runProgram(argv, { limitMs: 60_000 });
 
 const checkWatchdog = watchdogProblems(root, nativeProgram, runBriefly);
 
+const sessionClock = {
+  nowMs: () => performance.now(),
+  uptimeSeconds: uptime,
+  sleep: (ms: number, signal: AbortSignal) => sleepUntil(performance.now() + ms, signal),
+  tickAfter,
+  chance: Math.random,
+};
+
 /** One plain line per event; the journal adds the time. */
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -145,7 +153,7 @@ async function run(): Promise<void> {
     () => void problems.query(checks.siteSource),
     confinement.unconfined,
   );
-  const { problems, pendingChecks } = problemMonitor(updater, checks, confinement);
+  const { problems, pendingChecks } = problemMonitor(updater, joining, checks, confinement);
   const readiness = nodeReadiness(
     {
       root,
@@ -187,13 +195,7 @@ async function run(): Promise<void> {
         return wait?.delaysUp === true ? wait : undefined;
       },
       waited: (answer) => void order.heard(answer.reboot),
-      clock: {
-        nowMs: () => performance.now(),
-        uptimeSeconds: uptime,
-        sleep: (ms, signal) => sleepUntil(performance.now() + ms, signal),
-        tickAfter,
-        chance: Math.random,
-      },
+      clock: sessionClock,
       updates: () => updater.report(),
       secrets: () => ({ ...updater.secrets(), ...joining.secrets() }),
       exchanged: () => joining.credentialExchanged(),
@@ -334,6 +336,7 @@ function missingLocalMounts(): readonly string[] {
 
 function problemMonitor(
   updater: Updater,
+  joining: Joining,
   checks: AgentChecks,
   confinement: Confinement,
 ): { problems: ProblemMonitor; pendingChecks: () => string[] } {
@@ -349,26 +352,27 @@ function problemMonitor(
     errorOf: (target) => direct.errorOf(target),
   });
   // The health checks are first, because a report has room for only the first problems.
-  const sources = [
-    checks.siteSource,
-    checks.spaceSource,
-    checks.writeSource,
-    () => {
+  const sources = {
+    "site-checks": checks.siteSource,
+    "disk-space": checks.spaceSource,
+    writes: checks.writeSource,
+    "mount-retries": () => {
       if (!existsSync("/run/systemd/system")) direct.start(missingNetworkMounts().filter(isSupervised));
       return [];
     },
-    mounts,
-    nfsHealth(() => supervisedMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "")),
-    checks.disks.problems,
-    pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
-    () => recordedProblems(join(stateDirectory, "problems")),
-    missingUnits(),
-    checkWatchdog,
-    bondGuardProblems(root, nativeProgram, runBriefly),
-    confinement.check,
-    ...(readText("/proc/cmdline")?.includes(" provision.verity=") === true ? [rootDamage()] : []),
-    () => updater.problems(),
-  ];
+    "mounts-and-units": mounts,
+    nfs: nfsHealth(() => supervisedMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "")),
+    disks: checks.disks.problems,
+    "file-owners": pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
+    "boot-problems": () => recordedProblems(join(stateDirectory, "problems")),
+    "enabled-units": missingUnits(),
+    watchdog: checkWatchdog,
+    "bond-guards": bondGuardProblems(root, nativeProgram, runBriefly),
+    "agent-cpus": confinement.check,
+    ...(readText("/proc/cmdline")?.includes(" provision.verity=") === true && { "root-file": rootDamage() }),
+    updates: () => updater.problems(),
+    membership: () => joining.problems(),
+  };
   const problems = new ProblemMonitor(sources, say);
   // Until these have a result, the head keeps the failures from before a restart of the agent or the node.
   const pendingChecks = (): string[] => [

@@ -1,4 +1,5 @@
 import { createHash, generateKeyPairSync, X509Certificate } from "node:crypto";
+import type { NodeProblem } from "../../common/contract.ts";
 import { messageOf } from "../../common/errors.ts";
 import { readJson } from "../lib/files.ts";
 import { savePrivate } from "../session/credential.ts";
@@ -19,6 +20,9 @@ export type JoiningDeps = {
   say: (line: string) => void;
 };
 
+/** A head that restarts or fails over can reject a few attempts. */
+const failuresBeforeReport = 3;
+
 /** PEM. */
 type KeyPair = { privateKey: string; publicKey: string };
 
@@ -29,6 +33,7 @@ export class Joining {
   #isKeyKnown = true;
   #busy = false;
   #failure = "";
+  #failures = 0;
 
   constructor(deps: JoiningDeps) {
     this.#deps = deps;
@@ -48,21 +53,29 @@ export class Joining {
     this.#isKeyKnown = false;
   }
 
+  /** The head sees only the node's reports, which continue while the node cannot join. */
+  problems(): NodeProblem[] {
+    const message = `cannot join the cluster or update the member list: ${this.#failure}`;
+    return this.#failures < failuresBeforeReport ? [] : [{ kind: "agent", subject: "membership", message }];
+  }
+
   /** Whatever could not be had now is asked for after the next report. `version`: undefined from a head that knows of no cluster. */
   async reported(secret: string, version: string | undefined): Promise<void> {
     const { members, say } = this.#deps;
     const isIdentified = secret === this.#secret && this.#isKeyKnown;
     const isCurrent = isIdentified && version === members.current?.version && !this.#hasOldCertificate();
+    if (version === undefined || isCurrent) this.#failures = 0;
     if (version === undefined || isCurrent || this.#busy) return;
     this.#busy = true;
     try {
       if (!isIdentified) await this.#identify(secret);
       if (version !== members.current?.version) await this.#learnMembers(secret);
       if (this.#hasOldCertificate()) await this.#identify(secret);
-      this.#failure = "";
+      this.#failures = 0;
     } catch (error) {
       const failure = messageOf(error);
-      if (failure !== this.#failure) say(`cannot join the cluster or update the member list: ${failure}`);
+      if (this.#failures++ === 0 || failure !== this.#failure)
+        say(`cannot join the cluster or update the member list: ${failure}`);
       this.#failure = failure;
     } finally {
       this.#busy = false;

@@ -91,7 +91,7 @@ test("an owner is retried with chown until it is set or the file is gone", async
 
 test("recorded problems fit into a report, however many and long, and clear with their file", async (t) => {
   const directory = join(temporaryDirectory(t), "problems");
-  const monitor = new ProblemMonitor([() => recordedProblems(directory)], () => undefined);
+  const monitor = new ProblemMonitor({ recorded: () => recordedProblems(directory) }, () => undefined);
   await monitor.check();
   assert.deepEqual(monitor.current(), []);
   mkdirSync(directory);
@@ -100,5 +100,47 @@ test("recorded problems fit into a report, however many and long, and clear with
   assert.equal(problemsSchema.parse(monitor.current()).at(-1)?.message, "9 more are not listed");
   rmSync(directory, { recursive: true });
   await monitor.check();
+  assert.deepEqual(monitor.current(), []);
+});
+
+test("a check that keeps failing is a problem until it works, also if it returns old results between its runs", async () => {
+  const known = { kind: "unit", subject: "a.service", message: "failed" };
+  let isBroken = false;
+  const units = (recheck: boolean): (typeof known)[] => {
+    if (isBroken && recheck) throw new Error("no bus");
+    return [known];
+  };
+  const lines: string[] = [];
+  const monitor = new ProblemMonitor({ units }, (line) => lines.push(line));
+  const after = async (broken: boolean, rechecks: number): Promise<string[]> => {
+    isBroken = broken;
+    for (let count = 0; count < 3 * rechecks; count++) await monitor.check();
+    return problemsSchema.parse(monitor.current()).map(problemText);
+  };
+  const usual = [problemText(known)];
+  assert.deepEqual(
+    [await after(true, 2), await after(false, 1), await after(true, 2)],
+    [usual, usual, usual],
+  );
+  assert.deepEqual(await after(true, 1), ["agent units: the check keeps failing: no bus", ...usual]);
+  assert.deepEqual(await after(false, 1), usual);
+  assert.equal(lines.filter((line) => line.includes("no bus")).length, 2, "each series is logged once");
+});
+
+test("a check that hangs, and so stops the others, is a problem until it ends", async () => {
+  const { promise, resolve } = Promise.withResolvers<[]>();
+  let nowMs = 0;
+  const monitor = new ProblemMonitor(
+    { units: () => promise },
+    () => undefined,
+    () => nowMs,
+  );
+  const checked = monitor.check();
+  nowMs = 120_000;
+  assert.deepEqual(monitor.current(), []);
+  nowMs = 300_000;
+  assert.match(monitor.current().map(problemText).join(), /^agent units: the check hangs/);
+  resolve([]);
+  await checked;
   assert.deepEqual(monitor.current(), []);
 });

@@ -105,6 +105,21 @@ test("what the head refuses is said once, and tried again with the next report",
   assert.equal(members.current?.members.length, 2);
 });
 
+test("a node that keeps failing to join has a problem until it joins", async (t) => {
+  const rack = await rackFor(t);
+  const { joining } = joiningOf(t, rack, temporaryDirectory(t));
+  const afterReport = async () => {
+    await joining.reported("mine", "1");
+    return joining.problems().map(({ kind, subject }) => `${kind} ${subject}`);
+  };
+  assert.deepEqual(
+    [await afterReport(), await afterReport(), await afterReport()],
+    [[], [], ["agent membership"]],
+  );
+  await boot(rack, "mine");
+  assert.deepEqual(await afterReport(), []);
+});
+
 test("a head that tells of no cluster is not asked", async (t) => {
   const rack = await rackFor(t);
   const { joining, members, lines } = joiningOf(t, rack, temporaryDirectory(t));
