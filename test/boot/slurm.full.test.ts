@@ -276,10 +276,7 @@ test("a job opens only its own GPU, sacct shows it, and a lost GPU drains the no
 
   await setGpus(1);
   await statesAre({ n001: /^idle$/, n002: /^(?:drained|inval)$/ });
-  assert.match(
-    (await provision("why", "n002")).stdout,
-    /drained for gpus: 1 instead of 2, missing or unusable/,
-  );
+  assert.match((await provision("why", "n002")).stdout, /hardware gpus: 1 instead of 2, missing or unusable/);
   await prints(/gpu/i, "sinfo", "-hN", "-n", "n002", "-o", "%E");
   await setGpus(2);
   await statesAre(bothIdle);

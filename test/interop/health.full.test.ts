@@ -168,7 +168,10 @@ test("a site check that hangs drains its node, and one that fails everywhere rai
   );
   const status = await cluster.head.provision("status");
   assert.equal(status.exitCode, 1);
-  assert.match(status.stdout, /^health: the check license fails on most nodes, so it drains none: n\[1-3]$/m);
+  assert.match(
+    status.stdout,
+    /^problem +the check license fails on most nodes, so it drains none: n\[1-3]$/m,
+  );
   await untilMexec("n1", /^ran$/);
   assert.doesNotMatch(await cluster.run("events"), /takes no new work: license/);
 

@@ -88,7 +88,7 @@ if [ "$1" = status ]; then { echo on; sed -n "s/^$2 //p" ${log}; } | tail -n 1; 
     const { stdout, exitCode } = await head.provision("status");
     assert.match(
       stdout,
-      /recovery: gave up on n201\nrecovery: not power-cycling n\[1-200,202]: more nodes are silent/,
+      /^problem +gave up on n201\n.*\nproblem +not power-cycling n\[1-200,202]: more nodes are silent/m,
     );
     assert.equal(exitCode, 1);
     // A head that stops finishes the cycles that it has begun.

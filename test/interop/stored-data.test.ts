@@ -42,7 +42,7 @@ test("a full disk is named in errors and in status, and the head recovers when s
   }
   const status = await head.provision("status");
   assert.equal(status.exitCode, 1);
-  assert.match(status.stdout, /^database +degraded +.*the disk is full/m);
+  assert.match(status.stdout, /^problem +.*the disk is full.*^database +degraded /ms);
   assert.deepEqual(await degraded(), ["schedules", "database"]);
 
   rmSync(join(state, "filler"));

@@ -134,7 +134,7 @@ test("jobs start while the database is down, also after a restart of the head, a
   writeFileSync(file, "damaged");
   await head.start();
   await accountingIs(/^false MariaDB died/);
-  assert.match((await head.provision("status")).stdout, /jobs start, but accounting is not running/);
+  assert.match((await head.provision("status")).stdout, /^problem +Slurm: accounting is not running/m);
   assert.match(await provision("backup"), /accounting records since .*MariaDB is not running/);
   await runsJob("while-down");
   renameSync(`${file}.intact`, file);

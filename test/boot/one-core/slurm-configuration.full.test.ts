@@ -54,7 +54,7 @@ test("the running controller learns the name of a new login node", async () => {
 test("a file that stops the controller is reported, and reaches no node", async () => {
   write("slurm.conf", `${batch}PartitionName=typo Nodes=n[1-9]\n`);
   await runsWith(/last good configuration is in use.*Invalid node names in partition typo/);
-  assert.match((await head.provision("status")).stdout, /slurm .*Invalid node names/);
+  assert.match((await head.provision("status")).stdout, /Slurm: .*Invalid node names/);
   assert.match((await head.provision("doctor")).stdout, /slurm .*Invalid node names/);
   const rendered = await provision("render", "n1");
   assert.match(rendered, /MaxTime=2-0/);
