@@ -158,7 +158,9 @@ mirrors: { debian: ${gone}, debianSecurity: ${gone} }
   const mac = "52:54:00:00:00:01";
   await head.provision("add-node", "n1", "--mac", mac);
   const storage = {
-    ...{ filesystems: [], disks: [], done: [] },
+    filesystems: [],
+    disks: [],
+    done: [],
     arrays: [{ name: "safe", level: 5, state: "clean", devices: 3, working: 3, bytes: 1e12, created: false }],
     refusals: [
       { kind: "parity", array: "safe", subject: "parity of array safe", reason: "8 mismatched sectors" },

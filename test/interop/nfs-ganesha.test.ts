@@ -181,6 +181,7 @@ describe("NFS-Ganesha under the supervisor", timeLimit(180), () => {
     head = new Head({ exports });
     status = await head.answer<NfsStatus>();
     assert.deepEqual([status.state, status.message], ["running", `not exported: ${missing} does not exist`]);
+    assert.partialDeepStrictEqual(status.problems, [{ kind: "exports" }]);
     const copy = (to: string): Promise<string> =>
       client("nfs-cp", path.join(directory, "input"), url(`${to}/file`));
     assert.match(await copy(home), /copied 8 bytes/);

@@ -162,6 +162,9 @@ test("a head that cannot write reports it, and receives the entries later", asyn
   writeFileSync(logs, "");
   await writeJournal("during the failure\n");
   await until("status shows the failure", async () => (await status())?.state === "degraded");
+  assert.partialDeepStrictEqual((await readFromHead<StatusResponse>(socket, "/api/status")).problems, [
+    { kind: "node-logs" },
+  ]);
   // Stopped, so that the head does not create the directory between the two steps.
   await head.stop();
   rmSync(logs);

@@ -136,7 +136,7 @@ test("nginx with the generated configuration is a rack cache", timeLimit(300), a
       head.provision("why", "n1", "--json"),
       execa("curl", ["-fsS", "--unix-socket", head.socket, "http://head/metrics"]),
     ]);
-    assert.ok(status.stdout.includes(problem), status.stdout);
+    assert.match(status.stdout, new RegExp(`^problem +${problem}`, "m"));
     const checks = (JSON.parse(doctor.stdout).checks as { state: string; detail: string }[]).filter(
       ({ detail }) => detail.includes(problem),
     );

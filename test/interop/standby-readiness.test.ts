@@ -19,6 +19,7 @@ test("the standby rehearses with the ports of a real head, and both heads report
       problems.find(({ blocks }) => blocks)?.message ?? "",
       /^head2: http: port 8080 is already in use/,
     );
+  assert.match(await head1.refuse("status"), /^problem +no failover: head2: http: port 8080/m);
   await assert.rejects(head1.run("head", "handover"), /head2 is not ready: http: port 8080/);
   await free();
 

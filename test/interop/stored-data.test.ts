@@ -34,6 +34,11 @@ test("a full disk is named in errors and in status, and the head recovers when s
     const { parts } = await readFromHead<StatusResponse>(socket, "/api/status");
     return parts.filter((part) => part.state === "degraded").map(({ name }) => name);
   };
+  // The disk has 16 MiB, so the head warns before it is full.
+  assert.match(
+    (await head.provision("status", "--check")).stdout,
+    /^problem +the disk of \S+ is nearly full/m,
+  );
   assert.throws(() => writeFileSync(join(state, "filler"), Buffer.alloc(17 << 20)), { code: "ENOSPC" });
   for (const words of [["add-node", "n[1-50]"], ["backup"]]) {
     const { exitCode, stderr } = await head.provision(...words);

@@ -50,7 +50,7 @@ export const foundKinds = {
   "disk-lost": {
     meaning: "A disk with data is missing, has failed or has bad blocks",
     remedy:
-      "replace the disk with a blank one, unless provision show-node NODE lists it as needed by an array",
+      "replace the disk with a blank one and keep the old one, unless provision show-node NODE lists it as needed by an array",
     key: "disks disk with *",
   },
   "array-failed": {

@@ -3,6 +3,7 @@ import { diskLabel } from "../../../common/disk-label.ts";
 import type { NodeFinding } from "./open-problem.ts";
 import type { EffectiveSettings } from "../model/settings/settings.ts";
 import { arrayText, newerAgent, rootCopyText, type StorageState } from "../model/storage-word.ts";
+import { foundKinds } from "./kinds.ts";
 
 type FileSystems = NonNullable<EffectiveSettings["filesystems"]>;
 
@@ -51,7 +52,7 @@ function diskProblem(
   const remedy = needing
     ? `reconnect the disk, and do not wipe or replace any: the data of array ${needing.name} depends on them`
     : stopped.length > 0
-      ? "replace the disk with a blank one, and then recreate the scratch array: provision reboot NODE"
+      ? `${foundKinds["disk-lost"].remedy}; then recreate the scratch array: provision reboot NODE`
       : undefined;
   const isMember = refusals.some(({ kind }) => kind === "members");
   const text = isMember ? reasonsOf(refusals) : `disk with ${label}: ${reasonsOf(refusals)}`;

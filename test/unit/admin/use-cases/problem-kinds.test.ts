@@ -22,6 +22,8 @@ import { serviceProblems } from "../../../../server/workload/balancer/problems.t
 import { slurmStatus } from "../../../../server/workload/slurm/findings.ts";
 import { until } from "../../../support/until.ts";
 import { array, problemScene, storageWith } from "./problem-scene.ts";
+import { discoveryComponent } from "../../../../server/nodes/discovery/component.ts";
+import { Switches } from "../../../../server/nodes/discovery/switches.ts";
 
 // A case starts its problem, and returns a function that ends it.
 
@@ -268,7 +270,14 @@ const cases = {
   "account-source": returned("accounts", "account-source"),
   "rack-cache": returned("caches", "rack-cache"),
   "health-alarm": returned("health", "health-alarm"),
-  switch: returned("discovery", "switch"),
+  switch: async ({ use, log }) => {
+    // The missing file fails the reading before any packet is sent.
+    const configured = { sw1: { address: "127.0.0.1", credentials: "/nonexistent/snmp.yaml" } };
+    const switches = new Switches({ switches: configured, isMachine: () => false });
+    await switches.read();
+    await use(discoveryComponent({ switches }, {}, log));
+    return () => delete configured.sw1;
+  },
   failover: returned("heads", "failover"),
 };
 

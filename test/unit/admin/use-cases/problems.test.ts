@@ -59,9 +59,11 @@ test("a pulled disk is one problem with one remedy, and its consequences are bel
     "filesystem /scratch: cannot be written: I/O error, on /dev/md127",
   ];
   assert.deepEqual(findings, [lines.join("\n")]);
-  assert.deepEqual(tryNext, [
-    "replace the disk with a blank one, and then recreate the scratch array: provision reboot n1",
-  ]);
+  assert.equal(tryNext.length, 1);
+  assert.match(
+    tryNext[0],
+    /^replace the disk with a blank one .* needed by an array; then .*: provision reboot n1$/,
+  );
   const [{ stdout }, page, { subject, text }] = [await check(), await attention(), await message()];
   assert.equal(page.match(/<li/g).length, 1);
   assert.match(subject, /: 1 problem started \(n1\)$/);

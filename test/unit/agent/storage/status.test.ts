@@ -55,7 +55,7 @@ test("the advice to overwrite a former member is withdrawn as soon as the array 
   assert.match(storageFindings(reportOf(world, status)).join(), /--add/);
   world.pull(world.disks[2]!);
   const text = storageFindings(reportOf(world, status)).join();
-  assert.match(text, /failed, 1 of 3 disks.*S1.*S2/);
+  assert.match(text, /S1.*S2.*failed, 1 of 3 disks/);
   assert.doesNotMatch(text, /--add/);
 });
 

@@ -18,6 +18,8 @@ import {
   renew,
   select,
 } from "../../../support/dhcp-scene.ts";
+import { linkText } from "../../../../server/netboot/dhcp/link.ts";
+import { exhaustedLinks } from "../../../../server/netboot/dhcp/ownership.ts";
 
 const anna: Ask = { mac: "52:54:00:00:00:0a" };
 const bert: Ask = { mac: "52:54:00:00:00:0b" };
@@ -124,6 +126,8 @@ test("a shared network allocates from the relay's subnet first, then from the ot
   assert.deepEqual(given, ["10.77.3.200", "10.77.3.201", "10.77.2.200", "10.77.2.201"]);
   const out = scene.send(ask("DISCOVER", { ...emil, ...at3 }));
   assert.equal(brief(out), "ignore pool-exhausted");
+  assert.deepEqual(exhaustedLinks(scene.view, scene.nowMs).map(linkText), ["10.77.2.0/24 and 10.77.3.0/24"]);
+  assert.deepEqual(exhaustedLinks(scene.view, scene.nowMs + 86_400_000), []);
   assert.match(
     JSON.stringify(out.events),
     /pool of 10\.77\.3\.0\/24 and 10\.77\.2\.0\/24 has no free address/,

@@ -269,6 +269,7 @@ test("a check that fails on most nodes raises an alarm and drains none, and the 
   assert.deepEqual(await head.after(2 * alarmLimits.windowMs), []);
   const status = { name: "health", ...healthDrains.status() };
   assert.deepEqual([status.state, status.counters], ["degraded", { "alarm.fans": 3 }]);
+  assert.partialDeepStrictEqual(status.problems, [{ kind: "health-alarm", subject: "fans" }]);
   assert.deepEqual(
     healthWarnings({ config, status: { parts: [status] } }).map(({ message }) => message),
     ["the check fans fails on most nodes, so it drains none: n[1-3]"],
