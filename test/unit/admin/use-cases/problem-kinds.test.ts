@@ -31,7 +31,8 @@ const reporting =
   (fields) =>
   async ({ report }) => {
     await report("n1", fields);
-    return () => report("n1", { storage: storageWith() });
+    return () =>
+      report("n1", { storage: storageWith({ disks: [{ name: "sda", content: "blank", bytes: 1 }] }) });
   };
 const withStorage = (fields) => reporting({ storage: storageWith(fields) });
 const agentReports = (kind, subject = "x") =>
@@ -129,7 +130,9 @@ const cases = {
       return run("why", "n1");
     };
   },
-  unhealthy: async ({ run, report }) => {
+  unhealthy: async ({ run, report, record }) => {
+    record("n1", { kind: "stopping" });
+    record("n1", { kind: "script", bytes: 1, known: true });
     await run("set-node", "n1", "--setting", "healthChecks.mounts.drain=true");
     await report("n1", { waitingFor: "the required mount /home" });
     return () => report("n1");
@@ -175,9 +178,10 @@ const cases = {
   task: async ({ log }, t) => {
     let isBroken = true;
     const loop = every({ intervalMs: 5, now: true, log, failure: "cannot sweep" }, () =>
-      assert.ok(!isBroken),
+      assert.ok(!isBroken, "no space"),
     );
     t.after(loop.stop);
+    await until("a failure", () => loop.error() !== undefined);
     return () => {
       isBroken = false;
       return until("a success", () => loop.error() === undefined);
