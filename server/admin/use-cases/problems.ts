@@ -109,7 +109,9 @@ export class ProblemList {
 
   #whileUp(node: ClusterNode): NodeFinding[] {
     const { tracker, storage, directory, jobRules, nodeChecks } = this.#deps;
-    const findings = reportedProblems(tracker.statusOf(node), storage.stateOf(node.id), () =>
+    const findings = reportedProblems(
+      tracker.statusOf(node),
+      storage.stateOf(node.id),
       effectiveSettings(node, directory),
     );
     const obstacle = this.#obstacles.get(node.id);

@@ -9,15 +9,14 @@ import { linkProblems } from "./bond-changes.ts";
 import type { NodeStatus } from "./node-status.ts";
 import type { StorageState } from "./storage-watch.ts";
 
-/** Returns the problems in a node's latest reports. `settings` is called only for a node with storage, because it is slow. */
+/** Returns the problems in a node's latest reports. */
 export function reportedProblems(
   status: Pick<NodeStatus, "bonds" | "missingPorts" | "problems">,
   storage: StorageState | undefined,
-  settings: () => EffectiveSettings,
+  { filesystems }: EffectiveSettings,
 ): NodeFinding[] {
   const others = [...linkProblems(status), ...status.problems.map(findingOf)];
   if (storage === undefined) return others;
-  const { filesystems } = settings();
   return withStorageCauses([...storageProblems(storage, filesystems), ...others], filesystems);
 }
 

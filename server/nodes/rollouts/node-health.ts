@@ -154,7 +154,7 @@ export class NodeHealth {
       check === undefined ||
       check === crashCheck ||
       (isEnabled(settings.healthChecks, check) && nodeChecks.drains(node, check));
-    return reportedProblems(tracker.statusOf(node), disks, () => settings).filter(
+    return reportedProblems(tracker.statusOf(node), disks, settings).filter(
       (each) => counts(each) || isNotStarted(each),
     );
   }
