@@ -16,12 +16,14 @@ export function reportOf(
   notes: readonly string[] = [],
 ): ComponentReport {
   const texts = [...problems.slice(0, maxInDetail).map(({ text }) => text), ...notes];
-  const isDegraded = problems.some(({ kind }) => headKinds[kind].level !== "notice");
+  const isDegraded = problems.some(({ kind, isPlanned }) => !isPlanned && headKinds[kind].level !== "notice");
+  // Planned work is not in the list that `status` prints.
+  const remarks = [...problems.filter(({ isPlanned }) => isPlanned).map(({ text }) => text), ...notes];
   return {
     state: isDegraded ? "degraded" : "running",
     detail: [summary, ...texts].join("; "),
     ...(texts.length > 0 && { summary }),
-    ...(notes.length > 0 && { notes }),
+    ...(remarks.length > 0 && { notes: remarks }),
     problems,
   };
 }
