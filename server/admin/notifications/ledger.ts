@@ -26,6 +26,7 @@ type Entry = { record: ProblemRecord; seenMs: number; worstMs: number; presentMs
  */
 export class ProblemLedger {
   readonly #entries = new Map<string, Entry>();
+  readonly #covered = new Map<string, ReadonlySet<string>>();
   readonly #log: Log;
   readonly #onChange: (key: string) => void;
   #updatedMs: number;
@@ -46,7 +47,9 @@ export class ProblemLedger {
 
   /** `isUnknown` returns true if the absence of a problem proves nothing, as while its node boots. */
   update(sightings: readonly OpenProblem[], isUnknown: (record: ProblemRecord) => boolean, time: Time): void {
-    const current = new Map(underEarlierKeys(sightings, this.#open()).map((each) => [each.key, each]));
+    const current = new Map(
+      underEarlierKeys(sightings, this.#open(), this.#covered).map((each) => [each.key, each]),
+    );
     for (const sighting of current.values()) this.#see(sighting, time);
     for (const [key, entry] of this.#entries) {
       if (current.has(key)) continue;
