@@ -13,7 +13,7 @@ const smartReadMs = 180_000;
 const headChecksMs = 120_000;
 
 /** Gives the notifications the list of problems, and tells them which absent problems cannot be seen at present. */
-export function problemFinder(deps: UseCaseDeps, list: Pick<ProblemList, "all">): ProblemFinder {
+export function problemFinder(deps: UseCaseDeps, list: Pick<ProblemList, "all" | "updates">): ProblemFinder {
   const { directory, tracker, running } = deps;
   const unreadDisksOf = unreadDisks(tracker);
   let hidden = new Set<string>();
@@ -41,6 +41,9 @@ export function problemFinder(deps: UseCaseDeps, list: Pick<ProblemList, "all">)
       if (phase === "local") return false;
       const report = phase === "up" ? tracker.reportOf(node) : undefined;
       if (report === undefined) return true;
+      // After a restart, the survey takes minutes to reach every node of a large cluster.
+      if (key === `${node.id} ${ownKey({ kind: "rendering", subject: "" })}`)
+        return deps.liveUpdates.tracks(node) && list.updates.of(node) === undefined;
       if (check === smartCheck && systemClock.nowMs() - phaseSinceMs < smartReadMs) return true;
       // An agent forgets its readings when it restarts, and a failing disk may be asleep or no longer respond.
       if (cause === "smart")

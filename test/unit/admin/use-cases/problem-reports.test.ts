@@ -74,3 +74,19 @@ test("a problem that 0.6.0 could not send is sent once, and does not end", async
   assert.deepEqual([started.length, ended.length], [1, 0]);
   assert.equal(await message(), undefined);
 });
+
+test("a rendering error does not end before the node has been checked again", async (t) => {
+  const { core, updates, message, nodeOf } = await problemScene(t);
+  const survey = core.useCases.problems.updates;
+  const errors = ["cannot render /etc/motd"];
+  updates.mock.mockImplementation(async () => ({ behind: false, rebootFor: [], errors: [...errors] }));
+  await survey.check(nodeOf("n1"));
+  assert.equal((await message()).started[0].kind, "rendering");
+  // A restart of the head empties the survey, which takes minutes to reach every node of a large cluster.
+  survey.forget(nodeOf("n1").id);
+  t.mock.method(core.liveUpdates, "tracks", () => true);
+  assert.equal(await message(), undefined);
+  errors.pop();
+  await survey.check(nodeOf("n1"));
+  assert.equal((await message()).ended.length, 1);
+});
