@@ -1,5 +1,6 @@
 import { filterInSteps, inSlices } from "../../base/lib/steps.ts";
 import type { RackNode, RackUseCases } from "../use-cases/rack.ts";
+import { withoutQuotations } from "../use-cases/redaction.ts";
 import type { Values } from "./text.ts";
 
 /**
@@ -25,7 +26,9 @@ export async function filterNodes(
   const tests = [
     ...(range === "" ? [] : [isSearch ? isFound : within(range)]),
     ...(group === "" ? [] : [within(`@${group}`)]),
-    ...(issue === "" ? [] : [(node: RackNode) => issuesOf(node).some((each) => each.startsWith(issue))]),
+    ...(issue === ""
+      ? []
+      : [(node: RackNode) => issuesOf(node).some((each) => issueFilter(each).startsWith(issue))]),
   ];
   return tests.length === 0
     ? nodes
@@ -36,6 +39,11 @@ export async function filterNodes(
 export function inState(nodes: readonly RackNode[], values: Values): readonly RackNode[] {
   const wanted = values("state");
   return wanted === "" ? nodes : nodes.filter(({ state }) => state === wanted);
+}
+
+/** Returns the value of the field `issue` for a text. A link would otherwise show a viewer a quotation, and the filter would confirm a guess. */
+export function issueFilter(text: string): string {
+  return withoutQuotations(text, { role: "viewer" }).slice(0, 150);
 }
 
 /** Returns the texts of a node's problems and reminders. */

@@ -3,6 +3,7 @@ import { clipped } from "../../../base/lib/limits.ts";
 import { byCause, type OpenProblem } from "../../../state/problems/open-problem.ts";
 import type { ImageResponse } from "../../../state/model/responses/images.ts";
 import type { RackNode, RackSnapshot } from "../../use-cases/rack.ts";
+import { issueFilter } from "../node-filter.ts";
 import { countText, pathWith } from "../text.ts";
 
 const severities = ["failed", "degraded", "reminder"] as const;
@@ -79,7 +80,7 @@ function nodeItem(issue: Issue, members: readonly RackNode[]): Item {
     href:
       members.length === 1
         ? `/nodes/${range}`
-        : pathWith("/nodes", range === "" ? { issue: issue.text.slice(0, 150) } : { range }),
+        : pathWith("/nodes", range === "" ? { issue: issueFilter(issue.text) } : { range }),
     ...(issue.state === "failed"
       ? { sinceMs: members.reduce((last, { sinceMs }) => Math.max(last, sinceMs), 0) }
       : {}),

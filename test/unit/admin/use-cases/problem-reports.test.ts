@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { filterNodes } from "../../../../server/admin/dashboard/node-filter.ts";
+import { attention } from "../../../../server/admin/dashboard/pages/attention.ts";
 import { problemChecks } from "../../../../server/admin/doctor/problem-checks.ts";
 import { reportOf } from "../../../../server/state/problems/component-report.ts";
 import { slurmStatus } from "../../../../server/workload/slurm/findings.ts";
@@ -89,4 +91,18 @@ test("a rendering error does not end before the node has been checked again", as
   errors.pop();
   await survey.check(nodeOf("n1"));
   assert.equal((await message()).ended.length, 1);
+});
+
+test("the link to many nodes with one problem quotes nothing, and its filter confirms no guess", async (t) => {
+  const { core, report } = await problemScene(t);
+  await report("n1", { problems: [{ kind: "unit", subject: "a.service", message: "failed: key hunter2" }] });
+  const { rack } = core.useCases;
+  const [snapshot, node] = [await rack.snapshot(), await rack.node("n1")];
+  const nodes = Array.from({ length: 41 }, (_, index) => ({ ...node, name: `n${index}` }));
+  const { href } = attention({ ...snapshot, nodes }, []).items[0] ?? assert.fail();
+  const matches = async (issue) =>
+    (await filterNodes(nodes, (name) => (name === "issue" ? issue : ""), rack)).length;
+  assert.doesNotMatch(href, /hunter2/);
+  assert.equal(await matches(new URL(href, "http://head").searchParams.get("issue")), 41);
+  assert.equal(await matches("unit a.service: failed: key h"), 0);
 });
