@@ -16,6 +16,8 @@ export function problemChecks({ problems = [], parts }: Pick<StatusResponse, "pr
   const checks = ofHead
     .filter(({ kind }) => !checkedElsewhere.has(kind))
     .map(({ kind, text, remedy, component = "task" }) => {
+      // Release 0.6.0 lists only the problems of HTTP services, and gives them no kind.
+      if (kind === undefined) return warn("HTTP service", text, "provision list-services");
       const { level, check = `head: ${component}` } = kinds[kind] ?? {};
       return (level === "fail" ? fail : warn)(check, text, kind === "service" ? "provision status" : remedy);
     });
@@ -23,11 +25,15 @@ export function problemChecks({ problems = [], parts }: Pick<StatusResponse, "pr
   const unlisted = parts.filter(
     ({ name, state }) =>
       state !== "running" &&
-      !["caches", "heads", "database"].includes(name) &&
+      !["heads", "database"].includes(name) &&
       !ofHead.some(({ component }) => component === name),
   );
   for (const { name, state, detail } of unlisted)
-    checks.push(fail(`head: ${name}`, `${state}: ${detail}`, "provision status"));
+    checks.push(
+      name === "caches"
+        ? warn("rack caches", detail, headKinds["rack-cache"].remedy)
+        : fail(`head: ${name}`, `${state}: ${detail}`, "provision status"),
+    );
   const nodes = [...new Set(ofNodes.flatMap((each) => each.nodes))];
   if (nodes.length > 0)
     checks.push(warn("nodes", `there are problems on ${namesText(nodes)}`, `provision why ${nodes[0]}`));
