@@ -178,6 +178,20 @@ describe("the Vagrantfile", () => {
     assert.match((await host.run(["vagrant", "up", "pc1"], { cwd, env })).all, /R&amp;D\/Vagrantfile/);
   });
 
+  it("cuts the head's power with halt --force", async () => {
+    const cwd = join(host.directory, "cut");
+    writeProjectWith("pc1", cwd);
+    // The plugin halts only a machine whose address it knows.
+    appendFileSync(
+      join(cwd, "Vagrantfile"),
+      'VagrantPlugins::ProviderLibvirt::Driver.define_method(:get_ipaddress) { |*| "127.0.0.1" }',
+    );
+    const env = { LIBVIRT_DEFAULT_URI: "test:///default" };
+    const { all } = await host.run(["vagrant", "halt", "--force", "pc1"], { cwd, env });
+    assert.match(all, /Halting domain/);
+    assert.doesNotMatch(all, /shutdown/);
+  });
+
   it("uses the system's libvirt although the default is a session, as on Fedora", async () => {
     const home = join(host.directory, "fedora");
     mkdirSync(home);

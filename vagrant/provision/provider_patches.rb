@@ -103,9 +103,11 @@ module ProvisionCluster
   end
 
   # A node that cannot be halted over SSH is powered off. Firmware ignores the ACPI request that the plugin would send.
+  # The plugin sends it even with --force, so a head would shut down in order instead of losing its power.
   module SkipAcpiShutdown
     def call(env)
-      return super unless ProvisionCluster.member(env[:machine]).is_a?(Node)
+      member = ProvisionCluster.member(env[:machine])
+      return super unless member.is_a?(Node) || (member && env[:force_halt])
 
       env[:result] = false
       @app.call(env)
