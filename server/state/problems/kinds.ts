@@ -28,7 +28,7 @@ export const foundKinds = {
   boot: { meaning: "A boot has failed, has stalled or was refused", remedy: why, key: "down" },
   "not-returned": {
     meaning:
-      "A node has not begun to boot after a reboot, a reset or a power-on, within `recovery.bootSeconds` and five more minutes",
+      "A node that has booted before has not begun to boot after a reboot, a reset or a power-on, within `recovery.bootSeconds` and five more minutes",
     remedy: "provision console NODE",
     key: "down",
   },

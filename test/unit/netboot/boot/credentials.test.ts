@@ -9,6 +9,7 @@ import {
   sequenceOf,
 } from "../../../../server/netboot/boot/boot-number.ts";
 import { KeyedDigest } from "../../../../common/keyed-digest.ts";
+import { silentLog } from "../../../../server/base/lib/log.ts";
 import { Credentials, type SecretStore } from "../../../../server/netboot/boot/credentials.ts";
 import type { NodeSecret } from "../../../../server/state/model/node-secret.ts";
 import type { ClusterNode } from "../../../../server/state/model/node.ts";
@@ -144,7 +145,7 @@ test("a boot that starts during a token exchange becomes the current one, in mem
 test("a failed write of boot IDs is reported and retried", async () => {
   const on = disk();
   const told: unknown[] = [];
-  const credentials = new Credentials(on.store, (error) => told.push(error));
+  const credentials = new Credentials(on.store, { ...silentLog, error: (fields) => told.push(fields) });
   await credentials.load();
   const number = credentials.beginBoot(node, 1000);
   on.state.full = true;

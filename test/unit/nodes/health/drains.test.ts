@@ -261,7 +261,7 @@ test("a recovery leaves the administrator's drain, and undrain leaves an unhealt
 
 test("a check that fails on most nodes raises an alarm and drains none, and the last one to fail is then drained", async (t) => {
   const head = await rack(t);
-  const { healthDrains, config } = head.core;
+  const { healthDrains } = head.core;
   for (const name of ["n1", "n2", "n3"]) {
     await head.report(name, { problems: [fans] });
     assert.deepEqual(await head.after(3000), []);
@@ -271,7 +271,7 @@ test("a check that fails on most nodes raises an alarm and drains none, and the 
   assert.deepEqual([status.state, status.counters], ["degraded", { "alarm.fans": 3 }]);
   assert.partialDeepStrictEqual(status.problems, [{ kind: "health-alarm", subject: "fans" }]);
   assert.deepEqual(
-    healthWarnings({ config, status: { parts: [status] } }).map(({ message }) => message),
+    status.problems.map(({ text }) => text),
     ["the check fans fails on most nodes, so it drains none: n[1-3]"],
   );
   assert.match((await head.why("n1")).findings.join("\n"), /fans fails on most nodes/);
