@@ -9,7 +9,7 @@ import { until } from "../../../support/until.ts";
 
 const about = (...texts) =>
   messageAbout(
-    texts.map((text) => ({ node: "n1", text, startedAtMs: 1 })),
+    texts.map((text) => ({ key: text, node: "n1", text, startedAtMs: 1 })),
     1,
     "pc1",
   );

@@ -150,6 +150,7 @@ test("a failing disk that a new agent cannot read has not recovered", async (t) 
   ]) {
     const disks = [{ name: "sda", bytes: 1, rotational: true, serial, smart }];
     await report("n1", { problems: [], hardware: { ...hardwareWith(), disks } });
+    await finder.all();
     await until(`the verdict on ${serial}, ${smart}`, () => finder.isUnknown(found) === isUnknown);
   }
 });

@@ -126,7 +126,7 @@ const cases = {
     }));
     await run("why", "n1");
     return () => {
-      updates.mock.mockImplementation(async () => undefined);
+      updates.mock.mockImplementation(async () => ({ errors: [], rebootFor: [] }));
       return run("why", "n1");
     };
   },
