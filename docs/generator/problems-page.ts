@@ -8,7 +8,8 @@ export function renderProblemsPage(): string {
 \`provision why\` shows those of one node. Each problem has a kind, a subject, a text and a remedy. One that follows from another, such as an array
 that lacks a disk, is shown below its cause.`,
     "## Planned work",
-    `These raise no alarm: they do not fail \`status --check\`, and appear only in \`why\` and in the dashboard's pages of nodes.
+    `These raise no alarm: they do not fail \`status --check\`, and appear only in \`why\`, in the dashboard's pages of nodes,
+and in \`status --json\` with \`planned: true\`.
 
 - The problems of a drained node, except wrong parity and the failure of an array other than RAID 0. Drain a node before you repair it,
   and undrain it when \`why\` shows no problem.

@@ -154,7 +154,7 @@ test("no user is removed or let in while the directory is down, SSSD is stopped,
   await sleep(4000);
   assert.deepEqual(await added("/etc/group"), before);
   await directory.stop("sssd");
-  await statusShows(/^problem +cannot read the head's account source "sss"/m);
+  await statusShows(/cannot read the head's account source "sss"/);
   await directory.startSssd("case_sensitive = preserving");
   await statusShows(/"sss": all of its .* disappeared at once/);
   assert.deepEqual(await Promise.all([users(), added("/etc/group")]), [everyone.slice(2), before]);

@@ -1,6 +1,7 @@
 import { type Check, fail, warn } from "../../state/model/check.ts";
 import { namesText } from "../../state/model/names-text.ts";
 import { type HeadKindDetails, headKinds } from "../../state/problems/kinds.ts";
+import { alarmsOf } from "../../state/problems/open-problem.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
 
 const kinds: Readonly<Record<string, HeadKindDetails>> = headKinds;
@@ -9,8 +10,8 @@ const kinds: Readonly<Record<string, HeadKindDetails>> = headKinds;
 const checkedElsewhere: ReadonlySet<string> = new Set(["database", "failover"]);
 
 /** Reports each problem of the running head, and names the nodes that have any. */
-export function problemChecks({ problems = [], parts }: Pick<StatusResponse, "problems" | "parts">): Check[] {
-  const { ofHead = [], ofNodes = [] } = Object.groupBy(problems, ({ nodes }) =>
+export function problemChecks(status: Pick<StatusResponse, "problems" | "parts">): Check[] {
+  const { ofHead = [], ofNodes = [] } = Object.groupBy(alarmsOf(status), ({ nodes }) =>
     nodes.length === 0 ? "ofHead" : "ofNodes",
   );
   const checks = ofHead
@@ -22,7 +23,7 @@ export function problemChecks({ problems = [], parts }: Pick<StatusResponse, "pr
       return (level === "fail" ? fail : warn)(check, text, kind === "service" ? "provision status" : remedy);
     });
   // The list has no service that is starting, and that of an earlier release has none at all.
-  const unlisted = parts.filter(
+  const unlisted = status.parts.filter(
     ({ name, state }) =>
       state !== "running" &&
       !["heads", "database"].includes(name) &&

@@ -41,7 +41,11 @@ export class StatusUseCases {
     const features: Partial<StatusResponse> = {};
     for (const { status } of featureFindings) Object.assign(features, status?.(deps));
     const api = this.listener();
-    const problems = running === undefined ? [] : grouped(await this.#problems.all());
+    const all = running === undefined ? [] : await this.#problems.all();
+    const problems = [
+      ...grouped(all.filter(({ isPlanned }) => !isPlanned)),
+      ...grouped(all.filter(({ isPlanned }) => isPlanned)).map((each) => ({ ...each, planned: true })),
+    ];
     return {
       version: provisionVersion,
       running: running?.hasStarted() === true,
@@ -79,11 +83,10 @@ export class StatusUseCases {
   }
 }
 
-/** Leaves out planned work, and joins the equal problems of several nodes. The remedy is that of the first. */
+/** Joins the equal problems of several nodes. The remedy is that of the first. */
 function grouped(problems: readonly OpenProblem[]): NonNullable<StatusResponse["problems"]> {
-  const groups = Map.groupBy(
-    problemResponses(problems.filter(({ isPlanned }) => !isPlanned)),
-    ({ response }) => [response.component, response.cause, response.text].join("\n"),
+  const groups = Map.groupBy(problemResponses(problems), ({ response }) =>
+    [response.component, response.cause, response.text].join("\n"),
   );
   return [...groups.values()].flatMap((same) => {
     const nodes = [...new Set(same.flatMap(({ node }) => node ?? []))];

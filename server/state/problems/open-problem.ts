@@ -92,3 +92,12 @@ export function problemResponses(
     ...consequences.map((each) => entryOf(each, problem.text)),
   ]);
 }
+
+/** Returns the problems of a status on which an administrator should act. */
+export function alarmsOf<Item extends { planned?: boolean }>({
+  problems = [],
+}: {
+  problems?: readonly Item[];
+}): Item[] {
+  return problems.filter(({ planned }) => planned !== true);
+}

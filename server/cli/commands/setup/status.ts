@@ -4,6 +4,7 @@ import { foldNames } from "../../../../common/fold-names.ts";
 import { type Column, renderFields, renderTable } from "../../../../common/table.ts";
 import type { Style } from "../../../../common/text-style.ts";
 import type { ComponentStatus, StatusResponse } from "../../../state/model/responses/head.ts";
+import { alarmsOf } from "../../../state/problems/open-problem.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
 import type { CliContext } from "../../run.ts";
@@ -41,7 +42,7 @@ export function addStatus(program: Command, context: CliContext): void {
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(describe(answer, run.terminal));
     const isUnhealthy = answer.unhealthy?.some((name) => !answer.drained.includes(name)) === true;
-    if (run.options.check === true && (answer.problems !== undefined || isUnhealthy)) return 1;
+    if (run.options.check === true && (alarmsOf(answer).length > 0 || isUnhealthy)) return 1;
     return answer.running && answer.parts.every(({ state }) => state === "running") ? 0 : 1;
   });
 }
@@ -80,7 +81,7 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
       "not ready",
       (answer.waiting ?? []).map(({ waitingFor, nodes }) => ({ text: `waiting for ${waitingFor}`, nodes })),
     ).map(([label, line]) => [label, warning(line)] as const),
-    ...causeLines("problem", answer.problems ?? []).map(([label, line]) => [label, warning(line)] as const),
+    ...causeLines("problem", alarmsOf(answer)).map(([label, line]) => [label, warning(line)] as const),
     ["unknown machines", String(answer.unknownMachines)],
     ["leases", String(answer.leases)],
     ["image versions", String(answer.images)],

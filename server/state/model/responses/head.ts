@@ -44,11 +44,16 @@ export const statusSchema = named("Status", "The state of the head, and a summar
   waiting: rows({ waitingFor: text, nodes: texts })
     .exactOptional()
     .describe("The nodes that take no work until a mount or a health check succeeds, by cause, if any."),
-  problems: list(openProblemSchema.extend({ nodes: texts.describe("Empty for a problem of the head.") }))
+  problems: list(
+    openProblemSchema.extend({
+      nodes: texts.describe("Empty for a problem of the head."),
+      planned: optionalFlag.describe(
+        "True if planned work, such as a drain, explains the problem. It then raises no alarm.",
+      ),
+    }),
+  )
     .exactOptional()
-    .describe(
-      "The problems on which an administrator should act, if any. Nodes with the same problem share an entry.",
-    ),
+    .describe("The current problems, if any. Nodes with the same problem share an entry."),
   unservedBmcs: texts
     .exactOptional()
     .describe("The nodes whose BMC has a DHCP reservation in no served network, if any."),

@@ -92,6 +92,9 @@ test("the repair of a drained node raises no alarm, unless it loses data", async
   await run("drain", "n1", "--no-wait");
   record("n1", { kind: "lost", silentMs: 9000 });
   await assertQuiet();
+  assert.partialDeepStrictEqual(JSON.parse(await run("status", "--json")).problems, [
+    { kind: "lost", planned: true },
+  ]);
   await report("n1", pulled);
   await assertQuiet();
   assert.match(await run("why", "n1"), /serial Z2/);
