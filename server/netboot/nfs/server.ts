@@ -33,7 +33,7 @@ export type NfsStatus = SupervisorStatus & {
   backend?: BackendName;
   /** True if a guessed file handle can reach files outside the exports. */
   unconfined: boolean;
-  /** What is wrong apart from the server itself. */
+  /** These problems do not include a failure of the server itself. */
   problems: readonly HeadFinding[];
   exports: readonly { path: string; access: "ro" | "rw" }[];
 };

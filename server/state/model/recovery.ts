@@ -28,7 +28,7 @@ export type RecoveryRecord = {
   absence?: Absence | undefined;
   /** When a command cut the power or reset the machine. The head leaves the node alone until it is up again. */
   commandedMs?: number | undefined;
-  /** When a command powered on or reset the machine, if it has not begun to boot since. */
+  /** A command powered on or reset the machine at this time, and it has not begun to boot since. */
   startedMs?: number | undefined;
   /** The power requests since the node was last up for a while, and the error of the latest. */
   attempts?: number | undefined;

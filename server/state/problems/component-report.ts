@@ -2,7 +2,7 @@ import type { HeadFinding } from "./open-problem.ts";
 import { headKinds } from "./kinds.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
 
-/** What a component of the head says about itself. `state` overrides the default, `running`. */
+/** A component of the head describes itself with this report. `state` overrides the default, `running`. */
 export type ComponentReport = Pick<ComponentStatus, "detail"> &
   Partial<Omit<ComponentStatus, "name">> & { problems?: readonly HeadFinding[] };
 
