@@ -2,9 +2,11 @@
 # Changes a copy of an image. Runs inside the copy (inside.sh), and needs only a POSIX shell there.
 #
 #   edit.sh derive         applies the files that server/nodes/image/edit/derive-inputs.ts has put beside this script
-#   edit.sh install        applies only the repositories and packages, to a container image that cannot boot yet
-#   edit.sh customize      applies the rest, after the head has made that container image bootable
+#   edit.sh install        applies only the repositories and packages
+#   edit.sh customize      applies the rest, after the head has settled the accounts' IDs, or has made a container image bootable
 #   edit.sh shell COMMAND  runs COMMAND with the package manager ready for use
+#
+# KERNEL_VERSION is the kernel that the image has at the start, or empty.
 #
 # Lines that start with "==> " are progress reports for server/nodes/image/edit/derive.ts.
 #
@@ -37,26 +39,57 @@ has() { command -v "$1" >/dev/null; }
 # shellcheck source=/dev/null
 . "$here/packages.sh"
 
-# Headers, prebuilt modules and removed kernels can leave a directory for a kernel that is not installed.
-kernels() {
+# Prints the newest kernel that this run has installed. Headers and prebuilt modules also create a directory, but bring no vmlinuz.
+new_kernel() {
     for directory in /lib/modules/*; do
-        [ -z "$(find "$directory/kernel" -name '*.ko*' 2>/dev/null | head -n 1)" ] || echo "${directory##*/}"
-    done
+        version=${directory##*/}
+        if [ "$version" = "$KERNEL_VERSION" ] || echo "$kernels_before" | grep -Fqx "$version"; then continue; fi
+        if has_vmlinuz "$version" || { [ -e "$directory/modules.builtin" ] && [ "$(fingerprint /boot/vmlinuz)" != "$vmlinuz_before" ]; }; then
+            echo "$version"
+        fi
+    done | sort -V | tail -n 1
+}
+
+record_kernels() {
+    kernels_before=$(for each in /lib/modules/*; do ! has_vmlinuz "${each##*/}" || echo "${each##*/}"; done)
+    vmlinuz_before=$(fingerprint /boot/vmlinuz)
+}
+
+has_vmlinuz() { [ -f "/boot/vmlinuz-$1" ] || [ -f "/lib/modules/$1/vmlinuz" ] || [ -f "/boot/Image-$1" ]; }
+
+# The head's names are added to the image's /etc/hosts with a mark, so that edits of that file stay.
+add_head_names() {
+    [ -e /run/hosts ] && [ ! -L /etc/hosts ] || return 0
+    remove_head_names
+    [ ! -s /etc/hosts ] || [ -z "$(tail -c 1 /etc/hosts)" ] || echo >>/etc/hosts
+    { cat /run/hosts && echo; } | sed 's/$/ #provision-build/' >>/etc/hosts
+}
+
+remove_head_names() {
+    grep -qs ' #provision-build$' /etc/hosts || return 0
+    sed -i '/ #provision-build$/d' /etc/hosts
+    [ -s /etc/hosts ] || rm /etc/hosts
 }
 
 prepare() {
     # These keep kernel packages from building an initrd: the first is for Debian's hooks, the second for kernel-install(8).
     export INITRD=No KERNEL_INSTALL_BYPASS=1
-    [ -e /etc/hosts ] || [ -L /etc/hosts ] || ln -s /run/hosts /etc/hosts
+    add_head_names
     packages_prepare
 }
 
 # The head then removes logs, keys and other leftovers (server/nodes/image/adapt/machine-files.ts).
 clean() {
     packages_clean
-    for link in /etc/hosts /etc/resolv.conf; do
-        case $(readlink "$link" || true) in /run/hosts | /run/resolv.conf) rm "$link" ;; esac
-    done
+    remove_head_names
+    # inside.sh has moved the image's own file aside.
+    if [ "$(readlink /etc/resolv.conf || true)" = /run/resolv.conf ]; then
+        [ "$(fingerprint /run/resolv.conf)" = "$resolver_before" ] ||
+            echo "W: the image does not keep the edit of /etc/resolv.conf, which is a copy of the head's; remove the file first" >&2
+        rm /etc/resolv.conf
+        if [ -e /etc/resolv.conf.image ] || [ -L /etc/resolv.conf.image ]; then mv /etc/resolv.conf.image /etc/resolv.conf; fi
+    fi
+    rm -f /etc/resolv.conf.image
 }
 
 # copy_files DIRECTORY: copies that part of the definition's files into the image. Existing directories keep their modes.
@@ -90,15 +123,16 @@ installed_cluster_units() {
 
 disable_new_cluster_units() {
     for unit in $(installed_cluster_units); do
-        echo "$base_units" | grep -qx "$unit" || rm -f "/etc/systemd/system/multi-user.target.wants/$unit"
+        link=/etc/systemd/system/multi-user.target.wants/$unit
+        if [ ! -L "$link" ] || echo "$base_units" | grep -qx "$unit"; then continue; fi
+        rm "$link"
+        echo "W: $unit is disabled; provision slurm enable, or the setting services, enables it on nodes" >&2
     done
 }
 
 # An image has one kernel. A newly installed kernel replaces the one that the image had.
 remove_replaced_kernel() {
     [ -n "$KERNEL_VERSION" ] && [ -d "/lib/modules/$KERNEL_VERSION" ] || return 0
-    new_kernel=$(kernels | grep -Fvx "$KERNEL_VERSION" | head -n 1)
-    [ -n "$new_kernel" ] || return 0
     step "removing the kernel of the base image"
     packages_replace_kernel "$KERNEL_VERSION" "$new_kernel"
     # On Enterprise Linux, the new kernel links to the modules that vendors have built for the old one.
@@ -151,8 +185,12 @@ install_kernel_headers() {
 }
 
 settle_kernel() {
-    remove_replaced_kernel
-    KERNEL_VERSION=$(kernels | head -n 1)
+    new_kernel=$(new_kernel)
+    if [ -n "$new_kernel" ]; then
+        remove_replaced_kernel
+        KERNEL_VERSION=$new_kernel
+        record_kernels
+    fi
     build_dkms_modules
 }
 
@@ -180,6 +218,7 @@ update_initrd() {
         return 0
     fi
     step "building the initrd"
+    remove_head_names
     # The sandbox may not create device files.
     DRACUT_NO_MKNOD=1 bash /usr/lib/provision/build-initrd warn
 }
@@ -210,8 +249,12 @@ install_packages() {
 
 customize() {
     copy_files /
+    add_head_names
     packages_use_mirrors
     if [ -e "$here/script" ]; then
+        # The script can use the definition's libraries and accounts. The head repeats both steps, and reports their failures.
+        ! has ldconfig || ldconfig || true
+        ! has systemd-sysusers || systemd-sysusers || true
         step "running the script"
         (cd "$PROVISION_DEFINITION" && DEBIAN_FRONTEND=noninteractive "./$(cat "$here/script")" /) ||
             fail "the script $(cat "$here/script") exited with status $?"
@@ -222,8 +265,8 @@ customize() {
     update_initrd
 }
 
-KERNEL_VERSION=$(kernels | head -n 1)
-export KERNEL_VERSION
+record_kernels
+resolver_before=$(fingerprint /run/resolv.conf)
 base_units=$(installed_cluster_units)
 modules_before=$(modules_fingerprint)
 initrd_before=$(initrd_fingerprint)
@@ -236,6 +279,8 @@ derive)
 install)
     install_packages
     update_modules
+    # A container image gets its initrd later.
+    [ ! -e /boot/initrd.img ] || [ ! -d /usr/lib/provision ] || update_initrd
     ;;
 customize)
     # The script can install packages, and the first run has removed the package lists.
@@ -249,8 +294,7 @@ shell)
     disable_new_cluster_units
     settle_kernel >&2
     update_modules >&2
-    # An image without this file gets the common initrd when it is saved.
-    [ ! -e /boot/initrd-common.img ] || update_initrd >&2
+    update_initrd >&2
     ;;
 esac
 clean

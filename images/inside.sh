@@ -81,7 +81,8 @@ exec ${INSIDE_TERMINAL:+setsid --ctty} perl -e '
     for my $capability (grep { !$kept{$_} } 0 .. 63) {
         last if syscall($prctl, 24, $capability, 0, 0, 0) != 0; # PR_CAPBSET_DROP; there are no more of them
     }
-    if ($ENV{RESOLV_CONF}) { # customize.sh takes it away again
+    if ($ENV{RESOLV_CONF}) { # edit.sh undoes this
+        rename "/etc/resolv.conf", "/etc/resolv.conf.image" unless $ENV{INSIDE_HOSTNAME};
         unlink "/etc/resolv.conf";
         symlink "/run/resolv.conf", "/etc/resolv.conf";
     }

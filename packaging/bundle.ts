@@ -1,7 +1,7 @@
 import { copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { build, type Plugin } from "esbuild";
-import { bundlePrograms } from "../server/nodes/overlay/files/agent-bundle.ts";
+import { bundlePrograms } from "../server/state/host/agent-bundle.ts";
 import { bundleName, htmxScript, installationRoot, workerEntryPoints } from "../server/paths.ts";
 
 /** `import { z }` keeps all of zod, including every translation of its messages. A namespace import keeps only what is used. */

@@ -77,6 +77,7 @@ install -D -m 0755 -t "$root/usr/lib/provision" "$COMMON_DIRECTORY/build-initrd"
 printf 'DRACUT_MODULES="%s"\n' "$DRACUT_MODULES" >"$root/usr/lib/provision/initrd.conf"
 chroot "$root" env TMPDIR=/tmp bash /usr/lib/provision/build-initrd
 
+# The head moves this file to /usr/lib/provision (server/nodes/image/adapt/runtime.ts).
 install -D -m 0755 "$NODE_BINARY" "$root/usr/local/bin/node"
 chroot "$root" env PATH=/usr/local/bin:/usr/sbin:/usr/bin bash <"$COMMON_DIRECTORY/list-programs" >"$root/usr/lib/provision/lendable-programs"
 
@@ -84,4 +85,4 @@ chroot "$root" env PATH=/usr/local/bin:/usr/sbin:/usr/bin bash <"$COMMON_DIRECTO
 [[ ! -e $root/etc/chrony/chrony.conf ]] || sed -i 's/^pool /#&/' "$root/etc/chrony/chrony.conf"
 
 # These files differ from one build to the next.
-rm -f "$root"/var/lib/systemd/catalog/database "$root"/etc/udev/hwdb.bin
+rm -f "$root"/var/lib/systemd/catalog/database "$root"/etc/udev/hwdb.bin "$root"/etc/mdadm/mdadm.conf

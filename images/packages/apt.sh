@@ -63,7 +63,7 @@ packages_add_repositories() {
     apt_get update --error-on=any
 }
 
-packages_install() { apt_get install --no-install-recommends "$@"; }
+packages_install() { apt_get install --no-install-recommends --allow-downgrades "$@"; }
 
 # Unlike dist-upgrade, this removes no package. A new kernel is a new package.
 packages_upgrade() {
@@ -88,11 +88,13 @@ packages_replace_kernel() {
     if [ -n "$(installed_packages "linux-modules-extra-$1")" ] && apt-cache show "linux-modules-extra-$2" >/dev/null 2>&1; then
         packages_install "linux-modules-extra-$2"
     fi
-    # apt would keep a metapackage of the old kernel by upgrading it, and so install a third kernel.
+    # apt would keep the old headers or a metapackage by installing a third kernel. All flavors of a release share some of the headers.
+    release=${1%-*}
     old=$({
-        installed_packages "linux-image-*$1" "linux-image-$1-unsigned" "linux-modules-*$1"
-        installed_packages 'linux-image-*' | grep -F -e " linux-image-$1 " -e " linux-image-$1," || true
-    } | cut -d ' ' -f 1)
+        installed_packages "linux-*-$1" "linux-image-$1-unsigned"
+        installed_packages 'linux-image-*' 'linux-headers-*' | grep -F -e "-$1 " -e "-$1," || true
+        case $2 in "$release"-*) ;; *) installed_packages "linux-headers-$release" "linux-headers-$release-common" "linux-kbuild-$release" ;; esac
+    } | cut -d ' ' -f 1 | sort -u)
     # shellcheck disable=SC2086
     [ -z "$old" ] || apt_get purge $old
 }

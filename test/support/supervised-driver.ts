@@ -18,7 +18,7 @@ import { exportsOf } from "../../server/netboot/nfs/exports.ts";
 import { ganeshaBackend } from "../../server/netboot/nfs/ganesha.ts";
 import { createProbe } from "../../server/netboot/nfs/probe.ts";
 import { nfsProgram } from "../../server/netboot/nfs/program.ts";
-import { bundlePrograms } from "../../server/nodes/overlay/files/agent-bundle.ts";
+import { bundlePrograms } from "../../server/state/host/agent-bundle.ts";
 import { launchChronyd, requireChronyd } from "../../server/nodes/time/chronyd.ts";
 import { chronyProgram } from "../../server/network-services/ntp/chrony.ts";
 import type { Program } from "../../server/base/os/program.ts";

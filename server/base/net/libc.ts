@@ -25,6 +25,9 @@ function openLibc() {
     // The offset is read and moved on; the file's own position stays.
     sendfile: { arguments: ["i32", "i32", "buffer", "u64"], return: "i64" },
     memfd_create: { arguments: ["buffer", "u32"], return: "i32" },
+    llistxattr: { arguments: ["buffer", "buffer", "u64"], return: "i64" },
+    lgetxattr: { arguments: ["buffer", "buffer", "buffer", "u64"], return: "i64" },
+    lsetxattr: { arguments: ["buffer", "buffer", "buffer", "u64", "i32"], return: "i32" },
     __errno_location: { arguments: [], return: "pointer" },
   }).functions;
 }

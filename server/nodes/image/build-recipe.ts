@@ -1,7 +1,8 @@
 import type { ImageVersion } from "../../state/model/image.ts";
 import { currentTag } from "../../state/model/image-reference.ts";
 import { baseReferenceOf, findBase, type PlanOptions, updatedBase } from "./bases.ts";
-import { buildImage, type BuildResult, builtVersion, versionWithDigest } from "./build.ts";
+import { buildImage, type BuildResult, builtVersion } from "./build.ts";
+import { versionWithDigest } from "./reuse.ts";
 import { parseContainerReference } from "./edit/container-reference.ts";
 import { prepareArchitecture, withNodeFor } from "./cross-build.ts";
 import { checkBase, derivationDigest, deriveImage } from "./edit/derive.ts";
@@ -60,7 +61,8 @@ export async function buildRecipe(
     const first = { ...baseOptions, force: false, tag: currentTag };
     base = "root" in found ? found : (await buildRecipe(found, first, [...dependents, name])).version;
   } else {
-    base = (await buildRecipe({ name, bootstrap }, { ...baseOptions, tag: undefined }, dependents)).version;
+    const untagged = { ...baseOptions, tag: undefined, resultTag: options.tag };
+    base = (await buildRecipe({ name, bootstrap }, untagged, dependents)).version;
   }
   return await deriveImage(
     { name, base, definition: derived, additions },
@@ -80,7 +82,7 @@ async function findBuilt(
   const { name, bootstrap, derived, additions } = recipe;
   const container = containerBuildOf(recipe, options);
   if (container !== undefined)
-    return versionWithDigest(options.store, name, await containerBuildDigest(container, options));
+    return versionWithDigest(name, await containerBuildDigest(container, options), options);
   if (derived === undefined) {
     const base = updatedBase(name, baseReferenceOf(recipe), options);
     return await builtVersion({ ...options, base, definitionDirectory: bootstrap ?? "" });
@@ -91,7 +93,7 @@ async function findBuilt(
   if (base === undefined) return undefined;
   const derivation = { name, base, definition: derived, additions };
   checkBase(derivation);
-  return versionWithDigest(options.store, name, derivationDigest(derivation));
+  return versionWithDigest(name, derivationDigest(derivation), options);
 }
 
 /** Returns the build that a recipe consists of, if that starts from a container image. */

@@ -6,7 +6,7 @@ import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
 import type { Mirrors } from "../../state/model/mirrors.ts";
 import { ancestryOf } from "./ancestry.ts";
 import { type ImageDefinition, readDefinition } from "./definition.ts";
-import { changesOnly, finishVersion, publishVersion, tagVersion } from "./finish.ts";
+import { changesOnly, finishVersion, publishVersion } from "./finish.ts";
 import { Tree } from "./foreign-tree.ts";
 import { commonInitrdPlace } from "./initrd/initrd.ts";
 import { commonFilesDigest, type Inputs, inputsDigest } from "./inputs.ts";
@@ -16,6 +16,10 @@ import { type NodeBinary, inspectNodeBinary } from "./node-binary.ts";
 import { installNodeFiles } from "./adapt/node-runtime.ts";
 import { selectUnits } from "./adapt/node-units.ts";
 import { type BuildProgress, createProgressReader } from "./progress.ts";
+import { chosenInDefinition } from "./account-ids.ts";
+import { separateRuntime } from "./adapt/runtime.ts";
+import { versionWithDigest } from "./reuse.ts";
+import { tagVersion } from "./tagging.ts";
 import { createImageCatalog } from "./versions.ts";
 import { openWorkspace, removeWorkspace, requireRootFilePrograms } from "./workspace.ts";
 
@@ -34,6 +38,8 @@ export type BuildOptions = {
   base?: ImageVersion | undefined;
   /** Tag for the version; nodes boot `current`. Undefined for a version that is only the base of another. */
   tag: string | undefined;
+  /** For a version that is only a base, the tag of the version that is built on it. */
+  resultTag?: string | undefined;
   onProgress: (progress: BuildProgress) => void;
   /** Receives a sentence for each property of the new version that an administrator would not expect. */
   onNote?: ((note: string) => void) | undefined;
@@ -72,9 +78,10 @@ export async function buildVersion(
   options: Omit<BuildOptions, "definitionDirectory" | "nodeBinary" | "architecture">,
   fill: (workspace: string) => Promise<Omit<Manifest, "version">>,
 ): Promise<BuildResult> {
-  const { store } = options;
-  const known = options.force ? undefined : versionWithDigest(store, name, digest);
-  if (known !== undefined) return { version: await tagVersion(known, options), cached: true };
+  const { store, tag = options.resultTag } = options;
+  const known = options.force ? undefined : versionWithDigest(name, digest, { store, tag });
+  if (known !== undefined)
+    return { version: await tagVersion({ version: known, cached: true }, options), cached: true };
   requireRootFilePrograms(options.environment);
   const workspace = await openWorkspace(store, name, options.partOf);
   let version: ImageVersion;
@@ -95,18 +102,18 @@ export async function buildVersion(
     }
     throw error;
   }
-  return { version: await tagVersion(version, options), cached: false };
+  return { version: await tagVersion({ version }, options), cached: false };
 }
 
 /** Returns the existing version with identical inputs, or undefined if a build is needed. */
 export async function builtVersion(settings: BuildSettings): Promise<ImageVersion | undefined> {
   const { definition, digest } = await wantedBuild(settings);
-  return versionWithDigest(settings.store, definition.name, digest);
+  return versionWithDigest(definition.name, digest, settings);
 }
 
 type BuildSettings = Pick<
   BuildOptions,
-  "definitionDirectory" | "architecture" | "nodeBinary" | "store" | "base"
+  "definitionDirectory" | "architecture" | "nodeBinary" | "store" | "base" | "tag"
 >;
 
 /** What a build is of, as far as it is known before. */
@@ -164,8 +171,9 @@ async function buildIn(
   // A site's copy of an earlier definition has built a complete initrd, and installed the agent's units itself.
   const tree = new Tree(root);
   const hasCommonInitrd = tree.has(commonInitrdPlace);
+  await separateRuntime(tree, node, options);
   if (hasCommonInitrd) {
-    installNodeFiles(tree, definition.dracut?.drivers ?? []);
+    for (const note of installNodeFiles(tree, definition.dracut?.drivers ?? [])) options.onNote?.(note);
     selectUnits(tree);
   }
   return await finishVersion(
@@ -189,6 +197,7 @@ async function buildIn(
       epochSeconds: definition.sourceDateEpoch,
       init: definition.init,
       requireFirmware: true,
+      isChosen: chosenInDefinition(options.definitionDirectory, tree),
     },
   );
 }
@@ -211,12 +220,6 @@ export function kernelVersionOf(
       hint: `provision build-image ${kernelOf}${architecture === hostArchitecture ? "" : ` --architecture ${architecture}`}`,
     },
   );
-}
-
-export function versionWithDigest(store: string, name: string, digest: string): ImageVersion | undefined {
-  return createImageCatalog(store)
-    .list()
-    .find((image) => image.name === name && image.inputsDigest === digest);
 }
 
 function checkArchitecture(definition: ImageDefinition, options: Pick<BuildOptions, "architecture">): void {

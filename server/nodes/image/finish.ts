@@ -16,22 +16,23 @@ import type { ImageSystem } from "../../state/model/image-system.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
 import { execa } from "../../base/os/execa.ts";
 import { listReusablePrograms } from "./boot-files.ts";
-import { removeInvalidNames, Tree } from "./foreign-tree.ts";
+import { pathsText, removeInvalidNames, Tree } from "./foreign-tree.ts";
 import { assembleInitrd, commonInitrdPlace } from "./initrd/initrd.ts";
 import { installKernel, type Kernel, onlyKernel } from "./initrd/kernel.ts";
 import { imageFormatVersion, type Manifest, versionFiles, versionName } from "./manifest.ts";
-import { offerToActiveHead } from "./offer.ts";
 import { packagesOf } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
-import { createRootFile } from "./root-file.ts";
 import { resetState } from "./adapt/clean-tree.ts";
 import { remainingSecrets, removeMachineFiles } from "./adapt/machine-files.ts";
 import { offerSignedLoaders } from "./adapt/signed-loaders.ts";
 import { connectOverlay, systemOf } from "./adapt/system.ts";
-import { waitForStandby } from "./standby.ts";
-import { moveTag } from "./tags.ts";
+import { type IsChosen, keepIds } from "./account-ids.ts";
+import { checkBootFiles, hasNicDriver } from "./adapt/tree-check.ts";
+import { activateFiles, checkAgent, indexModules } from "./adapt/tree-programs.ts";
+import { createRootFile, linkRootFile } from "./root-file.ts";
+import { shareFiles } from "./share-files.ts";
 import { sealTree } from "./tree.ts";
-import { createImageCatalog } from "./versions.ts";
+import { createImageCatalog, storedVersion } from "./versions.ts";
 
 /** What is known of a version before its tree is looked at. */
 export type VersionFacts = Pick<
@@ -50,6 +51,12 @@ export type VersionFacts = Pick<
 >;
 
 export type Finishing = {
+  store: string;
+  /** The version that the tree is a copy of. */
+  parent?: ImageVersion | undefined;
+  isChosen: IsChosen;
+  /** False for tests without root, in which the tree's programs cannot run. */
+  isolated?: boolean;
   /** Seconds since 1970: no file of the image is younger. */
   epochSeconds: number;
   /** The program that a node's system begins with. */
@@ -57,60 +64,51 @@ export type Finishing = {
   /** If true, a listed NIC driver that lacks firmware fails the build. */
   requireFirmware?: boolean;
   log: Log;
-  /** Receives a sentence for each kind of file that is removed, and for the secrets that remain. */
+  /** Receives a sentence for each change to the tree, and for the secrets that remain. */
   onNote?: ((note: string) => void) | undefined;
   onProgress: (progress: BuildProgress) => void;
   signal: AbortSignal;
   environment: Readonly<Record<string, string | undefined>>;
 };
 
-/** Makes a version of the tree in a workspace: everything but its name is there, and on the disk, when this is over. */
+/**
+ * Turns the tree in a workspace into a version that lacks only its name. Every build, import and shell ends here.
+ * @throws AppError if a node could not boot it
+ */
 export async function finishVersion(
   workspace: string,
   facts: VersionFacts,
   finishing: Finishing,
 ): Promise<Omit<Manifest, "version">> {
-  const { epochSeconds, init, onProgress, signal, environment } = finishing;
-  const root = path.join(workspace, versionFiles.root);
-  chmodSync(root, 0o755);
-  const tree = new Tree(root);
-  for (const note of removeInvalidNames(root)) finishing.onNote?.(note);
-  resetState(tree);
-  for (const note of [...removeMachineFiles(tree, "version"), ...remainingSecrets(tree)])
-    finishing.onNote?.(note);
+  const { store, init, isChosen, isolated = true } = finishing;
+  const report = (notes: readonly string[]): void => notes.forEach((note) => finishing.onNote?.(note));
+  const tree = new Tree(path.join(workspace, versionFiles.root));
+  chmodSync(tree.root, 0o755);
+  report(removeInvalidNames(tree.root));
+  if (isolated) report(await activateFiles(tree, finishing));
+  const { notes, ...ids } = keepIds(tree, { ...facts, store }, isChosen);
+  report([...notes, ...resetState(tree), ...removeMachineFiles(tree, "version"), ...remainingSecrets(tree)]);
+  checkBootFiles(tree, facts.architecture, `the new version of ${facts.name}`);
   const kernel = onlyKernel(tree);
   const system = tree.has(commonInitrdPlace) ? await completeTree(tree, kernel, facts, finishing) : undefined;
   listReusablePrograms(tree);
-  linkBootFiles(root, workspace);
+  requireBootFiles(tree.root);
   if (!tree.has(init)) {
     throw new AppError("invalid", `the init program ${init} is missing from the image`, {
       hint: "set init in image.yaml to another program, or install it in customize.sh",
     });
   }
-  const packages = await packagesOf(root, { signal, environment });
-  const phase = "normalizing timestamps and computing checksums";
-  const measure = await sealTree(
-    root,
-    epochSeconds,
-    (share) => onProgress({ phase, percent: Math.floor(sealingFrom + (packingFrom - sealingFrom) * share) }),
-    signal,
-  );
-  onProgress({ phase: "creating the squashfs image", percent: packingFrom });
-  const file = path.join(workspace, versionFiles.squashfs);
-  const rootFile = await createRootFile(tree, kernel, file, finishing);
-  onProgress({ phase: "flushing to disk", percent: 99 });
-  await flushTree(workspace);
-  signal.throwIfAborted();
+  if (isolated) report(await checkAgent(tree, finishing));
+  const packages = await packagesOf(tree.root, finishing);
   return {
     ...facts,
     ...(system === undefined
       ? {}
       : { system, kernelArguments: withoutSelinux(facts.kernelArguments, system) }),
     kernelVersion: kernel.version,
+    ...(await storeTree(tree, kernel, facts, finishing)),
     builtAtMs: Date.now(),
-    rootDigest: measure.digest,
-    bytes: measure.bytes,
-    ...rootFile,
+    ...ids,
     packages,
   };
 }
@@ -120,14 +118,52 @@ async function completeTree(
   tree: Tree,
   kernel: Kernel,
   { architecture }: VersionFacts,
-  { requireFirmware = false, onProgress, log, signal }: Finishing,
+  finishing: Finishing,
 ): Promise<ImageSystem> {
+  const { requireFirmware = false, parent, onProgress, onNote, log, signal } = finishing;
   onProgress({ phase: "adding the kernel's modules to the initrd", percent: sealingFrom });
+  await indexModules(tree, kernel, finishing);
+  if (!hasNicDriver(tree, kernel)) onNote?.(`the kernel ${kernel.version} seems to have no driver for a NIC`);
   installKernel(tree, kernel);
   await assembleInitrd(tree, kernel, { architecture, requireFirmware, log, signal });
-  connectOverlay(tree);
+  const connected = connectOverlay(tree);
+  if (parent !== undefined && connected.length > 0)
+    onNote?.(`added the line that includes the head's settings to ${pathsText(connected)}`);
   offerSignedLoaders(tree);
   return systemOf(tree);
+}
+
+/** Seals a finished tree, gives it a root file, and shares what it can with other versions. */
+async function storeTree(tree: Tree, kernel: Kernel, facts: VersionFacts, finishing: Finishing) {
+  const { store, parent, epochSeconds, onProgress, signal } = finishing;
+  const workspace = path.dirname(tree.root);
+  const phase = "normalizing timestamps and computing checksums";
+  const { digest, contentDigest, bytes } = await sealTree(
+    tree.root,
+    epochSeconds,
+    (share) => onProgress({ phase, percent: Math.floor(sealingFrom + (packingFrom - sealingFrom) * share) }),
+    signal,
+  );
+  onProgress({ phase: "creating the squashfs image", percent: packingFrom });
+  const file = path.join(workspace, versionFiles.squashfs);
+  const earlier = createImageCatalog(store)
+    .list()
+    .filter(({ name, architecture }) => name === facts.name && architecture === facts.architecture);
+  const relatives = [...(parent === undefined ? [] : [parent]), ...earlier];
+  const same = await linkRootFile(relatives, contentDigest, file);
+  const rootFile = same?.fields ?? {
+    rootDigest: digest,
+    ...(await createRootFile(tree, kernel, file, finishing)),
+  };
+  onProgress({ phase: "flushing to disk", percent: 99 });
+  const others =
+    same === undefined ? relatives.filter((each, index) => index < 3 || each.current) : [same.image];
+  const roots = new Set(others.map(({ root }) => root));
+  await shareFiles(tree.root, [...roots], { isSame: same !== undefined, signal });
+  for (const name of bootFileNames) linkSync(path.join(tree.root, "boot", name), path.join(workspace, name));
+  await flushTree(workspace);
+  signal.throwIfAborted();
+  return { contentDigest, bytes, ...rootFile };
 }
 
 /** NFS 4.1 carries no labels, so a policy would deny everything. */
@@ -174,45 +210,22 @@ export function publishVersion(
   return storedVersion(store, { name: built.name, version });
 }
 
-/** Tags a version as soon as the other head has it too, if there is one. */
-export async function tagVersion(
-  image: ImageVersion,
-  options: { store: string; tag: string | undefined } & Pick<Finishing, "onProgress" | "signal">,
-): Promise<ImageVersion> {
-  const { store, tag } = options;
-  if (tag !== undefined && image.tags.includes(tag)) return image;
-  if (await offerToActiveHead(image, options)) return storedVersion(store, image);
-  if (tag === undefined) return image;
-  await waitForStandby(image, { ...options, tag });
-  moveTag(store, image.name, { atMs: Date.now(), tag, version: image.version });
-  return storedVersion(store, image);
-}
-
-function storedVersion(
-  store: string,
-  { name, version }: Pick<ImageVersion, "name" | "version">,
-): ImageVersion {
-  const image = createImageCatalog(store).find(`${name}@${version}`);
-  if (image === undefined)
-    throw new AppError("internal", `${name}@${version} is missing from the image store after it was built`);
-  return image;
-}
-
 /** False for what a link in somebody's tree has led out of it. */
 function isInside(root: string, place: string): boolean {
   return realpathSync(place).startsWith(`${realpathSync(root)}/`);
 }
 
-/** Kernel and initrd under one roof with the root tree, without a second copy. */
-function linkBootFiles(root: string, workspace: string): void {
-  for (const file of [versionFiles.kernel, versionFiles.initrd]) {
+/** The version's directory has a second name for each of these files of /boot. */
+const bootFileNames = [versionFiles.kernel, versionFiles.initrd];
+
+function requireBootFiles(root: string): void {
+  for (const file of bootFileNames) {
     const source = path.join(root, "boot", file);
     if (lstatSync(source, { throwIfNoEntry: false })?.isFile() !== true || !isInside(root, source)) {
       throw new AppError("invalid", `the image has no /boot/${file}`, {
         hint: "make customize.sh install the kernel as /boot/vmlinuz and the initrd as /boot/initrd.img",
       });
     }
-    linkSync(source, path.join(workspace, file));
   }
 }
 

@@ -155,10 +155,14 @@ export class Tree {
     return entry !== undefined && statOf(entry)?.isSymbolicLink() === true ? readlinkSync(entry) : undefined;
   }
 
-  /** Replaces whatever is at `place` with a file. */
+  /** Replaces whatever is at `place` with a file. An equal file keeps its time, so that versions can share it. */
   write(place: string, content: string | Uint8Array, mode = 0o644): void {
+    const bytes = typeof content === "string" ? Buffer.from(content, "latin1") : content;
+    const former = statOf(this.#entry(place) ?? "");
+    const isAlike = former?.mode === (constants.S_IFREG | mode) && former.size === bytes.length;
+    if (isAlike && former.uid === process.geteuid?.() && this.read(place)?.equals(bytes) === true) return;
     const file = this.#vacate(place);
-    writeFileSync(file, content, "latin1");
+    writeFileSync(file, bytes);
     chmodSync(file, mode);
   }
 

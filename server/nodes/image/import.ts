@@ -16,7 +16,10 @@ import { customizeScript, type ImageDefinition, readDefinition } from "./definit
 import { distributionOf } from "./distribution.ts";
 import { mirroredSource } from "./edit/container-source.ts";
 import { lastWords } from "./failure.ts";
-import { changesOnly, finishVersion, publishVersion, tagVersion } from "./finish.ts";
+import { changesOnly, finishVersion, publishVersion } from "./finish.ts";
+import { chosenInCopy } from "./account-ids.ts";
+import { separateRuntime } from "./adapt/runtime.ts";
+import { tagVersion } from "./tagging.ts";
 import { Tree } from "./foreign-tree.ts";
 import { runInside, shareDefinition, sharedFiles, sharedPlace } from "./inside.ts";
 import { type Manifest, versionFiles } from "./manifest.ts";
@@ -52,12 +55,12 @@ export type ImportOptions = {
 export type TreeSource = {
   /** For the manifest. */
   description: string;
-  /** What the new version keeps from the version that it is a copy of. */
+  /** The version that the tree is a copy of. */
+  parent?: ImageVersion;
+  /** What the new version keeps from that version. */
   inherited?: Partial<Pick<Manifest, "additions" | "kernelArguments" | "base" | "packagesAtMs">>;
-  /** If true, the definition's customize.sh has prepared the tree before. A second run would undo later changes. */
-  isCustomized?: boolean;
-  /** Makes `root`, in a workspace that only its owner may enter. Returns notes. */
-  bring: (workspace: string, root: string) => Promise<string[]>;
+  /** Creates the tree, in a workspace that only its owner may enter, and prepares it for nodes. Returns its runtime. */
+  bring: (tree: Tree, definition: ImageDefinition, notes: string[]) => Promise<Manifest["node"]>;
 };
 
 /** Imports a root file system as a new image version, adds what a node needs, and tags it. */
@@ -65,15 +68,37 @@ export async function importImage(given: ImportOptions): Promise<ImageVersion> {
   const options = await prepareArchitecture(given);
   const { signal, onProgress, architecture } = options;
   const source = (await mirroredSource(options.source, options)) ?? parseSource(options.source);
+  const node = await inspectNodeBinary(options.nodeBinary, architecture);
+  const kernelOf = kernelVersionOf(readDefinition(options.definitionDirectory), options);
   return await adoptTree(options, {
     description: options.source,
-    bring: async (workspace, root) => {
+    bring: async (tree, definition, notes) => {
+      const { root } = tree;
+      const workspace = path.dirname(root);
       onProgress({ phase: "unpacking", percent: 1 });
       const leftOut = await unpack({ source, workspace, root, architecture, signal });
       // These notes come at once, because a file system that was left out can be why the import fails.
       for (const note of leftOut) options.onNote?.(note);
-      return removeMachineFiles(new Tree(root), "source");
+      notes.push(...removeMachineFiles(tree, "source"));
+      signal.throwIfAborted();
+      if (definition.dracut === undefined) await customize(workspace, definition, kernelOf, options);
+      else notes.push(...(await adaptFor(tree, definition, options)));
+      return await separateRuntime(tree, node, options);
     },
+  });
+}
+
+/** Gives a tree with a kernel and systemd what a node needs, and returns notes. */
+export function adaptFor(
+  { root }: Tree,
+  { dracut }: ImageDefinition,
+  options: Omit<ImportOptions, "source" | "name">,
+): Promise<string[]> {
+  const onProgress = changesOnly(options.onProgress);
+  return adaptTree(root, {
+    ...options,
+    drivers: dracut?.drivers ?? [],
+    onProgress: ({ phase, percent }) => onProgress({ phase, percent: Math.floor(10 + percent * 0.8) }),
   });
 }
 
@@ -85,24 +110,16 @@ export async function adoptTree(
   const { signal, store, name } = options;
   const onProgress = changesOnly(options.onProgress);
   const definition = readDefinition(options.definitionDirectory);
-  const node = await inspectNodeBinary(options.nodeBinary, options.architecture);
-  const kernelOf = source.isCustomized === true ? undefined : kernelVersionOf(definition, options);
+  const { parent } = source;
   requireRootFilePrograms(options.environment);
   const workspace = await openWorkspace(store, name);
   let version: ImageVersion;
   try {
     chmodSync(workspace, 0o700);
     const root = path.join(workspace, versionFiles.root);
-    const notes = await source.bring(workspace, root);
+    const notes: string[] = [];
+    const node = await source.bring(new Tree(root), definition, notes);
     signal.throwIfAborted();
-    if (definition.dracut !== undefined) {
-      const adapted = await adaptTree(root, {
-        ...options,
-        drivers: definition.dracut.drivers,
-        onProgress: ({ phase, percent }) => onProgress({ phase, percent: Math.floor(10 + percent * 0.8) }),
-      });
-      notes.push(...adapted);
-    } else if (source.isCustomized !== true) await customize(workspace, definition, kernelOf, options);
     const built = await finishVersion(
       workspace,
       {
@@ -119,6 +136,9 @@ export async function adoptTree(
       {
         ...options,
         init: definition.init,
+        parent,
+        // The IDs of an imported system are its own.
+        isChosen: parent === undefined ? () => true : chosenInCopy(parent),
         onProgress,
         onNote: (note) => notes.push(note),
         // Times stay: compiled Python and others compare them.
@@ -143,7 +163,7 @@ export async function adoptTree(
     }
     throw error;
   }
-  return await tagVersion(version, { ...options, onProgress });
+  return await tagVersion({ version }, { ...options, onProgress });
 }
 
 /** Runs the definition's customize.sh inside the tree. It installs the agent's runtime, an init, and the kernel of another image. */

@@ -12,9 +12,12 @@ import type { ImageChangeResponse as ImageChange } from "../../state/model/respo
 import type { ImageCatalog, ImageUsers, ImageVersion } from "../../state/model/image.ts";
 import { currentTag, imageNameOf, isTagName, parseReference } from "../../state/model/image-reference.ts";
 import { nearestName } from "../../state/model/nearest-name.ts";
+import { checkStoredKernel } from "./adapt/tree-check.ts";
+import { ancestryOf } from "./ancestry.ts";
 import { checkLabMayRemove } from "./lab-store.ts";
 import { removeVersions, sweepRemovals } from "./removal.ts";
 import { collectable } from "./retention.ts";
+import { bytesSharedWithOthers } from "./share-files.ts";
 import { checkStandbyHas } from "./standby.ts";
 import {
   checkHistoryReaches,
@@ -27,7 +30,7 @@ import {
   type TagLink,
   type TagMove,
 } from "./tags.ts";
-import { findAll, findUnreadable, manifestOf, tagOfLink } from "./versions.ts";
+import { findAll, findUnreadable, tagOfLink } from "./versions.ts";
 
 export type LibraryDeps = {
   store: string;
@@ -70,7 +73,10 @@ export class ImageLibrary {
     const { name } = this.#find(reference, architecture);
     const images =
       architecture === undefined ? this.#findAll(reference) : [this.#find(reference, architecture)];
-    for (const image of images) checkWhole(image);
+    for (const image of images) {
+      checkWhole(image);
+      checkStoredKernel(image);
+    }
     if (!withoutStandby) for (const image of images) checkStandbyHas(store, image, tag);
     const left = tagLinks(store, name, tag).filter(
       (link) =>
@@ -166,22 +172,21 @@ export class ImageLibrary {
     if (this.#deps.isLab === true) checkLabMayRemove(store);
     if (name !== undefined) this.#checkName(name);
     const uses = this.#deps.uses();
-    const images = catalog.list().filter((image) => name === undefined || image.name === name);
+    const all = catalog.list();
+    const images = all.filter((image) => name === undefined || image.name === name);
     const ways = new Set(
-      [...new Set(images.map((image) => image.name))].flatMap((each) => this.#waysBack(each)),
+      [...new Set(all.map((image) => image.name))].flatMap((each) => this.#waysBack(each)),
     );
-    // The next build of a tagged version needs the base that an update has given it.
+    const isUsed = (image: ImageVersion): boolean => usersText(uses.ofVersion(image)).length > 0;
+    // The next build starts from the base of a version that has a tag, or gets one back. An import or an update cannot be repeated.
     const bases = new Set(
-      catalog
-        .list()
-        .filter(({ tags }) => tags.length > 0)
-        .map((image) => manifestOf(image)?.base?.reference),
+      all
+        .filter((image) => image.tags.length > 0 || ways.has(nameOf(image)) || isUsed(image))
+        .map((image) => ancestryOf(image, catalog).base?.reference),
     );
-    const isUpdatedBase = (image: ImageVersion): boolean =>
-      bases.has(nameOf(image)) && manifestOf(image)?.isUpdate === true;
     const doomed = collectable(images, {
       untagged: keep,
-      isUsed: (image) => usersText(uses.ofVersion(image)).length > 0 || isUpdatedBase(image),
+      isUsed: (image) => isUsed(image) || bases.has(nameOf(image)),
       isWayBack: (image) => ways.has(nameOf(image)),
     });
     const change = await this.#removeAll(doomed, dryRun);
@@ -275,8 +280,9 @@ export class ImageLibrary {
 
   async #removeAll(images: readonly ImageVersion[], dryRun: boolean): Promise<ImageChange> {
     const { store } = this.#deps;
+    const total = images.reduce((sum, { bytes, squashfsBytes = 0 }) => sum + bytes + squashfsBytes, 0);
+    const freedBytes = Math.max(0, total - (await bytesSharedWithOthers(images)));
     await removeVersions(store, images, dryRun);
-    const freedBytes = images.reduce((sum, { bytes, squashfsBytes = 0 }) => sum + bytes + squashfsBytes, 0);
     return { dryRun, lines: images.map(nameOf), changed: images.map(nameOf), freedBytes };
   }
 

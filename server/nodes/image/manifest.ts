@@ -48,6 +48,10 @@ export const manifestSchema = z.object({
   inputsDigest: z.string(),
   /** SHA-256 of names, modes, owners, times and contents of the root tree: equal for equal builds. */
   rootDigest: z.string(),
+  /** Like `rootDigest`, but with extended attributes and without times: equal for a rebuild that changes nothing. */
+  contentDigest: z.string().exactOptional(),
+  /** The IDs of accounts that only earlier versions have. No other account gets them. */
+  reservedIds: z.record(z.enum(["UID", "GID"]), z.record(z.string(), z.int())).exactOptional(),
   /** Of the root file system, the kernel and the initrd. */
   bytes: z.int(),
   node: z.object({ sha256: z.string(), version: z.string().optional() }),

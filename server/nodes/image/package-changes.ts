@@ -1,6 +1,9 @@
 import { escapeControls } from "../../../common/escape-controls.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { type ImageVersion, referenceOf } from "../../state/model/image.ts";
+import { changedIds, type IdChange } from "./account-ids.ts";
+import { lostDrivers } from "./drivers.ts";
+import { Tree } from "./foreign-tree.ts";
 import { type QueryOptions, storedPackagesOf } from "./packages.ts";
 import { manifestOf } from "./versions.ts";
 
@@ -12,6 +15,8 @@ export type PackageChanges = {
   changed: { name: string; from: string; to: string }[];
   added: Package[];
   removed: Package[];
+  changedIds: IdChange[];
+  lostDrivers: string[];
 };
 
 type Package = { name: string; version: string };
@@ -37,11 +42,14 @@ export async function comparePackages(
     }),
     added: onlyIn(after, before),
     removed: onlyIn(before, after),
+    changedIds: changedIds(new Tree(from.root), new Tree(to.root)),
+    lostDrivers: lostDrivers(from, to),
   };
 }
 
-/** Returns a line for each package, and a summary. */
-export function changeLines({ from, to, kernel, changed, added, removed }: PackageChanges): string[] {
+/** Returns a line for each package, ID and driver, and a summary. */
+export function changeLines(changes: PackageChanges): string[] {
+  const { from, to, kernel, changed, added, removed } = changes;
   const lines = [
     ...changed.map((each) => `~ ${each.name} ${each.from} -> ${each.to}`),
     ...added.map(({ name, version }) => `+ ${name} ${version}`),
@@ -51,6 +59,8 @@ export function changeLines({ from, to, kernel, changed, added, removed }: Packa
   return [
     ...lines,
     ...(kernel === undefined ? [] : [`kernel: ${kernel.from} -> ${kernel.to}`]),
+    ...changes.changedIds.map((each) => `${each.kind} of ${each.name}: ${each.from} -> ${each.to}`),
+    ...changes.lostDrivers.map((name) => `lost driver: ${name}`),
     `packages from ${from} to ${to}: ${lines.length === 0 ? "no changes" : counts}`,
   ].map((line) => escapeControls(line));
 }

@@ -129,7 +129,7 @@ function isImported(version: ImageVersion | undefined, store: string): boolean {
 /** Returns the newer of the current version and the version that has the tag. An image's first build for an architecture follows its other one. */
 export function previousVersion(
   name: string,
-  { store, tag, architecture }: RecipeContext,
+  { store, tag, architecture }: Pick<RecipeContext, "store" | "tag" | "architecture">,
 ): ImageVersion | undefined {
   if (!isImageName(name)) return undefined;
   const catalog = createImageCatalog(store);

@@ -14,14 +14,23 @@ import { linkNames, manifestOf, tagOfLink } from "./versions.ts";
 // Each architecture of a tag has its own link and its own history. Only `moveTag` and `tagLinks` take the name of a tag; in the
 // other functions and in the history, `tag` is the name of a link.
 
-/** One move of a tag; `version` absent: taken away. `back`: to where it was before, so what it left is not come back to. */
-export type TagMove = { atMs: number; tag: string; version?: string | undefined; back?: boolean | undefined };
+/** One move of a tag. Without `version`, the tag was removed. */
+export type TagMove = {
+  atMs: number;
+  tag: string;
+  version?: string | undefined;
+  /** True for a rollback. A later rollback does not return to the version that it has left. */
+  back?: boolean | undefined;
+  /** True if a build has found its version in the store. That does not withdraw the version that the tag has left. */
+  reused?: boolean | undefined;
+};
 
 const moveSchema: z.ZodType<TagMove> = z.object({
   atMs: z.int(),
   tag: z.string(),
   version: z.string().refine(isVersionName).optional(),
   back: z.boolean().optional(),
+  reused: z.boolean().optional(),
 });
 
 /** Beside the versions: a line of JSON for each move, oldest first. */

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { type Stats, lstatSync, lutimesSync, readFileSync, readlinkSync } from "node:fs";
 import path from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
+import { attributesText } from "./file-attributes.ts";
 import { fileDigest } from "./inputs.ts";
 import { entriesBelow } from "./walk.ts";
 
@@ -11,6 +12,8 @@ const smallBytes = 1024 * 1024;
 export type TreeMeasure = {
   /** SHA-256 of all that a node can see of the tree. */
   digest: string;
+  /** The same with extended attributes, and without times. */
+  contentDigest: string;
   /** Bytes of file contents, each file once however many names it has. */
   bytes: number;
 };
@@ -27,7 +30,7 @@ export async function sealTree(
 ): Promise<TreeMeasure> {
   // The tree's own directory comes first.
   const entries = [".", ...entriesBelow(root).map((entry) => entry.name)];
-  const hash = createHash("sha256");
+  const [hash, contentHash] = [createHash("sha256"), createHash("sha256")];
   const seen = new Set<number>();
   let bytes = 0;
   for (const [index, entry] of entries.entries()) {
@@ -41,6 +44,10 @@ export async function sealTree(
     hash.update(
       `${stat.mode.toString(8)} ${stat.uid} ${stat.gid} ${seconds} ${content} ${JSON.stringify(entry)}\n`,
     );
+    const timeless = entry === "etc/shadow" && stat.isFile() ? shadowWithoutDates(place) : content;
+    contentHash.update(
+      `${stat.mode} ${stat.uid} ${stat.gid} ${timeless} ${attributesText(place)} ${JSON.stringify(entry)}\n`,
+    );
     if (stat.isFile() && !seen.has(stat.ino)) {
       seen.add(stat.ino);
       bytes += stat.size;
@@ -51,7 +58,12 @@ export async function sealTree(
       await turn();
     }
   }
-  return { digest: hash.digest("hex"), bytes };
+  return { digest: hash.digest("hex"), contentDigest: contentHash.digest("hex"), bytes };
+}
+
+/** An account without a password has the day of the build as the date of its last password (shadow(5)). */
+function shadowWithoutDates(place: string): string {
+  return JSON.stringify(readFileSync(place, "latin1").replaceAll(/^([^:\n]+:[!*]+):[1-9]\d*:/gm, "$1::"));
 }
 
 async function contentOf(place: string, stat: Stats): Promise<string> {

@@ -3,7 +3,8 @@ import { buildRecipe, type RequestOptions } from "./build-recipe.ts";
 import type { BuildResult } from "./build.ts";
 import { prepareArchitecture } from "./cross-build.ts";
 import { upgradeCopy } from "./edit/derive.ts";
-import { tagVersion } from "./finish.ts";
+import { tagVersions } from "./tagging.ts";
+import { storedVersion } from "./versions.ts";
 import type { BuildRequest } from "./recipe.ts";
 import { planUpdate, stepText } from "./update-plan.ts";
 
@@ -35,9 +36,11 @@ export async function updateImage(request: BuildRequest, given: RequestOptions):
         : await upgradeCopy(step.original, stepOptions);
     built.push(version);
   }
-  const tagged: ImageVersion[] = [];
-  for (const [index, version] of built.entries())
-    tagged.push(await tagVersion(version, { ...options, tag: steps[index]?.tag }));
+  await tagVersions(
+    built.map((version, index) => ({ version, tag: steps[index]?.tag })),
+    options,
+  );
+  const tagged = built.map((version) => storedVersion(options.store, version));
   const version = tagged.pop();
   if (version === undefined) throw new Error("an update has at least one step");
   return { version, cached: false, bases: tagged };

@@ -1,6 +1,6 @@
 import { type Dirent, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import path from "node:path";
-import { errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
+import { AppError, errnoOf, messageOf, orUndefined } from "../../base/lib/errors.ts";
 import { newerFormatError } from "../../base/lib/newer-format.ts";
 import { hostArchitecture, imageArchitectures } from "../../state/model/image-architecture.ts";
 import {
@@ -76,6 +76,17 @@ export function createImageCatalog(store: string): ImageCatalog {
       return architecture === undefined ? (match ?? images[0]) : match;
     },
   };
+}
+
+/** Returns a version that has just been built, with its present tags. */
+export function storedVersion(
+  store: string,
+  { name, version }: Pick<ImageVersion, "name" | "version">,
+): ImageVersion {
+  const image = createImageCatalog(store).find(`${name}@${version}`);
+  if (image === undefined)
+    throw new AppError("internal", `${name}@${version} is missing from the image store after it was built`);
+  return image;
 }
 
 /** Returns the names of the links that a tag can have. If two are for one architecture, the first counts. */

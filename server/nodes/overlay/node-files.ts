@@ -15,7 +15,7 @@ import { effectiveSettings, settingOrigins } from "../../state/model/settings/ef
 import { networkOf } from "../../state/model/network.ts";
 import type { ClusterNode, SshHostKey } from "../../state/model/node.ts";
 import { exportsOf, sharedMount } from "../../netboot/nfs/exports.ts";
-import { type Bundles, bundlePrograms, type NodePrograms } from "./files/agent-bundle.ts";
+import { type Bundles, bundlePrograms, type NodePrograms } from "../../state/host/agent-bundle.ts";
 import { ClusterFiles } from "./files/cluster-files.ts";
 import { contributedFiles, type FileSource, type RenderedFiles } from "./files/file-sources.ts";
 import { nativeProgram } from "./files/native-program.ts";

@@ -27,3 +27,9 @@ export function systemNotes({ networkRenderer, timeService, ssh, selinux }: Imag
     ...(ssh ? [] : ["the image has no SSH server; install openssh-server to log in to its nodes"]),
   ];
 }
+
+/** The Node.js that runs the agent and Provision's other programs on a node. */
+export const runtimePlace = "/usr/lib/provision/node";
+
+/** Images of releases before 0.7.0 have the runtime here. In later ones, this is the site's Node.js or a script. */
+export const earlierRuntimePlace = "/usr/local/bin/node";

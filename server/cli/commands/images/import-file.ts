@@ -35,12 +35,14 @@ export async function importImageFile(run: Run, request: Request): Promise<Outco
       lines: [`${file} is an intact copy of ${name}@${version}; ${steps.join("; ")}`, ...advice({ version })],
     };
   }
+  const notes: string[] = [];
   const { version, cached } = await createVersion(run, { verb: "import", name, tag, store }, (controls) =>
-    importFile({ ...request, ...controls, tag }),
+    importFile({ ...request, ...controls, tag, onNote: (note) => notes.push(note) }),
   );
+  for (const note of notes) run.terminal.err(`provision: note: ${note}`);
   const full = `${name}@${version.version}`;
   const line = cached
     ? `${full} is already in the image store${tag === undefined ? "" : `, and is tagged ${tag}`}`
     : `imported ${full} (${formatBytes(version.bytes)})${tag === undefined ? "" : ` and tagged it ${tag}`}`;
-  return { data: { version, cached, notes: [] }, lines: [line, ...advice(version)] };
+  return { data: { version, cached, notes }, lines: [line, ...advice(version)] };
 }

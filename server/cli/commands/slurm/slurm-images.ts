@@ -110,8 +110,10 @@ export async function runBuilds(run: Run, builds: readonly ImageBuild[]): Promis
     if (dryRun) continue;
     using definitions = await openSiteDefinitions(run);
     const settings = { ...flagSettings(run), architecture, tag, ...definitions.directories };
+    const notes: string[] = [];
     await createVersion(run, { ...settings, verb: "build", name: request.name }, (controls) =>
-      buildRequested(request, { ...settings, ...controls, force: false }),
+      buildRequested(request, { ...settings, ...controls, force: false, onNote: (note) => notes.push(note) }),
     );
+    for (const note of notes) run.terminal.err(`provision: note: ${note}`);
   }
 }

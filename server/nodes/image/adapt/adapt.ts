@@ -1,7 +1,4 @@
 import path from "node:path";
-import { gunzipSync } from "node:zlib";
-import { scratchDirectory } from "../../../../common/remove-tree.ts";
-import { AppError } from "../../../base/lib/errors.ts";
 import type { ImageVersion } from "../../../state/model/image.ts";
 import { imageDefinitions } from "../../../paths.ts";
 import { buildImage, type BuildOptions } from "../build.ts";
@@ -9,16 +6,15 @@ import { removeContainerUser } from "./clean-tree.ts";
 import { readDefinition } from "../definition.ts";
 import { distributionOf } from "../distribution.ts";
 import { mirrorsForDebian } from "../mirrors/locations.ts";
-import { lastWords } from "../failure.ts";
 import { Tree } from "../foreign-tree.ts";
 import { commonInitrdPlace, initrdFeaturesPlace, initrdScriptPlace } from "../initrd/initrd.ts";
 import { commonFilesDigest } from "../inputs.ts";
-import { runInside } from "../inside.ts";
-import { type Kernel, moduleFiles, onlyKernel } from "../initrd/kernel.ts";
+import { removeOlderKernels } from "../initrd/kernel.ts";
+import { inspectNodeBinary } from "../node-binary.ts";
 import { installNode, lendableListPlace, lendPrograms } from "./lend.ts";
-import { isIndexCurrent } from "../initrd/module-index.ts";
 import { installNodeFiles } from "./node-runtime.ts";
 import { selectUnits } from "./node-units.ts";
+import { addNodeCommand } from "./runtime.ts";
 import { checkTree } from "./tree-check.ts";
 import { createImageCatalog, manifestOf } from "../versions.ts";
 
@@ -50,6 +46,9 @@ export async function adaptTree(root: string, options: AdaptOptions): Promise<st
   options.onProgress({ phase: "adding the agent and the initrd", percent: 90 });
 
   const notes: string[] = [];
+  const older = removeOlderKernels(tree);
+  if (older.length > 0)
+    notes.push(`left out the older kernels, because an image has one: ${older.join(", ")}`);
   // An image of an earlier release lists its drivers here.
   const earlierDrivers =
     /^DRACUT_DRIVERS="(.+)"$/m.exec(tree.text("/usr/lib/provision/initrd.conf"))?.[1]?.split(" ") ?? [];
@@ -67,13 +66,10 @@ export async function adaptTree(root: string, options: AdaptOptions): Promise<st
       notes.push(`added from ${lenderName}, because the image lacks them: ${lent.join(", ")}`);
   }
   installNode(tree, lender, options.nodeBinary);
-  await indexModules(tree, onlyKernel(tree), options);
-  installNodeFiles(tree, [
-    ...(definition.dracut?.drivers ?? []),
-    ...earlierDrivers,
-    ...(options.drivers ?? []),
-  ]);
-  // An image that is edited or imported again keeps the administrator's choice of units.
+  await addNodeCommand(tree, await inspectNodeBinary(options.nodeBinary, options.architecture));
+  const drivers = [...(definition.dracut?.drivers ?? []), ...earlierDrivers, ...(options.drivers ?? [])];
+  notes.push(...installNodeFiles(tree, drivers));
+  // An image that is imported again keeps the administrator's choice of units.
   if (!isAdapted) notes.push(...selectUnits(tree));
   if (removeContainerUser(tree)) notes.push("the unused account ubuntu is removed, so that UID 1000 is free");
   if (
@@ -110,36 +106,4 @@ async function lenderVersion(root: string, options: AdaptOptions): Promise<Image
       onProgress({ phase: `${lenderName}, for its initrd: ${phase}`, percent: Math.floor(percent * 0.9) }),
   });
   return version;
-}
-
-/** Runs the tree's depmod if its index is missing or outdated, so that both the head and the node can find the modules. */
-async function indexModules(
-  tree: Tree,
-  kernel: Kernel,
-  { environment, signal }: AdaptOptions,
-): Promise<void> {
-  // Debian's kmod, which the initrd has, cannot read gzip.
-  for (const file of moduleFiles(tree, kernel.modules).filter((each) => each.endsWith(".gz"))) {
-    const bytes = tree.read(file);
-    if (bytes !== undefined) tree.write(file.slice(0, -".gz".length), gunzipSync(bytes));
-    tree.remove(file);
-  }
-  if (isIndexCurrent(tree, kernel)) return;
-  using shared = scratchDirectory(path.join(path.dirname(tree.root), ".shared-"));
-  const result = await runInside(
-    {
-      root: tree.root,
-      shared: shared.path,
-      command: ["depmod", kernel.version],
-      network: false,
-      terminal: false,
-      path: environment["PATH"],
-      environment: {},
-    },
-    { all: true, stdin: "ignore", cancelSignal: signal },
-  );
-  signal.throwIfAborted();
-  if (!result.failed) return;
-  const lines = lastWords(result.all.split("\n")).map((line) => `  ${line}`);
-  throw new AppError("invalid", ["the image's depmod failed:", ...lines].join("\n"));
 }

@@ -1,7 +1,10 @@
-import type { Tree } from "../foreign-tree.ts";
+import { pathsText, type Tree } from "../foreign-tree.ts";
 
-/** Removes the caches, temporary files and root password of a new root file system. machine-files.ts has the keys and identities. */
-export function cleanTree(tree: Tree): void {
+/**
+ * Removes the caches, logs, temporary files and root password of a new root file system, and returns a sentence for a password.
+ * machine-files.ts has the keys and identities.
+ */
+export function cleanTree(tree: Tree): string[] {
   const removeMatching = (directory: string, pattern: RegExp): void => {
     for (const name of tree.list(directory)) if (pattern.test(name)) tree.remove(`${directory}/${name}`);
   };
@@ -14,18 +17,40 @@ export function cleanTree(tree: Tree): void {
     if (tree.linkTarget(directory) === undefined) removeMatching(directory, /^/);
   // Without this file, systemd would treat each boot as the first, and enable every service by its preset.
   tree.write("/etc/machine-id", "", 0o444);
+  for (const file of logsOf(tree)) tree.remove(file);
+  const hasPassword = /^root:[^!*:]/m.test(tree.text("/etc/shadow"));
   tree.edit("/etc/shadow", (text) => text.replace(/^root:[^:]*:/m, "root:*:"));
+  return hasPassword
+    ? ["root's password is locked, because every machine on the node network can read an image"]
+    : [];
 }
 
-/** Removes the logs and the machine ID that a build or a shell has written. */
-export function resetState(tree: Tree): void {
-  // Many services fail to start without their log directory.
-  if (tree.linkTarget("/var/log") === undefined)
-    for (const file of tree.filesBelow("/var/log")) tree.remove(file);
-  if (!tree.has("/etc/machine-id")) return;
-  tree.write("/etc/machine-id", "", 0o444);
-  // These mark /etc and /var as up to date (ConditionNeedsUpdate= in systemd.unit(5)).
-  for (const directory of ["/etc", "/var"]) tree.write(`${directory}/.updated`, "");
+/** The directories are left out, because many services fail to start without theirs. */
+function logsOf(tree: Tree): string[] {
+  return tree.linkTarget("/var/log") === undefined ? tree.filesBelow("/var/log") : [];
+}
+
+/** Package managers and account tools write these in every build. */
+const buildLog =
+  /^\/var\/log\/(?:apt\/|(?:dpkg|alternatives|fontconfig|dnf[\w.]*|hawkey|yum)\.log|(?:last|fail|tally)log$)/;
+
+/** Removes the logs and the machine ID that a build or a shell has written. Returns a sentence for those that may have been intended. */
+export function resetState(tree: Tree): string[] {
+  // A package or a script creates an empty log for a service that may not create it.
+  const logs = logsOf(tree).filter((file) => buildLog.test(file) || (tree.size(file) ?? 0) > 0);
+  const written = logs.filter((file) => tree.linkTarget(file) === undefined);
+  for (const file of written) tree.remove(file);
+  const named = written.filter((file) => !buildLog.test(file));
+  if (tree.has("/etc/machine-id")) {
+    if (tree.size("/etc/machine-id") !== 0) named.push("/etc/machine-id");
+    tree.write("/etc/machine-id", "", 0o444);
+    // These mark /etc and /var as up to date (ConditionNeedsUpdate= in systemd.unit(5)), so they need the present time.
+    for (const place of ["/etc/.updated", "/var/.updated"]) {
+      tree.remove(place);
+      tree.write(place, "");
+    }
+  }
+  return named.length === 0 ? [] : [`removed the contents that each node writes itself: ${pathsText(named)}`];
 }
 
 const removed = [

@@ -1,5 +1,6 @@
 import path from "node:path";
 import { AppError } from "../../../base/lib/errors.ts";
+import { runtimePlace } from "../../../state/model/image-system.ts";
 import type { Tree } from "../foreign-tree.ts";
 
 // Gives an imported tree the programs that a node needs and the tree lacks. They come from debian-13 with their own C library, so they
@@ -8,12 +9,10 @@ import type { Tree } from "../foreign-tree.ts";
 /** images/common/list-programs writes this file into the lending image. */
 export const lendableListPlace = "/usr/lib/provision/lendable-programs";
 
-export const nodePlace = "/usr/local/bin/node";
-
 const lentDirectory = "/usr/lib/provision/lent";
 
-/** The agent's runtime is in one of these files. If it is in the second, the first is the script that starts it. */
-export const nodePlaces: readonly string[] = [nodePlace, `${lentDirectory}/bin/node`];
+/** The agent's runtime is here if it needs lent libraries. `runtimePlace` is then the script that starts it. */
+export const lentNodePlace = `${lentDirectory}/bin/node`;
 
 const programDirectories = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
@@ -63,10 +62,10 @@ export function installNode(tree: Tree, lender: Tree, nodeBinary: string): void 
   const has = (library: string): boolean => findLibrary(tree, library) !== undefined;
   if (node !== undefined && !(has("libstdc++.so.6") && has("libgcc_s.so.1"))) {
     // Debian's C++ library needs Debian's C library.
-    install(tree, lender, node, { source: nodeBinary, place: nodePlace });
+    install(tree, lender, node, { source: nodeBinary, place: runtimePlace });
     return;
   }
-  tree.copy(nodeBinary, nodePlace, 0o755);
+  tree.copy(nodeBinary, runtimePlace, 0o755);
   const [libc, atomic] = [findLibrary(tree, "libc.so.6"), findLibrary(lender, "libatomic.so.1")];
   if (has("libatomic.so.1") || libc === undefined || atomic === undefined) return;
   // This library works with any supported C library. It gets the names that its package would give it.
@@ -81,11 +80,15 @@ function install(
   { name, libraries }: Program,
   { source, place }: { source: string; place: string },
 ): void {
-  const names = libraries.map((library) => path.basename(library));
   for (const library of libraries)
     tree.copy(fileOf(lender, library), `${lentDirectory}/lib/${path.basename(library)}`, 0o755);
   tree.copy(source, `${lentDirectory}/bin/${name}`, 0o755);
-  const loader = `${lentDirectory}/lib/${names.find((each) => each.startsWith("ld-linux"))}`;
+  writeStarter(tree, name, place);
+}
+
+/** Writes the script that starts a lent program. */
+export function writeStarter(tree: Tree, name: string, place: string): void {
+  const loader = `${lentDirectory}/lib/${tree.list(`${lentDirectory}/lib`).find((each) => each.startsWith("ld-linux"))}`;
   const script = `#!/bin/sh
 # Provision added this program, because the image lacks it. It runs with libraries of its own.
 exec ${loader} --library-path ${lentDirectory}/lib ${lentDirectory}/bin/${name} "$@"

@@ -10,7 +10,7 @@ const subjects = {
   identity: "identifiers that all nodes would share",
   network: "the source's network configuration, because the head configures each node's network",
   disks: "the source's disks and mounts; use the settings mounts and storage instead",
-  memory: "the source's swap files, dumps and command histories, which can contain secrets",
+  memory: "swap files, dumps and command histories, which can contain secrets",
 };
 
 type Row = {
@@ -69,8 +69,9 @@ const rows: readonly Row[] = [
   {
     subject: "memory",
     onlyInSource: true,
-    patterns: "/swapfile /swap.img /var/crash/* /var/lib/systemd/coredump/* ~/.*_history",
+    patterns: "/swapfile /swap.img /var/crash/* /var/lib/systemd/coredump/*",
   },
+  { subject: "memory", patterns: "~/.*_history ~/.viminfo ~/.lesshst" },
 ];
 
 /** Programs fail without these files, so they get a content that describes no machine. */

@@ -26,12 +26,18 @@ export function systemOf(tree: Tree): ImageSystem {
   };
 }
 
-/** Makes the tree's SSH and chrony read the directories that the overlay writes to. */
-export function connectOverlay(tree: Tree): void {
+/** Makes the tree's SSH and chrony read the directories that the overlay writes to. Returns the files that have lacked a line for that. */
+export function connectOverlay(tree: Tree): string[] {
+  const lacking: string[] = [];
+  const ensure = (file: string, line: string, add: (text: string) => string): void => {
+    if (tree.file(file) === undefined || hasLine(tree.text(file), line)) return;
+    tree.edit(file, add);
+    lacking.push(file);
+  };
   // The first value of an option counts, and Enterprise Linux 8 has no such line.
   for (const name of ["sshd_config", "ssh_config"]) {
     const line = `Include /etc/ssh/${name}.d/*.conf`;
-    tree.edit(`/etc/ssh/${name}`, (text) => (hasLine(text, line) ? text : `${line}\n${text}`));
+    ensure(`/etc/ssh/${name}`, line, (text) => `${line}\n${text}`);
   }
   // AppArmor lets chronyd read only below /etc/chrony.
   for (const file of ["/etc/chrony.conf", "/etc/chrony/chrony.conf"]) {
@@ -39,10 +45,11 @@ export function connectOverlay(tree: Tree): void {
     // chronyd exits if the directory is missing, and the overlay has it only if the head names an NTP server.
     tree.makeDirectory("/etc/chrony/provision.d");
     const line = "include /etc/chrony/provision.d/*.conf";
-    tree.edit(file, (text) => (hasLine(text, line) ? text : `${text}\n${line}\n`));
+    ensure(file, line, (text) => `${text}\n${line}\n`);
   }
   // Enterprise Linux 8 and 9 let this program read host keys through a group. The overlay's key is readable only by root.
   tree.setMode("/usr/libexec/openssh/ssh-keysign", 0o4555);
+  return lacking;
 }
 
 function hasLine(text: string, line: string): boolean {

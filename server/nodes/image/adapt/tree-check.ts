@@ -2,16 +2,22 @@ import { lstatSync } from "node:fs";
 import path from "node:path";
 import { AppError, type ValidationError } from "../../../base/lib/errors.ts";
 import type { ImageArchitecture } from "../../../state/model/image-architecture.ts";
+import { type ImageVersion, referenceOf } from "../../../state/model/image.ts";
 import { type ImageDefinition, systemdInit } from "../definition.ts";
 import { distributionOf, type Family } from "../distribution.ts";
-import type { Tree } from "../foreign-tree.ts";
-import { rootModules } from "../initrd/initrd-modules.ts";
+import { Tree } from "../foreign-tree.ts";
+import { rootModules, vendorDrivers } from "../initrd/initrd-modules.ts";
+import { commonInitrdPlace, initrdPlace } from "../initrd/initrd.ts";
+import { readModuleIndex } from "../initrd/module-index.ts";
+import { initrdRelease } from "../initrd/small-initrd.ts";
 import {
   bootableKernel,
   type Kernel,
   kernelArchitecture,
   kernelsOf,
+  moduleFiles,
   presentModules,
+  releaseOf,
 } from "../initrd/kernel.ts";
 import { findLibrary } from "./lend.ts";
 import { elfArchitecture } from "../node-binary.ts";
@@ -42,22 +48,47 @@ export function treeProblems(
   { dracut }: Pick<ImageDefinition, "dracut">,
   architecture: ImageArchitecture,
 ): ValidationError[] {
+  const { check, problems } = startCheck(tree, architecture);
+  // Other definitions bring a kernel and an init of their own.
+  if (dracut !== undefined) {
+    checkKernel(check, true);
+    checkSystemd(check);
+  }
+  checkPrograms(check);
+  for (const [library, packages] of dracut === undefined ? nodeLibraries : [])
+    if (findLibrary(tree, library) === undefined)
+      check.report(library, "the agent needs this library", packages);
+  return problems;
+}
+
+function startCheck(
+  tree: Tree,
+  architecture: ImageArchitecture,
+): { check: Check; problems: ValidationError[] } {
   const { family } = distributionOf(tree);
   const problems: ValidationError[] = [];
   const report: Check["report"] = (place, message, packages) => {
     const advice = packages === undefined ? "" : `; install ${packageText(packages, family)}`;
     problems.push({ path: [place], message: message + advice });
   };
-  const check = { tree, architecture, report };
-  // Other definitions bring a kernel and an init of their own.
-  if (dracut !== undefined) {
-    checkKernel(check);
-    checkSystemd(check);
-  }
-  checkPrograms(check);
-  for (const [library, packages] of dracut === undefined ? nodeLibraries : [])
-    if (findLibrary(tree, library) === undefined) report(library, "the agent needs this library", packages);
-  return problems;
+  return { check: { tree, architecture, report }, problems };
+}
+
+/** @throws AppError "invalid" unless the kernel, its modules and the initrd of a tree belong together and can reach the root */
+export function checkBootFiles(tree: Tree, architecture: ImageArchitecture, subject: string): void {
+  const { check, problems: faults } = startCheck(tree, architecture);
+  checkKernel(check, tree.has(commonInitrdPlace));
+  if (faults.length === 0) return;
+  throw new AppError("invalid", `a node cannot boot ${subject}`, {
+    faults,
+    hint: "fix these problems in the image's definition or source, and create the version again",
+  });
+}
+
+/** Checks a version that an earlier release or another head may have made. The versions without `system` are too old for this check. */
+export function checkStoredKernel(image: ImageVersion): void {
+  if (image.system !== undefined)
+    checkBootFiles(new Tree(image.root), image.architecture, referenceOf(image));
 }
 
 /** @throws AppError "invalid" with all of `treeProblems` */
@@ -86,31 +117,53 @@ function packageText(packages: Packages, family: Family): string {
   return `${packages.debian} (Debian), ${packages.ubuntu} (Ubuntu) or ${packages.rpm} (Enterprise Linux)`;
 }
 
-function checkKernel(check: Check): void {
+/** With `getsInitrd`, the head builds the initrd from the tree's modules. */
+function checkKernel(check: Check, getsInitrd: boolean): void {
   const { tree, architecture, report } = check;
-  const kernels = kernelsOf(tree);
-  const packages = {
-    debian: `linux-image-${architecture}`,
-    ubuntu: "linux-image-generic",
-    rpm: "kernel-core and kernel-modules",
-  };
-  if (kernels.length === 0) report("/lib/modules", "no kernel found", packages);
-  if (kernels.length > 1) {
-    const versions = kernels.map(({ version }) => version).join(", ");
-    report("/lib/modules", `expected one kernel, found ${kernels.length} (${versions}); remove all but one`);
+  const [kernel] = kernelsOf(tree);
+  if (kernel === undefined) {
+    return report("/lib/modules", "no kernel found", {
+      debian: `linux-image-${architecture}`,
+      ubuntu: "linux-image-generic",
+      rpm: "kernel-core and kernel-modules",
+    });
   }
-  for (const kernel of kernels) {
-    const { version, file } = kernel;
-    if (file === undefined) {
-      const image = `linux-image-${version}`;
-      report("/boot", `no vmlinuz found for kernel ${version}`, { ...everywhere(image), rpm: "kernel-core" });
-    } else {
-      const found = kernelArchitecture(bootableKernel(tree, file));
-      if (found === undefined) report(file, `this is not a Linux kernel for ${architecture}`);
-      else if (found !== architecture) report(file, wrongArchitecture(found, architecture));
-    }
-    checkModules(check, kernel);
+  const { version, file } = kernel;
+  if (file === undefined) {
+    const image = `linux-image-${version}`;
+    report("/boot", `no vmlinuz found for kernel ${version}`, { ...everywhere(image), rpm: "kernel-core" });
+  } else {
+    const bytes = bootableKernel(tree, file);
+    const [found, release = version] = [kernelArchitecture(bytes), releaseOf(bytes)];
+    if (found === undefined) report(file, `this is not a Linux kernel for ${architecture}`);
+    else if (found !== architecture) report(file, wrongArchitecture(found, architecture));
+    if (release !== version)
+      report(file, `this is the kernel ${release}, but the modules are for ${version}`);
   }
+  if (getsInitrd) checkModules(check, kernel);
+  else checkOwnInitrd(check, kernel);
+  const nicDrivers = tree.text(`${kernel.modules}/modules.order`).split("\n").filter(isNicDriver);
+  if (nicDrivers.length > 0 && !hasNicDriver(tree, kernel))
+    report(kernel.modules, "all NIC drivers of the kernel have been removed");
+}
+
+const isNicDriver = (file: string): boolean =>
+  /\/drivers\/net\/(?:ethernet\/|usb\/|hyperv\/|vmxnet3\/|virtio|xen-netfront)/.test(file);
+
+/** Returns true if the kernel has a driver for a wired NIC, built in or as a module. */
+export function hasNicDriver(tree: Tree, kernel: Kernel): boolean {
+  const { modules } = kernel;
+  return (
+    [...tree.text(`${modules}/modules.builtin`).split("\n"), ...moduleFiles(tree, modules)].some(
+      isNicDriver,
+    ) || vendorDrivers(tree, kernel, readModuleIndex(tree, kernel)).length > 0
+  );
+}
+
+function checkOwnInitrd({ tree, report }: Check, { version }: Kernel): void {
+  const release = initrdRelease(tree.read(initrdPlace) ?? Buffer.alloc(0)) ?? version;
+  if (release !== version)
+    report(initrdPlace, `its modules are for the kernel ${release}, not for ${version}`);
 }
 
 function checkModules({ tree, architecture, report }: Check, kernel: Kernel): void {

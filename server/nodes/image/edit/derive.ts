@@ -3,7 +3,8 @@ import { chmodSync } from "node:fs";
 import path from "node:path";
 import { AppError } from "../../../base/lib/errors.ts";
 import { type ImageVersion, referenceOf } from "../../../state/model/image.ts";
-import { nodePlaces } from "../adapt/lend.ts";
+import { chosenInCopy, chosenInDefinition, keepIds } from "../account-ids.ts";
+import { replaceRuntime, separateRuntime } from "../adapt/runtime.ts";
 import { ancestryOf } from "../ancestry.ts";
 import { type BuildOptions, type BuildResult, buildVersion } from "../build.ts";
 import { checkDrivers, checkPackageManager } from "./check-base.ts";
@@ -12,9 +13,10 @@ import { type DerivedDefinition, noChanges } from "./derived-definition.ts";
 import { editTree } from "./edit-tree.ts";
 import { changesOnly, finishVersion } from "../finish.ts";
 import { resolveInside, Tree } from "../foreign-tree.ts";
-import { describeFiles, fileDigest } from "../inputs.ts";
+import { describeFiles } from "../inputs.ts";
 import { type Manifest, versionFiles } from "../manifest.ts";
-import { inspectNodeBinary, isOldNode } from "../node-binary.ts";
+import { isOldNode } from "../node-binary.ts";
+import { previousVersion } from "../recipe.ts";
 import { createImageCatalog, manifestOf } from "../versions.ts";
 import { copyRoot } from "../workspace.ts";
 
@@ -25,26 +27,26 @@ export type Derivation = {
   definition: DerivedDefinition;
   /** Recorded in the manifest. `definition` already includes them. */
   additions: Manifest["additions"];
-  /** If set, the result is `base` itself with upgraded packages and this Node.js, and keeps its source. */
-  upgrade?: { nodeBinary: string };
+  /** If true, the result is `base` itself with upgraded packages and Node.js, and keeps its source. */
+  upgrades?: boolean;
 };
 
-type DeriveOptions = Omit<BuildOptions, "definitionDirectory" | "nodeBinary" | "architecture" | "isolated">;
+type DeriveOptions = Omit<BuildOptions, "definitionDirectory" | "isolated">;
 
 /** Increases when the same inputs produce a different image than before. */
-const builderVersion = 1;
+const builderVersion = 2;
 
 /** Builds a version from a copy of its base and tags it. If a version with identical inputs exists, tags that version instead. */
 export async function deriveImage(derivation: Derivation, options: DeriveOptions): Promise<BuildResult> {
-  const { name, base, definition, additions, upgrade } = derivation;
-  const upgrades = upgrade !== undefined;
+  const { name, base, definition, additions, upgrades = false } = derivation;
   checkBase(derivation);
   const inputsDigest = derivationDigest(derivation);
   const onProgress = changesOnly(options.onProgress);
   return await buildVersion(name, inputsDigest, options, async (workspace) => {
-    const manifest = manifestOf(base);
+    const parent = (options.force ? undefined : versionToExtend(derivation, options)) ?? base;
+    const manifest = manifestOf(parent);
     if (manifest === undefined)
-      throw new AppError("not-found", `the base image ${referenceOf(base)} has been removed`);
+      throw new AppError("not-found", `the base image ${referenceOf(parent)} has been removed`);
     const origin = upgrades
       ? { ...(base.source !== undefined && { source: base.source }), packagesAtMs: Date.now() }
       : {
@@ -54,15 +56,26 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
         };
     // Until the build ends, the tree contains the keys that packages generate.
     chmodSync(workspace, 0o700);
-    onProgress({ phase: `copying ${referenceOf(base)}`, percent: 0 });
-    await copyRoot(base, path.join(workspace, versionFiles.root), options.signal);
+    onProgress({ phase: `copying ${referenceOf(parent)}`, percent: 0 });
     const tree = new Tree(path.join(workspace, versionFiles.root));
-    const node = upgrades ? await upgradeNode(tree, manifest, upgrade.nodeBinary) : manifest.node;
-    await editTree(
-      workspace,
-      { mode: "derive", name, definition, baseName: base.name, upgrades },
-      { ...options, onProgress },
-    );
+    await copyRoot(parent, tree.root, options.signal);
+    let node = await separateRuntime(tree, manifest.node, options);
+    if (upgrades && isOldNode(node)) node = await replaceRuntime(tree, node, options);
+    const isChosen = upgrades ? chosenInCopy(base) : chosenInDefinition(definition.directory, tree);
+    const edit = { name, definition, baseName: base.name, upgrades };
+    let reached = 0;
+    const controls: DeriveOptions = {
+      ...options,
+      onProgress: ({ phase, percent }) =>
+        onProgress({ phase, percent: (reached = Math.max(reached, percent)) }),
+    };
+    if (definition.script === undefined) await editTree(workspace, { ...edit, mode: "derive" }, controls);
+    else {
+      await editTree(workspace, { ...edit, mode: "install" }, controls);
+      // The script must see the final IDs, because it may write them into files.
+      for (const note of keepIds(tree, { ...options, name }, isChosen).notes) options.onNote?.(note);
+      await editTree(workspace, { ...edit, mode: "customize" }, controls);
+    }
     if (derivationDigest(derivation) !== inputsDigest) {
       throw new AppError("conflict", `${definition.directory} changed during the build`, {
         hint: "run the build again",
@@ -83,6 +96,8 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
       {
         ...options,
         onProgress,
+        parent,
+        isChosen,
         init: resolveInside(base.root, systemdInit) === undefined ? "/sbin/init" : systemdInit,
         // File times are kept, because Python compares them with those of its compiled files.
         epochSeconds: Math.floor(Date.now() / 1000),
@@ -93,34 +108,29 @@ export async function deriveImage(derivation: Derivation, options: DeriveOptions
   });
 }
 
-/** Creates a copy of a version in which its own package manager has upgraded all packages. */
-export function upgradeCopy(
-  base: ImageVersion,
-  options: DeriveOptions & { nodeBinary: string },
-): Promise<BuildResult> {
-  const definition = { ...noChanges, from: referenceOf(base) };
-  const additions = manifestOf(base)?.additions;
-  return deriveImage(
-    { name: base.name, base, definition, additions, upgrade: { nodeBinary: options.nodeBinary } },
-    options,
-  );
+/** Returns the image's last version if it lacks only some packages. Those that it has then need no second installation. */
+function versionToExtend(derivation: Derivation, options: DeriveOptions): ImageVersion | undefined {
+  const { name, definition, additions } = derivation;
+  const previous = previousVersion(name, options);
+  // A script must run after all packages, and only once.
+  if (previous === undefined || additions === undefined || definition.script !== undefined) return undefined;
+  const earlier = manifestOf(previous)?.additions;
+  const added = earlier?.packages ?? [];
+  const own = definition.packages.slice(0, definition.packages.length - additions.packages.length);
+  const before = {
+    ...derivation,
+    definition: { ...definition, packages: [...own, ...added] },
+    additions: earlier,
+  };
+  const isPart = added.every((entry) => additions.packages.includes(entry));
+  return isPart && derivationDigest(before) === previous.inputsDigest ? previous : undefined;
 }
 
-/** Replaces an old Node.js, which no package manager does, and returns the tree's runtime. A program that the site has put there stays. */
-export async function upgradeNode(
-  tree: Tree,
-  { node, architecture }: Pick<Manifest, "node" | "architecture">,
-  nodeBinary: string,
-): Promise<Manifest["node"]> {
-  if (!isOldNode(node)) return node;
-  for (const place of nodePlaces) {
-    const file = tree.file(place);
-    if (file === undefined || (await fileDigest(file)) !== node.sha256) continue;
-    tree.copy(nodeBinary, place, 0o755);
-    return await inspectNodeBinary(nodeBinary, architecture);
-  }
-  // The recorded version does not describe the site's own program.
-  return { sha256: node.sha256 };
+/** Creates a copy of a version in which its own package manager has upgraded all packages. */
+export function upgradeCopy(base: ImageVersion, options: DeriveOptions): Promise<BuildResult> {
+  const definition = { ...noChanges, from: referenceOf(base) };
+  const additions = manifestOf(base)?.additions;
+  return deriveImage({ name: base.name, base, definition, additions, upgrades: true }, options);
 }
 
 /** Returns the SHA-256 of everything that goes into a derived version, except the contents of remote repositories. */

@@ -8,6 +8,8 @@ import { sharedDefinition, writeDeriveInputs } from "./derive-inputs.ts";
 import type { DerivedDefinition } from "./derived-definition.ts";
 import { dkmsFailure, removeDkmsLogs } from "./dkms-failure.ts";
 import { derivedFailureHint, lastWords } from "../failure.ts";
+import { Tree } from "../foreign-tree.ts";
+import { kernelsOf } from "../initrd/kernel.ts";
 import { proxyVariables, runInside, sharedPlace } from "../inside.ts";
 import { versionFiles } from "../manifest.ts";
 import { mirrorFailure } from "../mirrors/mirror-failure.ts";
@@ -58,7 +60,12 @@ export async function editTree(
       network: true,
       terminal: false,
       path: environment["PATH"],
-      environment: { ...proxyVariables(environment), HOME: "/root", PROVISION_DEFINITION: sharedDefinition },
+      environment: {
+        ...proxyVariables(environment),
+        HOME: "/root",
+        KERNEL_VERSION: kernelsOf(new Tree(root))[0]?.version ?? "",
+        PROVISION_DEFINITION: sharedDefinition,
+      },
     },
     {
       all: true,
@@ -79,7 +86,7 @@ export async function editTree(
     if (progress !== undefined) onProgress(progress);
     // The build-initrd script in images of earlier releases prints these warnings.
     if (/^W: (?:NIC driver|the DKMS module) /.test(line)) log.warn({}, line.slice("W: ".length));
-    if (line.startsWith("W: the upgrade ")) log.warn({}, line.slice("W: ".length));
+    if (/^W: the (?:upgrade|image does not keep) /.test(line)) log.warn({}, line.slice("W: ".length));
     if (line.startsWith("W: the mirror ") && !warned.has(line)) {
       warned.add(line);
       log.warn({}, line.slice("W: ".length));

@@ -8,7 +8,9 @@ import { copyEditScripts } from "./derive-inputs.ts";
 import { dkmsFailure } from "./dkms-failure.ts";
 import { prepareArchitecture } from "../cross-build.ts";
 import { resolveInside } from "../foreign-tree.ts";
-import { adoptTree, type ImportOptions } from "../import.ts";
+import { replaceRuntime, separateRuntime } from "../adapt/runtime.ts";
+import { commonInitrdPlace } from "../initrd/initrd.ts";
+import { adaptFor, adoptTree, type ImportOptions } from "../import.ts";
 import { proxyVariables, runInside, sharedPlace } from "../inside.ts";
 import { shareMirrors } from "../mirrors/mirror-files.ts";
 import { packageManagerOf } from "../packages.ts";
@@ -35,23 +37,28 @@ const shellOf = (root: string): string =>
 export async function shellImage(given: ShellOptions): Promise<ImageVersion | undefined> {
   const options = await prepareArchitecture({ ...given, architecture: given.image.architecture });
   const { image, signal, terminal } = options;
-  const additions = manifestOf(image)?.additions;
+  const { additions, node = { sha256: "" } } = manifestOf(image) ?? {};
   const declined = new AppError("conflict", "changes discarded");
   try {
     return await adoptTree(
       { ...options, name: image.name },
       {
         description: `shell in ${image.name}@${image.version}`,
-        isCustomized: true,
+        parent: image,
         inherited: {
           ...ancestryOf(image, createImageCatalog(options.store)),
           kernelArguments: [...image.kernelArguments],
           ...(additions === undefined ? {} : { additions }),
         },
-        bring: async (workspace, root) => {
+        bring: async (tree, definition, notes) => {
+          const { root } = tree;
           options.onProgress({ phase: "copying the image", percent: 1 });
           await copyRoot(image, root, signal);
-          const shared = path.join(workspace, ".shell");
+          // All preparation comes before the shell, so that it undoes no edit.
+          const runtime = await replaceRuntime(tree, await separateRuntime(tree, node, options), options);
+          if (definition.dracut !== undefined && !tree.has(commonInitrdPlace))
+            notes.push(...(await adaptFor(tree, definition, options)));
+          const shared = path.join(path.dirname(root), ".shell");
           cpSync(options.definitionDirectory, shared, { recursive: true });
           copyEditScripts(shared, packageManagerOf(root));
           const startedAtMs = Date.now();
@@ -72,6 +79,8 @@ export async function shellImage(given: ShellOptions): Promise<ImageVersion | un
               path: options.environment["PATH"],
               environment: {
                 HOME: "/root",
+                HISTFILE: "",
+                KERNEL_VERSION: image.kernelVersion,
                 TERM: options.environment["TERM"] ?? "dumb",
                 ...proxyVariables(options.environment),
                 ...(terminal ? {} : { DEBIAN_FRONTEND: "noninteractive" }),
@@ -98,7 +107,7 @@ export async function shellImage(given: ShellOptions): Promise<ImageVersion | un
             );
           }
           if (!(await options.confirm())) throw declined;
-          return [];
+          return runtime;
         },
       },
     );

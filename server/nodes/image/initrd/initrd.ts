@@ -21,6 +21,9 @@ import { type Kernel, moduleName, readsZstd } from "./kernel.ts";
 import { microcodeEntries } from "./microcode.ts";
 import { type Module, readModuleIndex, withDependencies } from "./module-index.ts";
 
+/** Every finished image has its initrd here. */
+export const initrdPlace = "/boot/initrd.img";
+
 /** The part of the initrd that is the same for all images of an architecture. images/common/build-initrd creates it. */
 export const commonInitrdPlace = "/boot/initrd-common.img";
 
@@ -62,7 +65,7 @@ export async function assembleInitrd(tree: Tree, kernel: Kernel, options: Initrd
     ? [common, zstdCompressSync(drivers, { params: { [constants.ZSTD_c_compressionLevel]: 9 } })]
     : [gzipSync(decompressed(common, commonInitrdPlace)), gzipSync(drivers)];
   const parts = [...(microcode.length === 0 ? [] : [newcArchive(microcode).subarray()]), ...compressed];
-  tree.write("/boot/initrd.img", alignedArchives(parts));
+  tree.write(initrdPlace, alignedArchives(parts));
 }
 
 /** Joins archives. The overlay follows them in memory, and the kernel finds an uncompressed archive only at a multiple of four bytes. */

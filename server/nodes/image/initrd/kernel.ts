@@ -1,4 +1,5 @@
 import path from "node:path";
+import { naturalOrder } from "../../../../common/natural-order.ts";
 import { AppError } from "../../../base/lib/errors.ts";
 import type { ImageArchitecture } from "../../../state/model/image-architecture.ts";
 import { decompressed } from "./compression.ts";
@@ -16,26 +17,73 @@ export type Kernel = {
 /** Every finished image has its kernel here, where the head serves it from. */
 export const kernelPlace = "/boot/vmlinuz";
 
-/**
- * Returns the kernels of a tree. It ignores directories in /lib/modules that have none of a kernel's own modules, which
- * removed kernels, header packages and vendors' drivers leave behind.
- */
-export function kernelsOf(tree: Tree): Kernel[] {
+/** Returns the directories in /lib/modules. Removed kernels, header packages and vendors' drivers leave some without a kernel. */
+export function moduleDirectories(tree: Tree): string[] {
   const parent = tree.has("/usr/lib/modules") ? "/usr/lib/modules" : "/lib/modules";
-  const all = tree.list(parent).map((version): Kernel => {
-    const modules = `${parent}/${version}`;
+  return tree.list(parent).map((version) => `${parent}/${version}`);
+}
+
+/** Returns the kernels of a tree, the newest first. A directory of modules counts only if no kernel has its vmlinuz. */
+export function kernelsOf(tree: Tree): Kernel[] {
+  const all = moduleDirectories(tree).map((modules): Kernel => {
+    const version = path.basename(modules);
     const places = [`/boot/vmlinuz-${version}`, `${modules}/vmlinuz`, `/boot/Image-${version}`];
     return { version, modules, file: places.find((place) => tree.file(place) !== undefined) };
   });
-  const installed =
-    all.length === 1
-      ? all
-      : all.filter(
-          ({ file, modules }) => file !== undefined || moduleFiles(tree, `${modules}/kernel`).length > 0,
-        );
-  const [only] = installed;
-  const isUnversioned = installed.length === 1 && only?.file === undefined && tree.has(kernelPlace);
-  return isUnversioned && only !== undefined ? [{ ...only, file: kernelPlace }] : installed;
+  const installed = all.filter(({ file }) => file !== undefined);
+  if (installed.length > 0) return installed.toSorted(newerKernelFirst);
+  const file = tree.file(kernelPlace) === undefined ? undefined : kernelPlace;
+  const release = all.length > 1 && file !== undefined ? releaseOf(bootableKernel(tree, file)) : undefined;
+  const tests: ((kernel: Kernel) => boolean)[] = [
+    ({ version }) => all.length === 1 || version === release,
+    ({ modules }) => tree.has(`${modules}/modules.builtin`),
+    ({ modules }) => moduleFiles(tree, `${modules}/kernel`).length > 0,
+  ];
+  const found = tests.map((test) => all.find(test)).find((kernel) => kernel !== undefined);
+  return found === undefined ? [] : [{ ...found, file }];
+}
+
+/** Among kernels of one release, the standard one has the shortest name, without a flavor such as cloud, rt or debug. */
+function newerKernelFirst({ version: left }: Kernel, { version: right }: Kernel): number {
+  const [ours, theirs] = [left, right].map((version) =>
+    /^[\d.-]*\d/.exec(version)?.[0].split(/[.-]/).map(Number),
+  );
+  const differences = [0, 1, 2, 3, 4, 5].map((index) => (theirs?.[index] ?? 0) - (ours?.[index] ?? 0));
+  return differences.find((each) => each !== 0) ?? (left.length - right.length || naturalOrder(right, left));
+}
+
+/** Returns the release that a kernel from `bootableKernel` reports in uname(2), or undefined if its file does not show it. */
+export function releaseOf(bytes: Buffer): string | undefined {
+  // An x86 kernel is compressed, but its header points at the text (Documentation/arch/x86/boot.rst of Linux).
+  const isX86 = kernelArchitecture(bytes) === "amd64";
+  const banner = "Linux version ";
+  const at = isX86 ? bytes.readUInt16LE(0x20e) + 0x200 : bytes.indexOf(banner) + banner.length;
+  return /^(\d+\.\d+[!-~]*) \(/.exec(bytes.toString("latin1", at, at + 80))?.[1];
+}
+
+/** Removes all kernels but the newest, and returns their versions. The drivers that only they have stay, so that a note can name them. */
+export function removeOlderKernels(tree: Tree): string[] {
+  const [newest, ...older] = kernelsOf(tree);
+  if (newest === undefined) return [];
+  // On Enterprise Linux, the newest kernel links to the modules that vendors have built for an older one.
+  const hasLinks = tree.list(`${newest.modules}/weak-updates`).length > 0;
+  const replaced = new Set(hasLinks ? [] : addedModules(tree, newest.modules).map(moduleName));
+  for (const { version, modules, file = "" } of older) {
+    const kept = new Set(addedModules(tree, modules).filter((each) => !replaced.has(moduleName(each))));
+    const unused = kept.size === 0 ? [modules] : tree.filesBelow(modules).filter((each) => !kept.has(each));
+    for (const place of [...unused, file, `/boot/config-${version}`]) tree.remove(place);
+  }
+  return older.map(({ version }) => version);
+}
+
+/** Returns the paths of the modules in a directory of /lib/modules that did not come with its kernel. */
+export function addedModules(tree: Tree, modules: string): string[] {
+  // A kernel lists its own modules in this file. Without it, only their directory tells.
+  const order = tree.read(`${modules}/modules.order`)?.toString().split("\n").map(moduleName);
+  const [own, isKernel] = [new Set(order), tree.has(`${modules}/modules.builtin`)];
+  const isOwn = (file: string): boolean =>
+    file.startsWith(`${modules}/kernel/`) && (order === undefined ? isKernel : own.has(moduleName(file)));
+  return moduleFiles(tree, modules).filter((file) => !isOwn(file) && tree.has(file));
 }
 
 /** @throws AppError unless the tree has exactly one kernel */
@@ -65,12 +113,12 @@ export function moduleName(text: string): string {
 }
 
 /** Returns the names of the drivers that are built into the kernel. */
-export function builtInModules(tree: Tree, { modules }: Kernel): Set<string> {
+export function builtInModules(tree: Tree, { modules }: Pick<Kernel, "modules">): Set<string> {
   return new Set(tree.text(`${modules}/modules.builtin`).split("\n").filter(Boolean).map(moduleName));
 }
 
 /** Returns the names of the kernel's modules, both built-in and loadable. */
-export function presentModules(tree: Tree, kernel: Kernel): Set<string> {
+export function presentModules(tree: Tree, kernel: Pick<Kernel, "modules">): Set<string> {
   return builtInModules(tree, kernel).union(new Set(moduleFiles(tree, kernel.modules).map(moduleName)));
 }
 

@@ -1,7 +1,7 @@
 import { promisify } from "node:util";
-import { constants, zstdCompress, zstdDecompress } from "node:zlib";
+import { constants, zstdCompress, zstdDecompress, zstdDecompressSync } from "node:zlib";
 import { type CpioFile, newcArchive, readNewcArchive } from "../../../base/lib/cpio.ts";
-import { AppError } from "../../../base/lib/errors.ts";
+import { AppError, orUndefined } from "../../../base/lib/errors.ts";
 import { alignedArchives, firmwareListPlace, modprobeSettingsPlace } from "./initrd.ts";
 import { moduleName } from "./kernel.ts";
 import { microcodeFor } from "./microcode.ts";
@@ -26,15 +26,7 @@ const unusedIndex = /\/modules\.(?:alias|symbols|order)$/;
 
 /** @throws Error if the initrd is damaged, or was not written by `assembleInitrd` for a kernel that reads zstd */
 export async function splitInitrd(bytes: Buffer): Promise<WholeInitrd> {
-  const early = bytes.toString("latin1", 0, 6) === "070701" ? readNewcArchive(bytes) : { files: [], end: 0 };
-  const starts: number[] = [];
-  for (let at = early.end; at < bytes.length;) {
-    if (bytes[at] === 0) at += 1;
-    else {
-      starts.push(at);
-      at = endOfFrame(bytes, at);
-    }
-  }
+  const { early, starts } = archivesOf(bytes);
   const [first, last] = [starts[0], starts.at(-1)];
   if (first === last) throw new AppError("invalid", "it has no separate archive of modules");
   const { files } = readNewcArchive(await promisify(zstdDecompress)(bytes.subarray(last)));
@@ -49,7 +41,7 @@ export async function splitInitrd(bytes: Buffer): Promise<WholeInitrd> {
     moduleName(line[2] ?? ""),
   );
   return {
-    microcode: early.files,
+    microcode: early,
     common: bytes.subarray(first, last),
     files,
     directory,
@@ -57,6 +49,27 @@ export async function splitInitrd(bytes: Buffer): Promise<WholeInitrd> {
     aliases: new Map([...aliases].map(([name, lines]) => [name, lines.map((line) => line[1] ?? "")])),
     firmware: new Map(Object.entries(JSON.parse(text(firmwareListPlace)) as Record<string, string[]>)),
   };
+}
+
+/** Returns the files of the uncompressed first archive, and where each zstd archive after it starts. */
+function archivesOf(bytes: Buffer): { early: CpioFile[]; starts: number[] } {
+  const early = bytes.toString("latin1", 0, 6) === "070701" ? readNewcArchive(bytes) : { files: [], end: 0 };
+  const starts: number[] = [];
+  for (let at = early.end; at < bytes.length;) {
+    if (bytes[at] === 0) at += 1;
+    else {
+      starts.push(at);
+      at = endOfFrame(bytes, at);
+    }
+  }
+  return { early: early.files, starts };
+}
+
+/** Returns the kernel that the modules in the last archive of any initrd are for, or undefined if it has none or does not use zstd. */
+export function initrdRelease(bytes: Buffer): string | undefined {
+  const archive = orUndefined(() => zstdDecompressSync(bytes.subarray(archivesOf(bytes).starts.at(-1))));
+  const end = archive?.indexOf("/modules.dep\0") ?? 0;
+  return /lib\/modules\/(\d[^/\0]*)$/.exec(archive?.toString("latin1", end - 100, end) ?? "")?.[1];
 }
 
 /** Returns an initrd with the selected modules, their firmware, and the microcode for `cpus`. The same input gives the same bytes. */

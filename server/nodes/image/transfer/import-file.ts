@@ -11,7 +11,8 @@ import type { ImageArchitecture } from "../../../state/model/image-architecture.
 import type { ImageVersion } from "../../../state/model/image.ts";
 import type { BuildResult } from "../build.ts";
 import { diskFullHint } from "../failure.ts";
-import { changesOnly, flushTree, publishVersion, tagVersion } from "../finish.ts";
+import { changesOnly, flushTree, publishVersion } from "../finish.ts";
+import { tagVersion } from "../tagging.ts";
 import { checkWhole } from "../library.ts";
 import { type Manifest, versionFiles } from "../manifest.ts";
 import type { BuildProgress } from "../progress.ts";
@@ -30,6 +31,7 @@ export type FileImport = {
   tag: string | undefined;
   environment: Readonly<Record<string, string | undefined>>;
   onProgress: (progress: BuildProgress) => void;
+  onNote?: (note: string) => void;
   signal: AbortSignal;
 };
 
@@ -50,7 +52,7 @@ export async function importFile(given: FileImport): Promise<BuildResult> {
   await using handle = await open(options.file);
   const planned = await plan(handle, options);
   const version = planned.known ?? (await addVersion(handle, planned, options));
-  return { version: await tagVersion(version, options), cached: planned.known !== undefined };
+  return { version: await tagVersion({ version }, options), cached: planned.known !== undefined };
 }
 
 async function plan(handle: FileHandle, options: FileImport): Promise<Plan> {

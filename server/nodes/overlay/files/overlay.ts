@@ -1,3 +1,4 @@
+import { earlierRuntimePlace, runtimePlace } from "../../../state/model/image-system.ts";
 import { agentCpusFile } from "../../../../common/agent-cpus.ts";
 import { taskProgram } from "../../../../common/tasks.ts";
 import { healthChecksFile } from "../../../../common/health-checks.ts";
@@ -222,7 +223,11 @@ function nativeFiles(program: Uint8Array): OverlayFile[] {
 
 /** Node takes a file for a module by its name's end, so a command is a script that names it. */
 function command(path: string, program: string): OverlayFile {
-  const script = `#!/bin/sh\nexec /usr/local/bin/node ${program} "$@"\n`;
+  const script = `#!/bin/sh
+node=${runtimePlace}
+[ -x $node ] || node=${earlierRuntimePlace}
+exec $node ${program} "$@"
+`;
   return { ...publicFile(path, Buffer.from(script)), mode: 0o755 };
 }
 

@@ -8,7 +8,7 @@ import { namedAddresses } from "../../../state/model/node-names.ts";
 import type { HeadExport } from "../../../state/model/mounts.ts";
 import { type ClusterNode, isNodeName, nameClash, type SshHostKey } from "../../../state/model/node.ts";
 import type { EffectiveSettings } from "../../../state/model/settings/settings.ts";
-import type { NodePrograms } from "./agent-bundle.ts";
+import type { NodePrograms } from "../../../state/host/agent-bundle.ts";
 import type { Templates } from "../../../base/template/engine.ts";
 import type { OverlayFile } from "./overlay-file.ts";
 import { type FstabEntry, fstabEntries, nfsDefaults } from "./mounts.ts";

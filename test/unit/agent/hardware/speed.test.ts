@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { testNetwork } from "../../../../agent/hardware/network-test.ts";
 import { runTaskProgram } from "../../../../agent/session/tasks.ts";
-import { bundlePrograms } from "../../../../server/nodes/overlay/files/agent-bundle.ts";
+import { bundlePrograms } from "../../../../server/state/host/agent-bundle.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
 
 const task = { kind: "network", token: "5a".repeat(16) } as const;

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import type { Plugin } from "esbuild";
-import { AppError, messageOf } from "../../../base/lib/errors.ts";
-import { agentEntryPoints, prebuiltAgentProgram } from "../../../paths.ts";
+import { AppError, messageOf } from "../../base/lib/errors.ts";
+import { agentEntryPoints, prebuiltAgentProgram } from "../../paths.ts";
 
 export type Bundles = Readonly<Record<keyof typeof agentEntryPoints, Uint8Array>>;
 

@@ -5,9 +5,9 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { bundlePrograms } from "../../../../../server/nodes/overlay/files/agent-bundle.ts";
-import { FakeHead } from "../../../agent/fake-head.ts";
-import { timeLimit } from "../../../../support/time-limit.ts";
+import { bundlePrograms } from "../../../../server/state/host/agent-bundle.ts";
+import { FakeHead } from "../../agent/fake-head.ts";
+import { timeLimit } from "../../../support/time-limit.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "bundle-"));
 const agentFile = join(scratch, "agent.mjs");

@@ -1,0 +1,127 @@
+import {
+  type BigIntStats,
+  closeSync,
+  linkSync,
+  lstatSync,
+  lutimesSync,
+  openSync,
+  readSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
+import path from "node:path";
+import { setImmediate as turn } from "node:timers/promises";
+import { orUndefined } from "../../base/lib/errors.ts";
+import { execa } from "../../base/os/execa.ts";
+import type { ImageVersion } from "../../state/model/image.ts";
+import { attributesText } from "./file-attributes.ts";
+import { entriesBelow } from "./walk.ts";
+
+// Versions share their equal files as hard links. A tree gets them only when it is finished, and every edit starts from a full copy.
+
+/** An administrator who edits a stored version by hand would do it here, and must not change other versions with it. */
+const unshared = /^(?:etc|root)\//;
+
+/**
+ * Replaces the files of the finished tree `root` with links to equal ones in the trees `others`. With `isSame`, the first of them differs
+ * from the tree only in its times, and the tree gets those.
+ */
+export async function shareFiles(
+  root: string,
+  others: readonly string[],
+  { isSame, signal }: { isSame: boolean; signal: AbortSignal },
+): Promise<void> {
+  // Only listed names are used, because a link in a path could lead out of the other tree.
+  const sources = others.map((top) => ({ top, names: namesIn(top) }));
+  const placesOf = (name: string): string[] =>
+    sources.flatMap(({ top, names }) => (names.has(name) ? path.join(top, name) : []));
+  const entries = [...namesIn(root)].map((name) => ({ name, stat: statOf(path.join(root, name)) }));
+  const files = entries.filter(({ stat }) => stat.isFile());
+  // Two separate files must not become one, which a later edit would change under both names.
+  const used = new Set<bigint>();
+  const shared = new Set<bigint>();
+  for (const [inode, group] of Map.groupBy(files, ({ stat }) => stat.ino)) {
+    const [first] = group;
+    if (first === undefined || group.some(({ name }) => unshared.test(name))) continue;
+    for (const place of placesOf(first.name)) {
+      // The other version can be removed meanwhile, or be on another file system.
+      const other = orUndefined(() => statOf(place));
+      if (other === undefined || used.has(other.ino) || !haveEqualStatus(first.stat, other, isSame)) continue;
+      if (orUndefined(() => haveEqualContents(path.join(root, first.name), place)) !== true) continue;
+      if (!replaceAll(root, group, place)) continue;
+      used.add(other.ino);
+      shared.add(inode);
+      break;
+    }
+    if (shared.size % 500 === 0) await turn();
+    signal.throwIfAborted();
+  }
+  for (const { name, stat } of entries) {
+    if (shared.has(stat.ino) || !(isSame || stat.isDirectory())) continue;
+    const model = isSame ? orUndefined(() => statOf(placesOf(name)[0] ?? "")) : undefined;
+    const seconds = Number(secondsOf(model ?? stat));
+    lutimesSync(path.join(root, name), seconds, seconds);
+  }
+}
+
+/** Returns the bytes of these versions that other versions share, and that their removal therefore does not free. */
+export async function bytesSharedWithOthers(images: readonly ImageVersion[]): Promise<number> {
+  if (images.length === 0) return 0;
+  const directories = images.map(({ root }) => path.resolve(root, ".."));
+  const query = ["-xdev", "-type", "f", "-links", "+1", "-printf", String.raw`%i %n %s %H\0`];
+  const { stdout } = await execa("find", [...directories, ...query], { reject: false, stdin: "ignore" });
+  const names = stdout.split("\0").filter(Boolean);
+  let bytes = 0;
+  for (const group of Map.groupBy(names, (line) => line.split(" ", 1)[0]).values()) {
+    const [, links, size = 0] = (group[0] ?? "").split(" ").map(Number);
+    // Each version that has the file counts it in its size.
+    bytes += size * (new Set(group).size - (group.length === links ? 1 : 0));
+  }
+  return bytes;
+}
+
+function namesIn(top: string): Set<string> {
+  return new Set([".", ...(orUndefined(() => entriesBelow(top)) ?? []).map(({ name }) => name)]);
+}
+
+const statOf = (place: string): BigIntStats => lstatSync(place, { bigint: true });
+
+const secondsOf = ({ mtimeMs }: BigIntStats): bigint => mtimeMs / 1000n;
+
+function haveEqualStatus(own: BigIntStats, other: BigIntStats, ignoresTime: boolean): boolean {
+  return (
+    (["mode", "uid", "gid", "size"] as const).every((field) => own[field] === other[field]) &&
+    (ignoresTime || secondsOf(own) === secondsOf(other))
+  );
+}
+
+const pieces = [Buffer.allocUnsafeSlow(256 * 1024), Buffer.allocUnsafeSlow(256 * 1024)] as const;
+
+function haveEqualContents(own: string, other: string): boolean {
+  if (attributesText(own) !== attributesText(other)) return false;
+  using stack = new DisposableStack();
+  const open = (file: string): number => stack.adopt(openSync(file, "r"), closeSync);
+  const [left, right] = [open(own), open(other)];
+  for (;;) {
+    const piece = pieces[0].subarray(0, readSync(left, pieces[0]));
+    if (!piece.equals(pieces[1].subarray(0, readSync(right, pieces[1])))) return false;
+    if (piece.length === 0) return true;
+  }
+}
+
+/** Makes all names of one file links to `source`. Returns false, and changes nothing, if the file system refuses a link. */
+function replaceAll(root: string, names: readonly { name: string }[], source: string): boolean {
+  using drafts = new DisposableStack();
+  const links = names.map(({ name }, index) => ({ name, draft: `${root}.link-${index}` }));
+  for (const { draft } of links) {
+    drafts.defer(() => rmSync(draft, { force: true }));
+    try {
+      linkSync(source, draft);
+    } catch {
+      return false;
+    }
+  }
+  for (const { name, draft } of links) renameSync(draft, path.join(root, name));
+  drafts.move();
+  return true;
+}
