@@ -1,4 +1,3 @@
-import { dlopen } from "node:ffi";
 import { existsSync } from "node:fs";
 import { uptime } from "node:os";
 import { join } from "node:path";
@@ -89,7 +88,7 @@ process.stdout.on("error", () => undefined);
 async function run(): Promise<void> {
   calmHelperThreads();
   // The head starts the agent in this way inside each new image, whose Node.js must have node:ffi.
-  if (process.argv[2] === "--check") return void dlopen("libc.so.6", {});
+  if (process.argv[2] === "--check") return void process.getBuiltinModule("node:ffi").dlopen("libc.so.6", {});
   const stop = new AbortController();
   process.once("SIGTERM", () => stop.abort());
   process.once("SIGINT", () => stop.abort());

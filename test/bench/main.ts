@@ -11,6 +11,7 @@ import { frontendSuite } from "./frontend-suite.ts";
 import { gossipSuite } from "./gossip-suite.ts";
 import { httpSuite } from "./http-suite.ts";
 import { idlePairSuite } from "./idle-pair-suite.ts";
+import { imageSuite } from "./image-suite.ts";
 import { importSuite } from "./import-suite.ts";
 import { linkStormSuite } from "./link-storm-suite.ts";
 import { listSuite } from "./list-suite.ts";
@@ -56,6 +57,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   tls: tlsSuite,
   scale: scaleSuite,
   import: importSuite,
+  image: imageSuite,
   gossip: gossipSuite,
   updates: updatesSuite,
   running: runningSuite,

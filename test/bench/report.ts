@@ -14,6 +14,7 @@ export const suites = [
   "tls",
   "scale",
   "import",
+  "image",
   "gossip",
   "updates",
   "running",

@@ -27,6 +27,7 @@ const packages = {
   "user-mode-linux": { package: "user-mode-linux", file: "usr/bin/linux.uml" },
   parallel: { package: "parallel", file: "usr/bin/parallel" },
   time: { package: "time", file: "usr/bin/time" },
+  pigz: { package: "pigz", file: "usr/bin/pigz" },
   wrk: { package: "wrk", file: "usr/bin/wrk" },
 } as const;
 export type RivalName = keyof typeof packages;
@@ -59,7 +60,9 @@ export class Rivals {
     const root = join(this.#directory, found);
     const version = found.slice(debianPackage.length + 1);
     this.#versions.set(name, version);
-    const libraries = readdirSync(join(root, "usr/lib"), { withFileTypes: true })
+    const libraries = (
+      existsSync(join(root, "usr/lib")) ? readdirSync(join(root, "usr/lib"), { withFileTypes: true }) : []
+    )
       .filter((entry) => entry.isDirectory() && entry.name.includes("-linux-"))
       .map((entry) => join(root, "usr/lib", entry.name));
     return {

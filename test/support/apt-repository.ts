@@ -9,7 +9,7 @@ export type TestPackage = {
   name: string;
   version?: string;
   depends?: string;
-  files: Readonly<Record<string, string>>;
+  files: Readonly<Record<string, string | Uint8Array>>;
 };
 
 /** Writes files below a directory. Those that start with `#!` are executable. */

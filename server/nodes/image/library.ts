@@ -17,7 +17,6 @@ import { ancestryOf } from "./ancestry.ts";
 import { checkLabMayRemove } from "./lab-store.ts";
 import { removeVersions, sweepRemovals } from "./removal.ts";
 import { collectable } from "./retention.ts";
-import { bytesSharedWithOthers } from "./share-files.ts";
 import { checkStandbyHas } from "./standby.ts";
 import {
   checkHistoryReaches,
@@ -281,8 +280,8 @@ export class ImageLibrary {
   async #removeAll(images: readonly ImageVersion[], dryRun: boolean): Promise<ImageChange> {
     const { store } = this.#deps;
     const total = images.reduce((sum, { bytes, squashfsBytes = 0 }) => sum + bytes + squashfsBytes, 0);
-    const freedBytes = Math.max(0, total - (await bytesSharedWithOthers(images)));
-    await removeVersions(store, images, dryRun);
+    const { sharedBytes } = await removeVersions(store, images, dryRun);
+    const freedBytes = Math.max(0, total - sharedBytes);
     return { dryRun, lines: images.map(nameOf), changed: images.map(nameOf), freedBytes };
   }
 

@@ -5,6 +5,7 @@ import { AppError, messageOf } from "../../base/lib/errors.ts";
 import { mountPoints, withRealParent } from "../../base/os/mounts.ts";
 import { namesOf, surveyEntry } from "../../base/os/ownership.ts";
 import type { ImageVersion } from "../../state/model/image.ts";
+import { bytesSharedWithOthers } from "./share-files.ts";
 import { removalName, versionContents } from "./store-areas.ts";
 
 type VersionName = Pick<ImageVersion, "name" | "version">;
@@ -18,16 +19,19 @@ export async function removeVersions(
   store: string,
   versions: readonly VersionName[],
   dryRun = false,
-): Promise<void> {
+): Promise<{ sharedBytes: number }> {
   const kept: string[] = [];
   const removable = versions.filter(({ name, version }) => {
     const obstacles = obstaclesToRemoval(path.join(store, name, version));
     if (obstacles.length > 0) kept.push(`cannot remove ${name}@${version}: ${namesOf(obstacles)}`);
     return obstacles.length === 0;
   });
-  if (!dryRun)
-    for (const directory of removable.map((version) => withdraw(store, version))) await removeTree(directory);
-  if (kept.length === 0) return;
+  const directories = removable.map((each) =>
+    dryRun ? path.join(store, each.name, each.version) : withdraw(store, each),
+  );
+  const sharedBytes = await bytesSharedWithOthers(directories);
+  if (!dryRun) for (const directory of directories) await removeTree(directory);
+  if (kept.length === 0) return { sharedBytes };
   const others = removable.map(
     ({ name, version }) => `${dryRun ? "would remove" : "removed"} ${name}@${version}`,
   );

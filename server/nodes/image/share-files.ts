@@ -13,7 +13,6 @@ import path from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { orUndefined } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
-import type { ImageVersion } from "../../state/model/image.ts";
 import { attributesText } from "./file-attributes.ts";
 import { entriesBelow } from "./walk.ts";
 
@@ -64,12 +63,14 @@ export async function shareFiles(
   }
 }
 
-/** Returns the bytes of these versions that other versions share, and that their removal therefore does not free. */
-export async function bytesSharedWithOthers(images: readonly ImageVersion[]): Promise<number> {
-  if (images.length === 0) return 0;
-  const directories = images.map(({ root }) => path.resolve(root, ".."));
+/** Returns the bytes in these directories of versions that other versions share, and that their removal therefore does not free. */
+export async function bytesSharedWithOthers(directories: readonly string[]): Promise<number> {
+  if (directories.length === 0) return 0;
   const query = ["-xdev", "-type", "f", "-links", "+1", "-printf", String.raw`%i %n %s %H\0`];
-  const { stdout } = await execa("find", [...directories, ...query], { reject: false, stdin: "ignore" });
+  const { stdout } = await execa("find", [...directories.map((each) => path.resolve(each)), ...query], {
+    reject: false,
+    stdin: "ignore",
+  });
   const names = stdout.split("\0").filter(Boolean);
   let bytes = 0;
   for (const group of Map.groupBy(names, (line) => line.split(" ", 1)[0]).values()) {

@@ -1,5 +1,5 @@
 const agentRuntime =
-  "it would hide /usr/local/bin/node, which runs the agent; use /opt or a directory such as /usr/local/software";
+  "it would hide /usr/local/bin/node, which runs the agent in older images; use /opt or a directory such as /usr/local/software";
 
 /** Directories that are reserved for the system or for Provision, including everything below them. */
 const trees: Readonly<Record<string, string>> = {

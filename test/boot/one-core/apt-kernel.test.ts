@@ -23,7 +23,17 @@ function kernel(version: string): TestPackage[] {
   return [
     { name: `linux-modules-${version}`, files: module("nfs") },
     { name: `linux-modules-extra-${version}`, depends: `linux-modules-${version}`, files: module("ice") },
-    { name: `linux-image-${version}`, depends: `linux-modules-${version}`, files: {} },
+    {
+      name: `linux-image-${version}`,
+      depends: `linux-modules-${version}`,
+      files: { [`boot/vmlinuz-${version}`]: "" },
+    },
+    { name: `linux-image-${version}-unsigned`, files: {} },
+    {
+      name: `linux-headers-${version}`,
+      depends: `linux-image-${version} | linux-image-${version}-unsigned`,
+      files: {},
+    },
   ];
 }
 
@@ -73,10 +83,10 @@ test(
       };
       await editTree(workspace, { ...edit, mode: "install", upgrades }, options);
     };
-    await install("linux-image-generic=1");
+    await install("linux-image-generic=1, linux-headers-6.8.0-1");
     await install("", true);
+    assert.doesNotMatch(tree.text("/var/lib/dpkg/status"), /^Package: linux-.*6\.8\.0-1/m);
     assert.deepEqual(tree.list("/usr/lib/modules"), ["6.8.0-2"], "an upgrade follows the metapackage");
-    tree.write("/etc/apt/apt.conf.d/downgrades", 'APT::Get::allow-downgrades "true";\n');
     await install("linux-image-generic=1");
     await install("linux-image-6.11.0-1");
     assert.deepEqual(

@@ -382,7 +382,7 @@ test("its serial console has a shell", async () => {
 const copyScript = `
 import { createHash } from "node:crypto";
 import { closeSync, existsSync, fsyncSync, openSync, readSync, renameSync, writeFileSync, writeSync } from "node:fs";
-const from = openSync("/usr/local/bin/node"), to = openSync("/shared/copy", "w");
+const from = openSync(process.execPath), to = openSync("/shared/copy", "w");
 const piece = Buffer.alloc(128 * 1024), digest = createHash("sha256");
 const pause = new Int32Array(new SharedArrayBuffer(4));
 let longestMs = 0, bytes = 0;

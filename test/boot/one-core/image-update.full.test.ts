@@ -4,8 +4,10 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileDigest } from "../../../server/nodes/image/inputs.ts";
 import { createImageCatalog, manifestOf } from "../../../server/nodes/image/versions.ts";
-import { referenceOf } from "../../../server/state/model/image.ts";
+import { type ImageVersion, referenceOf } from "../../../server/state/model/image.ts";
 import { buildPackage, writeFiles } from "../../support/apt-repository.ts";
+import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
+import { dkmsModule } from "../../support/dkms-module.ts";
 import { privateStore } from "../../support/private-store.ts";
 import { timeLimit } from "../../support/time-limit.ts";
 
@@ -55,5 +57,79 @@ test(
       /^~ tool 1 -> 2\npackages /,
     );
     assert.equal((await images.create(build)).version.version, version.version);
+  },
+);
+
+/** Installs the archive's oldest kernel under a metapackage of its time, so that the base is as it was some months ago. */
+const installOldKernel = String.raw`set -e
+old=$(apt-cache pkgnames linux-image-6 | grep -E '[0-9]-amd64$' | sort -V | head -n 1)
+mkdir -p /tmp/old/DEBIAN
+printf '%s\n' 'Package: linux-image-amd64' 'Version: 1' 'Architecture: amd64' "Depends: $old" 'Maintainer: none' 'Description: old' >/tmp/old/DEBIAN/control
+dpkg-deb --build /tmp/old /tmp/old.deb
+apt-get install --yes --allow-downgrades --no-install-recommends /tmp/old.deb </dev/null`;
+
+const cluster = `version: 1
+nodes:
+  n001:
+    macs: ["52:54:00:16:00:01"]
+    ip: 10.77.0.11
+    settings:
+      disks: { single: { size: 60MB, count: 1 } }
+      filesystems:
+        /var/lib/redis: { on: { disk: single }, type: ext4 }
+`;
+
+test(
+  "a DKMS module and a service's data survive a new kernel and its rollback",
+  timeLimit(7200),
+  async (t) => {
+    images.remove();
+    const site = await privateStore("debian-13");
+    const { lab, on, provision, waitForPhase } = bootLab();
+    t.after(() => lab("down"));
+    const must = async (...words: string[]) => expectSuccess(await provision(...words), words).stdout;
+    const definition = join(site.files, "work");
+    writeFiles(site.files, { "cluster.yaml": cluster });
+    writeFiles(join(definition, "rootfs"), {
+      ...dkmsModule("greeter"),
+      "etc/modules-load.d/greeter.conf": "greeter\n",
+    });
+    writeFiles(definition, {
+      "image.yaml": "from: debian-13\npackages: [dkms, redis-server]\n",
+      "customize.sh": "#!/bin/sh\ndkms add greeter/1.0\n",
+    });
+    await site.create(["shell-image", "debian-13", "--yes"], installOldKernel);
+    const build = ["build-image", "work", "--definition", definition];
+    const { version: old } = await site.create(build);
+    const words = ["--image-store", site.store, "--image", "work"];
+    expectSuccess(await lab("up", join(site.files, "cluster.yaml"), ...words), words);
+    const store =
+      "chown redis: /var/lib/redis; chmod 700 /var/lib/redis; systemctl restart redis-server; redis-cli set kept yes; redis-cli save";
+    await on("n001", store);
+    const rebootInto = async ({ kernelVersion }: ImageVersion): Promise<void> => {
+      await must("reboot", "n001", "--batch", "100%");
+      await waitForPhase("n001", 900, "up");
+      const check =
+        "uname -r; cat /sys/module/greeter/parameters/answer; systemctl start redis-server; redis-cli get kept";
+      assert.equal(await on("n001", check), `${kernelVersion}\n42\nyes`);
+    };
+
+    // The account of this package would take the ID of Redis.
+    const { version: updated } = await site.create([
+      ...build,
+      "--update",
+      "--package",
+      "munge",
+      "--tag",
+      "canary",
+    ]);
+    assert.notEqual(updated.kernelVersion, old.kernelVersion);
+    const changes = await must("diff-images", "work", "work:canary");
+    t.diagnostic(changes);
+    assert.doesNotMatch(changes, /^(?:[UG]ID of|lost driver)|unsigned/m);
+    for (const name of ["debian-13", "work"]) await must("promote-image", `${name}:canary`);
+    await rebootInto(updated);
+    for (const name of ["debian-13", "work"]) await must("rollback-image", name);
+    await rebootInto(old);
   },
 );

@@ -23,7 +23,7 @@ import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "build a node image, or add packages to one",
-  description: `Builds a node image, stores it as a new immutable version and tags it. The default tag is "current": nodes whose image is given without a tag or version boot it. If the store already has a version built from identical inputs, that version is tagged and nothing is built.
+  description: `Builds a node image, stores it as a new immutable version and tags it. The default tag is "current": nodes whose image is given without a tag or version boot it. If the store already has a version built from identical inputs, that version is tagged and nothing is built, unless it was withdrawn.
 
 Provision defines the images debian-13, busybox, rocky-9, alma-10 and ubuntu-24.04. The last three start from the distribution's container image, and have never been built in a test. To add software, use --package, with a new name or with debian-13. Later builds of that image keep the packages. For repositories, files and a script, create /etc/provision/images.d/NAME/image.yaml with the line "from: debian-13"; see docs/images.md. Such an image is built on top of the current version of its base, which is built first if it has none.
 
@@ -54,7 +54,7 @@ A build takes a few minutes and needs root, the distribution's repositories or a
   ],
   exitStatus: [
     "0  the version exists and is tagged",
-    "1  the build failed; the image keeps its tags",
+    "1  the build failed, or its new kernel lacks a driver; the image keeps its tags",
     "2  usage error or invalid image definition",
   ],
 };

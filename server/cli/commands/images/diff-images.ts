@@ -7,7 +7,7 @@ import { findStored, imageStoreOf } from "./image-store.ts";
 
 const text: CommandText = {
   summary: "compare the packages of two image versions",
-  description: `Lists the Debian or RPM packages that have another version (~), were added (+) or were removed (-) in the second image, and a change of the kernel. Other files are not compared.`,
+  description: `Lists the Debian or RPM packages that have another version (~), were added (+) or were removed (-) in the second image, a change of the kernel, the users and groups that have another ID, and the added drivers that the second image lacks. Other files are not compared.`,
   examples: [
     ["provision diff-images work work:canary", "show what promoting the canary would change"],
     ["provision diff-images debian-13 work --json", "list what work adds to its base"],

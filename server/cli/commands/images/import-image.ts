@@ -35,7 +35,7 @@ The source's network configuration, host identifiers and keys are removed. Devic
   ],
   exitStatus: [
     "0  the version was imported and tagged",
-    "1  the import failed; the image store is unchanged",
+    "1  the import failed, or its new kernel lacks a driver; the image keeps its tags",
     "2  usage error, a damaged file, or the source lacks software that a node needs",
   ],
 };

@@ -23,6 +23,7 @@ import { type BuildOptions, type BuildResult, buildImage } from "../../../../ser
 import { readDefinition } from "../../../../server/nodes/image/definition.ts";
 import { mmdebstrapArguments } from "../../../../server/nodes/image/mmdebstrap.ts";
 import { elfArchitecture } from "../../../../server/nodes/image/node-binary.ts";
+import { moveTag, removeTag } from "../../../../server/nodes/image/tags.ts";
 import type { BuildProgress } from "../../../../server/nodes/image/progress.ts";
 
 const directory = mkdtempSync(path.join(tmpdir(), "provision build-"));
@@ -54,7 +55,7 @@ echo "I: running apt-get update..." >&2
 mkdir -p "$root/boot" "$root/usr/lib/modules/6.12.1-amd64" "$root/var/lib/dpkg" "$root/etc"
 mkdir -p "$root/usr/lib/systemd"
 : > "$root/usr/lib/systemd/systemd"
-echo kernel > "$root/boot/vmlinuz"
+printf "%514sHdrS%506s" > "$root/boot/vmlinuz"
 echo initrd > "$root/boot/initrd.img"
 ln "$root/boot/vmlinuz" "$root/boot/vmlinuz-again"
 ln -s usr/lib "$root/lib"
@@ -130,7 +131,7 @@ describe("build of an image", () => {
     assert.equal(version.current, true);
     assert.equal(version.kernelVersion, "6.12.1-amd64");
     assert.deepEqual(version.kernelArguments, ["quiet"]);
-    assert.equal(readFileSync(version.kernel, "utf8"), "kernel\n");
+    assert.match(readFileSync(version.kernel, "utf8"), /HdrS/);
     assert.equal(readFileSync(version.initrd, "utf8"), "initrd\n");
     assert.equal(readlinkSync(path.join(bench.store, "tiny/current")), version.version);
     const manifest = JSON.parse(readFileSync(path.join(version.root, "../manifest.json"), "utf8"));
@@ -138,7 +139,11 @@ describe("build of an image", () => {
     assert.match(manifest.rootDigest, /^[0-9a-f]{64}$/);
     assert.match(manifest.node.sha256, /^[0-9a-f]{64}$/);
     // The kernel has two names and counts once; links are not followed.
-    assert.equal(version.bytes, 7 + 7 + statSync(path.join(version.root, "var/lib/dpkg/status")).size);
+    const others = ["var/lib/dpkg/status", "usr/lib/provision/node", "usr/local/bin/node"];
+    assert.equal(
+      version.bytes,
+      others.reduce((sum, file) => sum + statSync(path.join(version.root, file)).size, 1024 + 7),
+    );
     assert.deepEqual(leftovers(), []);
   });
 
@@ -195,6 +200,23 @@ describe("build of an image", () => {
     assert.equal(back.cached, true);
     assert.equal(back.version.current, true);
     assert.equal(readlinkSync(path.join(bench.store, "tiny/current")), before.version.version);
+    writeFileSync(path.join(bench.definition, "extra"), "1");
+    assert.equal((await build()).version.version, other.version.version);
+  });
+
+  it("uses neither a canary under test nor a version that was rolled back", async () => {
+    const [first, second] = [(await build()).version, (await build({ force: true })).version];
+    moveTag(bench.store, "tiny", { atMs: 1, tag: "current", version: first.version, back: true });
+    await build({ force: true, tag: "canary" });
+    assert.equal((await build()).version.version, first.version);
+    removeTag(bench.store, "tiny", "canary", 2);
+    writeFileSync(path.join(bench.definition, "extra"), "1");
+    await build();
+    rmSync(path.join(bench.definition, "extra"));
+    rmSync(path.dirname(first.root), { recursive: true });
+    const { cached, version } = await build();
+    assert.equal(cached, false);
+    assert.notEqual(version.version, second.version);
   });
 
   it("is made anew when told so, with the same root from the same packages", async () => {
@@ -352,9 +374,9 @@ describe("build that fails", () => {
 
   it("refuses a tree without a kernel", async () => {
     mmdebstrapThat(`${tinyTree}\nrm "$root/boot/vmlinuz"`);
-    await assert.rejects(build(), /no \/boot\/vmlinuz/);
+    await assert.rejects(build(), ({ faults }) => /no vmlinuz found/.test(faults[0].message));
     mmdebstrapThat(
-      `${tinyTree}\nmkdir "$root/usr/lib/modules/6.13"\ntouch "$root"/boot/vmlinuz-{6.13,6.12.1-amd64}`,
+      `${tinyTree}\nmkdir "$root/usr/lib/modules/6.13"\ntee "$root"/boot/vmlinuz-{6.13,6.12.1-amd64} <"$root/boot/vmlinuz"`,
     );
     await assert.rejects(build(), /exactly one kernel .* found 2/);
     assert.deepEqual(leftovers(), []);

@@ -15,13 +15,13 @@ const generated = [
   "/etc/nvme/hostnqn",
   "/etc/iscsi/initiatorname.iscsi",
   "/etc/hostid",
+  "/root/.bash_history",
 ];
 
 const configured = [
   "/etc/krb5.keytab",
   "/etc/slurm/jwt_hs256.key",
   "/home/ada/.ssh/id_ed25519",
-  "/root/.bash_history",
   "/etc/systemd/network/10-eth0.network",
   "/etc/NetworkManager/system-connections/eno1.nmconnection",
   "/etc/sysconfig/network-scripts/ifcfg-eno1",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { tagVersion } from "../../../../server/nodes/image/finish.ts";
+import { tagVersion } from "../../../../server/nodes/image/tagging.ts";
 import { ImageLibrary } from "../../../../server/nodes/image/library.ts";
 import { type OtherHead, writeOtherHead } from "../../../../server/nodes/image/standby.ts";
 import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
@@ -35,12 +35,15 @@ function scene(t: TestContext) {
     library: new ImageLibrary({ store, catalog, clock: systemClock, uses: () => assert.fail() }),
     current: () => catalog.find("debian-13")?.version,
     tag: (signal = new AbortController().signal) =>
-      tagVersion(catalog.find(newer) ?? assert.fail(), {
-        store,
-        tag: "current",
-        signal,
-        onProgress: ({ phase }) => phases.push(phase),
-      }),
+      tagVersion(
+        { version: catalog.find(newer) ?? assert.fail() },
+        {
+          store,
+          tag: "current",
+          signal,
+          onProgress: ({ phase }) => phases.push(phase),
+        },
+      ),
   };
 }
 

@@ -2,8 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import type { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
-import { installKernel, onlyKernel, readsZstd } from "../../../../server/nodes/image/initrd/kernel.ts";
-import { treeProblems } from "../../../../server/nodes/image/adapt/tree-check.ts";
+import {
+  installKernel,
+  onlyKernel,
+  readsZstd,
+  removeOlderKernels,
+} from "../../../../server/nodes/image/initrd/kernel.ts";
+import { newcArchive } from "../../../../server/base/lib/cpio.ts";
+import { checkBootFiles, treeProblems } from "../../../../server/nodes/image/adapt/tree-check.ts";
 import { formatError } from "../../../../server/base/lib/errors.ts";
 import {
   elfHeader,
@@ -53,13 +59,35 @@ test("an unknown system gets the package names of all families", (t) => {
   assert.match(text, /musl/);
 });
 
-test("two kernels are refused, but what a removed kernel or a driver package has left is ignored", (t) => {
+test("the newest kernel counts, and what a removed kernel or a driver package has left is ignored", (t) => {
   const tree = fakeSystem(t);
   tree.write("/usr/lib/modules/5.14.0-427/modules.dep", "");
-  tree.write("/usr/lib/modules/5.14.0-503/extra/vendor.ko", "");
+  tree.write("/usr/lib/modules/5.14.0-600/kernel/vendor.ko", "");
+  assert.equal(onlyKernel(tree).version, kernelVersion);
+  for (const version of ["5.14.0-99.el9.x86_64", `${kernelVersion}+debug`])
+    tree.write(`/usr/lib/modules/${version}/vmlinuz`, kernelHeader("amd64"));
   assert.deepEqual(problems(tree), []);
-  tree.write("/boot/vmlinuz-5.14.0-427", kernelHeader("amd64"));
-  assert.match(problems(tree)[0] ?? "", /expected one kernel, found 2 \(5\.14\.0-427, 5\.14\.0-570/);
+  assert.equal(removeOlderKernels(tree).length, 2);
+  assert.equal(onlyKernel(tree).version, kernelVersion);
+});
+
+test("an image's own initrd must be for its kernel", (t) => {
+  const tree = fakeSystem(t);
+  const checkWith = (version: string): void => {
+    const file = {
+      kind: "file",
+      path: `/usr/lib/modules/${version}/modules.dep`,
+      mode: 0o644,
+      content: Buffer.alloc(0),
+    };
+    tree.write("/boot/initrd.img", zstdCompressSync(newcArchive([file]).subarray()));
+    checkBootFiles(tree, "amd64", "it");
+  };
+  checkWith(kernelVersion);
+  assert.throws(
+    () => checkWith("5.1"),
+    ({ faults }) => /for the kernel 5\.1, not/.test(faults[0].message),
+  );
 });
 
 test("modules without their kernel are refused", (t) => {

@@ -6,7 +6,7 @@ import { test, type TestContext } from "node:test";
 import { findBase } from "../../../../server/nodes/image/bases.ts";
 import { compareWithFormer } from "../../../../server/nodes/image/build-report.ts";
 import { imageUpdateChecks } from "../../../../server/nodes/image/doctor.ts";
-import { upgradeNode } from "../../../../server/nodes/image/edit/derive.ts";
+import { replaceRuntime, separateRuntime } from "../../../../server/nodes/image/adapt/runtime.ts";
 import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
 import type { Manifest } from "../../../../server/nodes/image/manifest.ts";
 import { updateStatus } from "../../../../server/nodes/image/outdated.ts";
@@ -118,26 +118,27 @@ test("a version with an older Node.js is outdated until its nodes have left it",
   assert.match(outdated(bare)?.hint ?? "", /^import or build bare again/);
 });
 
-test("an upgraded copy gets the new Node.js in place of Provision's own, and keeps the site's", async (t) => {
-  const manifest = {
-    architecture: hostArchitecture,
-    node: { sha256: hash("sha256", "old"), version: "v26.9.0" },
-  };
-  const [direct, lent] = ["usr/local/bin/node", "usr/lib/provision/lent/bin/node"];
+test("the runtime of an earlier release moves and is replaced, and the site's Node.js stays", async (t) => {
+  const recorded = { sha256: hash("sha256", "old"), version: "v26.9.0" };
+  const offer = { nodeBinary: process.execPath, architecture: hostArchitecture };
+  const [command, lent] = ["usr/local/bin/node", "usr/lib/provision/lent/bin/node"];
+  const [runtime, unit] = ["usr/lib/provision/node", "etc/systemd/system/provision-agent.service"];
   for (const files of [
-    { [direct]: "old" },
-    { [direct]: "script", [lent]: "old" },
-    { [direct]: "the site's" },
+    { [command]: "old" },
+    { [command]: `exec /${lent}`, [lent]: "old" },
+    { [command]: "the site's", [lent]: "old" },
+    { [command]: "the site's" },
   ]) {
-    const root = temporaryDirectory(t);
-    writeFiles(root, files);
-    const { version } = await upgradeNode(new Tree(root), manifest, process.execPath);
-    assert.equal(version, Object.values(files).includes("old") ? process.version : undefined);
-    for (const [name, text] of Object.entries(files))
-      assert.equal(
-        statSync(join(root, name)).size,
-        text === "old" ? statSync(process.execPath).size : text.length,
-      );
+    const tree = new Tree(temporaryDirectory(t));
+    writeFiles(tree.root, { ...files, [unit]: `ExecStart=/${command} agent.mjs\n` });
+    const { version } = await replaceRuntime(tree, await separateRuntime(tree, recorded, offer), offer);
+    assert.equal(version, process.version);
+    assert.equal(tree.size(lent in files ? lent : runtime), statSync(process.execPath).size);
+    if (lent in files) assert.ok(tree.text(runtime).includes(lent));
+    assert.equal(tree.text(unit), `ExecStart=/${runtime} agent.mjs\n`);
+    assert.ok(
+      tree.text(command).includes(files[command] === "the site's" ? "the site's" : `exec /${runtime}`),
+    );
   }
 });
 
@@ -235,6 +236,8 @@ test("diff-images lists the packages that differ, and refuses a version without 
     changed: [],
     added: [],
     removed: [],
+    changedIds: [],
+    lostDrivers: [],
   });
   const { status, stderr } = await diff(add("busybox", 1));
   assert.equal(status, 1);

@@ -1,0 +1,17 @@
+import { test } from "node:test";
+import { runImageCampaign } from "../../support/image-campaign.ts";
+import { longTest } from "../../support/long-test.ts";
+import { testSeed } from "../../support/seed.ts";
+import { openSmallImage } from "../../support/small-image.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
+import { timeLimit } from "../../support/time-limit.ts";
+
+async function campaign(t, seed: number, count: number): Promise<void> {
+  const small = await openSmallImage(temporaryDirectory(t));
+  t.after(small.close);
+  for (const step of await runImageCampaign(small, seed, count)) t.diagnostic(step);
+}
+
+test("a short sequence of image tasks matches the model", timeLimit(900), (t) => campaign(t, 4, 12));
+
+longTest("120 image tasks match the model", timeLimit(5400), (t) => campaign(t, testSeed, 120));
