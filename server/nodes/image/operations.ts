@@ -132,7 +132,7 @@ For a canary rollout, build with --tag canary and boot a few nodes from it (add-
     commands: {
       "collect-images": {
         summary: "remove unused image versions",
-        description: `Removes unused versions from the image store. A version is kept if it has a tag, if the configuration file, a group or a node refers to it, if a node is running it, if it is the updated base of a tagged version, or if rollback-image would return to it. The newest untagged versions of each image and architecture are also kept (see --keep).`,
+        description: `Removes unused versions from the image store. A version is kept if it has a tag, if the configuration file, a group or a node refers to it, if a node is running it, if rollback-image would return to it, or if it is the base of such a version. The newest untagged versions of each image and architecture are also kept (see --keep).`,
         examples: [
           ["provision collect-images --dry-run", "list the versions that would be removed"],
           ["provision collect-images debian-13 --keep 0", "remove every unused version of debian-13"],

@@ -15,7 +15,7 @@ const text: CommandText = {
 
 Any other source is a root file system that was built elsewhere, and becomes a new version. It is a directory, a tar archive (optionally .gz, .zst or .xz), an image in a registry (docker://REPOSITORY:TAG), or an archive or directory that podman, Docker or skopeo has saved. To select one of several saved images, write oci:DIRECTORY:NAME, oci-archive:FILE:NAME or docker-archive:FILE:NAME. Container images are downloaded with skopeo and unpacked with umoci.
 
-The source needs one kernel with its modules, systemd with udev, and the GNU C library 2.28 or later. Anything missing is listed, with the package that has it. The image boots its own kernel with Provision's initrd, which comes from the image debian-13; that image is built first if necessary. The agent is added, and so are an NFS client and disk tools if the source lacks them. Nodes boot with SELinux off.
+The source needs a kernel with its modules (of several, the newest is kept), systemd with udev, and the GNU C library 2.28 or later. Anything missing is listed, with the package that has it. The image boots its own kernel with Provision's initrd, which comes from the image debian-13; that image is built first if necessary. The agent is added, and so are an NFS client and disk tools if the source lacks them. Nodes boot with SELinux off.
 
 With --definition busybox, the source needs busybox and dropbear instead of a kernel and systemd, and the image uses the kernel of debian-13.
 
