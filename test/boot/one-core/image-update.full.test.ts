@@ -60,9 +60,9 @@ test(
   },
 );
 
-/** Installs the archive's oldest kernel under a metapackage of its time, so that the base is as it was some months ago. */
+/** Installs the archive's oldest kernel with headers under a metapackage of its time, so that the base is as it was some months ago. */
 const installOldKernel = String.raw`set -e
-old=$(apt-cache pkgnames linux-image-6 | grep -E '[0-9]-amd64$' | sort -V | head -n 1)
+old=$(apt-cache pkgnames linux-headers-6 | grep -E '[0-9]-amd64$' | sort -V | head -n 1 | sed s/headers/image/)
 mkdir -p /tmp/old/DEBIAN
 printf '%s\n' 'Package: linux-image-amd64' 'Version: 1' 'Architecture: amd64' "Depends: $old" 'Maintainer: none' 'Description: old' >/tmp/old/DEBIAN/control
 dpkg-deb --build /tmp/old /tmp/old.deb
