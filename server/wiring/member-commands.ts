@@ -14,6 +14,7 @@ import type { Component } from "../state/host/components.ts";
 import type { Core } from "./core.ts";
 import { standbyFirewall } from "./management.ts";
 import type { MemberMirror } from "./member-mirror.ts";
+import { standbyNat } from "./network-servers.ts";
 import { serveStandbyAgent, standbyAgentComponent } from "./standby-agent.ts";
 
 type Deps = {
@@ -60,5 +61,6 @@ export function connectCommands(deps: Deps): () => Component[] {
     { name: "api", ...createSocketHttpServer(config.socket, api) },
     standbyAgentComponent(deps),
     standbyFirewall(() => mirror.configurations.current, deps.searchPath, log),
+    standbyNat(config, member, deps.searchPath, log),
   ];
 }

@@ -13,6 +13,7 @@ import { formatSubnet, isIpv4, type Subnet, subnetContains } from "../base/lib/i
 import { type Ip, isLinkLocal, parseIpv6, prefixOf } from "../base/lib/ipv6.ts";
 import type { Log } from "../base/lib/log.ts";
 import { JournalReceiver } from "../network-services/logs/receiver.ts";
+import type { Member } from "../state/model/member.ts";
 import { namesText } from "../state/model/names-text.ts";
 import { subnetsText } from "../state/model/network.ts";
 import { NatGateway } from "../network-services/nat/gateway.ts";
@@ -119,7 +120,10 @@ function servedClients(config: Config): (client: Ip) => boolean {
   };
 }
 
-/** With NAT switched off, the component only removes what a crashed head has left, and is not shown. */
+/**
+ * The table and the forwarding settings stay when the head stops, so that a restart cuts no connection. With NAT switched off, the
+ * component only removes them, and is not shown.
+ */
 export function natComponent(config: Config, searchPath: string, log: Log): Component {
   const { interface: device, networks } = config;
   if (!config.networkServices.nat)
@@ -138,7 +142,7 @@ export function natComponent(config: Config, searchPath: string, log: Log): Comp
         await gateway.update();
       },
       check: async () => gateway?.update(),
-      stop: async () => gateway?.remove(),
+      stop: async () => {},
       status: () => {
         const uplinks = gateway?.uplinks().join(", ") ?? "";
         const route = uplinks === "" ? ", but the head has no other network" : ` through ${uplinks}`;
@@ -150,6 +154,18 @@ export function natComponent(config: Config, searchPath: string, log: Log): Comp
     },
     log,
   );
+}
+
+/** Removes the NAT of a former active head once the other head serves. Until then, this head may become active again. */
+export function standbyNat(config: Config, member: Member, searchPath: string, log: Log): Component {
+  let isRemoved = false;
+  const check = async (): Promise<void> => {
+    const { name, active = name } = member.status();
+    if (isRemoved || active === name) return;
+    await removeLeftoverNat(config.interface, searchPath, log);
+    isRemoved = true;
+  };
+  return optionalComponent({ name: "nat", start: async () => {}, check, stop: async () => {} }, log);
 }
 
 async function removeLeftoverNat(device: string, searchPath: string, log: Log): Promise<void> {

@@ -301,27 +301,40 @@ test("chrony serves the head's time, and is restarted if it exits", async () => 
   assert.match(report, /System clock wrong by -?0\.\d+ seconds/);
 });
 
-test("stopping the head undoes its changes", async () => {
+test("a connection through NAT stays open while the head restarts", async () => {
+  const script = (code: string): string[] => [pinnedNode, "-e", code];
+  const echo = 'net.createServer(function (c) { this.close(); c.pipe(c); }).listen(8001)';
+  const server = rack.exec(site, script(echo));
+  await until("the server listens", async () => (await sh(site, "ss -Hltn")).includes(":8001 "));
+  const client = rack.exec(node, script('process.stdin.pipe(net.connect(8001, "192.0.2.53")).pipe(process.stdout)'));
+  let echoed = "";
+  client.stdout.on("data", (chunk) => (echoed += chunk));
+  const exchange = async (word: string): Promise<void> => {
+    client.stdin.write(word);
+    await until(`"${word}" has returned`, () => echoed.endsWith(word));
+  };
+  await exchange("running");
   await head.stop();
-  assert.deepEqual([await tables(), await forwarding(), await chronyPids()], ["", "", []]);
+  assert.deepEqual([await tables(), await chronyPids()], ["table ip provision", []]);
+  await exchange("stopped");
+  await head.start();
+  await exchange("restarted");
+  client.stdin.end();
+  await Promise.all([client, server]);
 });
 
 test("after a crash NAT keeps working, and switching it off undoes the changes", async () => {
-  await sh(rack.head, "echo 1 >/proc/sys/net/ipv4/conf/other/forwarding");
-  await head.start();
   await head.stop("SIGKILL");
   await until("chronyd has exited", async () => (await chronyPids()).length === 0);
   assert.equal(await seenBy("192.0.2.53", node, 30), "192.0.2.1");
   writeFileSync(head.config, readFileSync(head.config, "utf8").replace("nat: true", "nat: false"));
   await head.start();
-  assert.deepEqual(
-    [await tables(), await forwarding(), await part("nat")],
-    ["", "other/forwarding", undefined],
-  );
+  assert.deepEqual([await tables(), await forwarding(), await part("nat")], ["", "", undefined]);
   await head.stop();
 });
 
-test("uninstall removes what a crashed head has left", async () => {
+test("uninstall removes what a stopped head has left, but not the forwarding of another program", async () => {
+  await sh(rack.head, "echo 1 >/proc/sys/net/ipv4/conf/other/forwarding");
   const module = (path: string): string => `await import("${import.meta.resolve(`../../server/${path}`)}")`;
   const script = `
     const { NatGateway } = ${module("network-services/nat/gateway.ts")};
@@ -332,4 +345,26 @@ test("uninstall removes what a crashed head has left", async () => {
   const { stdout } = await rack.exec(rack.head, [pinnedNode, "--input-type=module", "-e", script]);
   assert.equal(stdout, "remove ip provision\nremove ip provision");
   assert.deepEqual([await tables(), await forwarding()], ["", "other/forwarding"]);
+});
+
+test("a standby keeps its NAT until the other head is active", async () => {
+  const module = (path: string): string => `await import("${import.meta.resolve(`../../server/${path}`)}")`;
+  const script = `
+    const { NatGateway } = ${module("network-services/nat/gateway.ts")};
+    const { readTable } = ${module("network-services/nat/kernel.ts")};
+    const { standbyNat } = ${module("wiring/network-servers.ts")};
+    await new NatGateway("nft", { device: "br0", subnets: [{ base: "10.77.0.0", bits: 24 }] }).update();
+    for (const active of [undefined, "head1", "head2"]) {
+      const { promise, resolve } = Promise.withResolvers();
+      const status = () => (resolve(), { name: "head1", active });
+      const component = standbyNat({ interface: "br0" }, { status }, "", console);
+      const alive = setInterval(() => {}, 1000);
+      await component.start();
+      await promise;
+      await component.stop();
+      clearInterval(alive);
+      console.log((await readTable("nft"))?.device);
+    }`;
+  const { stdout } = await rack.exec(rack.head, [pinnedNode, "--input-type=module", "-e", script]);
+  assert.equal(stdout, "br0\nbr0\nundefined");
 });

@@ -16,7 +16,7 @@ export async function removeManagementFirewall(session: Session): Promise<void> 
   session.report({ action: "remove", type: "table", name: managementTable });
 }
 
-/** Removes the NAT table and the forwarding settings that a crashed head has left in the kernel. */
+/** Removes the NAT table and the forwarding settings, which stay in the kernel when the head stops. */
 export async function removeLeftoverNat(session: Session): Promise<void> {
   const nft = session.root.isThisMachine ? findServerProgram("nat", "") : undefined;
   // Reading fails in a dry run without root, and on a kernel without nftables.

@@ -1,6 +1,6 @@
 import { networkInterfaces } from "node:os";
 import { isDeepStrictEqual } from "node:util";
-import { isForwarding, loadRuleset, readTable, removeNat, setForwarding } from "./kernel.ts";
+import { isForwarding, loadRuleset, readTable, setForwarding } from "./kernel.ts";
 import { isPlainInterfaceName, type NatPlan, renderRuleset } from "./ruleset.ts";
 
 /** How often the table is read, to update the counters and to notice a firewall reload that has flushed it. */
@@ -63,11 +63,5 @@ export class NatGateway {
       this.#enabled = enabled;
     }
     for (const name of missing) setForwarding(name, true);
-  }
-
-  async remove(): Promise<void> {
-    const enabled = this.#enabled;
-    this.#enabled = undefined;
-    if (enabled !== undefined) await removeNat(this.#nft, enabled);
   }
 }

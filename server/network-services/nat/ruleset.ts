@@ -19,7 +19,7 @@ export function isPlainInterfaceName(name: string): boolean {
 
 /**
  * Returns the nft(8) script that replaces the table in one transaction. Its set `enabled` is the record of what to undo:
- * it survives a crash of the head, and disappears with the kernel's settings at a reboot.
+ * it outlives the head's process, and disappears with the kernel's settings at a reboot.
  */
 export function renderRuleset({ device, subnets, enabled }: NatPlan): string {
   if (!isPlainInterfaceName(device))
