@@ -27,13 +27,21 @@ const maxPending = 1024;
 const maxPendingPerClient = 128;
 const maxServers = 3;
 
+/**
+ * A server that has missed this many queries in a row gets a tenth of the usual time, so that a dead one does not delay every query. It
+ * still gets each query first, and every tenth one with the usual time, because it may only be slow.
+ */
+const missesUntilSilent = 3;
+const silentShare = 10;
+
 /** Relays queries to upstream servers. Each gets a random ID and source port, and its response is passed on unchanged. */
 export class Forwarder {
   readonly #options: Required<ForwarderOptions>;
   readonly #counters: Counters;
   readonly #pending = new Set<AbortController>();
   readonly #pendingByClient = new Map<string, number>();
-  #lastResponder: string | undefined;
+  /** The number of queries in a row that a server has not answered in time, by its address. */
+  readonly #misses = new Map<string, number>();
   #failures = 0;
 
   constructor(options: ForwarderOptions, counters: Counters) {
@@ -83,11 +91,10 @@ export class Forwarder {
     for (const each of this.#pending) each.abort();
   }
 
-  /** Starts with the server that responded last. An error response counts only if no other server does better. */
+  /** Queries the servers in their order. An error response counts only if no other server does better. */
   #firstResponse(request: ForwardRequest, signal: AbortSignal): Promise<Buffer | undefined> {
-    const { port, nextServerMs, timeoutMs } = this.#options;
-    const isLast = (address: string): number => Number(address === this.#lastResponder);
-    const waiting = this.servers().toSorted((a, b) => isLast(b) - isLast(a));
+    const { port, timeoutMs } = this.#options;
+    const waiting = [...this.servers()];
     const { promise, resolve } = Promise.withResolvers<Buffer | undefined>();
     let errorResponse: Buffer | undefined;
     let active = 0;
@@ -95,22 +102,30 @@ export class Forwarder {
       const address = waiting.shift();
       if (address === undefined || signal.aborted) return active === 0 ? resolve(errorResponse) : undefined;
       active += 1;
+      const next = setTimeout(() => {
+        this.#misses.set(address, (this.#misses.get(address) ?? 0) + 1);
+        void tryNext();
+      }, this.#patienceMs(address));
       const response = await exchange(request, { address, port }, signal).catch(() => undefined);
+      clearTimeout(next);
       active -= 1;
+      if (response !== undefined) this.#misses.delete(address);
       if (response === undefined || [rcodes.SERVFAIL, rcodes.REFUSED].includes(rcodeOf(response))) {
         errorResponse ??= response;
         return tryNext();
       }
-      this.#lastResponder = address;
       resolve(response);
     };
-    const next = setInterval(() => void tryNext(), nextServerMs);
     const timeout = setTimeout(() => resolve(errorResponse), timeoutMs);
     void tryNext();
-    return promise.finally(() => {
-      clearInterval(next);
-      clearTimeout(timeout);
-    });
+    return promise.finally(() => clearTimeout(timeout));
+  }
+
+  /** Returns how long a server has to respond before the next one is queried too. */
+  #patienceMs(address: string): number {
+    const misses = this.#misses.get(address) ?? 0;
+    const isSilent = misses >= missesUntilSilent && misses % silentShare !== 0;
+    return this.#options.nextServerMs / (isSilent ? silentShare : 1);
   }
 }
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { test, type TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import dnsPacket from "dns-packet";
 import {
   Forwarder,
@@ -75,10 +76,27 @@ test("the next server is queried if the first is silent", async (t) => {
   assert.equal(addressIn(await forwarder.forward(request)), "192.0.2.2");
 });
 
-test("a server that refuses is skipped, and the one that responded is preferred", async (t) => {
+test("a server that refuses is skipped, but still gets the next query", async (t) => {
   const { forwarder, received } = await setUp(t, [refusing, answering("192.0.2.2")]);
   for (const _ of [1, 2]) assert.equal(addressIn(await forwarder.forward(request)), "192.0.2.2");
-  assert.deepEqual(received, [1, 2]);
+  assert.deepEqual(received, [2, 2]);
+});
+
+test("a silent server delays few queries, and its first response is used again", async (t) => {
+  let first = silent;
+  const { forwarder, received } = await setUp(t, [(query) => first(query), answering("192.0.2.2")], {
+    nextServerMs: 1000,
+  });
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  // A query that needs more time than it gets here never ends.
+  for (const [at, waitMs] of [1000, 1000, 1000, 100, 100, 100, 100, 100, 100, 100, 1000, 100].entries()) {
+    const response = forwarder.forward(request);
+    while (received[0] === at) await setImmediate();
+    t.mock.timers.tick(waitMs);
+    assert.equal(addressIn(await response), "192.0.2.2");
+  }
+  first = answering("192.0.2.1");
+  assert.equal(addressIn(await forwarder.forward(request)), "192.0.2.1");
 });
 
 test("a refusal by every server is a failure, but an error about one domain is not", async (t) => {
