@@ -96,8 +96,7 @@ export class FileTree implements AsyncDisposable {
     const isDirectory = (await unlessMissing(fs.lstat(target)))?.isDirectory() === true;
     if (entry.kind === "none")
       return { commit: () => (isDirectory ? undefined : rmSync(target, { force: true })), discard: () => {} };
-    if (isDirectory && (await fs.readdir(target)).length > 0)
-      throw new Error("it is a directory on the node");
+    const emptied = isDirectory ? await emptyDirectories(target, (await fs.stat(directory)).dev) : [];
     // Programs that read all files of a directory skip names that start with a dot.
     const draft = `${directory}/.provision-${randomBytes(8).toString("hex")}`;
     const discard = (): void => rmSync(draft, { force: true });
@@ -108,7 +107,7 @@ export class FileTree implements AsyncDisposable {
       throw error;
     }
     const commit = (): void => {
-      if (isDirectory) rmdirSync(target);
+      for (const each of emptied) rmdirSync(each);
       renameSync(draft, target);
     };
     return { commit, discard };
@@ -151,6 +150,21 @@ export class FileTree implements AsyncDisposable {
     }
     return handle;
   }
+}
+
+/**
+ * Returns a directory after the directories in it, which removed files leave behind.
+ * @throws Error if it holds anything else, or if the inner ones are on another file system or a user could replace them with links
+ */
+async function emptyDirectories(directory: string, device: number): Promise<string[]> {
+  const { dev, uid, mode } = await fs.lstat(directory);
+  const isOwn = dev === device && uid === process.getuid?.() && (mode & 0o022) === 0;
+  const inner: string[] = [];
+  for (const entry of await fs.readdir(directory, { withFileTypes: true })) {
+    if (!isOwn || !entry.isDirectory()) throw new Error("it is a directory on the node");
+    inner.push(...(await emptyDirectories(`${directory}/${entry.name}`, device)));
+  }
+  return [...inner, directory];
 }
 
 /** Returns a path that stays bound to an open directory. */

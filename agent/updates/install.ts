@@ -6,6 +6,7 @@ import {
   noAccounts,
 } from "../../common/accounts.ts";
 import type { NodeProblem } from "../../common/contract.ts";
+import { parentsOf } from "../../common/parent-paths.ts";
 import { type InstalledFiles, installedFile, type LiveFile } from "../../common/updates.ts";
 import type { Download } from "./download.ts";
 import { type Entry, type FileTree, reasonOf, RemoteFileError, type Staged } from "./file-tree.ts";
@@ -25,6 +26,8 @@ export class Installation {
   readonly #files: Map<string, LiveFile>;
   #state: InstalledFiles;
   #isPartial = false;
+  /** The paths that are in the way of new files, and could not be removed. */
+  #remaining: ReadonlySet<string> = new Set();
 
   constructor(tree: FileTree, installed: InstalledFiles, update: Download) {
     this.#tree = tree;
@@ -39,14 +42,21 @@ export class Installation {
 
   /** `createAccounts` is called after a change to sysusers.d. Accounts come first, because they can own the other files. */
   async run(createAccounts: () => Promise<void>): Promise<void> {
+    const changes = this.#changes();
+    const isInTheWay = obstaclesAmong(changes);
     const {
       accounts = [],
+      obstacles = [],
       sysusers = [],
       other = [],
-    } = Object.groupBy(this.#changes(), ({ path }) =>
-      accountPaths.has(path) ? "accounts" : /\/sysusers\.d\/[^/]+\.conf$/.test(path) ? "sysusers" : "other",
-    );
+    } = Object.groupBy(changes, (change) => {
+      if (accountPaths.has(change.path)) return "accounts";
+      if (isInTheWay(change)) return "obstacles";
+      return /\/sysusers\.d\/[^/]+\.conf$/.test(change.path) ? "sysusers" : "other";
+    });
     if (accounts.length > 0) await this.#installAccounts(accounts);
+    await this.#install(obstacles);
+    this.#remaining = new Set(obstacles.map(({ path }) => path).filter((path) => this.#files.has(path)));
     await this.#install(sysusers);
     if (sysusers.length > 0) await createAccounts();
     await this.#install(other);
@@ -124,6 +134,8 @@ export class Installation {
 
   async #entryOf({ path, after }: FileChange): Promise<Entry> {
     if (after === undefined) return this.#tree.original(path);
+    const above = parentsOf(path).find((parent) => this.#remaining.has(parent));
+    if (above !== undefined) throw new Error(`${above} could not be removed`);
     if (after.link !== undefined) return { kind: "link", target: after.link };
     const content = this.#update.contents.get(after.digest);
     if (content === undefined) throw new Error("the head did not send its content");
@@ -179,6 +191,17 @@ export class Installation {
     const content = Buffer.from(JSON.stringify(installed));
     (await this.#tree.stage(installedFile, { kind: "file", content, mode: 0o600 })).commit();
   }
+}
+
+/**
+ * Returns a test for the removals that must precede the other changes: a file or link where a directory is needed, and the files of a
+ * directory that a file or link replaces. A new file would otherwise be written through the old link.
+ */
+function obstaclesAmong(changes: readonly FileChange[]): (change: FileChange) => boolean {
+  const written = new Set(changes.flatMap(({ path, after }) => (after === undefined ? [] : path)));
+  const directories = new Set([...written].flatMap(parentsOf));
+  return ({ path, after }) =>
+    after === undefined && (directories.has(path) || parentsOf(path).some((parent) => written.has(parent)));
 }
 
 function union(one: AddedAccounts, other: AddedAccounts): AddedAccounts {

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { scratchDirectory } from "../../../common/remove-tree.ts";
 import { execa } from "../../base/os/execa.ts";
-import { parentsOf } from "../../state/model/settings/words.ts";
+import { parentsOf } from "../../../common/parent-paths.ts";
 import { resolveInside, Tree } from "../image/foreign-tree.ts";
 import { sharedPlace } from "../image/inside.ts";
 import { sandboxed } from "../image/sandbox.ts";

@@ -7,7 +7,7 @@ import { cachedFind, type ImageCatalog } from "../../state/model/image.ts";
 import { inherited } from "../../state/model/inherited.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import { effectiveSettings } from "../../state/model/settings/effective.ts";
-import { parentsOf } from "../../state/model/settings/words.ts";
+import { parentsOf } from "../../../common/parent-paths.ts";
 import { resolveInside } from "../image/foreign-tree.ts";
 
 /** `directory` is the stored inventory. */

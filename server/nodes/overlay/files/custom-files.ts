@@ -1,7 +1,7 @@
 import { AppError, type ValidationError } from "../../../base/lib/errors.ts";
 import { contentBytes, type FileContent } from "../../../state/model/settings/file-content.ts";
 import type { EffectiveSettings, NodeFile } from "../../../state/model/settings/settings.ts";
-import { parentsOf } from "../../../state/model/settings/words.ts";
+import { parentsOf } from "../../../../common/parent-paths.ts";
 import type { Templates } from "../../../base/template/engine.ts";
 import { type OverlayFile, symbolicLink } from "./overlay-file.ts";
 import { type SiteView, siteView } from "./site-view.ts";

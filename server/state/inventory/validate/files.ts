@@ -1,5 +1,5 @@
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
-import { parentsOf } from "../../model/settings/words.ts";
+import { parentsOf } from "../../../../common/parent-paths.ts";
 import { contentUnavailable } from "../file/source-content.ts";
 import { entriesOf, type Report } from "./report.ts";
 import { reservedFile } from "./system-places.ts";

@@ -71,11 +71,3 @@ export function pathLengthError(path: string): string | undefined {
   const ofComponent = path.split("/").flatMap((part) => lengthError(part, 255) ?? []);
   return lengthError(path, 1024) ?? (ofComponent[0] && `a component of the path ${ofComponent[0]}`);
 }
-
-/** Returns the directories above a path: `/a/b` and `/a` for `/a/b/c`. */
-export function parentsOf(path: string): string[] {
-  const parents: string[] = [];
-  for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1))
-    parents.push(path.slice(0, end));
-  return parents;
-}

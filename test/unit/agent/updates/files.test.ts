@@ -142,6 +142,28 @@ test("a directory or a user's symbolic link in the way is reported and left alon
   ]);
 });
 
+test("a file, a link and a directory change into each other in one update", async (t) => {
+  const { boot, set, run } = await updateScene(t);
+  await set("files./opt/v1/etc/conf.content=old");
+  const node = await boot();
+  const forms = {
+    link: ["/opt/app", "link=v1", "/opt/app/etc/conf", "old"],
+    file: ["/opt/app", "content=plain", "/opt/app", "plain"],
+    directory: ["/opt/app/etc/conf", "content=new", "/opt/app/etc/conf", "new"],
+  } as const;
+  let unset: string[] = [];
+  for (const form of ["link", "directory", "file", "link", "file", "directory", "link"] as const) {
+    const [path, value, read, content] = forms[form];
+    await run("set-group", "compute", ...unset, "--setting", `files.${path}.${value}`);
+    unset = ["--unset", `files.${path}`];
+    await node.sync();
+    assert.deepEqual(
+      [form, node.read(read), node.read("/opt/v1/etc/conf"), node.problems(), await node.state()],
+      [form, content, "old", [], current],
+    );
+  }
+});
+
 test("a feature's files and services arrive, outlast its failure, and leave with it", async (t) => {
   const scene = await updateScene(t);
   const replace = contribute(scene, () => undefined);
