@@ -3,7 +3,7 @@ import { splitWords } from "./draft.ts";
 import type { Source } from "./includes.ts";
 import { syntaxError } from "./report.ts";
 import { splitSpacedLines } from "./spaced-columns.ts";
-import { holdsAddress, holdsMac, type Row, type Table } from "./table-cells.ts";
+import { holdsAddress, holdsMac, isRule, type Row, type Table } from "./table-cells.ts";
 import { classifyHeader } from "./table-headers.ts";
 
 const delimiters = [",", ";", "\t", "|"];
@@ -46,7 +46,13 @@ export function parseCsv({ name, text: whole }: Source): Table {
     const problem = error.code === "CSV_QUOTE_NOT_CLOSED" ? "a quote is not closed" : "a quote is misplaced";
     throw syntaxError({ file: name, line }, problem);
   }
-  return { name, rows };
+  return { name, rows: delimiter === "|" && rows.some(isRule) ? rows.map(withoutMarkdown) : rows };
+}
+
+/** Removes the marks of code and bold text. */
+function withoutMarkdown(row: Row): Row {
+  const cells = row.cells.map((cell) => cell.replaceAll(/(`|\*\*)([^`*]+)\1/g, "$2"));
+  return { ...row, cells };
 }
 
 /** Chooses the delimiter that yields the most headers and addresses. Returns undefined for columns that are separated by spaces. */

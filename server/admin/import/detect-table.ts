@@ -5,9 +5,10 @@ import { splitWords } from "./draft.ts";
 import { readSerialCell } from "./serial-cells.ts";
 import { cellValue, filledCells, holdsAddress, holdsMac, type Row } from "./table-cells.ts";
 import { classifyHeader, countKeyColumns } from "./table-headers.ts";
+import { withLabelsOnTop } from "./table-shapes.ts";
 
 // Almost any text can be split into cells, and some cell will look like a host name. So a file counts as a table only if it
-// has a header above rows of the same shape, or if its rows are little more than addresses and a name.
+// has a header above or beside rows of the same shape, or if its rows are little more than addresses and a name.
 
 /** Matches a line of YAML, JSON, XML, an INI file or a program. */
 const statement =
@@ -34,7 +35,12 @@ export function isTable(text: string): boolean {
       !line.isComment ||
       (countKeyColumns(line.cells) > 0 && (index === 0 || lines[index + 1]?.isComment !== true)),
   );
-  return rows.slice(0, searchedLines).some((_, index) => isHeader(rows, index)) || isBareList(lines);
+  const delimited = lines.filter(({ isStatement, isSpaced }) => !isStatement && !isSpaced);
+  return (
+    rows.slice(0, searchedLines).some((_, index) => isHeader(rows, index)) ||
+    isBareList(lines) ||
+    withLabelsOnTop(delimited) !== delimited
+  );
 }
 
 function isHeader(lines: readonly Line[], index: number): boolean {

@@ -56,3 +56,9 @@ export function holdsData({ cells }: Row): boolean {
 export function filledCells({ cells }: Row): string[] {
   return cells.filter((cell) => cell.trim() !== "");
 }
+
+/** Returns true for the line below the header of a Markdown table, such as `|---|:-:|`. */
+export function isRule(row: Row): boolean {
+  const cells = filledCells(row);
+  return cells.length > 1 && cells.every((cell) => /^:?-+:?$/.test(cell.trim()));
+}

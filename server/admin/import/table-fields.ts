@@ -17,6 +17,9 @@ export type RowValues = (
 
 type Owner = SharedValues & { name: string };
 
+/** Matches a remark such as `(NIC3)` after a MAC address. Any other one is reported, because it may name another device. */
+const nicLabel = / \((?:nic|eth|eno|lan|port) ?\d+\)$/i;
+
 const conflicting = lost("conflicts with an earlier column");
 const bmcName = irrelevant("the BMC is reached by its IP address");
 
@@ -136,7 +139,7 @@ export function readIdentity(machine: Machine, values: RowValues, draft: Draft):
 function splitMacs(cell: string): string[] {
   if (/^\d,\d+e\+\d+$/i.test(cell)) return [cell];
   return cell.split(/[,;|/\n]/).flatMap((part) => {
-    const text = part.replace(/!.*/, "").trim().replace(/\+$/, "");
+    const text = part.replace(/!.*/, "").trim().replace(nicLabel, "").replace(/\+$/, "");
     if (text === "" || isPlaceholder(text)) return [];
     const words = splitWords(text);
     return readMac(text).value === undefined && words.some((word) => readMac(word).value !== undefined)

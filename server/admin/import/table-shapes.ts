@@ -4,7 +4,7 @@ import { readMac } from "../../base/lib/read-address.ts";
 import type { ColumnChoice } from "./formats.ts";
 import { isSecretName } from "./report.ts";
 import { looksLikeSerial } from "./serial-cells.ts";
-import { cellValue, filledCells, holdsAddress, holdsMac, type Row } from "./table-cells.ts";
+import { cellValue, filledCells, holdsAddress, holdsMac, isRule, type Row } from "./table-cells.ts";
 import { widestTable } from "./column.ts";
 import { classifyHeader, countKeyColumns, headerKey } from "./table-headers.ts";
 import type { Section } from "./table-sections.ts";
@@ -17,7 +17,7 @@ const searched = { rows: 500, columns: 50 };
  * returned unchanged.
  */
 export function withLabelsOnTop(rows: readonly Row[]): readonly Row[] {
-  const filled = rows.filter((row) => filledCells(row).length > 1);
+  const filled = withoutMargin(rows.filter((row) => filledCells(row).length > 1 && !isRule(row)));
   const top = filled.slice(0, 50);
   const labelOf = ({ cells }: Row): string => (cells[0] ?? "").trim().replace(/:$/, "");
   const confirmed = top.flatMap((row) => {
@@ -54,6 +54,12 @@ export function withLabelsOnTop(rows: readonly Row[]): readonly Row[] {
     }
   }
   return [{ line: filled[0]?.line ?? 1, cells: labels.map((key) => key.replace(/\n\d+$/, "")) }, ...machines];
+}
+
+/** Removes a first column that is empty, as the leading `|` of a Markdown table makes it. */
+function withoutMargin(rows: readonly Row[]): readonly Row[] {
+  if (rows.some(({ cells }) => cells[0]?.trim() !== "")) return rows;
+  return rows.map(({ line, cells }) => ({ line, cells: cells.slice(1) }));
 }
 
 /** Splits a section whose header repeats to the right, as in a sheet with one rack beside the other. */

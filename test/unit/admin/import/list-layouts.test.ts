@@ -19,6 +19,23 @@ function machines({ description }: Imported): string[] {
 
 const reasonsOf = ({ notes }: Imported): string => notes.map(({ what, why }) => `${what}: ${why}`).join("\n");
 
+describe("a Markdown table", () => {
+  const tables = {
+    "a column for each machine": `| Hostname | a1 | a2 |\n|:--|:-:|--:|\n| **IP** | 10.0.1.1 | 10.0.1.2 |\n| **MAC** | ${mac(1)} | ${mac(2)} |\n`,
+    "no outer bars": `Hostname | a1 | a2\n--- | --- | ---\nIP | 10.0.1.1 | 10.0.1.2\nMAC | ${mac(1)} | ${mac(2)}\n`,
+    "values in backticks": `| Hostname | MAC | IP |\n|---|---|---|\n| \`a1\` | \`${mac(1)}\` (NIC3) | \`10.0.1.1\` |\n| a2 | \`${mac(2)}\` | 10.0.1.2 |\n`,
+  };
+  for (const [name, text] of Object.entries(tables))
+    it(`is read with ${name}`, () => {
+      const imported = importTexts(text);
+      assert.deepEqual(
+        imported.description.nodes.map((node) => [node.name, node.ip, ...node.macs].join(" ")),
+        [`a1 10.0.1.1 ${mac(1)}`, `a2 10.0.1.2 ${mac(2)}`],
+      );
+      assert.deepEqual(lostItems(imported), []);
+    });
+});
+
 describe("one serial number is one machine", () => {
   const lists = {
     "a row for each part": `Order,SERIALNUM,Item,Value\n7,AAA111,MAC-ADDRESS,020000000001\n7,AAA111,DIMM-32,D1000A\n7,AAA111,OOB-LICENCE,L1000A\n7,AAA111,MAC-ADDRESS,020000000002\n7,AAA111,MAC-IPMI-ADDRESS,020000000003\n7,BBB222,MAC-ADDRESS,020000000004\n`,
