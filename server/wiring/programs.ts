@@ -9,7 +9,7 @@ import { mayBeRunning } from "../state/model/root-readers.ts";
 import { pausesSlurm } from "../state/model/rotation.ts";
 import type { NfsNodes } from "../netboot/nfs/clients.ts";
 import type { NfsServer } from "../netboot/nfs/server.ts";
-import { oneTimeRefusal } from "../nodes/boot-once/power-guard.ts";
+import { ownSystemRefusal } from "../nodes/power/own-system.ts";
 import { SlurmSupervisor } from "../workload/slurm/supervisor.ts";
 import type { Component } from "../state/host/components.ts";
 import { supervisedComponent } from "../state/host/supervised-component.ts";
@@ -104,7 +104,7 @@ export function slurmComponent(
     mustPause: () => pausesSlurm(rotationStore.of("munge-key")),
     // These requests are in each node's events. In the history of actions, they would displace those of administrators.
     switchPower: async (range, action, signal) =>
-      oneTimeRefusal({ directory, tracker }, range) ??
+      ownSystemRefusal({ directory, tracker }, range) ??
       (await useCases.power.change({ range, action }, "Slurm's power saving", signal)).nodes[0] ?? {
         changed: false,
       },

@@ -303,10 +303,13 @@ test("chrony serves the head's time, and is restarted if it exits", async () => 
 
 test("a connection through NAT stays open while the head restarts", async () => {
   const script = (code: string): string[] => [pinnedNode, "-e", code];
-  const echo = 'net.createServer(function (c) { this.close(); c.pipe(c); }).listen(8001)';
+  const echo = "net.createServer(function (c) { this.close(); c.pipe(c); }).listen(8001)";
   const server = rack.exec(site, script(echo));
   await until("the server listens", async () => (await sh(site, "ss -Hltn")).includes(":8001 "));
-  const client = rack.exec(node, script('process.stdin.pipe(net.connect(8001, "192.0.2.53")).pipe(process.stdout)'));
+  const client = rack.exec(
+    node,
+    script('process.stdin.pipe(net.connect(8001, "192.0.2.53")).pipe(process.stdout)'),
+  );
   let echoed = "";
   client.stdout.on("data", (chunk) => (echoed += chunk));
   const exchange = async (word: string): Promise<void> => {

@@ -4,6 +4,7 @@ import { pacer, mapInSlices } from "../../base/lib/steps.ts";
 import type { Tracker } from "../../netboot/tracker/tracker.ts";
 import type { HealthDrains } from "../../nodes/health/drains.ts";
 import type { NextBoots } from "../../nodes/overlay/next-boots.ts";
+import { ownSystemOf, possibleOwnSystemOf } from "../../nodes/power/own-system.ts";
 import type { RecoveryHistory } from "../../nodes/recovery/history.ts";
 import type { Directory } from "../../state/model/directory.ts";
 import type { JobRulesRequest } from "../../state/model/job-rule-request.ts";
@@ -97,10 +98,11 @@ export class JobRuleUseCases {
       dryRun,
       changed: names(true),
       unchanged: names(false),
-      failed: away.map(({ name }) => ({
-        name,
-        message: "is not up, so it cannot receive the reboot request; power-cycle it instead",
-      })),
+      failed: away.map((node) => {
+        const reason = ownSystemOf(this.#deps, node);
+        const rest = reason === undefined ? "; power-cycle it instead" : `: ${reason}`;
+        return { name: node.name, message: `is not up, so it cannot receive the reboot request${rest}` };
+      }),
       lines: [...(await mapInSlices(names(true), (name) => `${name}: ${text}`)), ...stillUnhealthy],
       ...(warnings.length + stillHeld.length > 0 && { warnings: [...warnings, ...stillHeld] }),
     };
@@ -117,12 +119,14 @@ export class JobRuleUseCases {
         const fallback = deps.jobRules.fallbackOf(node.id);
         const isWaiting = phase === "up" && deps.jobRules.of(node.id).rebooting !== undefined;
         const obstacle = isWaiting ? deps.nextBoots.lastObstacle(node)?.summary : undefined;
+        const ownSystem = possibleOwnSystemOf(deps, node);
         return {
           name: node.name,
           phase,
           ...(bootId === undefined ? {} : { bootId }),
           ...(fallback === undefined ? {} : { fallback }),
           ...(obstacle === undefined ? {} : { obstacle }),
+          ...(ownSystem === undefined ? {} : { ownSystem }),
           ...jobsOfNode(deps, node),
         };
       }),

@@ -32,7 +32,7 @@ const text: CommandText = {
   summary: "drain nodes, reboot them, and wait until they are up",
   description: `Stops placing remote jobs on the given nodes. Each node reboots as soon as all jobs that run on it or were submitted from it have finished; jobs started with mexec --migratable are moved to other nodes instead. It boots with its current image and settings and then accepts jobs again, unless it was drained before. Only jobs started with mexec or by Slurm and open connections of HTTP services delay the reboot; all other processes are stopped by it.
 
-Without --timeout, the wait ends for a node that sends no boot request within 20 minutes of its shutdown. Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. A node that is not up cannot receive the request; --power-cycle restarts such nodes through their BMCs.
+Without --timeout, the wait ends for a node that sends no boot request within 20 minutes of its shutdown. Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. A node that is not up cannot receive the request; --power-cycle restarts such nodes through their BMCs, also those that have fallen silent with a reboot pending. It never cuts the power of a machine that boots from its own disk, runs a one-time boot or has never been up; provision power cycle does.
 
 If the next boot of a node would fail, for example because of an error in a template, no node is rebooted.
 
@@ -96,7 +96,8 @@ export function addReboot(program: Command, context: CliContext): void {
       // A head of an earlier release rejects the field `fast`, even if it is false.
       const change = { kind: "reboot", now, ...(fast && { fast }) } as const;
       const ordered = await head.call("POST /api/v1/job-rules", { range, change, dryRun });
-      const answer = run.options.powerCycle === true ? await withPowerCycles(run, head, ordered) : ordered;
+      const answer =
+        run.options.powerCycle === true ? await withPowerCycles(run, head, ordered, before) : ordered;
       if (dryRun || !wait) return reportChange(run, verb, answer);
       if (run.options.json !== true) reportChange(run, verb, answer);
       return await waitUntilUp(run, head, { range, answer, before });

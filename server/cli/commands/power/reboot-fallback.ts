@@ -1,23 +1,41 @@
 import type { ChangeResponse } from "../../../state/model/responses/changes.ts";
+import type { PowerResponse } from "../../../state/model/responses/power.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
+import type { JobStatus } from "../jobs/drain-wait.ts";
 import { askEach } from "./power-run.ts";
 
-/** Power-cycles the nodes that could not receive a reboot request, and returns the response as if they had. */
+/**
+ * Power-cycles the nodes that cannot act on a reboot request, and returns the response as if they had. A machine that may run its own
+ * system is only switched on.
+ */
 export async function withPowerCycles(
   run: Run,
   head: HeadClient,
   response: ChangeResponse,
+  statuses: readonly JobStatus[],
 ): Promise<ChangeResponse> {
   const { dryRun } = response;
-  const names = response.failed.map(({ name }) => name);
-  const results = await askEach(run, names, (range) =>
-    head.call("POST /api/v1/power", { range, action: "cycle", dryRun }),
+  const hung = statuses.filter(
+    ({ phase, rebooting, overdue = false }) =>
+      rebooting !== undefined && (phase === "lost" || phase === "failed" || overdue),
   );
+  const names = new Set([...response.failed, ...hung].map(({ name }) => name));
+  const ownSystems = new Map(statuses.map(({ name, ownSystem }) => [name, ownSystem]));
+  const restart = async (range: string): Promise<PowerResponse> => {
+    const reason = ownSystems.get(range);
+    const action = reason === undefined ? "cycle" : "on";
+    const { nodes } = await head.call("POST /api/v1/power", { range, action, dryRun });
+    const error = `${reason}; to cut its power anyway: provision power cycle ${range}`;
+    return { nodes: nodes.map((node) => (action === "on" && !node.changed ? { error, ...node } : node)) };
+  };
+  const results = await askEach(run, [...names], restart);
   const cycled = results.filter(({ error }) => error === undefined).map(({ name }) => name);
+  const isOrdered = (name: string): boolean => !names.has(name);
   return {
     ...response,
-    changed: [...response.changed, ...cycled],
+    changed: [...response.changed.filter(isOrdered), ...cycled],
+    unchanged: response.unchanged.filter(isOrdered),
     failed: results.flatMap(({ name, error }) =>
       error === undefined ? [] : [{ name, message: `is not up, and cannot be power-cycled: ${error}` }],
     ),

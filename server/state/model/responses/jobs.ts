@@ -61,6 +61,7 @@ export const nodeJobRulesSchema = nodeJobs.extend({
   obstacle: optionalText.describe(
     "Why the next boot would fail. The pending reboot waits until that is fixed.",
   ),
+  ownSystem: optionalText.describe("Why the machine may run its own system or an installer."),
 });
 
 const jobRulesSchema = z.strictObject({

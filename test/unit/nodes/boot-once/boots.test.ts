@@ -3,7 +3,7 @@ import { readdirSync, rmSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createTftpFiles } from "../../../../server/netboot/boot/tftp-files.ts";
-import { oneTimeRefusal } from "../../../../server/nodes/boot-once/power-guard.ts";
+import { ownSystemRefusal } from "../../../../server/nodes/power/own-system.ts";
 import { programFormat } from "../../../../server/state/model/program-format.ts";
 import { recoveryScene } from "../../../support/recovery-scene.ts";
 import { bootOnceScene, programBytes, urlIn } from "./scene.ts";
@@ -180,8 +180,8 @@ test("neither recovery nor Slurm's power saving resets the program, even after a
     switched.filter((request) => request.startsWith("n1")),
     [],
   );
-  assert.match(oneTimeRefusal(head.core, "n1")?.error ?? "", /one-time boot/);
-  assert.equal(oneTimeRefusal(head.core, "n2"), undefined);
+  assert.match(ownSystemRefusal(head.core, "n1")?.error ?? "", /one-time boot/);
+  assert.equal(ownSystemRefusal(head.core, "n2"), undefined);
   assert.equal((await head.core.useCases.rack.node("n1")).label, "one-time boot");
 });
 

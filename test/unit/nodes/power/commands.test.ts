@@ -76,6 +76,32 @@ test("reboot --power-cycle restarts nodes that are not up", async (t) => {
   assert.deepEqual(calls(), ["on n1"]);
 });
 
+test("reboot --power-cycle does not cut the power of a machine that may run its own system", async (t) => {
+  const { run, provision, calls, core } = await rack(t);
+  await run("set-node", "n1", "--setting", "boot=local");
+  await run("power", "on", "all");
+  const mac = core.directory.byName("n2")?.macs[0] ?? assert.fail();
+  core.tracker.record({ kind: "offered", mac, atMs: Date.now(), client: "firmware", firmware: "bios" });
+  core.tracker.record({ kind: "once", mac, atMs: Date.now(), program: "installer" });
+  const earlier = calls();
+  const { status, stderr } = await provision("reboot", "all", "--no-wait", "--power-cycle");
+  assert.deepEqual([status, calls()], [1, earlier]);
+  assert.match(stderr, /n1.*its own disk.*power cycle n1[^]*n2.*one-time boot[^]*n3.*never been up/);
+});
+
+test("reboot --power-cycle restarts a lost node whose reboot is pending", async (t) => {
+  const { run, calls, core } = await rack(t);
+  await run("power", "on", "n1");
+  const mac = core.directory.byName("n1")?.macs[0] ?? assert.fail();
+  core.tracker.record({ kind: "offered", mac, atMs: Date.now(), client: "firmware", firmware: "bios" });
+  core.tracker.record({ kind: "up", mac, atMs: Date.now() });
+  await run("reboot", "n1", "--no-wait", "--power-cycle");
+  assert.deepEqual(calls(), ["on n1"]);
+  core.tracker.record({ kind: "lost", mac, atMs: Date.now(), silentMs: 9000 });
+  await run("reboot", "n1", "--no-wait", "--power-cycle");
+  assert.deepEqual(calls(), ["on n1", "off n1", "on n1"]);
+});
+
 test("two nodes with the same BMC are not switched, and placeholders give each its own", async (t) => {
   const { run, core } = await rack(t);
   await run("set-group", "rack", "--setting", "bmc.driver=ipmi", "--setting", "bmc.address=127.0.0.1");
