@@ -38,6 +38,7 @@ type Shared =
   | "tracker"
   | "slurm"
   | "registry"
+  | "runningNodes"
   | "serialReports";
 type Deps = Stores & BootAccessParts & Pick<UseCaseDeps, Shared> & { log: Log };
 
@@ -52,7 +53,13 @@ export function createBootFiles(deps: Deps) {
   const rootArgument = rootArgumentOf(config, portableRoots);
   const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
   const authority = (): string => deps.registry.authorityCertificate();
-  const nodeFiles = new NodeFiles(config, urls.base, authority, () => rotationStore.hostKeyChanges());
+  const nodeFiles = new NodeFiles(
+    config,
+    urls.base,
+    authority,
+    () => rotationStore.hostKeyChanges(),
+    deps.runningNodes.current,
+  );
   if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
   nodeFiles.addSource(deps.slurm.fileSource);
   nodeFiles.addSource(netconsoleSource(config.recovery.netconsole));

@@ -224,7 +224,7 @@ export function proxyDhcpComponent(core: Core, log: Log): Component {
 export function createAddressServer(core: Core, store: LeaseStore, log: Log): DhcpServer {
   const { urls, fence, tracker, unknownBmcs } = core;
   return createDhcpServer({
-    config: dhcpConfig(core),
+    config: { ...dhcpConfig(core), runningNodes: core.runningNodes.current },
     store,
     isActive: fence?.holds,
     urls,

@@ -135,6 +135,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const bootAccess: BootAccessParts = createBootAccess({
     ...base,
     ...tracking,
+    runningNodes: () => runningNodes.current(),
     otherObstacle: (node) => (identities.needsTpm(node) ? "the node needs its TPM to boot" : undefined),
   });
   const { credentials, addresses, exchanges } = bootAccess;
@@ -154,8 +155,9 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const memberAddresses = () => (pair === undefined ? [] : reservedAddresses(pair.membership().roster));
   const bmcs = createBmcs({ ...base, ...power, tracker, tasks, memberAddresses });
 
-  const { slurm, registry, frontend } = createWorkload({
+  const { slurm, registry, runningNodes, frontend } = createWorkload({
     ...base,
+    credentials,
     tracker,
     nodeChecks,
     labDriver,
@@ -164,7 +166,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   });
 
   const discovery = createDiscovery({ ...base, tracker });
-  const parts = { ...base, ...tracking, ...bootAccess, ...discovery, slurm, registry };
+  const parts = { ...base, ...tracking, ...bootAccess, ...discovery, slurm, registry, runningNodes };
   const bootFiles: BootFiles = createBootFiles(parts);
   const inventory = createInventory({ ...parts, ...bootFiles, pair });
   await load(database, [

@@ -17,7 +17,7 @@ import type { BootFiles } from "./boot-files.ts";
 
 type Deps = Pick<
   UseCaseDeps,
-  "catalog" | "config" | "history" | "nodeStore" | "pair" | "slurm" | "tracker" | "urls"
+  "catalog" | "config" | "history" | "nodeStore" | "pair" | "runningNodes" | "slurm" | "tracker" | "urls"
 > &
   Pick<BootFiles, "nodeFiles" | "rootArgument"> & { directory: LiveDirectory };
 
@@ -55,6 +55,7 @@ export function createInventory(deps: Deps): Inventory {
       site,
       hasImage: (reference) => catalog.find(reference) !== undefined,
       headName: name,
+      runningAt: deps.runningNodes.nodeAt,
       dnsRecords: config.networkServices.dnsRecords,
       commandLineLength: commandLineMeter({ site: config, catalog, urls, rootArgument }),
       get discovered() {

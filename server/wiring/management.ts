@@ -73,7 +73,7 @@ export function createManagement(
   const servers = [
     optionalComponent({ ...dhcpComponent(own, dhcp, log), name: "management-dhcp" }, log),
     ...(config.networkServices.dns
-      ? [dnsComponent({ config: own, directory }, dhcp, log, "management-dns")]
+      ? [dnsComponent({ ...core, config: own }, dhcp, log, "management-dns")]
       : []),
     ...(config.networkServices.ntp ? [timeComponent("management-ntp", time, core, log)] : []),
   ];

@@ -49,7 +49,7 @@ export function serverComponents(
 }
 
 export function dnsComponent(
-  { config, directory }: Pick<Core, "config" | "directory">,
+  { config, directory, runningNodes }: Pick<Core, "config" | "directory" | "runningNodes">,
   dhcp: DhcpServer | undefined,
   log: Log,
   name = "dns",
@@ -60,6 +60,7 @@ export function dnsComponent(
   const hosts = new LiveHosts({
     head,
     directory,
+    runningNodes: runningNodes.current,
     records: new SiteRecords(dnsRecords, domain),
     leases: () => dhcp?.names(),
     nowMs: () => clock.nowMs(),

@@ -9,10 +9,12 @@ import { SlurmStore } from "../state/store/slurm-store.ts";
 import { TrustStore } from "../state/store/trust-store.ts";
 import { Registry } from "../nodes/trust/registry.ts";
 import type { UseCaseDeps } from "../admin/use-cases/deps.ts";
+import { RunningNodeWatch } from "../nodes/trust/running-nodes.ts";
 
 type Deps = Pick<
   UseCaseDeps,
   | "config"
+  | "credentials"
   | "database"
   | "directory"
   | "jobRules"
@@ -24,7 +26,9 @@ type Deps = Pick<
 > & { log: Log };
 
 /** Creates the objects that distribute work over the running nodes. They refer to one another, so none can create the others. */
-export function createWorkload(deps: Deps): Pick<UseCaseDeps, "slurm" | "registry" | "frontend"> {
+export function createWorkload(
+  deps: Deps,
+): Pick<UseCaseDeps, "slurm" | "registry" | "runningNodes" | "frontend"> {
   const { config, database, directory, jobRules, labDriver, nodeChecks, pair, searchPath, tracker, log } =
     deps;
   const name = headName(config);
@@ -36,6 +40,7 @@ export function createWorkload(deps: Deps): Pick<UseCaseDeps, "slurm" | "registr
     hardwareOf: (nodeIds) => tracker.hardwareOf(nodeIds),
     acceptedGpus: nodeChecks.expectedGpus,
     backendIds: () => frontend.backendIds(),
+    runningNodes: () => runningNodes.current(),
     hasLabDriver: labDriver !== undefined,
   });
   const registry: Registry = new Registry({
@@ -52,6 +57,7 @@ export function createWorkload(deps: Deps): Pick<UseCaseDeps, "slurm" | "registr
     rootJobs: config.cluster.rootJobs,
     gossipSlowdown: config.cluster.gossipSlowdown,
   });
+  const runningNodes: RunningNodeWatch = new RunningNodeWatch({ ...deps, registry });
   const addressOf: Registry["addressOf"] = (node) => registry.addressOf(node);
   const memberNumberOf: Registry["numberOf"] = (nodeId) => registry.numberOf(nodeId);
   const frontend = new Frontend({
@@ -64,5 +70,5 @@ export function createWorkload(deps: Deps): Pick<UseCaseDeps, "slurm" | "registr
     searchPath,
     log,
   });
-  return { slurm, registry, frontend };
+  return { slurm, registry, runningNodes, frontend };
 }

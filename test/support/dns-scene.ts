@@ -9,6 +9,7 @@ import { type Ipv4, parseSubnet } from "../../server/base/lib/ipv4.ts";
 import { type Ipv6, prefixOf } from "../../server/base/lib/ipv6.ts";
 import type { DnsRecords } from "../../server/state/model/dns-records.ts";
 import type { ClusterNode } from "../../server/state/model/node.ts";
+import { RunningNodes } from "../../server/state/model/running-nodes.ts";
 
 export type DnsScene = {
   deps: ResponderDeps;
@@ -42,6 +43,7 @@ export function dnsScene(records: DnsRecords = {}): DnsScene {
   const hosts = new LiveHosts({
     head: { name: "pc1", addresses: ["10.0.1.1" as Ipv4, ipv6] },
     directory,
+    runningNodes: () => RunningNodes.none,
     records: new SiteRecords(records, "cluster.lan"),
     leases: () => leases.names,
     nowMs: () => clock.nowMs,

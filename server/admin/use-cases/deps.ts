@@ -27,6 +27,7 @@ import type { CrossPrograms } from "../../nodes/overlay/cross-programs.ts";
 import type { LiveUpdates } from "../../nodes/overlay/live-updates.ts";
 import type { NextBoots } from "../../nodes/overlay/next-boots.ts";
 import type { Registry } from "../../nodes/trust/registry.ts";
+import type { RunningNodeWatch } from "../../nodes/trust/running-nodes.ts";
 import type { Stores } from "../../state/store/stores.ts";
 import type { Tracking } from "../../netboot/tracker/create.ts";
 import type { Discovery } from "../../nodes/discovery/create.ts";
@@ -86,6 +87,7 @@ type OtherDeps = {
   nextBoots: NextBoots;
   identities: Identities;
   registry: Registry;
+  runningNodes: RunningNodeWatch;
   frontend: Frontend;
   /** Returns the loader of a node, or the one for unknown machines. */
   loaderFor: (node: ClusterNode | undefined) => LoaderKind;

@@ -117,6 +117,7 @@ async function nodeResponses(deps: UseCaseDeps, nodes: readonly ClusterNode[]): 
     updates.set(node.id, await deps.liveUpdates.stateOf(node, planOf(node)));
   return nodes.map((node) =>
     nodeResponse(node, {
+      running: deps.runningNodes.current().of(node),
       updates: updates.get(node.id),
       storage: reports.get(node.id),
       toBeWiped: deps.wipeOrders.pending(node.id)?.disks.map(({ serial, path }) => serial ?? path ?? "?"),

@@ -29,9 +29,11 @@ import { oneTimeBootResponse, type OneTimeOrder } from "../../state/model/one-ti
 import { withDiskProblems } from "../../state/model/health.ts";
 import { storageWord } from "../../state/model/storage-word.ts";
 import type { NodeStatus } from "../../netboot/tracker/node-status.ts";
+import type { BootValues } from "../../state/model/running-nodes.ts";
 
 /** What is shown of a node besides its settings. */
 export type NodeFacts = {
+  running: BootValues;
   state: NodeState;
   status: NodeStatus;
   hardware: Hardware | undefined;
@@ -48,7 +50,7 @@ export type NodeFacts = {
 
 /** A node as the API shows it: no secret of it is in here. */
 export function nodeResponse(node: ClusterNode, facts: NodeFacts): NodeResponse {
-  const { state, status, hardware, storage, toBeWiped, jobs, plan, loader, lineage } = facts;
+  const { running, state, status, hardware, storage, toBeWiped, jobs, plan, loader, lineage } = facts;
   const { load, bonds, missingPorts, problems } = status;
   return {
     name: node.name,
@@ -58,6 +60,8 @@ export function nodeResponse(node: ClusterNode, facts: NodeFacts): NodeResponse 
     clientIds: (node.clientIds ?? []).map(clientIdText),
     ...(node.relayPort === undefined ? {} : { relayPort: relayPortText(node.relayPort) }),
     ip: node.ip,
+    ...(running.name === node.name ? {} : { runningName: running.name }),
+    ...(running.ip === node.ip ? {} : { runningIp: running.ip }),
     groups: node.groups,
     ...(node.image === undefined ? {} : { image: node.image }),
     effectiveImage: plan.image === undefined ? plan.reference : referenceOf(plan.image),

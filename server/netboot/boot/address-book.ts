@@ -12,6 +12,7 @@ import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
 import type { NodeValues } from "../../state/store/node-values-store.ts";
 import type { Log } from "../../base/lib/log.ts";
+import type { RunningNodes } from "../../state/model/running-nodes.ts";
 
 export type AddressBookDeps = {
   directory: Directory;
@@ -19,6 +20,7 @@ export type AddressBookDeps = {
   networks: readonly { subnet: Subnet }[];
   /** The head's IPv6 address, if it has one. */
   ipv6: Ipv6 | undefined;
+  runningNodes?: () => RunningNodes;
   phaseOf: (node: ClusterNode) => Phase;
   /** Returns the discovery record of a MAC address, from the time before it was added to the inventory. */
   discovered: (mac: Mac) => DiscoveredMachine | undefined;
@@ -72,7 +74,8 @@ export class AddressBook {
 
   /** Returns true if `address` belongs to the node. `mac` is the MAC address in the request's path, if there is one. */
   has(node: ClusterNode, address: string, mac?: Mac): boolean {
-    if (address === node.ip) return true;
+    // The machine that still runs with this address must not get the secrets of the next node that has it.
+    if (address === node.ip) return (this.#deps.runningNodes?.().idAt(node.ip) ?? node.id) === node.id;
     const seen = this.#seen.get(node.id) ?? none;
     const machine = mac === undefined ? undefined : this.#discoveredAs(node, mac, seen);
     const ipv6 = parseIpv6(address);

@@ -18,11 +18,13 @@ import type { Directory } from "../../state/model/directory.ts";
 import type { NodeState } from "../../state/model/boot-record.ts";
 import type { AccessRefusal } from "../../state/model/boot-event.ts";
 import type { Mac } from "../../base/lib/mac.ts";
+import type { RunningNodes } from "../../state/model/running-nodes.ts";
 
 type Deps = Required<Pick<ExchangesDeps, "otherObstacle">> & {
   config: Config;
   database: Database;
   directory: Directory;
+  runningNodes: () => RunningNodes;
   tracker: {
     stateOf: (node: ClusterNode) => NodeState;
     machineAt: (mac: Mac) => DiscoveredMachine | undefined;
@@ -42,6 +44,7 @@ export function createBootAccess(deps: Deps) {
     store: new NodeValuesStore(database, "node_addresses"),
     networks: config.networks,
     ipv6: config.ipv6?.address,
+    runningNodes: deps.runningNodes,
     phaseOf: (node) => tracker.stateOf(node).phase,
     discovered: (mac) => tracker.machineAt(mac),
     log,

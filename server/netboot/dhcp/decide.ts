@@ -31,6 +31,7 @@ type IgnoreReason =
   | "foreign-network" // the client or node does not belong to the subnet of the request
   | "conflict" // the identifiers in the request match more than one node
   | "unknown-machine" // the machine is not in the inventory, and is ignored by configuration or because it uses BOOTP
+  | "address-not-free" // another node still runs with the reserved address
   | "pool-exhausted"
   | "pool-reserved" // half of the pool is in use, and the rest is reserved for machines that boot from the network
   | "other-server" // the client chose another server
@@ -82,7 +83,12 @@ export function decide(request: DhcpRequest, view: DhcpView, nowMs: number): Dec
     const events = request.type === "DISCOVER" ? conflictEvents(request.mac, identity, nowMs) : [];
     return { kind: "ignore", reason: "conflict", events };
   }
-  const node = identity.kind === "node" ? identity.node : undefined;
+  const running = site.runningNodes?.();
+  const stored = identity.kind === "node" ? identity.node : undefined;
+  // A running system keeps its name and address. Firmware and loaders begin a boot, which gets those of the inventory.
+  const isSystem = request.client.kind === "system" && request.type !== "BOOTP";
+  const keepsValues = stored !== undefined && isSystem && request.packet.ciaddr !== stored.ip;
+  const node = keepsValues ? (running?.of(stored) ?? stored) : stored;
   const context: Context = { request, view, nowMs, link, node, bmcIp };
   if ((node ?? bmcIp) === undefined && site.unknownMachines === "ignore") {
     return refuse(
@@ -97,6 +103,13 @@ export function decide(request: DhcpRequest, view: DhcpView, nowMs: number): Dec
       "foreign-network",
       `${node.name} has the address ${node.ip}, but its DHCP request came from subnet ${linkText(link)}`,
     );
+  }
+  const reserved = node?.ip ?? bmcIp;
+  const userId = reserved === undefined ? undefined : running?.idAt(reserved);
+  const user = userId === undefined ? undefined : view.directory.byId(userId);
+  if (user !== undefined && user.id !== node?.id) {
+    const message = `${user.name} still runs with the address ${reserved}; to free it: provision reboot ${user.name}`;
+    return refuse(context, "address-not-free", message);
   }
   switch (request.type) {
     case "DISCOVER": {

@@ -72,7 +72,8 @@ function poolOwnership(ip: Ipv4, context: Context): Ownership {
  * head or a router.
  */
 function mayUse(ip: Ipv4, { link, view: { directory, site } }: Pick<Context, "link" | "view">): boolean {
-  return ip !== site.address && link.every(({ router }) => ip !== router) && directory.byIp(ip) === undefined;
+  const isOfNode = (directory.byIp(ip) ?? site.runningNodes?.().idAt(ip)) !== undefined;
+  return ip !== site.address && link.every(({ router }) => ip !== router) && !isOfNode;
 }
 
 /**

@@ -5,6 +5,7 @@ import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
 import type { LeaseTable } from "./leases.ts";
 import type { UuidSightings } from "../../state/model/uuid-sightings.ts";
+import type { RunningNodes } from "../../state/model/running-nodes.ts";
 
 /** The part of the head's configuration that determines what a machine boots. */
 export type BootSite = Pick<Config, "address" | "unknownMachines" | "raspberryPiDirectory"> & {
@@ -18,7 +19,7 @@ export type BootSite = Pick<Config, "address" | "unknownMachines" | "raspberryPi
 /** The part of the head's configuration that DHCP replies depend on. */
 export type DhcpSite = BootSite &
   Pick<Config, "networks" | "authoritative" | "options" | "management"> &
-  Partial<Pick<Config, "switches">>;
+  Partial<Pick<Config, "switches">> & { runningNodes?: () => RunningNodes };
 
 /** Functions that build the URLs and paths of boot files. These functions are passed in when the server is created. */
 export type BootUrls = {

@@ -7,6 +7,7 @@ const reasons: ReadonlyMap<string, string> = new Map(
     "foreign-network": "the machine's address is not in a subnet that the head serves on this segment",
     conflict: "its identifiers match more than one node or machine",
     "unknown-machine": "the machine is not in the inventory, and the head does not serve such requests",
+    "address-not-free": "another node still runs with the address that is reserved for this machine",
     "pool-exhausted": "no pool address is free",
     "pool-reserved": "half of the pool is in use, and the rest is reserved for machines that boot",
     "other-server": "it was addressed to another DHCP server",

@@ -6,6 +6,7 @@ import type { DnsRecord } from "../../state/model/dns-records.ts";
 import { staticAddresses } from "../../state/model/node-addresses.ts";
 import { bmcNamedAddress, type NamedAddress, namedAddresses } from "../../state/model/node-names.ts";
 import { type ClusterNode, isNodeName, nameClash } from "../../state/model/node.ts";
+import type { RunningNodes } from "../../state/model/running-nodes.ts";
 import type { SiteRecords } from "./site-records.ts";
 
 /** The host names that the head knows, in lower case and without the domain. */
@@ -28,6 +29,7 @@ type LeaseNames = {
 export type HostSources = {
   head: { name: string; addresses: readonly Ip[] };
   directory: Directory;
+  runningNodes: () => RunningNodes;
   records: SiteRecords;
   /** Returns undefined in proxy mode. */
   leases: () => LeaseNames | undefined;
@@ -62,14 +64,17 @@ export class LiveHosts implements Hosts {
     if (record?.cname !== undefined) return this.addressesOf(record.cname);
     if (record !== undefined) return record.addresses ?? [];
     const leased = leases()?.addressOf(name, nowMs());
-    return leased !== undefined && mayBeLeased(name) ? [leased] : [];
+    return leased !== undefined && mayBeLeased(name) && this.#nodeNamed(name) === undefined ? [leased] : [];
   }
 
   nameOf(address: Ip): string | undefined {
-    const { head, directory, leases, nowMs } = this.#sources;
+    const { head, directory, runningNodes, leases, nowMs } = this.#sources;
     if (head.addresses.includes(address)) return head.name;
-    const node = isIpv4(address) ? directory.byIp(address) : undefined;
-    if (node !== undefined) return node.name;
+    const running = runningNodes();
+    const node = isIpv4(address)
+      ? (directory.byId(running.idAt(address) ?? -1) ?? directory.byIp(address))
+      : undefined;
+    if (node !== undefined) return running.of(node).ip === address ? running.namesOf(node)[0] : undefined;
     this.#refreshIndex();
     const name =
       this.#otherAddresses.get(address) ?? (isIpv4(address) ? leases()?.nameOf(address, nowMs()) : undefined);
@@ -83,10 +88,17 @@ export class LiveHosts implements Hosts {
   }
 
   #inventoryAddressesOf(name: string): readonly Ip[] {
-    const { head, directory } = this.#sources;
+    const { head, runningNodes } = this.#sources;
     if (name === head.name) return head.addresses;
-    const node = directory.byName(name);
-    return node === undefined ? this.#linkAddressesOf(name) : [node.ip, ...this.#ipv6Of(node)];
+    const node = this.#nodeNamed(name);
+    if (node === undefined) return this.#linkAddressesOf(name);
+    const running = runningNodes();
+    return running.namesOf(node).includes(name) ? [running.of(node).ip, ...this.#ipv6Of(node)] : [];
+  }
+
+  #nodeNamed(name: string): ClusterNode | undefined {
+    const { directory, runningNodes } = this.#sources;
+    return directory.byId(runningNodes().idNamed(name) ?? -1) ?? directory.byName(name);
   }
 
   /** Returns the names of a node's interfaces and BMC. An interface that is named `bmc` takes precedence. */
@@ -99,11 +111,11 @@ export class LiveHosts implements Hosts {
 
   /** Resolves NODE-INTERFACE and NODE-bmc. Both parts can contain hyphens. */
   #linkAddressesOf(name: string): Ip[] {
-    const { directory } = this.#sources;
     const addresses: Ip[] = [];
     for (let end = name.indexOf("-"); end !== -1; end = name.indexOf("-", end + 1)) {
-      const node = directory.byName(name.slice(0, end));
-      for (const named of node === undefined ? [] : this.#otherNamesOf(node))
+      const prefix = name.slice(0, end);
+      const node = this.#nodeNamed(prefix);
+      for (const named of node === undefined ? [] : this.#otherNamesOf({ ...node, name: prefix }))
         if (named.name === name) addresses.push(named.ip);
     }
     return addresses;

@@ -26,7 +26,7 @@ import { publicPart } from "./files/public-part.ts";
 import { siteView } from "./files/site-view.ts";
 import { sshdFiles } from "./files/sshd.ts";
 import { storageConfig } from "./files/storage.ts";
-import { listedNodes, nodeView, type NodeView, type OverlayInput } from "./files/view.ts";
+import { hostsView, listedNodes, nodeView, type NodeView, type OverlayInput } from "./files/view.ts";
 import { templateDirectory } from "../../paths.ts";
 import { createTemplates, type Templates } from "../../base/template/engine.ts";
 import { CrossPrograms } from "./cross-programs.ts";
@@ -37,6 +37,7 @@ import { TimeZones } from "./time-zones.ts";
 import type { SiteFiles } from "../../state/model/site-files.ts";
 import { siteTemplates } from "./site-templates.ts";
 import { withTestMounts } from "../../state/model/isolated-mounts.ts";
+import { RunningNodes } from "../../state/model/running-nodes.ts";
 
 /** What is one node's alone, and one boot's. */
 type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs" | "image"> & {
@@ -106,6 +107,7 @@ export class NodeFiles {
   readonly #locales: Locales;
   readonly #timeZones: TimeZones;
   readonly #hostKeyChanges: () => OverlayInput["hostKeyChanges"];
+  readonly #runningNodes: () => RunningNodes;
   readonly crossPrograms: CrossPrograms;
   #programs: Promise<Programs> | undefined;
 
@@ -115,7 +117,9 @@ export class NodeFiles {
     url: string,
     authority: () => string,
     hostKeyChanges: () => OverlayInput["hostKeyChanges"] = () => undefined,
+    runningNodes: () => RunningNodes = () => RunningNodes.none,
   ) {
+    this.#runningNodes = runningNodes;
     this.#authority = authority;
     this.#hostKeyChanges = hostKeyChanges;
     this.#config = config;
@@ -138,7 +142,8 @@ export class NodeFiles {
   inputs(): unknown[] {
     this.#inputs.refresh();
     const ofSources = this.#sources.flatMap((source) => source.inputs());
-    return [this.#inputs.revision(), this.crossPrograms.revision(), this.#hostKeyChanges(), ...ofSources];
+    const ofNodes = [this.#hostKeyChanges(), this.#runningNodes()];
+    return [this.#inputs.revision(), this.crossPrograms.revision(), ...ofNodes, ...ofSources];
   }
 
   /** Renders the overlay of a running node, without the secrets of a boot. A template or source that fails affects only the files that it produces. */
@@ -149,7 +154,11 @@ export class NodeFiles {
     image?: ImageVersion,
   ): Promise<RenderedFiles> {
     const own = { ...withoutSecrets(node, await this.#programsFor(image)), sshHostKey };
-    const input = this.#input(node, directory, { ...own, ...(image && { image }) });
+    const { ip } = this.#runningNodes().of(node);
+    const input = this.#servedInput(ip === node.ip ? node : { ...node, ip }, directory, {
+      ...own,
+      ...(image && { image }),
+    });
     const view = await this.#prepareCommon(input);
     const sources = contributedFiles(await this.#sourcesFor(input), node, directory);
     const broken = new Map<string, string>();
@@ -178,7 +187,10 @@ export class NodeFiles {
     own: Omit<OverlayIdentity, "programs">,
   ): Promise<readonly OverlayFile[]> {
     this.#inputs.refresh();
-    const input = this.#input(node, directory, { ...own, programs: await this.#programsFor(own.image) });
+    const input = this.#servedInput(node, directory, {
+      ...own,
+      programs: await this.#programsFor(own.image),
+    });
     const prepared =
       input.nodes.length > nodesAtOnce
         ? await this.#prepareOwn(input, await this.#prepareCommon(input))
@@ -242,8 +254,10 @@ export class NodeFiles {
     if (input.nodes.length <= nodesAtOnce) return view;
     await pollSockets();
     await inSlices(listedNodes(input.nodes, input.head.name, input.directory));
+    const { hosts = input.nodes } = input;
+    await inSlices(listedNodes(hosts, input.head.name, input.directory));
     for (const template of commonTemplates(view, input))
-      await this.#common.prepare(this.#templates, template, view, input.nodes);
+      await this.#common.prepare(this.#templates, template, hostsView(view, input), hosts);
     return view;
   }
 
@@ -379,6 +393,15 @@ export class NodeFiles {
         }));
       });
     }
+  }
+
+  /** Returns the input for files that a node gets. They list the other nodes as those run now. */
+  #servedInput(node: ClusterNode, directory: Directory, identity: OverlayIdentity): OverlayInput {
+    const running = this.#runningNodes();
+    return {
+      ...this.#input(node, running.addressed(directory), identity),
+      hosts: running.hosts(directory.nodes()),
+    };
   }
 
   #input(

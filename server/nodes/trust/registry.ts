@@ -112,6 +112,7 @@ export class Registry {
     this.#kept = withRetirements((await store.keys()) ?? this.#kept, (atMs) => (atMs > nowMs ? 0 : atMs));
     this.#numbers = parseNumbers(this.#kept.members);
     for (const binding of await store.bindings()) this.#bindings.set(binding.nodeId, binding);
+    this.#given += 1;
     const stored = await store.newestBoot();
     this.#newestBoot = this.#bindings.values().reduce((most, { boot }) => Math.max(most, boot), stored);
   }
@@ -224,7 +225,16 @@ export class Registry {
     return this.#bindings.get(node.id)?.given?.ip ?? node.ip;
   }
 
-  /** A report came from there. Who asks for its address again while it runs gets the one that the inventory has by now. */
+  bindingOf(nodeId: number): MemberBinding | undefined {
+    return this.#bindings.get(nodeId);
+  }
+
+  /** Returns a counter that increases when a node takes over another name or address. */
+  givenRevision(): number {
+    return this.#given;
+  }
+
+  /** Records the source of a report. Another DHCP server can give a running node the address that the inventory has by now. */
   heardFrom(node: Holder, address: string | undefined): void {
     const known = this.#bindings.get(node.id);
     if (known?.given === undefined || known.given.ip === node.ip || address !== node.ip) return;

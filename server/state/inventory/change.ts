@@ -32,6 +32,8 @@ export type InventoryView = {
   hasImage: (reference: string) => boolean;
   /** The head's name in /etc/hosts of the nodes. */
   headName?: string;
+  /** Returns the node that runs with an address. It keeps that address until it boots. */
+  runningAt?: (ip: Ipv4) => ClusterNode | undefined;
   /** The site's own DNS records, whose names no node can get. */
   dnsRecords?: DnsRecords | undefined;
   /** Returns the length of a node's whole kernel command line in the given inventory. */

@@ -172,14 +172,16 @@ function* checkManyAddresses(ips: readonly Ipv4[], { site }: InventoryView, repo
 function* chooseAddresses(
   macs: readonly Mac[],
   count: number,
-  { site, directory, discovered }: InventoryView,
+  { site, directory, discovered, runningAt }: InventoryView,
   report: Report,
 ): Steps<readonly Ipv4[] | undefined> {
   const leased = new Map<Mac | undefined, Ipv4 | undefined>(discovered.map(({ mac, ip }) => [mac, ip]));
   const current = Array.from({ length: count }, (_, index) => leased.get(macs[index]));
   if (site.dhcp.mode === "server") {
     const extra = yield* saidIps(directory.nodes(), directory);
-    return yield* freeIps(current, site, (ip) => directory.byIp(ip) !== undefined || extra.has(ip), report);
+    const isTaken = (ip: Ipv4): boolean =>
+      (directory.byIp(ip) ?? runningAt?.(ip)) !== undefined || extra.has(ip);
+    return yield* freeIps(current, site, isTaken, report);
   }
   if (current.every((ip) => ip !== undefined)) return current;
   report([], "is required in proxy mode; specify the address that the other DHCP server assigns to the node");

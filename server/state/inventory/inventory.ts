@@ -20,6 +20,7 @@ import {
   noChange,
   summaryOf,
 } from "./change.ts";
+import { addressesInUse } from "./addresses-in-use.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import { addressError, bmcReservationError } from "./validate/change.ts";
 import { inventoryFaults } from "./validate/inventory.ts";
@@ -210,6 +211,7 @@ export class Inventory {
   /** Returns the errors of nodes whose root file or partitions would no longer fit their hardware, or whose files their image. */
   async fitErrors(change: Partial<Change>, warn: Warn = () => {}): Promise<readonly ValidationError[]> {
     const { added = [], updated = [], savedGroups = [], siteFiles = [] } = change;
+    for (const warning of await inSlices(addressesInUse(change, this.#deps.view()))) warn(warning);
     const directory: Directory = this.#deps.directory;
     const saved = new Map(savedGroups.map(({ after }) => [after.name, after]));
     const lineage = lineagesOf((name) => saved.get(name) ?? directory.group(name));

@@ -168,7 +168,7 @@ function* matchedNodes(desired: readonly DescribedNode[], nodes: readonly Cluste
 function* addressesOf(
   matches: readonly Match[],
   groups: readonly Group[],
-  { site, discovered }: InventoryView,
+  { site, discovered, runningAt }: InventoryView,
   report: Report,
 ): Steps<(Ipv4 | undefined)[]> {
   const ips = matches.map(({ desired, before }) => desired.ip ?? before?.ip);
@@ -193,7 +193,7 @@ function* addressesOf(
   const free = yield* freeIps(
     near,
     site,
-    (ip) => taken.has(ip),
+    (ip) => taken.has(ip) || runningAt?.(ip) !== undefined,
     below(report, ["node", without[0]?.desired.name ?? ""]),
   );
   for (const [index, { at }] of without.entries()) ips[at] = free[index];

@@ -30,6 +30,7 @@ import { submitFiles } from "./submit-files.ts";
 import { type AppError, orUndefined } from "../../base/lib/errors.ts";
 import { bmcRefusal, controllerRefusal } from "../../state/model/isolation.ts";
 import { isolatedConf, isolatedParameters } from "./isolated-conf.ts";
+import type { RunningNodes } from "../../state/model/running-nodes.ts";
 
 export type SlurmClusterDeps = {
   config: Config;
@@ -44,6 +45,7 @@ export type SlurmClusterDeps = {
   acceptedGpus: (nodeId: number) => readonly GpuReport[];
   /** Returns the nodes that HTTP services use. */
   backendIds: () => ReadonlySet<number>;
+  runningNodes: () => RunningNodes;
   /** True if the head can switch nodes without a BMC, as in a lab. */
   hasLabDriver: boolean;
 };
@@ -100,7 +102,7 @@ export class SlurmCluster {
 
   /** Returns the inputs that the members and their settings depend on. */
   memberInputs(): readonly unknown[] {
-    return [this.#setup, this.#deps.directory.revision()];
+    return [this.#setup, this.#deps.directory.revision(), this.#deps.runningNodes()];
   }
 
   /** The images of the head's controller, once it has responded. A cluster of an earlier release keeps the one that it last ran from. */
@@ -230,7 +232,7 @@ export class SlurmCluster {
       const { slurm: { parameters = [] } = {}, files, limits = {} } = effectiveSettings(node, directory);
       const described = {
         name: node.name,
-        address: node.ip,
+        address: this.#deps.runningNodes().of(node).ip,
         groups: directory.lineage(node.groups).map(({ group }) => group.name),
         hardware: hardware.get(node.id),
         reservedMemory:

@@ -57,7 +57,8 @@ export function addExec(program: Command, context: CliContext): void {
     .option("-i, --identity <file>", "private SSH key (default: those that ssh finds)");
   act<Options>(command, text, "changes", context, async (run, range = "", ...words) => {
     const script = scriptOf(words);
-    const nodes = await run.head((head) => head.list("GET /api/v1/nodes", { range }));
+    const listed = await run.head((head) => head.list("GET /api/v1/nodes", { range }));
+    const nodes = listed.map((node) => ({ ...node, ip: node.runningIp ?? node.ip }));
     const { dryRun = false, json = false } = run.options;
     if (nodes.length === 0) throw usageError("", `${range} selects no node`);
     if (run.remote() === undefined) await refuseRealNodes(run.config(), nodes);

@@ -94,6 +94,8 @@ function fieldsOf(
       ? []
       : [["updates", [updatesText(node.updates), ...node.updates.errors].join("\n")] as const]),
     ["address", node.ip],
+    ...(node.runningIp === undefined ? [] : [["address until it boots", node.runningIp] as const]),
+    ...(node.runningName === undefined ? [] : [["name until it boots", node.runningName] as const]),
     ["mac addresses", node.macs.join("\n") || "none"],
     ...(node.serial === undefined ? [] : [["serial number", node.serial] as const]),
     ...(node.uuid === undefined ? [] : [["uuid", node.uuid] as const]),

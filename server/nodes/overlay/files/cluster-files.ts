@@ -1,7 +1,7 @@
 import type { ValidationError } from "../../../base/lib/errors.ts";
 import { type ClusterNode, isNodeName } from "../../../state/model/node.ts";
 import type { Templates } from "../../../base/template/engine.ts";
-import type { NodeView } from "./view.ts";
+import type { HostsView } from "./view.ts";
 
 /** Everything that the text of a file depends on. */
 type Source = { run: (view: object) => string; nodes: readonly ClusterNode[]; head: string };
@@ -22,11 +22,16 @@ export class ClusterFiles {
   }
 
   /** `nodes` is what the view's `nodes` are made of. */
-  content(templates: Templates, template: string, view: NodeView, nodes: readonly ClusterNode[]): Uint8Array {
+  content(
+    templates: Templates,
+    template: string,
+    view: HostsView,
+    nodes: readonly ClusterNode[],
+  ): Uint8Array {
     const source = sourceOf(templates, template, view, nodes);
     const kept = this.#kept.get(template);
     if (kept !== undefined && isSame(kept, source)) return kept.content;
-    const content = Buffer.from(source.run(commonView(view)));
+    const content = Buffer.from(source.run(view));
     this.#kept.set(template, { ...source, content });
     return content;
   }
@@ -35,14 +40,14 @@ export class ClusterFiles {
   async prepare(
     templates: Templates,
     template: string,
-    view: NodeView,
+    view: HostsView,
     nodes: readonly ClusterNode[],
   ): Promise<void> {
     const source = sourceOf(templates, template, view, nodes);
     let preparing = this.#preparing.get(template);
     if (preparing === undefined || !isSame(preparing, source)) {
       const done = templates
-        .renderInSlices(template, commonView(view))
+        .renderInSlices(template, view)
         .then((text) => void this.#kept.set(template, { ...source, content: Buffer.from(text) }));
       this.#preparing.set(template, (preparing = { ...source, done }));
     }
@@ -53,7 +58,7 @@ export class ClusterFiles {
 function sourceOf(
   templates: Templates,
   template: string,
-  view: NodeView,
+  view: HostsView,
   nodes: readonly ClusterNode[],
 ): Source {
   return { run: templates.compiled(template), nodes, head: JSON.stringify([view.head, view.domain]) };
@@ -61,11 +66,6 @@ function sourceOf(
 
 function isSame(one: Source, other: Source): boolean {
   return one.run === other.run && one.nodes === other.nodes && one.head === other.head;
-}
-
-/** Nothing of a single node's is in sight: the next node is given the same file. */
-function commonView({ head, domain, nodes }: NodeView): object {
-  return { head, domain, nodes };
 }
 
 function faultsOf(nodes: readonly ClusterNode[]): ValidationError[] {

@@ -25,7 +25,7 @@ import { runtimeDirectoryFiles } from "./runtime-directories.ts";
 import { shutdownFiles } from "./shutdown.ts";
 import { sshdFiles, withSshdReload } from "./sshd.ts";
 import { withImageRanges } from "./subordinate-ids.ts";
-import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
+import { hostsView, type NodeView, nodeView, type OverlayInput } from "./view.ts";
 import { watchdogFiles } from "./watchdog.ts";
 
 type Row = {
@@ -98,7 +98,7 @@ export function overlayFiles(
       const { path, template, place = "root", secret = false, mode = secret ? 0o600 : 0o644 } = row;
       const content =
         row.common === true
-          ? cluster.content(templates, template, view, input.nodes)
+          ? cluster.content(templates, template, hostsView(view, input), input.hosts ?? input.nodes)
           : Buffer.from(templates.render(template, view));
       const { live } = row;
       return {

@@ -30,6 +30,8 @@ export type OverlayInput = {
   hostKeyChanges?: readonly { formerPublicKey: string; next: Pick<SshHostKey, "publicKey"> }[] | undefined;
   /** The whole inventory, in the order in which files shall list it. */
   nodes: readonly ClusterNode[];
+  /** What /etc/hosts and the SSH known hosts list, if that differs from `nodes`. A renamed node that still runs is there twice. */
+  hosts?: readonly ClusterNode[];
   /** The inventory that `nodes` is from. Without it, nodes are listed with their inventory address only. */
   directory?: Directory;
   head: {
@@ -137,6 +139,20 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
     },
     allGroups: traitsOf(node, input.directory).allGroups,
     names: () => siteNames(input.directory),
+  };
+}
+
+/** The variables of the files that list all host names. None belongs to a single node, because all nodes get the same files. */
+export type HostsView = Pick<NodeView, "head" | "domain" | "nodes">;
+
+export function hostsView(view: NodeView, input: OverlayInput): HostsView {
+  const { hosts = input.nodes, head, directory } = input;
+  return {
+    head: view.head,
+    domain: view.domain,
+    get nodes() {
+      return atOnce(listedNodes(hosts, head.name, directory));
+    },
   };
 }
 

@@ -65,6 +65,8 @@ const summary = {
 export const nodeSchema = named("Node", "A node with its own settings, its state and its hardware.", {
   ...summary,
   ...inheritable,
+  runningName: optionalText.describe("The name that the node uses until it boots, if that is another one."),
+  runningIp: optionalText.describe("The address that the node uses until it boots, if that is another one."),
   serial: optionalText.describe("The serial number that identifies the machine, in upper case."),
   uuid: optionalText.describe("The UUID that identifies the machine."),
   clientIds: texts.describe("The DHCP client identifiers that identify the machine."),

@@ -87,11 +87,12 @@ const ofDatabase = (method, result) =>
     return databaseComponent(core, log);
   });
 
-const ofDns = (networkServices, { core: { config, directory }, log }) =>
+const ofDns = (networkServices, { core: { config, directory, runningNodes }, log }) =>
   dnsComponent(
     {
       config: { ...config, networkServices: { dnsForwarders: ["192.0.2.2"], ...networkServices } },
       directory,
+      runningNodes,
     },
     undefined,
     log,

@@ -1,0 +1,26 @@
+import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
+import { namesText } from "../model/names-text.ts";
+import { asNode, type Change, type InventoryView } from "./change.ts";
+
+/** Returns a warning if a change gives nodes addresses with which other nodes still run. */
+export function* addressesInUse(
+  { added = [], updated = [], removed = [] }: Partial<Change>,
+  { runningAt }: InventoryView,
+): Steps<string[]> {
+  const gone = new Set(removed.map(({ id }) => id));
+  const names = new Map(updated.map(({ after }) => [after.id, after.name]));
+  const moved = updated.flatMap(({ before, after }) => (before.ip === after.ip ? [] : after));
+  const found = yield* mapInSteps([...(yield* mapInSteps(added, asNode)), ...moved], ({ id, name, ip }) => {
+    const user = runningAt?.(ip);
+    if (user === undefined || user.id === id || gone.has(user.id)) return [];
+    return [{ name, user: names.get(user.id) ?? user.name }];
+  });
+  const pairs = found.flat();
+  if (pairs.length === 0) return [];
+  const [waiting, users] = [pairs.map(({ name }) => name), pairs.map(({ user }) => user)].map((each) =>
+    namesText(each),
+  );
+  return [
+    `${waiting} cannot boot while other nodes still run with the new addresses; reboot these first, all at once: ${users}`,
+  ];
+}

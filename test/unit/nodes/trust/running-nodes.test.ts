@@ -1,0 +1,139 @@
+import assert from "node:assert/strict";
+import { chmodSync } from "node:fs";
+import { dirname } from "node:path";
+import { test, type TestContext } from "node:test";
+import { parseSubnet } from "../../../../server/base/lib/ipv4.ts";
+import { silentLog } from "../../../../server/base/lib/log.ts";
+import { LiveHosts } from "../../../../server/network-services/dns/hosts.ts";
+import { SiteRecords } from "../../../../server/network-services/dns/site-records.ts";
+import { option, optionOf } from "../../../../server/state/dhcp-options/option-table.ts";
+import { openCore } from "../../../../server/wiring/core.ts";
+import { ask, brief, ownNetwork, renew, Scene } from "../../../support/dhcp-scene.ts";
+import { updateScene } from "../../agent/updates/scene.ts";
+import { provisionOrThrow } from "../../cli/in-process.ts";
+
+const [first, second, other] = ["10.9.0.2", "10.9.0.3", "10.9.0.50"];
+const firmware = { options: [optionOf(option.vendorClass, "PXEClient:Arch:00000:UNDI:002001")] };
+const macOf = (number: number): string => `52:54:00:00:00:0${number}`;
+
+/** A head with n1 running at `first`, and n2 running at `second`. */
+async function rack(t: TestContext) {
+  const head = await updateScene(t);
+  const { directory, tracker, runningNodes } = head.core;
+  const [one, two] = [await head.boot("n1"), await head.boot("n2")];
+  const hosts = new LiveHosts({
+    head: { name: "pc1", addresses: [] },
+    directory,
+    runningNodes: runningNodes.current,
+    records: new SiteRecords({}, "cluster.lan"),
+    leases: () => undefined,
+    nowMs: () => 0,
+  });
+  const networks = [{ ...ownNetwork, subnet: parseSubnet("10.9.0.0/16"), pools: [] }];
+  const dhcp = new Scene({ address: "10.9.0.1", networks, runningNodes: runningNodes.current });
+  dhcp.view.directory = directory;
+  return {
+    ...head,
+    one,
+    two,
+    hosts,
+    dhcp,
+    lookUp: (...names: string[]) => names.map((name) => hosts.addressesOf(name).join()),
+    offerTo: (number: number) => brief(dhcp.send(ask("DISCOVER", { mac: macOf(number) }))),
+    record: (number: number, event: object) =>
+      tracker.record({ mac: macOf(number), atMs: Date.now(), ...event }),
+    /** Returns the cluster's lines of /etc/hosts on n2, without the head's. */
+    hostsFile: async () => {
+      await two.sync();
+      const lines = two.read("/etc/hosts")?.match(/^10\..*/gm) ?? [];
+      return lines.slice(1).map((line) => line.replace(/ .* /, " "));
+    },
+  };
+}
+
+test("a running node keeps its address until it boots", async (t) => {
+  const { run, write, one, boot, hosts, dhcp, lookUp, offerTo, record, hostsFile } = await rack(t);
+  write("listen.hbs", "{{node.ip}}");
+  await run("set-node", "n1", "--ip", other, "--setting", "files./etc/listen.template=listen");
+  await one.sync();
+  assert.deepEqual([one.read("/etc/listen"), (await one.state())?.rebootFor], [first, ["address"]]);
+  assert.deepEqual([lookUp("n1"), hosts.nameOf(first), hosts.nameOf(other)], [[first], "n1", undefined]);
+  assert.deepEqual(await hostsFile(), [`${first} n1`, `${second} n2`]);
+  assert.equal(brief(dhcp.send(renew({ mac: macOf(1) }, first))), `ACK ${first}`);
+  assert.equal(offerTo(1), `OFFER ${first}`);
+  assert.equal(JSON.parse(await run("show-node", "n1", "--json")).nodes[0].runningIp, first);
+  // The head learns of a reset only from the firmware's request.
+  assert.equal(brief(dhcp.send(ask("DISCOVER", { mac: macOf(1), ...firmware }))), `OFFER ${other}`);
+
+  record(1, { kind: "stopping" });
+  assert.deepEqual([lookUp("n1"), offerTo(1)], [[other], `OFFER ${other}`]);
+  record(1, { kind: "script" });
+  await boot("n1");
+  assert.deepEqual(await hostsFile(), [`${other} n1`, `${second} n2`]);
+});
+
+test("no other node gets the address of a running one", async (t) => {
+  const { run, write, core, lookUp, offerTo, record, hostsFile } = await rack(t);
+  await run("set-node", "n1", "--ip", other);
+  await run("add-node", "n3", "--mac", macOf(3));
+  const file = (await run("export")).replace(/^nodes:\n/m, `$&  n4: { macs: [${macOf(4)}] }\n`);
+  await run("apply", write("cluster.yaml", file), "--yes");
+  assert.deepEqual(lookUp("n3", "n4"), ["10.9.0.4", "10.9.0.5"]);
+
+  const { warnings } = JSON.parse(await run("set-node", "n3", "--ip", first, "--json"));
+  assert.match(warnings.join(), /^n3 cannot boot .*: n1$/);
+  assert.deepEqual([lookUp("n3"), offerTo(3)], [[""], "ignore address-not-free"]);
+  assert.deepEqual(await hostsFile(), [`${first} n1`, `${second} n2`, "10.9.0.5 n4"]);
+  assert.equal(core.addresses.has(core.directory.byName("n3"), first), false);
+  record(1, { kind: "lost", silentMs: 9000 });
+  assert.equal(offerTo(3), "ignore address-not-free");
+  record(1, { kind: "powered-off", by: "ada" });
+  assert.deepEqual([lookUp("n3"), offerTo(3)], [[first], `OFFER ${first}`]);
+});
+
+test("two running nodes exchange their addresses once both have shut down", async (t) => {
+  const { run, lookUp, offerTo, record } = await rack(t);
+  const { warnings } = JSON.parse(await run("set-node", "n[1-2]", "--ip", `${second},${first}`, "--json"));
+  assert.match(warnings.join(), /all at once/);
+  assert.deepEqual(
+    [lookUp("n1", "n2"), offerTo(1), offerTo(2)],
+    [[first, second], `OFFER ${first}`, `OFFER ${second}`],
+  );
+  record(1, { kind: "stopping" });
+  assert.deepEqual([lookUp("n1", "n2"), offerTo(1)], [["", second], "ignore address-not-free"]);
+  record(2, { kind: "stopping" });
+  assert.deepEqual([offerTo(1), offerTo(2)], [`OFFER ${second}`, `OFFER ${first}`]);
+});
+
+test("the name of a running node leads to it until another machine boots with that name", async (t) => {
+  const { run, two, hosts, lookUp, record, hostsFile } = await rack(t);
+  await run("set-node", "n1", "--rename", "old");
+  assert.deepEqual([lookUp("n1", "old"), hosts.nameOf(first)], [[first, first], "n1"]);
+  assert.deepEqual(await hostsFile(), [`${second} n2`, `${first} n1`, `${first} old`]);
+  assert.match(two.read("/etc/ssh/ssh_known_hosts") ?? "", /^n1,[^]*^old,/m);
+  await run("add-node", "n1", "--mac", macOf(3), "--ip", other);
+  assert.deepEqual(lookUp("n1"), [first]);
+  record(3, { kind: "script" });
+  assert.deepEqual(await hostsFile(), [`${other} n1`, `${second} n2`, `${first} old`]);
+});
+
+test("exec connects to the address that a node runs with", async (t) => {
+  const { run, write, core } = await rack(t);
+  await run("set-node", "n1", "--ip", other);
+  const ssh = write("ssh", '#!/bin/sh\necho "$@"\n');
+  chmodSync(ssh, 0o755);
+  const words = ["exec", "--config", core.config.file, "--no-stdin", "n1", "true"];
+  const { stdout } = await provisionOrThrow(words, { PATH: dirname(ssh) });
+  assert.ok(stdout.includes(`-- ${first} true`), stdout);
+});
+
+test("a restarted head knows what its nodes run with", async (t) => {
+  const { run, core } = await rack(t);
+  await run("set-node", "n1", "--ip", other, "--rename", "old");
+  await core.close();
+  core.close = async () => {};
+  const next = await openCore(core.config, { log: silentLog });
+  const { name, ip } = next.runningNodes.current().of(next.directory.byName("old"));
+  await next.close();
+  assert.deepEqual([name, ip], ["n1", first]);
+});
