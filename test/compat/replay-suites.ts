@@ -3,16 +3,18 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import type { TestContext } from "node:test";
 import { differences, knownFields } from "./compare.ts";
-import { describeStep, isObject, type Release, type Step } from "./fixtures.ts";
+import { describeStep, isObject, type Json, type Release, type Step } from "./fixtures.ts";
 import { runInSandbox } from "./sandbox/run.ts";
 import { authorizedKey, wholeKey } from "./scenario/setup.ts";
 
 export const checkout = resolve(import.meta.dirname, "../..");
 
-/** Command lines that a release rejected as incomplete, and that must now succeed. */
-const nowAccepted = new Set([
-  // The format is detected.
-  "import nodes.csv",
+/** Command lines whose result has changed on purpose, with the new one. */
+const newResults = new Map<string, Json>([
+  // A release rejected this as incomplete. The format is now detected.
+  ["import nodes.csv", { exit: 0, json: "<object>" }],
+  // This cut the power of a running machine with boot=local.
+  ["reboot n007 --power-cycle --dry-run --json", { exit: 1, json: "<object>", places: [] }],
 ]);
 
 /**
@@ -61,10 +63,7 @@ export async function replaySuites(
       const failures = steps.flatMap(({ step, expected }, index) => {
         const actual = results[name]?.[index] ?? { error: "was not run" };
         const { error, stderr } = (isObject(actual) ? actual : {}) as { error?: string; stderr?: string };
-        const wanted =
-          step.kind === "cli" && nowAccepted.has(step.argv.join(" "))
-            ? { exit: 0, json: "<object>" }
-            : expected;
+        const wanted = (step.kind === "cli" ? newResults.get(step.argv.join(" ")) : undefined) ?? expected;
         const found = error === undefined ? differences(wanted, actual, known(step)) : [error];
         if (found.length === 0) return [];
         const title = `${name}.jsonl:${index + 1}: ${describeStep(step)}`;

@@ -73,7 +73,7 @@ const power: Step[] = [
   { kind: "bmc", file: "other.pem" },
   cli("power status n007 --accept-certificate --json"),
   apiAs("admin", "POST /api/v1/power/certificates", { range: "n007" }),
-  cli("reboot n007 --power-cycle --dry-run --json"),
+  fails(cli("reboot n007 --power-cycle --dry-run --json")),
 
   ...readConsole,
   api("POST /api/v1/nodes/n006/console/input", { data: btoa("typed\n") }),
