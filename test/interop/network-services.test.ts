@@ -304,11 +304,12 @@ test("chrony serves the head's time, and is restarted if it exits", async () => 
 test("a connection through NAT stays open while the head restarts", async () => {
   const script = (code: string): string[] => [pinnedNode, "-e", code];
   const echo = "net.createServer(function (c) { this.close(); c.pipe(c); }).listen(8001)";
-  const server = rack.exec(site, script(echo));
+  const server = rack.spawn(site, script(echo));
   await until("the server listens", async () => (await sh(site, "ss -Hltn")).includes(":8001 "));
-  const client = rack.exec(
+  const client = rack.spawn(
     node,
     script('process.stdin.pipe(net.connect(8001, "192.0.2.53")).pipe(process.stdout)'),
+    { stdin: "pipe" },
   );
   let echoed = "";
   client.stdout.on("data", (chunk) => (echoed += chunk));
