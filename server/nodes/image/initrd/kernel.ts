@@ -45,10 +45,11 @@ export function kernelsOf(tree: Tree): Kernel[] {
 
 /** Among kernels of one release, the standard one has the shortest name, without a flavor such as cloud, rt or debug. */
 function newerKernelFirst({ version: left }: Kernel, { version: right }: Kernel): number {
-  const [ours, theirs] = [left, right].map((version) =>
-    /^[\d.-]*\d/.exec(version)?.[0].split(/[.-]/).map(Number),
-  );
-  const differences = [0, 1, 2, 3, 4, 5].map((index) => (theirs?.[index] ?? 0) - (ours?.[index] ?? 0));
+  // The second pattern finds a distribution's rebuild of a release, as in +deb13+1 and .el9_7.0.1.
+  const differences = [/^[\d.-]*\d/, /(?<=\+deb|\.el)[\d._+]*\d/].flatMap((pattern) => {
+    const [ours, theirs] = [left, right].map((version) => pattern.exec(version)?.[0].split(/\D/).map(Number));
+    return [0, 1, 2, 3, 4, 5].map((index) => (theirs?.[index] ?? 0) - (ours?.[index] ?? 0));
+  });
   return differences.find((each) => each !== 0) ?? (left.length - right.length || naturalOrder(right, left));
 }
 

@@ -71,6 +71,23 @@ test("the newest kernel counts, and what a removed kernel or a driver package ha
   assert.equal(onlyKernel(tree).version, kernelVersion);
 });
 
+test("a rebuild of a release is newer, and a flavor of it is not", (t) => {
+  for (const [newest, ...others] of [
+    ["6.12.74+deb13+1-amd64", "6.12.74+deb13-amd64", "6.12.74+deb13+1-rt-amd64"],
+    [
+      "5.14.0-611.5.1.el9_7.0.1.x86_64",
+      "5.14.0-611.5.1.el9_7.x86_64",
+      "5.14.0-611.5.1.el9_7.0.1.x86_64+debug",
+    ],
+    ["5.14.0-687.1.1.el9_8.aarch64", "5.14.0-611.5.1.el9_7.0.3.aarch64", "5.14.0-687.1.1.el9_8.aarch64+64k"],
+  ]) {
+    const tree = emptyTree(t);
+    for (const version of [newest, ...others]) tree.write(`/usr/lib/modules/${version}/vmlinuz`, "");
+    removeOlderKernels(tree);
+    assert.equal(onlyKernel(tree).version, newest);
+  }
+});
+
 test("an image's own initrd must be for its kernel", (t) => {
   const tree = fakeSystem(t);
   const checkWith = (version: string): void => {
