@@ -20,7 +20,7 @@ const accountFiles: Readonly<Record<Kind, string>> = { UID: "/etc/passwd", GID: 
 export type IdChange = { kind: Kind; name: string; from: number; to: number };
 
 /** Returns true if the administrator has given an account this ID on purpose. */
-export type IsChosen = (name: string, id: number) => boolean;
+export type IsChosen = (name: string, id: number, kind: Kind) => boolean;
 
 /** Packages take their IDs from these ranges, and the others are fixed (Debian Policy section 9.2.2). */
 const ranges = [
@@ -48,8 +48,10 @@ export function changedIds(before: Tree, after: Tree): IdChange[] {
 
 /** In a copy of `original`, only a new system account has got its ID by chance. */
 export function chosenInCopy(original: ImageVersion): IsChosen {
-  const accounts = kinds.flatMap((kind) => [...idsOf(new Tree(original.root), kind)]);
-  return (name, id) => id > ranges[0].last || accounts.some((each) => each[0] === name || each[1] === id);
+  const tree = new Tree(original.root);
+  const accounts = { UID: [...idsOf(tree, "UID")], GID: [...idsOf(tree, "GID")] };
+  return (name, id, kind) =>
+    id > ranges[0].last || accounts[kind].some((each) => each[0] === name || each[1] === id);
 }
 
 /** A definition chooses an ID with a line that has both the name and the number, as `useradd --uid` and sysusers.d(5) do. */
@@ -88,19 +90,49 @@ export function keepIds(
     .toSorted((left, right) => weight(right) - weight(left));
   const planFor = (kind: Kind) => {
     const [present, known] = [idsOf(tree, kind), knownIds(versions, kind)];
-    const moves = planMoves(present, known, isChosen);
+    const moves = planMoves(present, known, (name, id) => isChosen(name, id, kind));
     const texts = [...present].flatMap(([name, id]) =>
       moves.has(id) ? `${name} (${kind} ${moves.get(id)} instead of ${id})` : [],
     );
-    return { moves, texts, reserved: Object.fromEntries([...known].filter(([name]) => !present.has(name))) };
+    const reserved = [...known].filter(([name]) => !present.has(name));
+    const heirs = [...present].flatMap(([name, id]) => {
+      const former =
+        moves.has(id) || known.get(name) === id ? undefined : reserved.find((each) => each[1] === id);
+      return former === undefined ? [] : `${name} (${kind} ${id} of ${former[0]})`;
+    });
+    return { moves, texts, heirs, reserved: Object.fromEntries(reserved) };
   };
   const [users, groups] = [planFor("UID"), planFor("GID")];
   const texts = [...users.texts, ...groups.texts];
   if (texts.length > 0) renumber(tree, users.moves, groups.moves);
   return {
     reservedIds: { UID: users.reserved, GID: groups.reserved },
-    notes: texts.length === 0 ? [] : [`renumbered, to keep the IDs of earlier versions: ${texts.join(", ")}`],
+    notes: [
+      ...noteFor("renumbered, to keep the IDs of earlier versions", texts),
+      ...noteFor("these accounts have the IDs of removed accounts, and so own their data", [
+        ...users.heirs,
+        ...groups.heirs,
+      ]),
+    ],
   };
+}
+
+const noteFor = (subject: string, texts: readonly string[]): string[] =>
+  texts.length === 0 ? [] : [`${subject}: ${texts.join(", ")}`];
+
+/** Returns a sentence for the IDs in the site's sysusers.d that its accounts lack, because systemd-sysusers changes no account. */
+export function unappliedIds(tree: Tree): string[] {
+  const files = tree.filesBelow("/etc/sysusers.d").filter((file) => file.endsWith(".conf"));
+  const lines = files.flatMap((file) => [...tree.text(file).matchAll(/^([ug])!?[ \t]+(\S+)[ \t]+(\d+)/gm)]);
+  const texts = lines.flatMap(([, type, name = "", wanted]) => {
+    const kind = type === "u" ? "UID" : "GID";
+    const id = idsOf(tree, kind).get(name);
+    return id === undefined || id === Number(wanted) ? [] : `${name} (${kind} ${id}, not ${wanted})`;
+  });
+  return noteFor(
+    "sysusers.d cannot renumber an existing account, so use usermod or groupmod in a script",
+    texts,
+  );
 }
 
 /** The first version that has a name or an ID decides. */
@@ -116,7 +148,11 @@ function knownIds(versions: readonly ImageVersion[], kind: Kind): Ids {
 }
 
 /** Returns the new number of each ID that must change. Accounts that share an ID move together. */
-export function planMoves(present: Ids, known: Ids, isChosen: IsChosen): Map<number, number> {
+export function planMoves(
+  present: Ids,
+  known: Ids,
+  isChosen: (name: string, id: number) => boolean,
+): Map<number, number> {
   const reserved = new Set(known.values());
   const accounts = [...Map.groupBy(present, ([, id]) => id)].map(([id, entries]) => {
     const names = entries.map(([name]) => name);

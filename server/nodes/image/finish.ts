@@ -26,7 +26,7 @@ import { resetState } from "./adapt/clean-tree.ts";
 import { remainingSecrets, removeMachineFiles } from "./adapt/machine-files.ts";
 import { offerSignedLoaders } from "./adapt/signed-loaders.ts";
 import { connectOverlay, systemOf } from "./adapt/system.ts";
-import { type IsChosen, keepIds } from "./account-ids.ts";
+import { type IsChosen, keepIds, unappliedIds } from "./account-ids.ts";
 import { checkBootFiles, hasNicDriver } from "./adapt/tree-check.ts";
 import { activateFiles, checkAgent, indexModules } from "./adapt/tree-programs.ts";
 import { createRootFile, linkRootFile } from "./root-file.ts";
@@ -87,7 +87,8 @@ export async function finishVersion(
   report(removeInvalidNames(tree.root));
   if (isolated) report(await activateFiles(tree, finishing));
   const { notes, ...ids } = keepIds(tree, { ...facts, store }, isChosen);
-  report([...notes, ...resetState(tree), ...removeMachineFiles(tree, "version"), ...remainingSecrets(tree)]);
+  report([...notes, ...unappliedIds(tree)]);
+  report([...resetState(tree), ...removeMachineFiles(tree, "version"), ...remainingSecrets(tree)]);
   checkBootFiles(tree, facts.architecture, `the new version of ${facts.name}`);
   const kernel = onlyKernel(tree);
   const system = tree.has(commonInitrdPlace) ? await completeTree(tree, kernel, facts, finishing) : undefined;

@@ -1,7 +1,17 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { planMoves } from "../../../../server/nodes/image/account-ids.ts";
+import { test, type TestContext } from "node:test";
+import {
+  chosenInCopy,
+  keepIds,
+  planMoves,
+  unappliedIds,
+} from "../../../../server/nodes/image/account-ids.ts";
+import { Tree } from "../../../../server/nodes/image/foreign-tree.ts";
+import { createImageCatalog } from "../../../../server/nodes/image/versions.ts";
+import { emptyTree } from "../../../support/fake-system.ts";
 import { fc } from "../../../support/fast-check.ts";
+import { addVersion } from "../../../support/image-versions.ts";
+import { temporaryDirectory } from "../../../support/temporary.ts";
 
 const ids = fc
   .tuple(
@@ -24,5 +34,41 @@ test("every account gets its earlier ID unless a chosen one has it, and none sha
         else assert.ok(![...known.values()].includes(id));
       }
     }),
+  );
+});
+
+/** Finishes a copy with these files of a version that has the user `cache`, and has had the user `database`. */
+function finishCopy(t: TestContext, files: Record<string, string>): { passwd: string; notes: string } {
+  const store = temporaryDirectory(t);
+  const reservedIds = { UID: { database: 107 }, GID: {} };
+  const original = createImageCatalog(store).find(addVersion(store, "work", 1, "current", { reservedIds }));
+  assert.ok(original);
+  const copy = emptyTree(t);
+  for (const tree of [new Tree(original.root), copy]) {
+    tree.write("/etc/passwd", "cache:x:106:107:::\n");
+    tree.write("/etc/group", "cache:x:107:\n");
+  }
+  for (const [place, text] of Object.entries(files)) copy.write(place, text);
+  const { notes } = keepIds(copy, { ...original, store }, chosenInCopy(original));
+  return { passwd: copy.text("/etc/passwd"), notes: [...notes, ...unappliedIds(copy)].join("\n") };
+}
+
+test("a new user does not get a reserved UID because a group has that number", (t) => {
+  const { passwd } = finishCopy(t, { "/etc/passwd": "cache:x:106:107:::\nweb:x:107:107:::\n" });
+  assert.match(passwd, /^web:x:108:107:/m);
+});
+
+test("an account that takes the ID of a removed one is named, because it may be the same under a new name", (t) => {
+  const { passwd, notes } = finishCopy(t, { "/etc/passwd": "web:x:106:107:::\n" });
+  assert.match(passwd, /^web:x:106:/);
+  assert.match(notes, /IDs of removed accounts.*: web \(UID 106 of cache\)$/);
+});
+
+test("an ID in sysusers.d that an existing account lacks is named", (t) => {
+  const notesFor = (text: string): string => finishCopy(t, { "/etc/sysusers.d/site.conf": text }).notes;
+  assert.equal(notesFor('u cache 106:107 "Cache"\ng cache -\n# u cache 450\n'), "");
+  assert.match(
+    notesFor("u! cache 450\ng cache 451\n"),
+    /cache \(UID 106, not 450\), cache \(GID 107, not 451\)/,
   );
 });
