@@ -55,6 +55,8 @@ export type Finishing = {
   /** The version that the tree is a copy of. */
   parent?: ImageVersion | undefined;
   isChosen: IsChosen;
+  /** If true, a changed time is an edit, so the tree does not take the times and the root file of a version with the same contents. */
+  keepsTimes?: boolean;
   /** False for tests without root, in which the tree's programs cannot run. */
   isolated?: boolean;
   /** Seconds since 1970: no file of the image is younger. */
@@ -151,7 +153,7 @@ async function storeTree(tree: Tree, kernel: Kernel, facts: VersionFacts, finish
     .list()
     .filter(({ name, architecture }) => name === facts.name && architecture === facts.architecture);
   const relatives = [...(parent === undefined ? [] : [parent]), ...earlier];
-  const same = await linkRootFile(relatives, contentDigest, file);
+  const same = await linkRootFile(finishing.keepsTimes === true ? [] : relatives, contentDigest, file);
   const rootFile = same?.fields ?? {
     rootDigest: digest,
     ...(await createRootFile(tree, kernel, file, finishing)),

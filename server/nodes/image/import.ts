@@ -137,6 +137,7 @@ export async function adoptTree(
         ...options,
         init: definition.init,
         parent,
+        keepsTimes: parent !== undefined,
         // The IDs of an imported system are its own.
         isChosen: parent === undefined ? () => true : chosenInCopy(parent),
         onProgress,

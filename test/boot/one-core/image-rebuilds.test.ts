@@ -78,6 +78,8 @@ test("a shell keeps its edits, names what is undone, and leaves no history", slo
   assert.match(await list("small:edited", "var/log"), /journal/);
   assert.equal(await read("small:edited", "etc/resolv.conf"), "search site");
   assert.equal(readFileSync(join(original.root, "opt/notes"), "utf8"), "first\n");
+  await must("shell-image small:edited --yes --tag edited", "touch -d 2020-06-15 /opt/notes");
+  assert.match(await list("small:edited", "opt/notes"), / 2020-06-1\d .*notes$/);
   await library.remove("small:edited", false);
 });
 
