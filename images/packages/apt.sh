@@ -65,9 +65,18 @@ packages_add_repositories() {
 
 packages_install() { apt_get install --no-install-recommends --allow-downgrades "$@"; }
 
+# An import removes only the files of older kernels. Their metapackages would install another one, which would replace the image's.
+purge_omitted_kernels() {
+    [ -n "$KERNEL_VERSION" ] || return 0
+    for omitted in $(dpkg-query --search '/boot/vmlinuz-*' 2>/dev/null | sed -n 's|^linux-image-.*: /boot/vmlinuz-||p'); do
+        [ "$omitted" = "$KERNEL_VERSION" ] || has_vmlinuz "$omitted" || packages_replace_kernel "$omitted" "$KERNEL_VERSION"
+    done
+}
+
 # Unlike dist-upgrade, this removes no package. A new kernel is a new package.
 packages_upgrade() {
     [ -n "$(find /var/lib/apt/lists -name '*_Packages*')" ] || fail "the image has no apt repository to upgrade from"
+    purge_omitted_kernels
     apt_get upgrade --with-new-pkgs --no-install-recommends
     kept=$(apt_get --simulate --ignore-hold dist-upgrade | sed -n 's/^Inst \([^ ]*\) \[.*/ \1/p' | tr -d '\n')
     [ -z "$kept" ] || echo "W: the upgrade has left out packages that are held or conflict with others:$kept" >&2

@@ -66,7 +66,7 @@ export async function openSmallImage(directory: string) {
     appendFileSync(join(repository, "Packages"), entry);
     return join(repository, name);
   };
-  const publishKernel = async (version: string): Promise<string[]> => {
+  const publishKernel = async (version: string, packageVersion = version): Promise<string[]> => {
     const modules = `usr/lib/modules/${version}`;
     const builtIn = "nfs nfsv4 overlay squashfs loop dm-verity".split(" ");
     const files = {
@@ -79,7 +79,7 @@ export async function openSmallImage(directory: string) {
     };
     const name = `linux-image-${version}`;
     return [
-      await publish({ name, version, files }),
+      await publish({ name, version: packageVersion, files }),
       await publish({ name: "linux-image-amd64", version, depends: name, files: {} }),
     ];
   };

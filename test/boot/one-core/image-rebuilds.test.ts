@@ -193,5 +193,10 @@ test(
     assert.equal(find("machine").kernelVersion, "6.1.2");
     assert.match(imported.stderr, /left out the older kernels.*6\.1\.1[^]*lacks these drivers .*: acme;/);
     assert.doesNotMatch(await list("machine", "usr/lib/modules/6.1.1"), /crc8/);
+
+    // The omitted kernel's package gets an update, which must not replace the newer kernel.
+    await small.publishKernel("6.1.1", "6.1.1+fix");
+    await must("build-image machine --update");
+    assert.equal(find("machine").kernelVersion, "6.1.2");
   },
 );
