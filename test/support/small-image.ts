@@ -112,7 +112,10 @@ export async function openSmallImage(directory: string) {
   const commandLine = (words: string) => [
     command,
     ...words.split(" "),
-    ...["--image-store", store, "--node-binary", join(real, "usr/bin/true")],
+    "--image-store",
+    store,
+    "--node-binary",
+    join(real, "usr/bin/true"),
   ];
   const run = (words: string, input = "", prefix: string[] = []) => {
     const [file, ...args] = [...prefix, ...commandLine(words)];

@@ -25,12 +25,12 @@ test("every account gets its earlier ID unless a chosen one has it, and none sha
     fc.property(ids, ids, fc.subarray([..."ab"]), (present, known, chosen) => {
       const moves = planMoves(present, known, (name) => chosen.includes(name));
       const result = new Map([...present].map(([name, id]) => [name, moves.get(id) ?? id]));
-      const chosenIds = chosen.map((name) => present.get(name));
+      const chosenIds = new Set(chosen.map((name) => present.get(name)));
       assert.equal(new Set(result.values()).size, result.size);
       for (const [name, id] of result) {
         assert.ok(id >= 100 && id <= 999);
         if (chosen.includes(name)) assert.equal(id, present.get(name));
-        else if (known.has(name) && !chosenIds.includes(known.get(name))) assert.equal(id, known.get(name));
+        else if (known.has(name) && !chosenIds.has(known.get(name))) assert.equal(id, known.get(name));
         else assert.ok(![...known.values()].includes(id));
       }
     }),
