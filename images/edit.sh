@@ -265,6 +265,24 @@ customize() {
     update_initrd
 }
 
+# Each run gets an empty /run and /tmp, but the script may need what packages have created there, such as /run/postgresql.
+carried=/.provision-carried
+
+save_temporary_files() {
+    for path in /run/* /tmp/*; do
+        if [ ! -e "$path" ] || echo "$temporary_before" | grep -Fqx "$path"; then continue; fi
+        mkdir -p "$carried${path%/*}"
+        cp -a "$path" "$carried$path" || true
+    done
+}
+
+restore_temporary_files() {
+    for path in "$carried"/*/*; do
+        [ ! -e "$path" ] || [ -e "${path#"$carried"}" ] || cp -a "$path" "${path#"$carried"}" || true
+    done
+    rm -rf "$carried"
+}
+
 record_kernels
 resolver_before=$(fingerprint /run/resolv.conf)
 base_units=$(installed_cluster_units)
@@ -277,12 +295,15 @@ derive)
     customize
     ;;
 install)
+    temporary_before=$(printf '%s\n' /run/* /tmp/*)
     install_packages
+    [ ! -e "$here/script" ] || save_temporary_files
     update_modules
     # A container image gets its initrd later.
     [ ! -e /boot/initrd.img ] || [ ! -d /usr/lib/provision ] || update_initrd
     ;;
 customize)
+    restore_temporary_files
     # The script can install packages, and the first run has removed the package lists.
     [ ! -e "$here/script" ] || add_repositories
     customize

@@ -36,7 +36,7 @@ done | sort -u | cut -c 2-`;
 export function service(name: string, version = "1"): TestPackage {
   const postinst = `#!/bin/sh -e
 getent passwd ${name} >/dev/null || useradd --system --user-group ${name}
-install -d -o ${name} -g ${name} /var/lib/${name}
+install -d -o ${name} -g ${name} /var/lib/${name} /run/${name}
 chown root:${name} /usr/bin/${name}; chmod 2755 /usr/bin/${name}
 `;
   return { name, version, files: { [`usr/bin/${name}`]: version, "DEBIAN/postinst": postinst } };

@@ -113,7 +113,7 @@ test("accounts keep their IDs, also those of a script, unless it chooses them", 
     must(
       define("ids", {
         "image.yaml": `from: small\npackages: [${packages}]\n`,
-        "customize.sh": `#!/bin/sh -e\nuseradd --system licence\nid -u database >/etc/seen\n${script}\n`,
+        "customize.sh": `#!/bin/sh -e\nuseradd --system licence\nstat -c %u /run/database >/etc/seen\n${script}\n`,
       }),
     );
   const idsOf = async (name: string) =>
@@ -123,6 +123,7 @@ test("accounts keep their IDs, also those of a script, unless it chooses them", 
   assert.match((await build("cache, munge, database")).stderr, /renumbered, to keep the IDs .*database/);
   assert.deepEqual([await idsOf("database"), await idsOf("licence")], [[uid, gid], licence]);
   assert.equal(await read("ids", "etc/seen"), uid);
+  assert.doesNotMatch(await list("ids", ""), /carried/);
   assert.match(await list("ids", "var/lib/database"), new RegExp(` ${uid}/${gid} .*/database$`));
   assert.match(await list("ids", "usr/bin/database"), new RegExp(`^-rwxr-sr-x 0/${gid} `, "m"));
   const former = referenceOf(find("ids"));
