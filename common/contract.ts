@@ -257,6 +257,8 @@ export type AgentConfig = {
 export type StorageConfig = {
   /** 64 hexadecimal digits, of this node of this cluster: all that is made on its disks carries values derived from it. */
   mark: string;
+  /** The machine ID from which the head has derived the mark. It is written to the disks, because a restore may lose it. */
+  owner?: string;
   disks: Readonly<Record<string, DiskSelector>>;
   arrays: Readonly<Record<string, ArrayWanted>>;
   /** By mount point, or by a name for swap. */
@@ -375,7 +377,10 @@ export type ArrayReport = {
 export type FileSystemReport = { target: string; on: string; type: string; mounted: boolean; bytes?: number };
 
 /** `content`: for people, `blank`, `ext4`, `data and scratch of this node`. `own` is true if the node has set the disk up. */
-export type DiskContent = { name: string; content: string; own?: boolean } & DiskIdentity;
+export type DiskContent = { name: string; content: string; own?: boolean; owner?: DiskOwner } & DiskIdentity;
+
+/** The owner of a disk that another node has set up: the digest in its ownership marker (claim-digest.ts), and the machine ID beside it. */
+export type DiskOwner = { marker: string; machineId?: string };
 
 /** Time constant of the exponential moving average of the run queue length. */
 export const runnableSmoothingMs = 1000;

@@ -13,6 +13,7 @@ export const rejectedFields: Readonly<Record<string, Readonly<Record<string, rea
       "problems.offer",
       "storage.arrays.isUnchecked",
       "storage.disks.own",
+      "storage.disks.owner",
       "storage.refusals.kind",
       "storage.refusals.array",
       "storage.refusals.disk",

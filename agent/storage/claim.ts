@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
-import { derived } from "./marks.ts";
+import { claimDigest } from "../../common/claim-digest.ts";
+import type { DiskOwner } from "../../common/contract.ts";
 
 /**
  * The ownership marker, which shows that a disk belongs to this node. It lies between the partition table and the first partition, and fits
@@ -28,6 +29,8 @@ export const claimOffset = 512 * 1024;
 export const madeOffset = claimOffset + 4096;
 /** Offset of a lasting record that the disk was wiped. With this record, old data in unpartitioned space may be overwritten later. */
 export const emptiedOffset = madeOffset + 4096;
+/** Offset of the machine ID of the owner. Older releases do not read it. */
+export const ownerOffset = emptiedOffset + 4096;
 export const claimBytes = 512;
 
 const magic = "provision disk 1";
@@ -35,7 +38,7 @@ const magic = "provision disk 1";
 export function encodeClaim(mark: string, claim: Claim): Uint8Array {
   const lines = [
     magic,
-    `mark ${markOf(mark)}`,
+    `mark ${claimDigest(mark)}`,
     `state ${claim.state}`,
     `generation ${claim.generation}`,
     `disks ${claim.disks}`,
@@ -60,13 +63,9 @@ export function decodeClaim(mark: string, first: Uint8Array, second: Uint8Array)
 
 function decodeSector(mark: string, sector: Uint8Array): FoundClaim {
   if (sector.every((byte) => byte === 0)) return { state: "none" };
-  const text = Buffer.from(sector).toString("latin1").replace(/\0+$/, "");
-  const found =
-    /^(?<lines>provision disk 1\nmark (?<mark>[0-9a-f]{32})\nstate (?<state>making|made|wiped)\ngeneration (?<generation>[0-9a-f]{16})\ndisks (?<disks>[1-9][0-9]{0,3})\n)sum (?<sum>[0-9a-f]{32})\n$/.exec(
-      text,
-    )?.groups;
-  if (found === undefined || found["sum"] !== sumOf(found["lines"] ?? "")) return { state: "damaged" };
-  if (found["mark"] !== markOf(mark)) return { state: "foreign" };
+  const found = fieldsOf(sector);
+  if (found === undefined) return { state: "damaged" };
+  if (found["mark"] !== claimDigest(mark)) return { state: "foreign" };
   return {
     state: found["state"] as Claim["state"],
     generation: found["generation"] ?? "",
@@ -74,8 +73,27 @@ function decodeSector(mark: string, sector: Uint8Array): FoundClaim {
   };
 }
 
-function markOf(mark: string): string {
-  return derived(mark, "claim").slice(0, 32);
+/** Returns the fields of a sector of the marker, or undefined if it is not valid. */
+function fieldsOf(sector: Uint8Array): Record<string, string> | undefined {
+  const text = Buffer.from(sector).toString("latin1").replace(/\0+$/, "");
+  const found =
+    /^(?<lines>provision disk 1\nmark (?<mark>[0-9a-f]{32})\nstate (?<state>making|made|wiped)\ngeneration (?<generation>[0-9a-f]{16})\ndisks (?<disks>[1-9][0-9]{0,3})\n)sum (?<sum>[0-9a-f]{32})\n$/.exec(
+      text,
+    )?.groups;
+  return found?.["sum"] === sumOf(found?.["lines"] ?? "") ? found : undefined;
+}
+
+export function encodeOwner(machineId: string): Uint8Array {
+  const sector = new Uint8Array(claimBytes);
+  sector.set(Buffer.from(`provision owner ${machineId}\n`));
+  return sector;
+}
+
+/** Returns the owner of a disk that is completely set up, from its sectors at `madeOffset` and `ownerOffset`. The head verifies it. */
+export function decodeOwner(made: Uint8Array, owner: Uint8Array): DiskOwner | undefined {
+  const marker = fieldsOf(made)?.["mark"];
+  const machineId = /^provision owner ([0-9a-f]{32})\n/.exec(Buffer.from(owner).toString("latin1"))?.[1];
+  return marker === undefined ? undefined : { marker, ...(machineId !== undefined && { machineId }) };
 }
 
 function sumOf(lines: string): string {

@@ -1,14 +1,17 @@
 import { closeSync, constants, fsyncSync, openSync, readSync, writeSync } from "node:fs";
+import type { DiskOwner } from "../../common/contract.ts";
 import { type Area, blankAreas, isZero, signatureAreas, tableAreas } from "./areas.ts";
 import {
   type Claim,
   claimBytes,
   claimOffset,
   decodeClaim,
+  decodeOwner,
   emptiedOffset,
   encodeClaim,
   type FoundClaim,
   madeOffset,
+  ownerOffset,
 } from "./claim.ts";
 
 /** The position and size of an existing or planned partition. */
@@ -37,6 +40,11 @@ export function readClaim(descriptor: number, mark: string): FoundClaim {
     readAt(descriptor, claimOffset, claimBytes),
     readAt(descriptor, madeOffset, claimBytes),
   );
+}
+
+/** Reads whose disk this is. @throws Error if the sectors cannot be read */
+export function readOwner(descriptor: number): DiskOwner | undefined {
+  return decodeOwner(readAt(descriptor, madeOffset, claimBytes), readAt(descriptor, ownerOffset, claimBytes));
 }
 
 /** Returns the size of an ext4 file system, from its superblock (Linux: Documentation/filesystems/ext4/super.rst). */

@@ -4,7 +4,7 @@ import { diskSequence } from "../probes/system.ts";
 import { signatureAreas } from "./areas.ts";
 import { writeRecord } from "./array-record.ts";
 import { notBlank } from "./blank.ts";
-import { claimBytes, claimOffset, encodeClaim, madeOffset } from "./claim.ts";
+import { claimBytes, claimOffset, encodeClaim, encodeOwner, madeOffset, ownerOffset } from "./claim.ts";
 import { must, runProgram } from "../lib/run-program.ts";
 import { createArgv, growArgvs, mkfsArgv, sfdiskLine, sfdiskScript } from "./commands.ts";
 import { claimInForce } from "./claim-in-force.ts";
@@ -27,6 +27,8 @@ import type { DiskRef, Step } from "./steps.ts";
 /** The dependencies for executing a step. `mark` is the value from which this node's disk identifiers are derived. */
 export type Tools = {
   mark: string;
+  /** The machine ID behind the mark. */
+  owner?: string | undefined;
   /** The disks as they were scanned when the step was planned. */
   disks: readonly ObservedDisk[];
   /** Marks a wipe request as used, so that it runs only once. Returns false if it is no longer valid or the head cannot confirm it. */
@@ -205,7 +207,7 @@ function clear(name: string): void {
   withDevice(name, "exclusive", (descriptor) => zero(descriptor, signatureAreas(bytes)));
 }
 
-function commit(step: Extract<Step, { kind: "commit" }>, { mark }: Tools): void {
+function commit(step: Extract<Step, { kind: "commit" }>, { mark, owner }: Tools): void {
   const { generation, count } = step;
   const sector = encodeClaim(mark, { state: "made", generation, disks: count });
   for (const disk of step.disks) {
@@ -214,6 +216,7 @@ function commit(step: Extract<Step, { kind: "commit" }>, { mark }: Tools): void 
       const found = readClaim(descriptor, mark);
       const isOurs = "generation" in found && found.generation === generation && found.state !== "wiped";
       if (!isOurs) throw new Error(`${disk.name} does not have the expected Provision ownership marker`);
+      if (owner !== undefined) writeAt(descriptor, ownerOffset, encodeOwner(owner));
       writeAt(descriptor, madeOffset, sector);
     });
   }

@@ -51,7 +51,7 @@ async function run(): Promise<void> {
       earlier: readStatus(),
       generation: randomBytes(8).toString("hex"),
       observe: () => observe(config.mark, () => new System().disks()),
-      execute: (step, { disks }) => execute(step, { mark: config.mark, disks, spend }),
+      execute: (step, { disks }) => execute(step, { mark: config.mark, owner: config.owner, disks, spend }),
       waited: async () => {
         if (performance.now() > untilMs) return true;
         await sleep(500);

@@ -6,7 +6,7 @@ import { diskSequence } from "../probes/system.ts";
 import { readRecords } from "./array-record.ts";
 import { runProgram } from "../lib/run-program.ts";
 import { claimInForce } from "./claim-in-force.ts";
-import { contentBeside, contentOf, ext4Bytes, readClaim, withDevice } from "./device.ts";
+import { contentBeside, contentOf, ext4Bytes, readClaim, readOwner, withDevice } from "./device.ts";
 import { arrayOutlines, readMembers, readSync } from "./md-state.ts";
 import type {
   Observed,
@@ -122,11 +122,16 @@ async function observeDisk(
   };
 }
 
-function lookAt(name: string, bytes: number, mark: string): Pick<ObservedDisk, "claim" | "content"> {
+function lookAt(
+  name: string,
+  bytes: number,
+  mark: string,
+): Pick<ObservedDisk, "claim" | "content" | "owner"> {
   try {
     return withDevice(name, "read", (descriptor) => {
       const claim = readClaim(descriptor, mark);
-      return { claim, content: contentBeside(descriptor, bytes, claim) };
+      const owner = claim.state === "foreign" ? readOwner(descriptor) : undefined;
+      return { claim, content: contentBeside(descriptor, bytes, claim), ...(owner && { owner }) };
     });
   } catch {
     return { claim: { state: "none" }, content: "unreadable" };

@@ -1,3 +1,4 @@
+import type { DiskOwner } from "../../common/contract.ts";
 import type { ArrayRecord } from "./array-record.ts";
 import type { FoundClaim } from "./claim.ts";
 import type { SyncState } from "./md-state.ts";
@@ -30,6 +31,8 @@ export type ObservedDisk = {
   /** Why a partition could not be probed. The disk then counts as unreadable. */
   probeError?: string;
   claim: FoundClaim;
+  /** Present if another node has set the disk up. */
+  owner?: DiskOwner;
   /** Present if the disk is fully set up and the area of the records is readable. */
   records?: readonly ArrayRecord[];
   partitions: readonly ObservedPartition[];

@@ -95,6 +95,7 @@ export function statusOf({ scene: scanned, refusals, done, created }: Outcome): 
       ...(disk.paths[0] === undefined ? {} : { path: disk.paths[0] }),
       content: shorten(contentText(disk, config) + roleText(disk, states), summaryLimit),
       ...(disk.claim.state === "made" && { own: true }),
+      ...(disk.owner && { owner: disk.owner }),
     })),
     done: done.slice(-100).map((line) => shorten(line, summaryLimit)),
   };

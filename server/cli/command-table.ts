@@ -56,6 +56,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, LoadCommand>
     "bmc log": async () => (await import("./commands/power/bmc-inventory.ts")).addBmcLog,
     "check-rack": async () => (await import("./commands/nodes/check-rack.ts")).addCheckRack,
     exec: async () => (await import("./commands/nodes/exec.ts")).addExec,
+    "adopt-disks": declared(async () => (await import("../nodes/disks/operations.ts")).diskOperations),
     "wipe-disks": async () => (await import("./commands/nodes/wipe-disks.ts")).addWipeDisks,
     "boot-once": async () => (await import("./commands/nodes/boot-once.ts")).addBootOnce,
     "health accept": declared(async () => (await import("../nodes/health/operations.ts")).healthOperations),

@@ -133,6 +133,7 @@ export function createBootFiles(deps: Deps) {
   const overlay: UseCaseDeps["overlay"] = async (node, token, given) => {
     const image =
       given ?? (token === undefined ? bootPlans.planOf(node).image : bootPlans.scriptedImage(node));
+    const owner = deps.diskOwners.of(node.machineId);
     const files = await nodeFiles.of(node, directory, {
       ...(image && { image }),
       token: token ?? "0".repeat(64),
@@ -140,7 +141,8 @@ export function createBootFiles(deps: Deps) {
       sshHostKey: await nodeStore.sshHostKey(node.id),
       logToken: credentials.logToken(node, hasTlsInitrd(image)),
       storage: {
-        mark: credentials.storageMark(node.machineId),
+        mark: credentials.storageMark(owner),
+        owner,
         wipe: token === undefined ? undefined : await deps.wipeOrders.carry(node.id, token),
       },
     });

@@ -41,6 +41,7 @@ import { createBmcs } from "../nodes/bmc/create.ts";
 import { type BootFiles, createBootFiles } from "./boot-files.ts";
 import { type BootAccessParts, createBootAccess } from "../netboot/boot/create.ts";
 import { createInventory } from "./inventory.ts";
+import { nodeRecordsOf } from "./returning-nodes.ts";
 import { createWorkload } from "./workload.ts";
 
 /** The head without its network servers. Commands also open it directly when no head is running. */
@@ -168,7 +169,15 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const discovery = createDiscovery({ ...base, tracker });
   const parts = { ...base, ...tracking, ...bootAccess, ...discovery, slurm, registry, runningNodes };
   const bootFiles: BootFiles = createBootFiles(parts);
-  const inventory = createInventory({ ...parts, ...bootFiles, pair });
+  const records = nodeRecordsOf({
+    ...parts,
+    ...bootFiles,
+    identities,
+    nodeChecks,
+    nodeNics,
+    recoveryHistory,
+  });
+  const inventory = createInventory({ ...parts, ...bootFiles, pair, records });
   await load(database, [
     inventory,
     credentials,
@@ -180,6 +189,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     identities,
     tracker,
     tracking.storage,
+    stores.diskOwners,
     stores.wipeOrders,
     stores.oneTimeOrders,
     jobRules,

@@ -3,7 +3,7 @@ import { commandLineMeter } from "../netboot/boot/command-line-meter.ts";
 import { newFitErrors } from "../netboot/boot/fit-errors.ts";
 import { headName } from "../state/config/head-name.ts";
 import { reservedAddresses } from "../standby/membership.ts";
-import { Inventory } from "../state/inventory/inventory.ts";
+import { Inventory, type NodeRecords } from "../state/inventory/inventory.ts";
 import type { LiveDirectory } from "../state/inventory/live-directory.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
 import { generateSshHostKey } from "../nodes/overlay/files/ssh-host-key.ts";
@@ -17,9 +17,19 @@ import type { BootFiles } from "./boot-files.ts";
 
 type Deps = Pick<
   UseCaseDeps,
-  "catalog" | "config" | "history" | "nodeStore" | "pair" | "runningNodes" | "slurm" | "tracker" | "urls"
+  | "catalog"
+  | "config"
+  | "credentials"
+  | "history"
+  | "nodeStore"
+  | "pair"
+  | "removedMachines"
+  | "runningNodes"
+  | "slurm"
+  | "tracker"
+  | "urls"
 > &
-  Pick<BootFiles, "nodeFiles" | "rootArgument"> & { directory: LiveDirectory };
+  Pick<BootFiles, "nodeFiles" | "rootArgument"> & { directory: LiveDirectory; records: NodeRecords };
 
 /** Creates the inventory, with the checks that other features apply to each change. */
 export function createInventory(deps: Deps): Inventory {
@@ -36,6 +46,8 @@ export function createInventory(deps: Deps): Inventory {
   const programChecks = new ProgramChecks({ ...images, nodeFiles });
   return new Inventory({
     store: deps.nodeStore,
+    removedMachines: deps.removedMachines,
+    records: deps.records,
     directory,
     history: deps.history,
     renderFaults: (nodes, proposed) => nodeFiles.faults(nodes, proposed),
@@ -62,7 +74,8 @@ export function createInventory(deps: Deps): Inventory {
         return tracker.discovered();
       },
       nowMs: clock.nowMs(),
-      makeMachineId: () => randomBytes(16).toString("hex"),
+      removedMachines: deps.removedMachines,
+      makeMachineId: (seed) => deps.credentials.machineId(seed ?? randomBytes(16).toString("hex")),
       makeSshHostKey: () => generateSshHostKey("provision"),
     }),
   });

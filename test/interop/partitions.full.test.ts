@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { execa } from "execa";
+import { claimDigest } from "../../common/claim-digest.ts";
 import type { StorageConfig, StorageReport } from "../../common/contract.ts";
 import { execute } from "../../agent/storage/execute.ts";
 import { observe } from "../../agent/storage/observe.ts";
@@ -14,7 +15,8 @@ import { temporaryDirectory } from "../support/temporary.ts";
 // The agent's storage setup runs sfdisk, mkfs and mount on one loop device, and sees no other disk. Like those of an NVMe disk, its
 // partitions are named with a `p`.
 
-const mark = "ab".repeat(32);
+const ownMark = "ab".repeat(32);
+const machineId = "ab".repeat(16);
 const mebibyte = 2 ** 20;
 const bytes = 256 * mebibyte;
 
@@ -35,7 +37,10 @@ async function loopNode(t: TestContext, sectorBytes: number) {
   let boots = 0;
 
   /** Runs the setup for entries with these sizes. The power fails before the step with the number `lastStep`. */
-  const boot = async (sizes: Record<string, string>, { lastStep = Infinity, wipe = false } = {}) => {
+  const boot = async (
+    sizes: Record<string, string>,
+    { lastStep = Infinity, wipe = false, mark = ownMark } = {},
+  ) => {
     await powerOff();
     const filesystems = Object.entries(sizes).map(([name, size]) => [
       name === "swap" ? name : join(directory, name),
@@ -58,7 +63,7 @@ async function loopNode(t: TestContext, sectorBytes: number) {
         if (steps++ >= lastStep) throw new Error("power cut");
         // Real swap would receive pages of other programs on this machine.
         if (step.kind === "swapon") return void swaps.push(step.device);
-        await execute(step, { mark, disks, spend: async () => true });
+        await execute(step, { mark, owner: machineId, disks, spend: async () => true });
         if (step.kind === "mount") mounted.push(step.target);
         // A test machine's kernel may lack support for GPT.
         if (step.kind === "partition") await execa("partx", ["--update", device]);
@@ -128,4 +133,15 @@ test("a foreign disk is unchanged; after a wipe, its old signatures do not hide 
   assert.equal(fs.statSync(file).mtimeMs, modified);
   await boot({ data: all.data, swap: all.swap }, { wipe: true });
   assert.deepEqual(inUse(await boot(all)), allInUse);
+});
+
+test("a node with another mark reports whose disk it is, and leaves the data for the owner's mark", async (t) => {
+  const { boot, directory } = await loopNode(t, 512);
+  const sizes = { data: all.data };
+  await boot(sizes);
+  fs.writeFileSync(join(directory, "data/file"), "kept");
+  const { disks, done } = await boot(sizes, { mark: "56".repeat(32) });
+  assert.deepEqual([disks[0].owner, done], [{ marker: claimDigest(ownMark), machineId }, []]);
+  assert.deepEqual(inUse(await boot(sizes)), ["data 25"]);
+  assert.equal(fs.readFileSync(join(directory, "data/file"), "utf8"), "kept");
 });

@@ -24,6 +24,7 @@ import { Inventory, type InventoryDeps } from "../../server/state/inventory/inve
 import { type Database, openDatabase } from "../../server/state/store/database.ts";
 import { LiveDirectory } from "../../server/state/inventory/live-directory.ts";
 import type { Site } from "../../server/state/inventory/change.ts";
+import { RemovedMachines } from "../../server/state/store/removed-machines.ts";
 import { NodeStore } from "../../server/state/store/node-store.ts";
 import type { DiscoveredMachine, SshHostKey } from "../../server/state/model/node.ts";
 import { SitePlanner } from "../../server/admin/site-plan/site-planner.ts";
@@ -88,8 +89,10 @@ export async function openInventory(
   const directory = new LiveDirectory();
   let made = 0;
   const history = new HistoryStore(database, options.historyLimits);
+  const removedMachines = new RemovedMachines(database);
   const inventory = new Inventory({
     store: new NodeStore(database),
+    removedMachines,
     directory,
     history,
     renderFaults: options.renderFaults ?? (async () => []),
@@ -100,6 +103,7 @@ export async function openInventory(
       hasImage: (reference) => (options.images ?? ["debian-13"]).includes(reference),
       discovered: options.discovered ?? [],
       nowMs: 1000,
+      removedMachines,
       makeMachineId: () => (made += 1).toString(16).padStart(32, "0"),
       makeSshHostKey:
         options.makeSshHostKey ??

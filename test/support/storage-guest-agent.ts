@@ -23,7 +23,8 @@ export const agentCalls = {
       // Node's own generator would repeat itself after each restored snapshot.
       generation: readFileSync("/proc/sys/kernel/random/uuid", "utf8").replaceAll("-", "").slice(0, 16),
       observe: () => observe(config.mark, () => system.disks()),
-      execute: (step, { disks }) => execute(step, { mark: config.mark, disks, spend: async () => true }),
+      execute: (step, { disks }) =>
+        execute(step, { mark: config.mark, owner: config.owner, disks, spend: async () => true }),
       waited: async () => true,
       say: (line) => journal.push(line),
     });

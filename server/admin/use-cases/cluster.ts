@@ -6,7 +6,7 @@ import { readClusterAside } from "../../state/inventory/file/read-aside.ts";
 import { writeClusterInSteps } from "../../state/inventory/file/write-cluster.ts";
 import { type Described, describeFormer, type ReadDescription } from "../../state/inventory/former.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
-import { machineWarnings } from "../../state/inventory/machines.ts";
+import { identityWarnings, machineWarnings } from "../../state/inventory/machines.ts";
 import {
   checkPlan,
   isEmptyPlan,
@@ -266,6 +266,7 @@ export class ClusterUseCases {
       ...limitErrors(unread).map(skipWarning),
       ...sshdWarnings(description),
       ...machineWarnings(target.updated, view.directory, isUp),
+      ...identityWarnings(target, view),
       ...laneWarnings([...target.added.map((after) => ({ after })), ...target.updated]),
       ...unused,
       ...(await inSlices(bondWarnings(touched, target.directory, view.site))),

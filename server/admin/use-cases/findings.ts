@@ -7,6 +7,7 @@ import { withUpdateFindings } from "../../netboot/tracker/update-findings.ts";
 import { bmcFindings } from "../../nodes/bmc/findings.ts";
 import { bootOnceFindings } from "../../nodes/boot-once/findings.ts";
 import { discoveryFindings } from "../../nodes/discovery/findings.ts";
+import { diskFindings } from "../../nodes/disks/findings.ts";
 import { healthFindings } from "../../nodes/health/findings.ts";
 import { powerFindings } from "../../nodes/power/findings.ts";
 import { recoveryFindings } from "../../nodes/recovery/findings.ts";
@@ -16,20 +17,12 @@ import { managementFindings } from "../../network-services/management/findings.t
 import { type FeatureFindings, withFindings } from "../../state/model/findings.ts";
 import { hostArchitecture } from "../../state/model/image-architecture.ts";
 import type { StatusResponse } from "../../state/model/responses/head.ts";
-import { rootNotes } from "../../state/model/storage-word.ts";
 import { serviceFindings } from "../../workload/balancer/findings.ts";
 import { slurmFindings } from "../../workload/slurm/findings.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { isolationFindings } from "../../testbed/isolation/findings.ts";
 
 type Findings = FeatureFindings<UseCaseDeps>;
-
-const diskFindings: Findings = {
-  why: (why, { node }, { storage }) => {
-    const disks = storage.stateOf(node.id);
-    return disks === undefined ? why : withFindings(why, rootNotes(disks));
-  },
-};
 
 const jobFindings: Findings = {
   why: async (why, { node }, { bootPlans, crossPrograms, registry }) => {

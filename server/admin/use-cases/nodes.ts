@@ -3,7 +3,7 @@ import { asNode } from "../../state/inventory/change.ts";
 import { allFiles, diffNode, isEmptyDiff } from "../../state/inventory/diff.ts";
 import { editNodes, newNodes } from "../../state/inventory/edit.ts";
 import type { Inventory } from "../../state/inventory/inventory.ts";
-import { machineWarnings } from "../../state/inventory/machines.ts";
+import { identityWarnings, machineWarnings } from "../../state/inventory/machines.ts";
 import { laneWarnings } from "../../state/inventory/port-ranges.ts";
 import { AppError } from "../../base/lib/errors.ts";
 import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
@@ -38,11 +38,13 @@ export class NodeUseCases {
       const fileWarnings = await this.#inventory.checkFit({ added });
       await this.#inventory.checkServers({ added });
       const lines = await mapInSlices(added, (node) => `${node.name}: added, ${nodeText(node)}`);
+      const returning = identityWarnings({ added }, view);
       if (!dryRun) await this.#inventory.commit({ added }, lines, author);
       const changes = await mapInSlices(added, (node) => diffNode(undefined, node, allFiles));
       const warnings = [
         ...sshdWarnings({ groups: [], nodes: added }),
         ...fileWarnings,
+        ...returning,
         ...laneWarnings(added.map((after) => ({ after }))),
         ...(await inSlices(bondWarnings(await mapInSlices(added, asNode), view.directory, view.site))),
       ];
@@ -82,6 +84,7 @@ export class NodeUseCases {
         ...fileWarnings,
         ...(await inSlices(localBootWarnings(after, view.directory))),
         ...machineWarnings(updated, view.directory, this.#inventory.isUp),
+        ...identityWarnings({ updated }, view),
         ...laneWarnings(updated),
         ...(await inSlices(bondWarnings(after, view.directory, view.site))),
       ];

@@ -9,6 +9,7 @@ import { ConsoleUseCases } from "../../nodes/power/consoles.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { DiagnoseUseCases } from "./diagnose.ts";
 import { listDiscovered, listDiscoveredBmcs } from "./discovered.ts";
+import { DiskAdoptionUseCases } from "../../nodes/disks/adoption.ts";
 import { DiskWipeUseCases } from "../../nodes/disks/use-cases.ts";
 import { EventUseCases } from "./events.ts";
 import { FastRebootUseCases } from "../../nodes/rollouts/fast-reboots.ts";
@@ -65,6 +66,9 @@ export function createUseCases(deps: UseCaseDeps) {
     bmc,
     bootOnce: new BootOnceUseCases(deps),
     discovery,
+    diskAdoptions: new DiskAdoptionUseCases(deps, (range, dryRun, by) =>
+      jobRules.change({ range, change: { kind: "reboot", now: false }, dryRun }, by),
+    ),
     diskWipes: new DiskWipeUseCases(deps),
     frontend: new HttpServiceUseCases(deps),
     health: new HealthUseCases(deps),

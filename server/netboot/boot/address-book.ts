@@ -72,6 +72,18 @@ export class AddressBook {
     }
   }
 
+  /** Sets the addresses of a node that has returned with its former ID. */
+  restore(node: ClusterNode, seen: SeenAddresses): void {
+    // Another node may have got one of them since the removal.
+    const isFree = (address: Ip): boolean => {
+      const holder =
+        this.#deps.directory.byIp(address as Ipv4) ??
+        this.#deps.directory.byId(this.#holders.get(address) ?? -1);
+      return (holder ?? node).id === node.id;
+    };
+    this.#set(node, { ...seen, assigned: [], active: seen.active.filter(isFree) });
+  }
+
   /** Returns true if `address` belongs to the node. `mac` is the MAC address in the request's path, if there is one. */
   has(node: ClusterNode, address: string, mac?: Mac): boolean {
     // The machine that still runs with this address must not get the secrets of the next node that has it.

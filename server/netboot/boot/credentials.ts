@@ -50,6 +50,16 @@ export class Credentials {
     for (const secret of await this.#store.load()) this.#secrets.set(secret.nodeId, secret);
   }
 
+  /** Accepts the credential of a node that has returned with its former ID. It is on disk already. */
+  restore(secret: NodeSecret): void {
+    this.#secrets.set(secret.nodeId, secret);
+  }
+
+  /** Returns a machine ID that depends only on the head's key and the seed. */
+  machineId(seed: string): string {
+    return this.#headKey.of(`machine ${seed}`).slice(0, 32);
+  }
+
   /**
    * Starts a boot and returns its ID, which is newer than all earlier IDs even if the clock was set back. The agent of the previous
    * boot can still authenticate, until the agent of the new boot has logged in.

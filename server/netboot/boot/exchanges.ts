@@ -32,6 +32,11 @@ export class Exchanges {
     for (const id of this.#usedTls) if (this.#deps.directory.byId(id) === undefined) this.#usedTls.delete(id);
   }
 
+  /** Notes that a node that has returned has used TLS. The record is on disk already. */
+  restore({ id }: ClusterNode): void {
+    this.#usedTls.add(id);
+  }
+
   hasUsedTls({ id }: ClusterNode): boolean {
     return this.#usedTls.has(id);
   }

@@ -58,6 +58,11 @@ export class NodeInitrds {
     this.#records = await this.#deps.store.all();
   }
 
+  /** Sets the record of a node that has returned. It is on disk already. */
+  restore({ id }: ClusterNode, record: InitrdRecord): void {
+    this.#records.set(id, record);
+  }
+
   stop(): Promise<void> {
     return this.#writer.stop();
   }

@@ -5,6 +5,7 @@ import { DelayedWriter } from "../../base/lib/delayed-writer.ts";
 import type { Log } from "../../base/lib/log.ts";
 import type { Record as RecordEvent, Subject } from "../../state/model/boot-event.ts";
 import type { ClusterNode } from "../../state/model/node.ts";
+import { upgradeStorage } from "../../state/model/older-agents.ts";
 import { storageChanges } from "./storage-changes.ts";
 import { isUnfinished, ownDisks, withVanishedDisks } from "./vanished-disks.ts";
 import type { StorageStore } from "../../state/store/storage-store.ts";
@@ -53,6 +54,11 @@ export class StorageWatch {
   async load(): Promise<void> {
     for (const [nodeId, report] of await this.#deps.store.reports())
       this.#states.set(nodeId, summarize(report));
+  }
+
+  /** Sets the last report of a node that has returned. It is on disk already. */
+  restore({ id }: ClusterNode, report: StorageReport): void {
+    this.#states.set(id, summarize(upgradeStorage(report)));
   }
 
   /** Processes a node's storage report. */

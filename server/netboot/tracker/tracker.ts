@@ -10,6 +10,7 @@ import type { Directory } from "../../state/model/directory.ts";
 import type { ClusterNode, DiscoveredMachine } from "../../state/model/node.ts";
 import type { Phase } from "../../state/model/phase.ts";
 import { bootsLocally } from "../../state/model/settings/local-boot.ts";
+import type { LastBoot } from "../../state/store/removed-machines.ts";
 import { Contacts } from "./contacts.ts";
 import { FirstReports } from "./first-reports.ts";
 import { Journal } from "./journal.ts";
@@ -90,6 +91,15 @@ export class Tracker {
     for (const stored of loaded.states) this.#nodes.restore(stored, nowMs);
     // The clock may have been set back since these times were stored.
     this.#moveTimes((atMs) => Math.min(atMs, nowMs));
+  }
+
+  /** Resumes a node that has returned with its former ID. One that was up is `lost` until the head hears from it again. */
+  restore({ id, addedAtMs }: ClusterNode, { state: last, boot, image }: LastBoot): void {
+    const phase = last?.phase === "up" ? "lost" : (last?.phase ?? "new");
+    const state = { ...last, nodeId: id, phase, phaseSinceMs: addedAtMs };
+    this.#nodes.heard.forget(id);
+    this.#nodes.restore({ state, boot, facts: { image, firmware: undefined } }, addedAtMs);
+    this.#journal.state(id);
   }
 
   start(graceMs = 0): void {

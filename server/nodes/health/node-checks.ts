@@ -72,18 +72,27 @@ export class NodeChecks {
 
   /** Loads the records. The job rules must have been loaded, because a node stays drained until it has reported again. */
   async load(): Promise<void> {
-    const { store, directory, jobRules } = this.#deps;
+    const { store, directory } = this.#deps;
     this.#records = await store.all();
-    for (const { id } of directory.nodes()) {
-      const { unhealthy = [] } = jobRules.of(id);
-      // A stored failure has been confirmed already.
-      const failures = unhealthy.map((failure) => ({ ...failure, confirmMs: 0 }));
-      this.#setFailures(id, failures);
-      const clock = unhealthy.find(({ check }) => check === "clock");
-      if (clock !== undefined) this.#clocks.restore(id, clock.message);
-    }
+    for (const { id } of directory.nodes()) this.#restoreFailures(id);
     const nowMs = this.#deps.clock.nowMs();
     this.#moveTimes((atMs) => Math.min(atMs, nowMs));
+  }
+
+  /** Sets the record of a node that has returned. It is on disk already, and the node's job rules have been restored. */
+  restore({ id }: ClusterNode, record: HardwareRecord | undefined): void {
+    if (record !== undefined) this.#records.set(id, record);
+    this.#gpuRevision += 1;
+    this.#restoreFailures(id);
+  }
+
+  #restoreFailures(nodeId: number): void {
+    const { unhealthy = [] } = this.#deps.jobRules.of(nodeId);
+    // A stored failure has been confirmed already.
+    const failures = unhealthy.map((failure) => ({ ...failure, confirmMs: 0 }));
+    this.#setFailures(nodeId, failures);
+    const clock = unhealthy.find(({ check }) => check === "clock");
+    if (clock !== undefined) this.#clocks.restore(nodeId, clock.message);
   }
 
   #moveTimes(move: ClockStep["move"]): void {
@@ -92,6 +101,10 @@ export class NodeChecks {
         id,
         failures.map((failure) => ({ ...failure, sinceMs: move(failure.sinceMs) })),
       );
+  }
+
+  flush(): Promise<void> {
+    return this.#writer.flush();
   }
 
   stop(): Promise<void> {

@@ -56,6 +56,15 @@ export class NodeNics {
     this.#records = await this.#deps.store.all();
   }
 
+  /** Sets the record of a node that has returned. It is on disk already. */
+  restore({ id }: ClusterNode, record: NicRecord | undefined): void {
+    if (record !== undefined) this.#records.set(id, record);
+  }
+
+  flush(): Promise<void> {
+    return this.#writer.flush();
+  }
+
   stop(): Promise<void> {
     return this.#writer.stop();
   }

@@ -69,6 +69,12 @@ export class RecoveryHistory {
     }
   }
 
+  /** Sets the record of a node that has returned. It is on disk already. */
+  restore({ id }: ClusterNode, record: RecoveryRecord = {}): void {
+    this.#up.delete(id);
+    this.#keep(id, record);
+  }
+
   stop(): Promise<void> {
     return this.#writer.stop();
   }

@@ -71,6 +71,11 @@ export class Identities {
     this.#enrolments = await this.#deps.store.all();
   }
 
+  /** Drops the enrolment of a machine that was added again from memory. The database has deleted it already. */
+  dropEnrolment({ machineId }: ClusterNode): void {
+    this.#enrolments.delete(machineId);
+  }
+
   rulesOf(node: ClusterNode): IdentityRules {
     const { tpm: settings = {} } = effectiveSettings(node, this.#deps.directory);
     return { settings, enrolment: this.#enrolments.get(node.machineId) };

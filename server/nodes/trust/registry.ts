@@ -117,6 +117,12 @@ export class Registry {
     this.#newestBoot = this.#bindings.values().reduce((most, { boot }) => Math.max(most, boot), stored);
   }
 
+  /** Accepts the key of a node that has returned with its former ID. The binding is on disk already. */
+  restore(binding: MemberBinding): void {
+    this.#bindings.set(binding.nodeId, binding);
+    this.#given += 1;
+  }
+
   /**
    * Issues a certificate for the key that a node generated in this boot. A credential is bound to one key: repeating
    * the request succeeds, but a different key is rejected. The head is certified as member 0. Returns undefined if

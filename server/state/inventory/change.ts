@@ -8,6 +8,7 @@ import type { Network } from "../model/network.ts";
 import type { ClusterNode, DiscoveredMachine, Group, SshHostKey } from "../model/node.ts";
 import type { Before, FormerNode } from "../store/history-store.ts";
 import type { NewNode } from "../store/node-store.ts";
+import type { RemovedMachines } from "../store/removed-machines.ts";
 import type { SiteFileUpdate } from "./site-file-change.ts";
 
 /** The part of the head's configuration that nodes must be consistent with. */
@@ -41,7 +42,9 @@ export type InventoryView = {
   /** In the order first seen. */
   discovered: readonly DiscoveredMachine[];
   nowMs: number;
-  makeMachineId: () => string;
+  removedMachines?: Pick<RemovedMachines, "find" | "of">;
+  /** Returns the same ID for the same seed for as long as the cluster exists, and a random one without a seed. */
+  makeMachineId: (seed: string | undefined) => string;
   makeSshHostKey: () => SshHostKey;
 };
 
@@ -75,7 +78,10 @@ export const noChange: Change = {
 };
 
 /** Returns a new node as it would be stored, with a negative placeholder id. */
-export function asNode({ sshHostKey, ...node }: NewNode, at: number): ClusterNode {
+export function asNode(
+  { sshHostKey, hasGeneratedKey: _generated, ...node }: NewNode,
+  at: number,
+): ClusterNode {
   return { ...node, sshPublicKey: sshHostKey.publicKey, id: -1 - at };
 }
 

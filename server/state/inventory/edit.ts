@@ -21,6 +21,7 @@ import type { NewNode } from "../store/node-store.ts";
 import { type Change, type InventoryView, noChange, type NodeUpdate } from "./change.ts";
 import { rejectCountedAddresses, withCountedAddresses } from "./counted-addresses.ts";
 import { freeIps, saidIps } from "./free-addresses.ts";
+import { machineIdChooser } from "./identities.ts";
 import { expandMacs, expandPerNodeFields } from "./per-node.ts";
 import { addressError, validateChange, validateValues } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
@@ -54,18 +55,25 @@ export async function newNodes(request: AddNodesRequest, view: InventoryView): P
     errors.throwIfAny(rejection.addNodes(request.range));
   }
   const groups = [...new Set(request.groups)];
+  const machineIdOf = machineIdChooser(view);
   const added = await inSlices(
-    mapInSteps(names, (name, index) => ({
-      name,
-      macs: [...fields.macs(index), ...discovered.slice(index, index + 1)],
-      ...fields.identity(index),
-      ip: ips?.[index] ?? ("" as Ipv4),
-      groups,
-      ...withCountedAddresses(common, index, report),
-      machineId: view.makeMachineId(),
-      sshHostKey: view.makeSshHostKey(),
-      addedAtMs: view.nowMs,
-    })),
+    mapInSteps(names, (name, index) => {
+      const identifiers = {
+        macs: [...fields.macs(index), ...discovered.slice(index, index + 1)],
+        ...fields.identity(index),
+      };
+      return {
+        name,
+        ...identifiers,
+        ip: ips?.[index] ?? ("" as Ipv4),
+        groups,
+        ...withCountedAddresses(common, index, report),
+        machineId: machineIdOf(identifiers),
+        sshHostKey: view.makeSshHostKey(),
+        hasGeneratedKey: true,
+        addedAtMs: view.nowMs,
+      };
+    }),
   );
   if (ips !== undefined) await validate({ added }, view, errors);
   errors.throwIfAny(rejection.addNodes(request.range));

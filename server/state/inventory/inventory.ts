@@ -1,6 +1,6 @@
 import pLimit from "p-limit";
 import { AppError, limitErrors, type ValidationError } from "../../base/lib/errors.ts";
-import { filterInSteps, inSlices, mapInSteps } from "../../base/lib/steps.ts";
+import { filterInSteps, inSlices, mapInSlices, mapInSteps } from "../../base/lib/steps.ts";
 import type { Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { rejection, similarityKey } from "../model/inventory-errors.ts";
@@ -10,7 +10,8 @@ import { effectiveSettings } from "../model/settings/effective.ts";
 import { secretPathsOf } from "../model/settings/secret-files.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
-import type { NodeStore } from "../store/node-store.ts";
+import type { NewNode, NodeStore } from "../store/node-store.ts";
+import type { KeptRecords, LastBoot, RemovedMachines } from "../store/removed-machines.ts";
 import {
   asNode,
   beforeOf,
@@ -31,8 +32,19 @@ import { updatedSiteFiles, updatedTemplates } from "./site-file-change.ts";
 
 type Warn = (message: string) => void;
 
+/** The records that other features hold about nodes, such as drains and expected hardware. */
+export type NodeRecords = {
+  /** Writes those that are still unsaved, so that a removal keeps them. */
+  flush: () => Promise<void>;
+  lastBootOf: (node: ClusterNode) => LastBoot;
+  /** Puts the records of a returning node into effect. They are on disk already. */
+  restore: (node: ClusterNode, records: KeptRecords) => void;
+};
+
 export type InventoryDeps = {
   store: NodeStore;
+  removedMachines: RemovedMachines;
+  records?: NodeRecords;
   directory: LiveDirectory;
   /** Everything a change is checked against, as it is now. */
   view: () => InventoryView;
@@ -84,6 +96,7 @@ export class Inventory {
     this.#deps.directory.applyGroups(groups);
     this.#deps.directory.applyServices(await this.#deps.store.loadServices());
     this.#deps.directory.applySiteFiles(siteFilesOf(await this.#deps.store.loadSiteFiles()));
+    await this.#deps.removedMachines.load();
     this.#number = await this.#deps.history.newest();
   }
 
@@ -301,7 +314,7 @@ export class Inventory {
 
   /** Stores a validated change with its history record, then applies it to the directory. Call it inside `exclusive`. */
   async commit(partial: Partial<Change>, lines: readonly string[], author: Author): Promise<void> {
-    const { directory, store, history, view } = this.#deps;
+    const { directory, store, history, view, removedMachines, records } = this.#deps;
     const change: Change = { ...noChange, ...partial };
     const number = this.#number + 1;
     const removedIds = change.removed.map((node) => node.id);
@@ -319,8 +332,23 @@ export class Inventory {
     const savedServices = change.savedServices.map(({ after }) => after);
     const removedServices = change.removedServices.map(({ name }) => name);
     const { added, updated, siteFiles } = change;
+    if (removedIds.length > 0) await records?.flush();
+    const removals = await mapInSlices(change.removed, (node) => ({
+      node,
+      wasUp: this.isUp(node),
+      lastBoot: records?.lastBootOf(node),
+    }));
+    const returns = await removedMachines.returnsOf(added);
+    // The history has one host key for each machine ID, and a rollback must restore every earlier state with its keys.
+    const withFormerKeys = new Map<NewNode, NewNode>();
+    for (const { node } of returns.filter((each) => each.node.hasGeneratedKey))
+      withFormerKeys.set(node, {
+        ...node,
+        sshHostKey: (await history.removedKey(node.machineId)) ?? node.sshHostKey,
+      });
     const numbered = await store.apply({
-      added,
+      added: added.map((node) => withFormerKeys.get(node) ?? node),
+      formerIds: new Map(returns.map(({ node, records: kept }) => [node, kept.session?.nodeId])),
       updated,
       removedIds,
       savedGroups,
@@ -328,7 +356,8 @@ export class Inventory {
       savedServices,
       removedServices,
       siteFiles,
-      record,
+      record: [...record, ...(await removedMachines.writesOfRemovals(removals, number))],
+      restored: await removedMachines.writesOfReturns(returns),
     });
     this.#number = number;
     await inSlices(directory.applyInSteps([...updated.map(({ after }) => after), ...numbered], removedIds));
@@ -336,7 +365,11 @@ export class Inventory {
     for (const name of removedGroups) directory.applyGroups([], name);
     directory.applyServices(savedServices, removedServices);
     directory.applySiteFiles(updatedSiteFiles(directory.siteFiles(), siteFiles));
+    // This must not wait for anything, because a report that came first would replace the records.
+    for (const { node, records: kept } of returns)
+      records?.restore(directory.byName(node.name) as ClusterNode, kept);
     for (const listener of this.#listeners) listener();
+    if (removals.length + returns.length > 0) await removedMachines.load();
   }
 }
 

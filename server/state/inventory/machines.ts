@@ -4,7 +4,9 @@ import type { Directory } from "../model/directory.ts";
 import { switchPortOf } from "../model/machine-identity.ts";
 import { namesText } from "../model/names-text.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { InventoryView, NodeUpdate } from "./change.ts";
+import type { NewNode } from "../store/node-store.ts";
+import { hasFormerKey, type RemovedMachine } from "../store/removed-machines.ts";
+import type { Change, InventoryView, NodeUpdate } from "./change.ts";
 
 // A serial number names a machine. When a cluster file gives it to another node, the machine's other identifiers go with it.
 
@@ -88,4 +90,47 @@ export function machineWarnings(
     ),
     ...warning(mixed, "the new serial number has so far belonged to a machine with other MAC addresses"),
   ];
+}
+
+/** Returns warnings about names that go to another machine, and about removed machines that return. */
+export function identityWarnings(
+  { added = [], updated = [] }: Partial<Change>,
+  { directory, removedMachines }: InventoryView,
+): string[] {
+  const moved = [...added, ...updated.map(({ after }) => after)].filter(
+    ({ name, machineId }) => (directory.byName(name)?.machineId ?? machineId) !== machineId,
+  );
+  const taken = updated.filter(({ before, after }) =>
+    after.macs.some(
+      (mac) =>
+        (directory.byMac(mac) ?? before).id !== before.id &&
+        !before.macs.some((own) => after.macs.includes(own)),
+    ),
+  );
+  const returning = (has: (machine: RemovedMachine, node: NewNode) => boolean): NewNode[] =>
+    added.filter((node) => {
+      const machine = removedMachines?.of(node.machineId);
+      return machine !== undefined && has(machine, node);
+    });
+  const warnings: [readonly { name: string }[], string][] = [
+    [
+      moved,
+      "the name moves to another machine; each machine keeps its data, drain, expected hardware and host key",
+    ],
+    [
+      taken.map(({ after }) => after),
+      "the new MAC address belonged to another node, whose machine ID and drain do not move with it",
+    ],
+    [
+      returning(({ isDrained }) => isDrained),
+      "the machine was drained when it was removed, and stays drained until provision undrain",
+    ],
+    [
+      returning((machine, node) => machine.wasUp && !hasFormerKey(node, machine)),
+      "the machine was up when it was removed; if it still runs, reset it, because the head no longer accepts its reports",
+    ],
+  ];
+  return warnings.flatMap(([nodes, text]) =>
+    nodes.length === 0 ? [] : `${namesText(nodes.map(({ name }) => name))}: ${text}`,
+  );
 }

@@ -8,6 +8,7 @@ import type { ClusterNode, Group } from "../model/node.ts";
 import { hiddenPathsOf, secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
 import { asNode, type Change, type InventoryView, noChange } from "./change.ts";
 import { freeIps, saidIps } from "./free-addresses.ts";
+import { continuedNodes, machineIdChooser } from "./identities.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import { withMachine } from "./machines.ts";
 import { describeNode, mergeGroup, mergeNode } from "./merge.ts";
@@ -49,16 +50,33 @@ export function* planTarget(
     matches: yield* matchedNodes(described.nodes, directory.nodes()),
   };
   const wanted = described.merge === true ? withStored(given, view, errors.report) : given;
-  const matches =
+  const named =
     described.isFormer === true ? wanted.matches : yield* withMachines(wanted.matches, described, view);
   const groups = wanted.groups.map((group) => withSettings(group, directory.group(group.name), leftOut));
-  const ips = yield* addressesOf(matches, groups, view, errors.report);
+  const ips = yield* addressesOf(named, groups, view, errors.report);
+  // The values that the file omits stay with the name, but the identity follows the machine.
+  const pinned = new Map(
+    described.nodes.flatMap(({ name, machineId }) => (machineId ? [[name, machineId]] : [])),
+  );
+  const entries = yield* mapInSteps(named, (match) => ({
+    ...match,
+    isPinned: pinned.has(match.desired.name),
+  }));
+  const continued = yield* continuedNodes(entries, directory);
+  const matches = yield* mapInSteps(named, ({ desired, before }, at) => ({
+    desired: before === undefined ? desired : withSettings(desired, before, leftOut),
+    before: continued[at],
+  }));
+  const machineIdOf = machineIdChooser(view, [...pinned.values()]);
   const nodes = yield* mapInSteps(matches, ({ desired, before }, at) =>
     before === undefined
-      ? newNode(desired, ips[at], view)
-      : changedNode(withSettings(desired, before, leftOut), before, ips[at]),
+      ? newNode(desired, pinned.get(desired.name) ?? machineIdOf(desired), ips[at], view)
+      : changedNode(desired, before, ips[at]),
   );
-  const target = yield* targetOf({ groups, nodes, matches, secret, view });
+  const chosenAddresses = new Set(
+    named.flatMap(({ desired, before }) => ((desired.ip ?? before?.ip) === undefined ? [desired.name] : [])),
+  );
+  const target = yield* targetOf({ groups, nodes, matches, secret, chosenAddresses, view });
   const { siteFiles = directory.siteFiles() } = described;
   target.directory.applySiteFiles(siteFiles);
   target.siteFiles = siteFileUpdates(directory.siteFiles(), siteFiles);
@@ -129,7 +147,7 @@ function withSettings<T extends Group | DescribedNode>(
 }
 
 /**
- * Matches desired nodes to stored ones: by machine ID if given, otherwise by name, then by serial number or MAC address, which detects
+ * Finds the stored node that supplies each entry's omitted values: by machine ID if given, otherwise by name, then by serial number or MAC address, which detects
  * renames. A node with the same name but a different machine ID is a different node.
  */
 function* matchedNodes(desired: readonly DescribedNode[], nodes: readonly ClusterNode[]): Steps<Match[]> {
@@ -200,12 +218,18 @@ function* addressesOf(
   return ips;
 }
 
-function newNode(desired: DescribedNode, ip: Ipv4 | undefined, view: InventoryView): NewNode {
+function newNode(
+  desired: DescribedNode,
+  machineId: string,
+  ip: Ipv4 | undefined,
+  view: InventoryView,
+): NewNode {
   return {
     ...desired,
     ip: ip ?? ("" as Ipv4),
-    machineId: desired.machineId ?? view.makeMachineId(),
+    machineId,
     sshHostKey: desired.sshHostKey ?? view.makeSshHostKey(),
+    hasGeneratedKey: desired.sshHostKey === undefined,
     addedAtMs: view.nowMs,
   };
 }
@@ -221,10 +245,18 @@ type TargetInput = {
   nodes: readonly (ClusterNode | NewNode)[];
   matches: readonly Match[];
   secret: ReadonlySet<string>;
+  chosenAddresses: ReadonlySet<string>;
   view: InventoryView;
 };
 
-function* targetOf({ groups, nodes, matches, secret, view: { directory } }: TargetInput): Steps<Target> {
+function* targetOf({
+  groups,
+  nodes,
+  matches,
+  secret,
+  chosenAddresses,
+  view: { directory },
+}: TargetInput): Steps<Target> {
   const now = new LiveDirectory();
   now.applyGroups(groups);
   yield* now.applyInSteps(yield* mapInSteps(nodes, (node, at) => ("id" in node ? node : asNode(node, at))));
@@ -248,11 +280,7 @@ function* targetOf({ groups, nodes, matches, secret, view: { directory } }: Targ
     removedGroups: directory.groups().filter((group) => !names.has(group.name)),
     directory: now,
     secret,
-    chosenAddresses: new Set(
-      matches.flatMap(({ desired, before }) =>
-        (desired.ip ?? before?.ip) === undefined ? [desired.name] : [],
-      ),
-    ),
+    chosenAddresses,
   };
 }
 

@@ -198,6 +198,10 @@ export const diskContentSchema = z.object({
   name: word,
   content: reason,
   own: z.boolean().exactOptional().describe("True if the node has set the disk up."),
+  owner: z
+    .object({ marker: word, machineId: word.exactOptional() })
+    .exactOptional()
+    .describe("The ownership marker of a disk that another node has set up."),
   bytes: size,
   serial: word.exactOptional(),
   path: word.exactOptional(),

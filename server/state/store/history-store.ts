@@ -7,6 +7,7 @@ import type { ActionResponse, HistoryEntryResponse } from "../model/responses/ch
 import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
 import type { Serial } from "../model/serial-number.ts";
 import type { Database } from "./database.ts";
+import { forgetSessions } from "./removed-machines.ts";
 import { insertInto, type SqlValue, type Write } from "./statements.ts";
 import type { StoredEntry } from "../model/site-files.ts";
 
@@ -117,6 +118,7 @@ export class HistoryStore {
       { sql: keepKeys, rows: removedIds.map((id) => [number, id]) },
       { sql: forgetMany, rows: [[number - this.#limits.changes]] },
       { sql: forgetLarge, rows: [[this.#limits.bytes]] },
+      ...forgetSessions,
       { sql: forgetKeys, rows: [[]] },
     ];
   }

@@ -27,6 +27,12 @@ export class JobRulesTable {
     this.#rules = await this.#store.all();
   }
 
+  /** Sets the rules of a node that has returned. They are on disk already. */
+  restore(nodeId: number, rules: JobRules = none): void {
+    this.#rules.set(nodeId, rules);
+    this.#revision += 1;
+  }
+
   of = (nodeId: number): JobRules => this.#rules.get(nodeId) ?? none;
   /**
    * Returns a counter that increases when the rules change, so that the cluster's member list is rebuilt.

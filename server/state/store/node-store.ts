@@ -15,14 +15,20 @@ import type { Tables } from "./tables.ts";
 import type { StoredEntry } from "../model/site-files.ts";
 
 /** A node that has no database ID yet. */
-export type NewNode = Omit<ClusterNode, "id" | "sshPublicKey"> & { sshHostKey: SshHostKey };
+export type NewNode = Omit<ClusterNode, "id" | "sshPublicKey"> & {
+  sshHostKey: SshHostKey;
+  /** True if the request had no host key. A machine that returns then gets its former one. */
+  hasGeneratedKey?: boolean;
+};
 
 /** The editable fields of a node. */
-export type NodeValues = Omit<NewNode, "machineId" | "sshHostKey" | "addedAtMs">;
+export type NodeValues = Omit<NewNode, "machineId" | "sshHostKey" | "hasGeneratedKey" | "addedAtMs">;
 
 /** All changes made by one command. They are committed atomically. */
 export type InventoryChange = {
   added?: readonly NewNode[];
+  /** The IDs of the added nodes that continue with the one that they had before their removal. */
+  formerIds?: ReadonlyMap<NewNode, number | undefined>;
   updated?: readonly { before: ClusterNode; after: ClusterNode }[];
   removedIds?: readonly number[];
   savedGroups?: readonly Group[];
@@ -33,6 +39,8 @@ export type InventoryChange = {
   siteFiles?: readonly { path: string; after: StoredEntry | undefined }[];
   /** The SQL writes that add this change to the history. They run in the same transaction as the change. */
   record?: readonly Write[];
+  /** The SQL writes that give returning nodes their records. They end the transaction. */
+  restored?: readonly Write[];
 };
 
 /** The columns that can be updated. A node's machine ID never changes, and its SSH keys change only in a rotation. */
@@ -53,6 +61,7 @@ const loadedColumns = ["id", ...settingColumns, "machine_id", "ssh_public_key", 
 type LoadedRow = Pick<Selectable<Tables["nodes"]>, (typeof loadedColumns)[number]>;
 
 const addNode = `${insertInto("nodes", [
+  "id",
   ...settingColumns,
   "machine_id",
   "ssh_private_key",
@@ -119,6 +128,8 @@ export class NodeStore {
       removedServices = [],
       siteFiles = [],
       record = [],
+      formerIds,
+      restored = [],
     } = change;
     const after = updated.map((pair) => pair.after);
     const replugged = updated.filter((pair) => !isSameList(pair.before.macs, pair.after.macs));
@@ -136,7 +147,10 @@ export class NodeStore {
       { sql: clearGroups, rows: idsOf(regrouped) },
       { sql: clearNode, rows: idsOf(moved) },
       { sql: setNode, rows: await mapInSlices(after, (node) => [...valuesOf(node), node.id]) },
-      { sql: addNode, rows: await mapInSlices(added, newRow) },
+      {
+        sql: addNode,
+        rows: await mapInSlices(added, (node) => [formerIds?.get(node) ?? null, ...newRow(node)]),
+      },
       {
         sql: addPort,
         rows: (await mapInSlices([...replugged.map((pair) => pair.after), ...added], portRows)).flat(),
@@ -153,9 +167,10 @@ export class NodeStore {
         rows: siteFiles.flatMap((file) => (file.after ? [[file.path, JSON.stringify(file.after)]] : [])),
       },
       { sql: removeSiteFile, rows: siteFiles.flatMap((file) => (file.after ? [] : [[file.path]])) },
+      ...restored,
     ]);
     const ids = returned.flat() as { id: number }[];
-    return mapInSlices(added, ({ sshHostKey, ...node }, index) => ({
+    return mapInSlices(added, ({ sshHostKey, hasGeneratedKey: _generated, ...node }, index) => ({
       ...node,
       id: ids[index]?.id ?? Number.NaN,
       sshPublicKey: sshHostKey.publicKey,

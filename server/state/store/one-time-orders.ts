@@ -22,6 +22,11 @@ export class OneTimeOrders {
     this.#orders = await this.#store.all();
   }
 
+  /** Drops the order of a removed node from memory. The database has deleted it with the node. */
+  forget(nodeId: number): void {
+    this.#orders.delete(nodeId);
+  }
+
   of(nodeId: number): OneTimeOrder | undefined {
     return this.#orders.get(nodeId);
   }

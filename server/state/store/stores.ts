@@ -1,12 +1,14 @@
 import { BmcAccounts } from "./bmc-accounts.ts";
 import { BootStore } from "./boot-store.ts";
 import type { Database } from "./database.ts";
+import { DiskOwners } from "./disk-owners.ts";
 import { HistoryStore } from "./history-store.ts";
 import { JobRulesTable } from "./job-rules-table.ts";
 import { MachineValuesStore } from "./machine-values-store.ts";
 import { NodeStore } from "./node-store.ts";
 import { NodeValuesStore } from "./node-values-store.ts";
 import { OneTimeOrders } from "./one-time-orders.ts";
+import { RemovedMachines } from "./removed-machines.ts";
 import { RolloutStore } from "./rollout-store.ts";
 import { RotationStore } from "./rotation-store.ts";
 import { StorageStore } from "./storage-store.ts";
@@ -21,10 +23,12 @@ export function createStores(database: Database, nodeCount: () => number) {
   return {
     database,
     nodeStore: new NodeStore(database),
+    removedMachines: new RemovedMachines(database),
     history: new HistoryStore(database),
     tokenStore: new TokenStore(database),
     bootStore: new BootStore(database, { bootsKept: () => bootsKept(nodeCount()) }),
     storageStore,
+    diskOwners: new DiskOwners(database),
     wipeOrders: new WipeOrders(storageStore),
     oneTimeOrders: new OneTimeOrders(new NodeValuesStore(database, "one_time_boots")),
     jobRules: new JobRulesTable(new NodeValuesStore(database, "job_rules")),

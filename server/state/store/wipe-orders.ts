@@ -29,6 +29,11 @@ export class WipeOrders {
     this.#orders = await this.#store.orders();
   }
 
+  /** Drops the order of a removed node from memory. The database has deleted it with the node. */
+  forget(nodeId: number): void {
+    this.#orders.delete(nodeId);
+  }
+
   /** Returns the wipe request that the node's next boot will receive. */
   pending(nodeId: number): WipeOrder | undefined {
     const order = this.#orders.get(nodeId);

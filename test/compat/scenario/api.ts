@@ -122,6 +122,7 @@ const changes: Step[] = [
   fails(apiAs("viewer", "POST /api/v1/job-rules", { range: "n001", change: { kind: "block" } })),
   admin("POST /nodes/n001/wipe-disks", { disks: ["sda"] }),
   fails(admin("POST /nodes/n001/wipe-disks", { disks: ["missing"] })),
+  fails(admin("POST /nodes/n001/adopt-disks", { disk: "sda" })),
   admin("POST /identities", { range: "n001", fingerprint: `ecc:${"5a".repeat(32)}`, dryRun: true }),
   admin("GET /identities"),
 

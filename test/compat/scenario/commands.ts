@@ -223,6 +223,7 @@ const jobRules: Step[] = [
   cli(`enrol-tpm n001 --fingerprint ecc:${"5a".repeat(32)} --json`),
   cli("enrol-tpm n001 --forget --json"),
   fails(cli("enrol-tpm n001 --dry-run")),
+  fails(cli("adopt-disks n001 --disk sda --force --reboot --dry-run --json")),
   fails(cli("wipe-disks n001")),
   fails(cli("wipe-disks n001 --disk missing -y")),
   fails(cli("wipe-disks remote --yes")),

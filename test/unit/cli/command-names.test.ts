@@ -15,7 +15,7 @@ const storedObjects = /^[a-z]+-(?:(?:node|group|service|image|token|backup|lease
 
 /** Prefer a command of a subsystem to a longer list. */
 const everydayActions =
-  `setup install init doctor serve status uninstall reboot console exec wipe-disks drain undrain migrate
+  `setup install init doctor serve status uninstall reboot console exec adopt-disks wipe-disks drain undrain migrate
   block unblock limit export plan apply history rollback import backup restore dashboard why events logs mon render simulate
   check-rack boot-once discover bugreport help completion`.split(/\s+/);
 

@@ -6,7 +6,7 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "restore the inventory to an earlier state",
-  description: `Restores the inventory, and the applied templates, Slurm files and image definitions, to their state after the given change (see provision history). Number 0 is the state before the first change. Like apply, the command shows the differences first and applies them atomically. Restored nodes get back their IP addresses, machine IDs and SSH host keys. MAC addresses that the head has learned at a first boot stay with their serial numbers.
+  description: `Restores the inventory, and the applied templates, Slurm files and image definitions, to their state after the given change (see provision history). Number 0 is the state before the first change. Like apply, the command shows the differences first and applies them atomically. Restored nodes get back their IP addresses, machine IDs, SSH host keys, drains and expected hardware. MAC addresses that the head has learned at a first boot stay with their serial numbers.
 
 On a terminal, it asks before it removes a secret or restores an earlier one, and needs --force to remove the mark of a secret. A rollback is recorded as a new change, so it can be undone with another rollback.`,
   examples: [

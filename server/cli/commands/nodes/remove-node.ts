@@ -8,7 +8,9 @@ const text: CommandText = {
   summary: "remove nodes from the inventory",
   description: `Removes nodes from the inventory and frees their IP addresses. At their next boot, the head treats them as unknown machines. There is no confirmation prompt; use --dry-run to check the range first.
 
-Without --force, nodes that are up are reported as failed and the others are removed. A node removed with --force keeps running until it reboots.`,
+Without --force, nodes that are up are reported as failed and the others are removed. A node removed with --force is not shut down, but it loses its access to the head's NFS exports at once. If its root is on NFS, it hangs.
+
+The head remembers each machine. If you add it again, it keeps its machine ID, its disks, its drain and its expected hardware. After provision rollback, a machine that still runs also rejoins the cluster.`,
   examples: [
     ["provision remove-node n014", "remove one node"],
     ["provision remove-node '@old,!n003' --dry-run", "show which nodes would be removed"],

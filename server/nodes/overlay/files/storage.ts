@@ -7,7 +7,7 @@ import type { EffectiveSettings } from "../../../state/model/settings/settings.t
  */
 export function storageConfig(
   { disks = {}, arrays = {}, filesystems = {} }: EffectiveSettings,
-  { mark, wipe }: { mark: string; wipe: WipeOrder | undefined },
+  { mark, owner, wipe }: { mark: string; owner?: string; wipe: WipeOrder | undefined },
 ): StorageConfig | undefined {
   const wantedArrays = Object.entries(arrays).flatMap(([name, array]): [string, ArrayWanted][] => {
     const { level, disks: members, spares = [], ...rest } = array;
@@ -22,6 +22,7 @@ export function storageConfig(
   if (wantedArrays.length === 0 && wantedFiles.length === 0 && wipe === undefined) return undefined;
   return {
     mark,
+    ...(owner === undefined ? {} : { owner }),
     disks,
     arrays: Object.fromEntries(wantedArrays),
     filesystems: Object.fromEntries(wantedFiles),

@@ -12,6 +12,7 @@ import type { BootEvent } from "../../../../server/state/model/boot-event.ts";
 import { parseRelayPort, type Uuid } from "../../../../server/state/model/machine-identity.ts";
 import { writeImageVersions } from "../../../support/image-versions.ts";
 import { programBytes } from "../../nodes/boot-once/scene.ts";
+import { claimDigest } from "../../../../common/claim-digest.ts";
 import { serveApi } from "./api-fixture.ts";
 
 const versions = ["20260101-aaaaaaaa", "20260102-bbbbbbbb", "20260103-cccccccc", "20260104-dddddddd"];
@@ -148,6 +149,10 @@ test("the real responses of the routes for the inventory, images, jobs and boots
 
   await call("POST /api/v1/job-rules", { range: "n1", change: { kind: "drain", now: false } });
   await call("POST /api/v1/accept-hardware", { range: "n1" });
+  const machineId = "ab".repeat(16);
+  const owner = { machineId, marker: claimDigest(core.credentials.storageMark(machineId)) };
+  core.storage.heard(core.directory.byName("n1"), { ...storage, disks: [{ ...storage.disks[0], owner }] });
+  await call("POST /api/v1/nodes/:name/adopt-disks", { name: "n1", dryRun: true });
   await call("POST /api/v1/nodes/:name/wipe-disks", { name: "n1", disks: ["sda"] });
   // Once n1 has a TPM, it cannot boot these images, which lack TLS.
   await call("POST /api/v1/rollouts", { range: "n1", batch: 1, fast: true });

@@ -38,7 +38,7 @@ test("MAC addresses follow their serial numbers through a corrected list", async
 
   const { warnings } = await json("apply", list("ZZZ9", "AAA1", "BBB2"), "--merge");
   assert.deepEqual(machines(), ["n1 ZZZ9 ", `n2 AAA1 ${macOf(1)}`, `n3 BBB2 ${macOf(2)}`]);
-  assert.match(warnings.join(), /^n1: no MAC address is left/);
+  assert.match(warnings.join(), /^n\[1-2]: the name moves to another machine/);
 });
 
 test("MAC addresses in the file take precedence, with a warning, and a first serial number changes none", async (t) => {
@@ -53,14 +53,25 @@ test("MAC addresses in the file take precedence, with a warning, and a first ser
   );
 });
 
+test("a machine that is up keeps its node when a corrected list renames it", async (t) => {
+  const { core, run, list, machines } = await learnedScene(t);
+  await healthScene(core).report("n1");
+  const { id } = core.directory.byName("n1");
+  await run("apply", list("BBB2", "AAA1"));
+  assert.deepEqual(machines(), swapped);
+  assert.equal(core.directory.byId(id).name, "n2");
+});
+
 test("a node that is up exchanges its machine only with --force, also if it came up after the plan", async (t) => {
-  const { core, run, refuse, json, list, machines } = await learnedScene(t);
-  const { hash } = await json("plan", list("BBB2", "AAA1"));
+  const { core, run, refuse, json, file, machines } = await learnedScene(t);
+  const [first, second] = core.directory.nodes().map(({ machineId }) => `machineId: "${machineId}"`);
+  const pinned = file(`n1: { serial: BBB2, ${first} }, n2: { serial: AAA1, ${second} }`);
+  const { hash } = await json("plan", pinned);
   await healthScene(core).report("n1");
   const refusal = /would exchange the machines of nodes that are up: n1[^]*--force/;
-  assert.match(await refuse("apply", list("BBB2", "AAA1"), "--plan", hash), refusal);
+  assert.match(await refuse("apply", pinned, "--plan", hash), refusal);
   assert.deepEqual(machines(), learned);
-  await run("apply", list("BBB2", "AAA1"), "--force");
+  await run("apply", pinned, "--force");
   assert.deepEqual(machines(), swapped);
   assert.match(await refuse("rollback", "2"), refusal);
 });

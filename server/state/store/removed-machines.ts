@@ -1,0 +1,230 @@
+import { eachInSteps, inSlices, mapInSlices, pacer } from "../../base/lib/steps.ts";
+import type { Boot, NodeState } from "../model/boot-record.ts";
+import type { JobRules } from "../model/job-rules.ts";
+import { type Identifiers, identifierKinds } from "../model/machine-identifiers.ts";
+import type { NodeSecret } from "../model/node-secret.ts";
+import type { ClusterNode } from "../model/node.ts";
+import type { Database } from "./database.ts";
+import type { NewNode } from "./node-store.ts";
+import { onConflict, type Write } from "./statements.ts";
+
+/** What the head knew about a machine when its node was removed. `change` is the number of the removal in the history. */
+export type RemovedMachine = Identifiers & {
+  name: string;
+  sshPublicKey: string;
+  change: number;
+  wasUp: boolean;
+  isDrained: boolean;
+};
+
+/**
+ * The tables whose rows are kept, by the prefix of their key in `settings`. The first group describes the machine and stays for good. The
+ * others let a system that still runs continue after a rollback, and end with the removal's entry in the history. The secrets are apart,
+ * because a bug report may show the rest. Pending wipes and one-time boots are never kept.
+ */
+const groups = {
+  "removed-machine": ["job_rules", "expected_hardware", "node_nics", "node_recovery"],
+  "removed-reports": ["node_hardware", "node_storage", "node_initrds", "node_addresses", "node_exchanges"],
+  "removed-secrets": ["member_keys"],
+} as const;
+
+type Group = keyof typeof groups;
+type Table = (typeof groups)[Group][number];
+
+/** A node's phase, its latest boot, and the image version that it runs. */
+export type LastBoot = { state?: NodeState; boot?: Boot | undefined; image?: string | undefined };
+
+/** The records of a removed node. `session` has what the head needs to accept its running system again. */
+export type KeptRecords = Partial<Record<Table, unknown>> & {
+  session?: { nodeId: number; lastBoot: LastBoot };
+  secret?: Omit<NodeSecret, "nodeId">;
+  /** True if the request did not have the former host key. The node then needs new credentials, and enrolls its TPM again. */
+  isRevoked?: boolean;
+};
+
+/** A node that is added for a removed machine. With `records.session`, it gets its former ID. */
+export type Return = { node: NewNode; records: KeptRecords };
+
+/** A node that is being removed. */
+export type Removal = { node: ClusterNode; wasUp: boolean; lastBoot: LastBoot | undefined };
+
+const columnOf = (table: Table): string => (table === "node_hardware" ? "hardware" : "value");
+
+/** The part of a row that describes the machine. A pending reboot and an absence belong to the system that ran. */
+const keptValues: Partial<Record<Table, string>> = {
+  job_rules: "nullif(json_remove(value, '$.rebooting'), '{}')",
+  node_recovery: "json_remove(value, '$.absence', '$.commandedMs', '$.startedMs', '$.attempts', '$.error')",
+};
+
+const secret = `json((select json_object('bootNonce', boot_nonce, 'spentOn', spent_on, 'credentialDigest', credential_digest)
+  from node_secrets where node_id = nodes.id))`;
+
+/** Copies a node's rows into one JSON object, and merges the first parameter with it. `json_patch` drops the nulls of absent rows. */
+function keepSql(group: Group): string {
+  const values = groups[group].map((table) => {
+    const column = columnOf(table);
+    return `'${table}', json((select ${keptValues[table] ?? column} from ${table} where node_id = nodes.id and json_valid(${column})))`;
+  });
+  if (group === "removed-secrets") values.push(`'secret', ${secret}`);
+  return `insert into settings (key, value) select '${group}/' || machine_id, json_patch(?, json_object(${values.join(", ")}))
+    from nodes where id = ? ${onConflict("key", ["value"])}`;
+}
+
+const tables = Object.values(groups).flat();
+const restoreSql = (table: Table): string =>
+  `insert into ${table} (node_id, ${columnOf(table)}) select id, ? from nodes where name = ?`;
+const restoreSecret =
+  "insert into node_secrets (node_id, boot_nonce, spent_on, credential_digest) select id, ?, ?, ? from nodes where name = ?";
+const forgetTpm = "delete from tpm_enrolments where machine_id = ?";
+const forget = "delete from settings where key = ?";
+
+/** Deletes the sessions of the nodes that no rollback can bring back. It must run before their host keys are deleted. */
+export const forgetSessions: readonly Write[] = ["removed-reports", "removed-secrets"].map((group) => ({
+  sql: `delete from settings where key in (select '${group}/' || machine_id from removed_nodes where change < (select min(number) from history))`,
+  rows: [[]],
+}));
+
+/** Only a node that is requested with its former host key, as in a rollback, continues its session. Otherwise its credentials stay revoked. */
+export function hasFormerKey(node: NewNode, machine: RemovedMachine | undefined): boolean {
+  return machine?.sshPublicKey.trim() === node.sshHostKey.publicKey.trim();
+}
+
+/** Keeps the records of removed nodes by machine ID, and gives them back when a machine returns. */
+export class RemovedMachines {
+  readonly #database: Database;
+  #machines = new Map<string, RemovedMachine>();
+  /** The ID of the machine that had each identifier last. */
+  #byIdentifier = new Map<string, string>();
+
+  constructor(database: Database) {
+    this.#database = database;
+  }
+
+  async load(): Promise<void> {
+    const prefix = "removed-machine/";
+    const machines = new Map<string, RemovedMachine>();
+    const query = this.#database.db.selectFrom("settings").selectAll().where("key", "<", "removed-machine0");
+    const pause = pacer();
+    for (let last: string | undefined = prefix; last !== undefined; await pause()) {
+      const rows: { key: string; value: string }[] = await query
+        .where("key", ">", last)
+        .orderBy("key")
+        .limit(1000)
+        .execute();
+      for (const { key, value } of rows) {
+        const { machine, job_rules: rules } = this.#database.parse(value) as {
+          machine: RemovedMachine;
+          job_rules?: JobRules;
+        };
+        machines.set(key.slice(prefix.length), { ...machine, isDrained: rules?.drained !== undefined });
+      }
+      last = rows.at(-1)?.key;
+    }
+    const byIdentifier = new Map<string, string>();
+    await inSlices(
+      eachInSteps(machines, ([id, machine]) => {
+        for (const identifier of identifierKinds.flatMap(({ of }) => of(machine)))
+          if ((machines.get(byIdentifier.get(identifier) ?? "")?.change ?? 0) < machine.change)
+            byIdentifier.set(identifier, id);
+      }),
+    );
+    [this.#machines, this.#byIdentifier] = [machines, byIdentifier];
+  }
+
+  of(machineId: string): RemovedMachine | undefined {
+    return this.#machines.get(machineId);
+  }
+
+  /** Returns the ID of the removed machine that has these identifiers. */
+  find(node: Identifiers): string | undefined {
+    const { relayPort: _port, ...own } = node;
+    const identifiersOf = (each: Identifiers): string[] => identifierKinds.flatMap(({ of }) => of(each));
+    // Another machine may be on the same switch port now, so the port counts only if nothing else is known.
+    const identifiers = identifiersOf(own).length > 0 ? identifiersOf(own) : identifiersOf(node);
+    // A NIC may have moved to a machine with another serial number.
+    const fits = ({ serial = node.serial }: Partial<Identifiers> = {}): boolean =>
+      serial === (node.serial ?? serial);
+    return identifiers.flatMap((each) => this.#byIdentifier.get(each) ?? []).find((id) => fits(this.of(id)));
+  }
+
+  /** Returns the machine IDs of all removed nodes, including those that an earlier release has removed. */
+  async machineIds(): Promise<string[]> {
+    const rows = await this.#database.db.selectFrom("removed_nodes").select("machine_id").execute();
+    return [...new Set([...this.#machines.keys(), ...rows.map((row) => row.machine_id)])];
+  }
+
+  /** Returns the writes that keep the records of these nodes. They must run before the nodes are deleted. */
+  async writesOfRemovals(removals: readonly Removal[], change: number): Promise<Write[]> {
+    const write = async (group: Group, fields: (removal: Removal) => object): Promise<Write> => ({
+      sql: keepSql(group),
+      rows: await mapInSlices(removals, (each) => [JSON.stringify(fields(each)), each.node.id]),
+    });
+    return [
+      await write(
+        "removed-machine",
+        ({ node: { name, sshPublicKey, macs, serial, uuid, clientIds, relayPort }, wasUp }) => ({
+          machine: { name, sshPublicKey, macs, serial, uuid, clientIds, relayPort, change, wasUp },
+        }),
+      ),
+      await write("removed-reports", ({ node, lastBoot = {} }) => ({
+        session: { nodeId: node.id, lastBoot },
+      })),
+      await write("removed-secrets", () => ({})),
+    ];
+  }
+
+  /** Returns the new nodes that are removed machines, with their records. */
+  async returnsOf(added: readonly NewNode[]): Promise<Return[]> {
+    const returns: Return[] = [];
+    const pause = pacer();
+    for (const node of added.filter(({ machineId }) => this.#machines.has(machineId))) {
+      const records = await this.#read("removed-machine", node);
+      if (hasFormerKey(node, this.of(node.machineId)))
+        Object.assign(
+          records,
+          await this.#read("removed-reports", node),
+          await this.#read("removed-secrets", node),
+        );
+      else records.isRevoked = true;
+      returns.push({ node, records });
+      await pause();
+    }
+    return returns;
+  }
+
+  /** Returns the writes that give these nodes their records. They must run after the nodes are inserted. */
+  async writesOfReturns(returns: readonly Return[]): Promise<Write[]> {
+    const writes: Write[] = [];
+    for (const table of tables) {
+      const having = returns.filter(({ records }) => records[table] !== undefined);
+      const rows = await mapInSlices(having, ({ node, records }) => [
+        JSON.stringify(records[table]),
+        node.name,
+      ]);
+      writes.push({ sql: restoreSql(table), rows });
+    }
+    const secrets = returns.flatMap(({ node, records: { secret: kept } }) =>
+      kept === undefined
+        ? []
+        : [[kept.bootNonce, kept.spentOn ?? null, kept.credentialDigest ?? null, node.name]],
+    );
+    const keys = returns.flatMap(({ node }) =>
+      Object.keys(groups).map((group) => [`${group}/${node.machineId}`]),
+    );
+    const revoked = returns.flatMap(({ node, records }) => (records.isRevoked ? [[node.machineId]] : []));
+    return [
+      ...writes,
+      { sql: restoreSecret, rows: secrets },
+      { sql: forgetTpm, rows: revoked },
+      { sql: forget, rows: keys },
+    ];
+  }
+
+  async #read(group: Group, { machineId }: NewNode): Promise<KeptRecords> {
+    const query = this.#database.db
+      .selectFrom("settings")
+      .select("value")
+      .where("key", "=", `${group}/${machineId}`);
+    return this.#database.parse((await query.executeTakeFirst())?.value ?? "{}") as KeptRecords;
+  }
+}
