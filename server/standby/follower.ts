@@ -60,11 +60,15 @@ export class Follower {
   static async load(
     storage: Storage,
     snapshot: Snapshot,
-    { stateDirectory, signal }: { stateDirectory?: string; signal: AbortSignal },
+    {
+      stateDirectory,
+      signal,
+      beforeReplacing,
+    }: { stateDirectory?: string; signal: AbortSignal; beforeReplacing?: () => void },
   ): Promise<Follower> {
     const follower = new Follower(storage, snapshot, await downloadLeases(storage, snapshot, signal));
     if (stateDirectory === undefined) await follower.catchUp(signal);
-    else await follower.#loadDatabase(snapshot, stateDirectory, signal);
+    else await follower.#loadDatabase(snapshot, stateDirectory, signal, beforeReplacing);
     return follower;
   }
 
@@ -134,7 +138,12 @@ export class Follower {
     this.#copy?.close();
   }
 
-  async #loadDatabase(snapshot: Snapshot, stateDirectory: string, signal: AbortSignal): Promise<void> {
+  async #loadDatabase(
+    snapshot: Snapshot,
+    stateDirectory: string,
+    signal: AbortSignal,
+    beforeReplacing?: () => void,
+  ): Promise<void> {
     const draft = `${databaseFile(stateDirectory)}.loading`;
     this.#stateDirectory = stateDirectory;
     removeDatabase(draft);
@@ -143,7 +152,7 @@ export class Follower {
       this.#copy = new DatabaseCopy(draft);
       this.unknownMigration = this.#copy.unknownMigration();
       await this.catchUp(signal);
-      this.#copy = this.#copy.install(stateDirectory);
+      this.#copy = this.#copy.install(stateDirectory, beforeReplacing);
     } catch (error) {
       this.close();
       removeDatabase(draft);

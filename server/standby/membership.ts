@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { z } from "zod";
 import { stateArea } from "../state/store/head-areas.ts";
+import { membershipFile } from "../state/store/state-files.ts";
 import { claim } from "../base/os/ownership.ts";
 import { parseJson } from "../../common/parse-json.ts";
 import { AppError } from "../base/lib/errors.ts";
@@ -84,7 +85,7 @@ export function memberFiles(stateDirectory: string) {
   const directory = join(stateDirectory, "heads");
   return {
     directory,
-    membership: join(directory, "membership.json"),
+    membership: membershipFile(stateDirectory),
     authority: join(directory, "authority.crt"),
     authorityKey: join(directory, "authority.key"),
     certificate: join(directory, "member.crt"),
@@ -129,6 +130,13 @@ export function otherHead({ self, roster }: Membership): RosterMember | undefine
 /** Only a head with a vote may become active. Any other head would depend on an etcd that runs on one other machine. */
 export function hasVote(membership: Membership): boolean {
   return ownEntry(membership)?.seat?.votes === true;
+}
+
+/** Returns true if etcd runs only on this machine. No other head can take over then, until this one has given it a seat. */
+export function isOnlySeat(membership: Membership): boolean {
+  return (
+    hasVote(membership) && membership.roster.members.filter(({ seat }) => seat !== undefined).length === 1
+  );
 }
 
 /** Returns the URLs of the etcd members that serve clients, this machine's first. A learner serves none. */

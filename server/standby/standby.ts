@@ -1,8 +1,12 @@
+import { mkdirSync } from "node:fs";
+import { removeTreeSync } from "../../common/remove-tree.ts";
 import { AppError, messageOf } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
 import { pause } from "../base/os/timers.ts";
+import { createReplacedDirectory, moveDatabaseAside } from "../state/store/backups/replaced.ts";
 import { explainFailure } from "../state/store/database-errors.ts";
 import { LeaseLog } from "../state/store/leases/lease-log.ts";
+import { backupDirectory, databaseFile, markerFile } from "../state/store/state-files.ts";
 import type { Election, Victory } from "./election.ts";
 import { EtcdError } from "./etcd-client.ts";
 import { Follower, type LogState } from "./follower.ts";
@@ -10,7 +14,7 @@ import { keys } from "./keys.ts";
 import { LeaseCopy } from "./lease-copy.ts";
 import type { ReadGate } from "./quiet-mode.ts";
 import { OutdatedError, parseSnapshot, type Snapshot, type Storage } from "./snapshot.ts";
-import { markerFile, removeSourceMarker, sourceMarker } from "./source-marker.ts";
+import { recordOrigin, removeSourceMarker, sourceMarker, wasRestoredSince } from "./source-marker.ts";
 
 export type StandbyOptions = Storage & {
   stateDirectory: string;
@@ -108,7 +112,17 @@ export class Standby {
         );
         return undefined;
       }
-      this.#follower = await Follower.load(this.#options, snapshot, { stateDirectory, signal });
+      const beforeReplacing = (): void => {
+        mkdirSync(backupDirectory(stateDirectory), { recursive: true, mode: 0o700 });
+        if (wasRestoredSince(stateDirectory, snapshot.markers))
+          this.#logKept(moveDatabaseAside(stateDirectory, Date.now()));
+        recordOrigin(stateDirectory, snapshot.markers.at(-1));
+      };
+      this.#follower = await Follower.load(this.#options, snapshot, {
+        stateDirectory,
+        signal,
+        beforeReplacing,
+      });
       this.#follower.state.leases.keepInFile(stateDirectory, log);
       this.#failure = undefined;
       log.info({}, "the head is the standby");
@@ -139,11 +153,13 @@ export class Standby {
       });
     }
     if (!mayLead() || (this.#sourceAttempt === "made" && !election.isVacant())) return undefined;
+    recordOrigin(stateDirectory, marker);
     return await this.#claim(signal, async ({ term }) => {
       const snapshot = await this.#currentSnapshot(signal);
       if (snapshot?.markers.includes(marker) === true)
         throw new OutdatedError("the database has been published already");
-      const leases = await this.#latestLeases(snapshot, signal);
+      const leases =
+        (await this.#keepReplaced(snapshot, signal)) ?? (await this.#latestLeases(snapshot, signal));
       leases.keepInFile(stateDirectory, log);
       this.#sourceAttempt = "made";
       this.#failure = undefined;
@@ -165,6 +181,31 @@ export class Standby {
       await victory.term.release();
       throw error;
     }
+  }
+
+  /** Saves the database in etcd before a restore replaces it, and returns the leases. The other head may be lost, or keep no copy. */
+  async #keepReplaced(snapshot: Snapshot | undefined, signal: AbortSignal): Promise<LeaseCopy | undefined> {
+    if (snapshot === undefined) return undefined;
+    let stateDirectory: string | undefined;
+    try {
+      stateDirectory = createReplacedDirectory(this.#options.stateDirectory, Date.now());
+      const follower = await Follower.load(this.#options, snapshot, { stateDirectory, signal });
+      follower.close();
+      this.#logKept(databaseFile(stateDirectory));
+      return follower.state.leases;
+    } catch (error) {
+      if (stateDirectory !== undefined) removeTreeSync(stateDirectory);
+      if (error instanceof EtcdError) throw error;
+      this.#options.log.warn(
+        { error: messageOf(error) },
+        "cannot keep the database that the restore replaces",
+      );
+      return undefined;
+    }
+  }
+
+  #logKept(file: string | undefined): void {
+    if (file !== undefined) this.#options.log.warn({ file }, "kept the database that a restore has replaced");
   }
 
   /** A backup has no leases, so a restore keeps those in etcd. It must also work if the data in etcd is damaged. */

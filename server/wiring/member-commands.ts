@@ -5,6 +5,7 @@ import { fetchBackup, serveBackups } from "../standby/fetched-backup.ts";
 import { acceptForwarded, forward, withActiveHead } from "../standby/forwarding.ts";
 import type { MemberMachine } from "../standby/machine.ts";
 import { acceptBuiltVersions, offerVersion } from "../standby/mirror/built-images.ts";
+import { serveNewestBackup } from "../standby/peer-backup.ts";
 import type { Pair } from "../standby/pair.ts";
 import { createSocketHttpServer } from "../netboot/http/server.ts";
 import { AppError } from "../base/lib/errors.ts";
@@ -38,6 +39,7 @@ export function connectCommands(deps: Deps): () => Component[] {
   };
   acceptForwarded(machine, member, config.socket);
   serveBackups(channel, () => activeCore().useCases.backups.create("temporary"));
+  serveNewestBackup(channel, config.stateDirectory);
   acceptBuiltVersions(channel, { store: () => activeCore().config.imageStore, download: mirror.download });
   serveStandbyAgent(machine, activeCore);
   const api = createStandbyApi(

@@ -1,6 +1,7 @@
+import { existsSync } from "node:fs";
 import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
 import { backupNames } from "./backups/directory.ts";
-import { backupDirectory, databaseFile } from "./state-files.ts";
+import { backupDirectory, databaseFile, markerFile, membershipFile } from "./state-files.ts";
 
 /** Why SQLite or the file system failed. */
 export type Failure = "locked" | "damaged" | "full" | "unwritable";
@@ -27,6 +28,13 @@ export function failureOf(error: unknown): Failure | undefined {
   return sqliteFailures[error.errcode & 0xff];
 }
 
+/** Returns the advice for a member of a pair that has lost its database. A restore would replace the good copy in etcd. */
+export function reloadHint(stateDirectory: string): string | undefined {
+  return existsSync(membershipFile(stateDirectory)) && !existsSync(markerFile(stateDirectory))
+    ? "start or restart Provision on this head, which then loads the database from etcd; a backup is needed only if no head can load it"
+    : undefined;
+}
+
 /** Returns the error for a database that is missing, empty or damaged. `state` is the end of the message, such as "is missing". */
 export function lostDatabase(stateDirectory: string, state: string, cause?: unknown): AppError {
   const backups = backupDirectory(stateDirectory);
@@ -35,7 +43,7 @@ export function lostDatabase(stateDirectory: string, state: string, cause?: unkn
       ? "stop the head if it is running, then run provision restore (provision list-backups shows the backups)"
       : `provision restore FILE, with a backup from elsewhere; there is none in ${backups}. To start an empty cluster instead, move provision.db* and leases.log out of ${stateDirectory} and run provision init`;
   return new AppError("environment", `the database ${databaseFile(stateDirectory)} ${state}`, {
-    hint,
+    hint: reloadHint(stateDirectory) ?? hint,
     cause,
   });
 }

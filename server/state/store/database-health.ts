@@ -1,6 +1,6 @@
 import { statfsSync, statSync } from "node:fs";
 import { AppError, orUndefined } from "../../base/lib/errors.ts";
-import { explainFailure, failureOf, lostDatabase } from "./database-errors.ts";
+import { explainFailure, failureOf, lostDatabase, reloadHint } from "./database-errors.ts";
 import { databaseFile, probeFile } from "./state-files.ts";
 
 /** With less free space than this, the disk counts as full. */
@@ -45,7 +45,10 @@ export class DatabaseHealth {
       this.#lost = new AppError(
         "environment",
         `the database ${databaseFile(this.#stateDirectory)} ${subject} ${what} while it was in use; no changes can be saved`,
-        { hint: "stop the head, run provision restore, and start the head" },
+        {
+          hint:
+            reloadHint(this.#stateDirectory) ?? "stop the head, run provision restore, and start the head",
+        },
       );
     }
     return this.#lost;

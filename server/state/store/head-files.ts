@@ -65,7 +65,7 @@ export const recordedDirectories: readonly string[] = [
 export const stateFiles: readonly StateFile[] = [
   {
     directory: "",
-    name: /^provision\.db(?:\.(?:source|comparing|loading|before-join-\d+))?(?:-wal|-shm|-journal)?$/,
+    name: /^provision\.db(?:\.(?:source|origin|comparing|loading|before-join-\d+))?(?:-wal|-shm|-journal)?$/,
     role: "needed",
     isDatabase: true,
   },
@@ -79,7 +79,7 @@ export const stateFiles: readonly StateFile[] = [
   {
     directory: "",
     name: /^replaced-[\d-]{10}T[\d-]+Z-\w{6}$/,
-    contents: /^provision\.db(?:-wal|-shm|-journal)?$/,
+    contents: /^provision\.db(?:\.loading)?(?:-wal|-shm|-journal)?$/,
     role: "local",
   },
   { directory: "", name: /^restored-[\d-]{10}T[\d-]+Z-\w{6}$/, trees: everything, role: "local" },

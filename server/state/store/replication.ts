@@ -1,6 +1,6 @@
 // The store's side of a standby head. The standby repeats the statements of each write on an identical database, so a
 // statement must give the same result there: it must not read the clock or use random().
-import { mkdirSync, renameSync, rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { fileVersion } from "../../base/os/file-version.ts";
 import { flush, flushSync } from "../../base/os/files.ts";
@@ -9,7 +9,7 @@ import { failureOf } from "./database-errors.ts";
 import { checkNotInUse } from "./database-file.ts";
 import type { DurableWriter } from "./durable-writer.ts";
 import { appliedMigrations, unknownMigration } from "./migrations/migrate.ts";
-import { backupDirectory, databaseFile } from "./state-files.ts";
+import { databaseFile } from "./state-files.ts";
 import type { Write } from "./statements.ts";
 
 /** Receives the writes of the active head's database. */
@@ -145,8 +145,8 @@ export class DatabaseCopy {
       .finally(() => (this.#isFlushing = false));
   }
 
-  /** Makes this copy the database of the state directory, and returns it opened there. */
-  install(stateDirectory: string): DatabaseCopy {
+  /** Makes this copy the database of the state directory, and returns it opened there. `beforeReplacing` may move the old one away. */
+  install(stateDirectory: string, beforeReplacing?: () => void): DatabaseCopy {
     const draft = this.#raw.location() ?? "";
     const file = databaseFile(stateDirectory);
     // Closing would ignore a full disk, and leave the last writes in the write-ahead log.
@@ -154,7 +154,7 @@ export class DatabaseCopy {
     this.close();
     flushSync(draft);
     checkNotInUse(stateDirectory);
-    mkdirSync(backupDirectory(stateDirectory), { recursive: true, mode: 0o700 });
+    beforeReplacing?.();
     rmSync(`${file}-wal`, { force: true });
     renameSync(draft, file);
     flushSync(stateDirectory);

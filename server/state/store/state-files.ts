@@ -10,6 +10,16 @@ export function backupDirectory(stateDirectory: string): string {
   return join(stateDirectory, "backups");
 }
 
+/** This file exists on a member of a pair. */
+export function membershipFile(stateDirectory: string): string {
+  return join(stateDirectory, "heads/membership.json");
+}
+
+/** While this file exists, a member's database replaces the state in etcd, instead of the reverse. */
+export function markerFile(stateDirectory: string): string {
+  return join(stateDirectory, "provision.db.source");
+}
+
 export function leaseFile(stateDirectory: string): string {
   return join(stateDirectory, "leases.log");
 }

@@ -13,7 +13,7 @@ import { checkAccess } from "./backup-access.ts";
 
 const text: CommandText = {
   summary: "list and verify backups",
-  description: `Lists backups, newest first, and verifies each one. CHANGE is the number of the last inventory change in the backup (see provision history). STATE is ok, damaged, or newer if a newer Provision wrote the backup. Backups from before an upgrade are named below the table. The command needs neither a running head nor an intact database.`,
+  description: `Lists backups, newest first, and verifies each one. CHANGE is the number of the last inventory change in the backup (see provision history). STATE is ok, damaged, or newer if a newer Provision wrote the backup. Backups from before an upgrade are named below the table. Of two heads, each has only the backups of its own active periods. The command needs neither a running head nor an intact database.`,
   examples: [
     ["sudo provision list-backups", "list the backups in the state directory"],
     ["sudo provision list-backups /mnt/backups", "list the *.db files in another directory"],

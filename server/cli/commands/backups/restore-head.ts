@@ -1,10 +1,11 @@
-import { chmodSync, existsSync, mkdirSync, statSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import type { Config } from "../../../state/config/config.ts";
 import { markInitialized, parseConfig } from "../../../state/config/load.ts";
 import { openCore } from "../../../wiring/core.ts";
-import { hasVote, readMembership } from "../../../standby/membership.ts";
+import { hasVote, otherHead, ownEntry, readMembership } from "../../../standby/membership.ts";
+import { PeerHead } from "../../../standby/peer-backup.ts";
 import { markAsSource } from "../../../standby/source-marker.ts";
 import { decodeText } from "../../../base/lib/decode-text.ts";
 import { AppError, messageOf } from "../../../base/lib/errors.ts";
@@ -13,7 +14,7 @@ import type { HttpService } from "../../../state/model/http-service.ts";
 import { restoreDump } from "../../../state/store/backups/accounting-dump.ts";
 import { ancestorsOf } from "../../../state/store/backups/collect.ts";
 import { readHeadFiles } from "../../../state/store/backups/contents.ts";
-import { type Backup, backupFiles, inspectBackup } from "../../../state/store/backups/inspect.ts";
+import { inspectBackup } from "../../../state/store/backups/inspect.ts";
 import { restoreBackup, type Restored, unusableBackup } from "../../../state/store/backups/restore.ts";
 import {
   createMissing,
@@ -23,10 +24,16 @@ import {
   setAside,
 } from "../../../state/store/backups/restore-files.ts";
 import { type Omission, sitePlaces } from "../../../state/store/head-files.ts";
-import { backupDirectory } from "../../../state/store/state-files.ts";
+import {
+  backupDirectory,
+  databaseFile,
+  markerFile,
+  membershipFile,
+} from "../../../state/store/state-files.ts";
 import { headListens } from "../../client.ts";
 import type { Run } from "../../run.ts";
 import { checkAccess } from "./backup-access.ts";
+import { chooseBackup } from "./choose-backup.ts";
 import { labOfConfig, withoutTestMark } from "../../../state/config/test-head.ts";
 
 export type RestoreResult = Omit<Restored, "files"> & {
@@ -40,6 +47,8 @@ export type RestoreResult = Omit<Restored, "files"> & {
   /** The names of the files in the backup that have no place on this head. */
   refusedFiles: readonly string[];
   omitted: readonly Omission[];
+  /** Set on one of two heads. The restore takes effect when this head starts, unless the file `marker` is deleted before. */
+  pair?: { otherHead: string; isBackupFromOtherHead: boolean; marker: string };
 };
 
 /** The state directory of a head whose configuration is lost, unless the administrator names a backup. */
@@ -50,11 +59,16 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
   const { dryRun = false } = run.options;
   const signal = run.context.interrupt();
   const existing = existsSync(run.configFile()) ? run.config() : undefined;
-  const file = await chooseBackup(
+  await using peer = existing && peerOf(existing.stateDirectory);
+  if (existing !== undefined && peer !== undefined && source === undefined)
+    await refuseNeedlessRestore(existing, peer);
+  using chosen = await chooseBackup(
     run,
     source,
     backupDirectory(existing?.stateDirectory ?? defaultStateDirectory),
+    peer,
   );
+  const { file, original } = chosen;
   const config = existing ?? (await configOfBackup(file, run.configFile()));
   checkAccess(config.stateDirectory, !dryRun);
   if (!dryRun && (await headListens(config.socket))) {
@@ -92,6 +106,7 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
   return {
     dryRun,
     ...restored,
+    backup: { ...restored.backup, file: original?.file ?? file },
     createdFiles: [
       ...plan.missing.filter(({ content }) => content !== undefined).map(({ path }) => path),
       ...(dump === undefined ? [] : [dump]),
@@ -100,47 +115,38 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
     ...(copies === undefined ? {} : { copies }),
     refusedFiles: plan.refused,
     omitted: files.omitted,
+    ...(peer && {
+      pair: {
+        otherHead: peer.name,
+        isBackupFromOtherHead: original !== undefined,
+        marker: markerFile(config.stateDirectory),
+      },
+    }),
   };
 }
 
-async function chooseBackup(run: Run, source: string | undefined, ownDirectory: string): Promise<string> {
-  const isOwnName = source !== undefined && /^[^/]+\.db$/.test(source) && !existsSync(source);
-  const path =
-    isOwnName && existsSync(join(ownDirectory, source))
-      ? join(ownDirectory, source)
-      : resolve(source ?? ownDirectory);
-  checkAccess(path);
-  const stat = statSync(path, { throwIfNoEntry: false });
-  if (stat?.isFile() === true) return path;
-  if (source !== undefined && stat?.isDirectory() !== true) {
-    const state = stat === undefined ? "does not exist" : "is neither a file nor a directory";
-    throw new AppError("not-found", `${path} ${state}`, { hint: "provision list-backups" });
-  }
-  const skipped: Backup[] = [];
-  let chosen: Backup | undefined;
-  for (const file of backupFiles(path)) {
-    run.context.interrupt().throwIfAborted();
-    checkAccess(file);
-    const backup = await inspectBackup(file);
-    if (backup.state === "ok" && backup.nodes !== 0) {
-      chosen = backup;
-      break;
-    }
-    skipped.push(backup);
-  }
-  chosen ??= skipped.find(({ state }) => state === "ok");
-  for (const backup of skipped) {
-    if (backup === chosen) break;
-    const reason =
-      backup.state === "newer"
-        ? "it was written by a newer Provision"
-        : (backup.problem ?? "it has no nodes");
-    run.terminal.err(`provision: warning: skipping ${backup.file}: ${reason}`);
-  }
-  if (chosen !== undefined) return chosen.file;
-  throw new AppError("not-found", `there is no usable backup in ${path}`, {
-    hint: "provision restore FILE, with a backup from elsewhere",
-  });
+function peerOf(stateDirectory: string): PeerHead | undefined {
+  // Only root can read the membership.
+  checkAccess(membershipFile(stateDirectory));
+  const membership = readMembership(stateDirectory);
+  // A removed head no longer has its key.
+  const peer = membership && ownEntry(membership) && otherHead(membership);
+  return membership && peer && new PeerHead(stateDirectory, membership, peer);
+}
+
+/** A head that has only lost its own copy needs no backup, and a restore would replace the good data on the other head. */
+async function refuseNeedlessRestore({ stateDirectory, socket }: Config, peer: PeerHead): Promise<void> {
+  const file = databaseFile(stateDirectory);
+  if (await headListens(socket)) return;
+  const isLost = !existsSync(file) || (await inspectBackup(file)).state === "damaged";
+  if (!isLost || !(await peer.isActive())) return;
+  throw new AppError(
+    "conflict",
+    `only this head's database is lost; a restore would replace the data of ${peer.name}, which is active`,
+    {
+      hint: "start this head, which loads the database from etcd; to take both heads back to a backup, name its file",
+    },
+  );
 }
 
 async function configOfBackup(file: string, configFile: string): Promise<Config> {

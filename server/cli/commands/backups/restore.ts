@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
@@ -12,7 +13,7 @@ const text: CommandText = {
 
 Given a directory, or nothing, the command takes the newest backup that is intact and has nodes. Disk wipes, one-time boots and reboots that were pending in the backup are cancelled. DHCP leases are left as they are. Running nodes report again when the head starts, even if they booted after the backup was made. Inventory changes made after the backup are lost.
 
-With two heads, stop only this one. When it starts, it becomes the active head, and its database replaces the other's.
+With two heads, stop only this one. Without an argument, the command takes the newest backup of both. When this head starts, it becomes the active head, and its database replaces the other's, of which both heads keep a copy. A head that has only lost its own database needs no restore: start it.
 
 On a new head, do not run provision init. The configuration directory, the templates, the certificates and the head's other files are restored too where they do not exist. An existing file is never overwritten; if it differs, the backup's version is saved in the state directory.`,
   examples: [
@@ -41,14 +42,26 @@ export function addRestore(program: Command, context: CliContext): void {
   });
 }
 
+/** This head's previous database is no way back, because the other head may have continued since. */
+function pairLines({ otherHead, marker }: NonNullable<RestoreResult["pair"]>, dryRun: boolean): string[] {
+  const effect = `when this head starts, the backup ${dryRun ? "would also replace" : "also replaces"} the data of ${otherHead}`;
+  if (dryRun) return [effect];
+  return [
+    effect,
+    `  to cancel before that: rm ${marker}`,
+    `  to undo after that: restore provision.db from the newest directory ${dirname(marker)}/replaced-TIME`,
+  ];
+}
+
 function describe(result: RestoreResult): string[] {
-  const { dryRun, backup, cancelled, replaced, createdFiles, differingFiles, refusedFiles, copies } = result;
+  const { dryRun, backup, cancelled, replaced, createdFiles, differingFiles, refusedFiles, copies, pair } =
+    result;
   const verb = (done: string, planned: string): string => (dryRun ? `would ${planned}` : done);
   const { file, createdAtMs, nodes, change } = backup;
   const cancel = (what: string, names: readonly string[]): string[] =>
     names.length === 0 ? [] : [`${verb("cancelled", "cancel")} the pending ${what} of ${foldNames(names)}`];
   return [
-    `${verb("restored", "restore")} ${file}`,
+    `${verb("restored", "restore")} ${file}${pair?.isBackupFromOtherHead === true ? ` from ${pair.otherHead}` : ""}`,
     `  created ${formatTime(createdAtMs)} (${formatAge(createdAtMs, Date.now())}), ${nodes} ${nodes === 1 ? "node" : "nodes"}, last change ${change}`,
     ...cancel("disk wipe", cancelled.wipes),
     ...cancel("one-time boot", cancelled.oneTimeBoots),
@@ -60,7 +73,10 @@ function describe(result: RestoreResult): string[] {
       (name) => `${verb("skipped", "skip")} ${JSON.stringify(name)}: the configuration has no place for it`,
     ),
     ...omissionLines(result.omitted),
-    ...(replaced === undefined ? [] : [`kept the previous database; to undo: provision restore ${replaced}`]),
+    ...(replaced === undefined || pair !== undefined
+      ? []
+      : [`kept the previous database; to undo: provision restore ${replaced}`]),
+    ...(pair === undefined ? [] : pairLines(pair, dryRun)),
     dryRun ? "the backup is intact; nothing was changed" : "next: run provision doctor and start the head",
   ];
 }

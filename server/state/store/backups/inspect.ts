@@ -39,6 +39,29 @@ export function backupFiles(directory: string): string[] {
     .map(({ file }) => file);
 }
 
+/** Returns a directory's newest intact backup, if possible one with nodes, and the newer files that were skipped. */
+export async function newestBackup(
+  directory: string,
+  beforeEach: (file: string) => void = () => undefined,
+): Promise<{ chosen: Backup | undefined; skipped: Backup[] }> {
+  const seen: Backup[] = [];
+  for (const file of backupFiles(directory)) {
+    beforeEach(file);
+    const backup = await inspectBackup(file);
+    if (backup.state === "ok" && backup.nodes !== 0) return { chosen: backup, skipped: seen };
+    seen.push(backup);
+  }
+  const chosen = seen.find(({ state }) => state === "ok");
+  return { chosen, skipped: chosen === undefined ? seen : seen.slice(0, seen.indexOf(chosen)) };
+}
+
+/** Compares the newest backups of two heads by the same rule. */
+export function isPreferred(backup: Backup, other: Backup): boolean {
+  return (backup.nodes === 0) === (other.nodes === 0)
+    ? backup.createdAtMs > other.createdAtMs
+    : other.nodes === 0;
+}
+
 /** Reads and verifies a backup without changing it. */
 export async function inspectBackup(file: string): Promise<Backup> {
   const known = { file, createdAtMs: createdAtMs(file), bytes: statSync(file).size };

@@ -1,6 +1,6 @@
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync } from "node:fs";
 import { copyFile } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { claimNewState, obstaclesToNewState, stateRoot } from "../head-areas.ts";
 import { isClaimed, refuseObstacles } from "../../../base/os/ownership.ts";
@@ -15,6 +15,7 @@ import { backupDirectory, databaseFile } from "../state-files.ts";
 import { type CancelledRequests, cancelRequests, type HeadFiles, readHeadFiles } from "./contents.ts";
 import { namesIn } from "./directory.ts";
 import { type Backup, inspectBackup } from "./inspect.ts";
+import { moveDatabaseAside } from "./replaced.ts";
 import { setReleaseMark } from "./release-mark.ts";
 
 /** The prefix of the directory in which a restore prepares the new database. */
@@ -134,17 +135,7 @@ async function install(staged: string, stateDirectory: string, nowMs: number): P
   await flush(staged);
   mkdirSync(backupDirectory(stateDirectory), { recursive: true, mode: 0o700 });
   checkNotInUse(stateDirectory);
-  const present = ["", "-wal", "-shm", "-journal"]
-    .map((suffix) => file + suffix)
-    .filter((path) => existsSync(path));
-  let replaced: string | undefined;
-  if (present.length > 0) {
-    const time = new Date(nowMs).toISOString().replaceAll(/[:.]/g, "-");
-    const directory = mkdtempSync(join(stateDirectory, `replaced-${time}-`));
-    for (const path of present) renameSync(path, join(directory, basename(path)));
-    await flush(directory);
-    if (present[0] === file) replaced = databaseFile(directory);
-  }
+  const replaced = moveDatabaseAside(stateDirectory, nowMs);
   renameSync(staged, file);
   await flush(stateDirectory);
   return replaced;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import {
   appendFileSync,
   existsSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -18,6 +19,7 @@ import type { ImagesResponse } from "../../../../server/state/model/responses/im
 import { databaseComponent } from "../../../../server/admin/schedules/database.ts";
 import { backupFiles } from "../../../../server/state/store/backups/inspect.ts";
 import { openDatabase } from "../../../../server/state/store/database.ts";
+import { markAsSource } from "../../../../server/standby/source-marker.ts";
 import { damageTable } from "../../../support/damage-table.ts";
 import { writeImageVersions } from "../../../support/image-versions.ts";
 import { editDatabase, type OfflineHead, offlineHead } from "../../../support/offline-head.ts";
@@ -44,6 +46,19 @@ for (const [state, lose] of [
     assert.deepEqual(readdirSync(head.state), before);
   });
 }
+
+test("a member of a pair is advised to load its database from etcd, unless it is about to replace that", async (t) => {
+  const head = await headWithNode(t);
+  const database = await openDatabase(head.state);
+  t.after(() => database.close());
+  mkdirSync(join(head.state, "heads"));
+  writeFileSync(join(head.state, "heads/membership.json"), "");
+  rmSync(head.database);
+  assert.match(database.health.problem()?.hint ?? "", /loads the database from etcd/);
+  await assert.rejects(openDatabase(head.state), { hint: /loads the database from etcd/ });
+  markAsSource(head.state);
+  await assert.rejects(openDatabase(head.state), { hint: /provision restore/ });
+});
 
 test("a missing state directory is not mistaken for a new cluster after init", async (t) => {
   const head = await headWithNode(t);
