@@ -4,7 +4,7 @@ import { createReadStream, createWriteStream } from "node:fs";
 import { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { createZstdCompress, createZstdDecompress } from "node:zlib";
+import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 import { inBatches } from "../base/lib/steps.ts";
 import type { Lease } from "../state/model/node.ts";
 import type { Cipher } from "./cipher.ts";
@@ -32,6 +32,12 @@ export class OutdatedError extends Error {
   override readonly name = "OutdatedError";
 }
 
+/** The history repeats a group's files for each change, and only a window of 64 MiB finds those copies. Every release can read it. */
+const compression = {
+  chunkSize: valueBytes,
+  params: { [constants.ZSTD_c_enableLongDistanceMatching]: 1, [constants.ZSTD_c_windowLog]: 26 },
+};
+
 type Kind = keyof Snapshot["parts"];
 
 function partKey(id: string, kind: Kind, index: number): string {
@@ -52,7 +58,7 @@ export async function uploadSnapshot(
   const parts = { database: 0, leases: 0 };
   let bytes = 0;
   const upload = (kind: Kind, source: Readable): Promise<void> =>
-    pipeline(source, createZstdCompress({ chunkSize: valueBytes }), async (chunks: AsyncIterable<Buffer>) => {
+    pipeline(source, createZstdCompress(compression), async (chunks: AsyncIterable<Buffer>) => {
       for await (const chunk of chunks) {
         for (let at = 0; at < chunk.length; at += valueBytes) {
           const key = partKey(id, kind, parts[kind]++);

@@ -1,7 +1,7 @@
 import type { Selectable } from "kysely";
 import type { Ipv4 } from "../../base/lib/ipv4.ts";
 import type { Mac } from "../../base/lib/mac.ts";
-import { mapInSlices } from "../../base/lib/steps.ts";
+import { inSlices, mapInSlices } from "../../base/lib/steps.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { HttpService } from "../model/http-service.ts";
 import type { ClientId, RelayPort, Uuid } from "../model/machine-identity.ts";
@@ -11,6 +11,7 @@ import type { Settings } from "../model/settings/settings.ts";
 import type { Database } from "./database.ts";
 import { pagesOf } from "./pages.ts";
 import { insertInto, onConflict, type SqlValue, type Write } from "./statements.ts";
+import { readLongTexts, referToStored, type StoredText } from "./stored-texts.ts";
 import type { Tables } from "./tables.ts";
 import type { StoredEntry } from "../model/site-files.ts";
 
@@ -116,7 +117,7 @@ export class NodeStore {
     return rows.map(({ value }) => JSON.parse(value) as StoredEntry);
   }
 
-  /** @returns the added nodes with their IDs, in the order given. */
+  /** Calls must not overlap. @returns the added nodes with their IDs, in the order given. */
   async apply(change: InventoryChange): Promise<ClusterNode[]> {
     const {
       added = [],
@@ -139,14 +140,26 @@ export class NodeStore {
       return !isPlaced || before.uuid !== uuid || before.relayPort !== relayPort || before.serial !== serial;
     });
     const idsOf = (pairs: typeof updated): SqlValue[][] => pairs.map((pair) => [pair.after.id]);
+    const stored = await this.#longTexts(change);
+    const history = await Promise.all(record.map((write) => inSlices(referToStored(write, () => stored))));
+    /** A row refers only to its own former text, because another may have been replaced already. */
+    const saving = (table: StoredText["table"], keyAt: number, write: Write): Promise<Write[]> =>
+      inSlices(
+        referToStored(write, (row) =>
+          stored.filter((text) => text.table === table && text.key === row.at(keyAt)),
+        ),
+      );
     const returned = await this.#database.write([
-      ...record,
-      { sql: saveGroup, rows: savedGroups.map(groupRow) },
+      ...history.flat(),
+      ...(await saving("groups", 0, { sql: saveGroup, rows: savedGroups.map(groupRow) })),
       { sql: removeNode, rows: removedIds.map((id) => [id]) },
       { sql: clearPorts, rows: idsOf(replugged) },
       { sql: clearGroups, rows: idsOf(regrouped) },
       { sql: clearNode, rows: idsOf(moved) },
-      { sql: setNode, rows: await mapInSlices(after, (node) => [...valuesOf(node), node.id]) },
+      ...(await saving("nodes", -1, {
+        sql: setNode,
+        rows: await mapInSlices(after, (node) => [...valuesOf(node), node.id]),
+      })),
       {
         sql: addNode,
         rows: await mapInSlices(added, (node) => [formerIds?.get(node) ?? null, ...newRow(node)]),
@@ -162,10 +175,10 @@ export class NodeStore {
       { sql: removeGroup, rows: removedGroups.map((name) => [name]) },
       { sql: saveService, rows: savedServices.map((service) => [service.name, JSON.stringify(service)]) },
       { sql: removeService, rows: removedServices.map((name) => [name]) },
-      {
+      ...(await saving("site_files", 0, {
         sql: saveSiteFile,
         rows: siteFiles.flatMap((file) => (file.after ? [[file.path, JSON.stringify(file.after)]] : [])),
-      },
+      })),
       { sql: removeSiteFile, rows: siteFiles.flatMap((file) => (file.after ? [] : [[file.path]])) },
       ...restored,
     ]);
@@ -203,6 +216,31 @@ export class NodeStore {
       for (const row of rows)
         keys.set(row.id, { privateKey: row.ssh_private_key, publicKey: row.ssh_public_key });
     return keys;
+  }
+
+  /** Returns the long texts that a change replaces. A single head needs none, because it sends its statements nowhere. */
+  async #longTexts({
+    savedGroups = [],
+    updated = [],
+    siteFiles = [],
+  }: InventoryChange): Promise<StoredText[]> {
+    const database = this.#database;
+    if (!database.isReplicated) return [];
+    const ids = updated.flatMap(({ before }) => (before.settings?.files === undefined ? [] : before.id));
+    const texts = await Promise.all([
+      readLongTexts(
+        database,
+        "groups",
+        savedGroups.map(({ name }) => name),
+      ),
+      readLongTexts(database, "nodes", ids),
+      readLongTexts(
+        database,
+        "site_files",
+        siteFiles.map(({ path }) => path),
+      ),
+    ]);
+    return texts.flat();
   }
 
   /** Converts rows of the `nodes` table to nodes. The rows must be sorted by ID. */

@@ -9,7 +9,12 @@ export type SqlValue = string | number | null;
  * A statement that runs once for each row, in order. The SQL text is constant for each kind of write, so the prepared statement can be
  * cached. Each `?` is bound to the next value of the row.
  */
-export type Write = { sql: string; rows: readonly (readonly SqlValue[])[] };
+export type Write = {
+  sql: string;
+  rows: readonly (readonly SqlValue[])[];
+  /** The size of a text that the statement joins from stored ones. */
+  joinedBytes?: number;
+};
 
 /** Returns an INSERT statement. Each row must hold the values of `columns`, in that order. */
 export function insertInto<Table extends keyof Tables>(
