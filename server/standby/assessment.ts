@@ -4,7 +4,7 @@ import { unlessAborted } from "../base/os/timers.ts";
 import type { Checksums } from "../state/store/checksums.ts";
 import { readResult } from "./channel.ts";
 import type { Configurations } from "./configurations.ts";
-import { describePair } from "./findings.ts";
+import { describePair, stalledFinding } from "./findings.ts";
 import type { MemberMachine } from "./machine.ts";
 import type { HeadMember } from "./member.ts";
 import { otherHead, type RosterMember } from "./membership.ts";
@@ -80,7 +80,12 @@ export class Assessment {
 
   /** Checks both heads now. The active head assesses the results, so that every member gives the same answer. */
   async check(): Promise<HeadsResponse> {
-    if (this.#deps.member.role() === "active") return this.status(await this.checkBothHeads(checkMs.status));
+    if (this.#deps.member.role() === "active") {
+      const [doubts, disks] = await Promise.all([this.checkBothHeads(checkMs.status), this.#checkDisks()]);
+      // A member that has failed during the check already has a more exact problem.
+      const view = this.status(doubts);
+      return view.canFailOver ? this.status([...doubts, ...disks]) : view;
+    }
     const peer = this.#activePeer();
     const view =
       peer && (await this.#ask<HeadsResponse>(peer, "/heads", checkMs.status + 2000).catch(() => undefined));
@@ -117,6 +122,20 @@ export class Assessment {
     if (!view.canFailOver || view.active === view.self) return view;
     const message = `${view.active} does not respond, and only the active head can assess the nodes`;
     return this.status([{ message, hint: "wait a few seconds", blocks: true }]);
+  }
+
+  /** A handover does not need this check, because the two heads are a majority. */
+  async #checkDisks(): Promise<PairProblem[]> {
+    const found = this.#deps.machine.findStalled().then(
+      (names) => names.map(stalledFinding),
+      (error: unknown) => [blockingProblem(error, "cannot check the members' disks: ")],
+    );
+    const late = {
+      message: "the check of the members' disks has not finished in time",
+      hint: "try again",
+      blocks: true,
+    };
+    return (await unlessAborted(found, AbortSignal.timeout(checkMs.status))) ?? [late];
   }
 
   async #checkMachine(): Promise<void> {

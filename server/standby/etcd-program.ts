@@ -114,8 +114,8 @@ function etcdFlags(
     "quota-backend-bytes": etcdQuotaBytes,
     "auto-compaction-mode": "revision",
     "auto-compaction-retention": 1000,
-    // etcd keeps this many entries in memory. The default of version 3.4 is 100,000.
-    "snapshot-count": 10_000,
+    // etcd keeps this many entries of up to 256 KiB in its log files, and 5,000 more in memory.
+    "snapshot-count": 500,
     logger: "zap",
     "log-level": "warn",
   };

@@ -2,8 +2,10 @@ import { formatBytes } from "../../common/sizes.ts";
 import { formatRoundedDuration } from "../../common/time.ts";
 import type { MemberStatus } from "../state/model/member.ts";
 import type { HeadsResponse, MemberResponse, PairProblem } from "../state/model/responses/heads.ts";
+import { onlyMemberHint } from "./term.ts";
 import type { Observation } from "./machine.ts";
-import { memberPorts, type Membership, type RosterMember } from "./membership.ts";
+import { stalledMessage } from "./maintenance.ts";
+import { isOnlySeat, memberPorts, type Membership, type RosterMember } from "./membership.ts";
 
 /** Leases and tokens expire by the clock of whichever head is active. */
 export const maxClockOffsetMs = 30_000;
@@ -76,6 +78,8 @@ function clusterProblems(
   if (status.isRefused === true && status.problem !== undefined)
     return [{ ...status.problem, message: `${status.name}: ${status.problem.message}`, blocks: true }];
   if (!status.hasMajority) {
+    if (isOnlySeat(membership))
+      return [blocking(`${status.name} cannot write to its etcd, so it serves nothing`, onlyMemberHint)];
     const hint = "start the other members; if they are lost, run provision head force";
     return [blocking(`${status.name} cannot reach a majority of the members, so it serves nothing`, hint)];
   }
@@ -120,8 +124,12 @@ function machineProblems({ id, name, address, seat }: RosterMember, facts: PairF
     etcd?.problem !== undefined &&
     (facts.status.hasMajority || facts.status.isRefused === true || etcd.hasFailed === true)
   ) {
-    const hint = `read the log on ${name}; if its etcd data is lost or damaged, remove the member and join it again`;
-    problems.push(blocking(`${name}: ${etcd.problem}`, hint));
+    const hint = isOnlySeat(facts.membership)
+      ? onlyMemberHint
+      : `check the free space and read the log on ${name}; if its etcd data is lost or damaged, remove the member and join it again`;
+    problems.push(
+      etcd.problem === stalledMessage ? stalledFinding(name) : blocking(`${name}: ${etcd.problem}`, hint),
+    );
   }
   if (Math.abs(clockOffsetMs) > maxClockOffsetMs)
     problems.push(warning(clockMessage(name, self.name, clockOffsetMs), "synchronize the clocks with NTP"));
@@ -146,6 +154,10 @@ function headProblems({ name, role, state, votes }: MemberResponse, status: Memb
   if (problem !== undefined && (votes || state !== "standby")) return [blocking(`${name}: ${problem}`, hint)];
   if (state !== "standby") return [blocking(`${name} is ${state}`, "wait a few seconds")];
   return report?.warning === undefined ? [] : [{ message: `${name}: ${report.warning}`, blocks: false }];
+}
+
+export function stalledFinding(name: string): PairProblem {
+  return blocking(`${name}: ${stalledMessage}`, `check whether the disk of ${name} hangs or is overloaded`);
 }
 
 export function clockMessage(name: string, reference: string, offsetMs: number): string {

@@ -6,6 +6,8 @@ export const keys = {
   heartbeat: "provision/heartbeat",
   /** The number of transactions that the current term has committed. */
   commits: "provision/commits",
+  /** The active head writes this key to check the members' disks. */
+  probe: "provision/probe",
   reports: "provision/reports/",
   /** The description of the current snapshot. */
   snapshot: "provision/snapshot",

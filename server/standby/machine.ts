@@ -13,7 +13,8 @@ import { readMemberTls } from "./certificates.ts";
 import { Channel } from "./channel.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { checkPeerPort, etcdProgram } from "./etcd-program.ts";
-import { type EtcdHealth, maintainEtcd } from "./maintenance.ts";
+import { keys } from "./keys.ts";
+import { type EtcdHealth, Growth, maintainEtcd, stalledProblem } from "./maintenance.ts";
 import {
   etcdEndpoints,
   isNewer,
@@ -74,6 +75,7 @@ export class MemberMachine {
   readonly #address: OwnAddress | undefined;
   /** It keeps no connection, because a firewall may block only new ones. */
   readonly #peerAgent: Agent;
+  readonly #growth = new Growth();
   #membership: Membership;
   #silentPeers: string[] = [];
   #isListening = false;
@@ -183,6 +185,18 @@ export class MemberMachine {
     this.#silentPeers = peers.filter((_, at) => results[at]?.status === "rejected").map(({ name }) => name);
   }
 
+  /** Writes to etcd, and returns the names of the members that report no problem but do not store that write. */
+  async findStalled(): Promise<string[]> {
+    const working = this.#membership.roster.members.filter(({ id, seat }) => {
+      const health = this.observe(id)?.etcd;
+      return seat?.votes === true && health !== undefined && health.problem === undefined;
+    });
+    if (working.length < 3) return [];
+    await this.etcd.transact({ run: [{ put: keys.probe, value: "" }] });
+    const problems = await Promise.all(working.map((member) => stalledProblem(this.etcd, member)));
+    return working.filter((_, at) => problems[at] !== undefined).map(({ name }) => name);
+  }
+
   #isSteady(): boolean {
     const working = this.#membership.roster.members.filter(({ id, seat }) => {
       const { etcd, unreachable = [], silentPeers = [] } = this.observe(id) ?? {};
@@ -234,7 +248,7 @@ export class MemberMachine {
 
   async #maintain(): Promise<void> {
     if (ownEntry(this.#membership)?.seat?.votes !== true) return;
-    this.#health = await maintainEtcd(this.etcd, this.#membership, this.#options.log);
+    this.#health = await maintainEtcd(this.etcd, this.#membership, this.#options.log, this.#growth);
   }
 }
 

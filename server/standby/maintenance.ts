@@ -3,6 +3,7 @@ import { messageOf } from "../base/lib/errors.ts";
 import type { Log } from "../base/lib/log.ts";
 import type { EtcdClient } from "./etcd-client.ts";
 import { etcdQuotaBytes } from "./etcd-program.ts";
+import { keys } from "./keys.ts";
 import { clientUrl, type Membership } from "./membership.ts";
 
 /** The state of one etcd member. `hasFailed` is set if its process has exited. */
@@ -24,21 +25,60 @@ const slowCallMs = 120_000;
 const leastWasteBytes = 128 * 1024 ** 2;
 const turnMs = 60_000;
 
+const compactionBytes = 32 * 1024 ** 2;
+
+/** Compacts after a growth of the database, because etcd's own compaction keeps five minutes and 1,000 revisions of any size. */
+export class Growth {
+  #lowestBytes = Infinity;
+
+  isCompactionDue({ dbSizeInUse }: EtcdStatus): boolean {
+    const bytes = Number(dbSizeInUse ?? 0);
+    const isDue = bytes > this.#lowestBytes + compactionBytes;
+    this.#lowestBytes = isDue ? bytes : Math.min(bytes, this.#lowestBytes);
+    return isDue;
+  }
+}
+
+/**
+ * Returns a problem unless a member has stored all committed changes. A member whose disk hangs still reports its status, and the other
+ * two commit without it, but it cannot complete this read after the next write.
+ */
+export async function stalledProblem(
+  etcd: EtcdClient,
+  member: Membership["self"],
+): Promise<string | undefined> {
+  return await etcd.call("/v3/kv/range", { key: btoa(keys.probe) }, { endpoint: clientUrl(member) }).then(
+    () => undefined,
+    () => stalledMessage,
+  );
+}
+
+export const stalledMessage = "etcd does not keep up with the changes";
+
 /** Reads the state of this machine's etcd, frees its unused space when that is due, and clears the alarm NOSPACE. */
-export async function maintainEtcd(etcd: EtcdClient, membership: Membership, log: Log): Promise<EtcdHealth> {
+export async function maintainEtcd(
+  etcd: EtcdClient,
+  membership: Membership,
+  log: Log,
+  growth = new Growth(),
+): Promise<EtcdHealth> {
   const endpoint = clientUrl(membership.self);
   const call = <Result>(path: string, body: object = {}): Promise<Result> =>
     etcd.call(`/v3/${path}`, body, { endpoint, timeoutMs: slowCallMs });
   const readStatus = (): Promise<EtcdStatus> => etcd.call("/v3/maintenance/status", {}, { endpoint });
   try {
     let status = await readStatus();
+    const stalled = status.leader === undefined ? undefined : await stalledProblem(etcd, membership.self);
+    // The calls below would wait for the disk, and delay this report.
+    if (stalled !== undefined) return { bytes: Number(status.dbSize), problem: stalled };
+    // This fails if another member has just compacted the same revision.
+    const compact = (physical: boolean): Promise<unknown> =>
+      call("kv/compaction", { revision: status.header.revision, physical }).catch(() => undefined);
+    if (status.leader === status.header.member_id && growth.isCompactionDue(status)) await compact(false);
     const isFull = status.errors?.some((error) => error.includes("NOSPACE")) === true;
     if (status.leader !== undefined && (isFull || isDefragmentationDue(status, membership, Date.now()))) {
       log.info({ bytes: Number(status.dbSize), isFull }, "freeing unused space in etcd");
-      // This fails if another member has just compacted the same revision.
-      await call("kv/compaction", { revision: status.header.revision, physical: true }).catch(
-        () => undefined,
-      );
+      await compact(true);
       await call("maintenance/defragment");
       status = await readStatus();
     }
@@ -58,7 +98,7 @@ export async function maintainEtcd(etcd: EtcdClient, membership: Membership, log
 
 /**
  * A member serves no client while it defragments, so each has its own minute for that. A database of half the limit is
- * compacted early, because etcd compacts only every five minutes.
+ * defragmented whatever it wastes.
  */
 export function isDefragmentationDue(
   status: EtcdStatus,

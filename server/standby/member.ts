@@ -14,7 +14,7 @@ import type { Channel } from "./channel.ts";
 import type { Comparison } from "./comparison.ts";
 import { Election } from "./election.ts";
 import { EtcdError, type Operation } from "./etcd-client.ts";
-import type { Membership } from "./membership.ts";
+import { isOnlySeat, type Membership } from "./membership.ts";
 import { Publisher } from "./publisher.ts";
 import { QuietMode, type ReadGate } from "./quiet-mode.ts";
 import { Reconnection } from "./reconnection.ts";
@@ -165,7 +165,7 @@ export class HeadMember implements Member, Lifecycle {
     const term = this.#leading?.term;
     const hasMajority = term?.holds() ?? this.#reports.hasMajority();
     const cause = term?.heartbeatError ?? this.#etcdError;
-    const problem = hasMajority ? this.#problem() : cannotWriteError(cause);
+    const problem = hasMajority ? this.#problem() : cannotWriteError(cause, this.#isAlone());
     return {
       name,
       role: this.role(),
@@ -251,6 +251,7 @@ export class HeadMember implements Member, Lifecycle {
     term.onError = (error) =>
       this.#log.error({ error: messageOf(error) }, "a write to etcd has failed; retrying");
     term.partner = this.#quiet;
+    term.isAlone = () => this.#isAlone();
     log.info({ term: term.number }, "taking over");
     let head: Lifecycle | undefined;
     let failure: AppError | undefined;
@@ -335,11 +336,15 @@ export class HeadMember implements Member, Lifecycle {
       this.#loggedEtcdProblem = undefined;
     } catch (error) {
       this.#etcdError = error;
-      const { message, hint } = cannotWriteError(error);
+      const { message, hint } = cannotWriteError(error, this.#isAlone());
       if (message === this.#loggedEtcdProblem || signal.aborted || this.#reports.hasMajority()) return;
       this.#log.warn({ hint, error: messageOf(error) }, message);
       this.#loggedEtcdProblem = message;
     }
+  }
+
+  #isAlone(): boolean {
+    return isOnlySeat(this.#options.membership());
   }
 
   #problem(): AppError | undefined {

@@ -21,6 +21,9 @@ export const defaultLogLimits = { entries: 5000, bytes: 16 * 1024 * 1024 };
 /** The log's size is estimated as this much per entry at least, because each entry costs a transaction to apply. */
 const entryCostBytes = 4096;
 
+/** A short statement that joins a long text counts with this share of the text, because a head that loads must repeat it. */
+const joinedShare = 1 / 16;
+
 const snapshotRetryMs = 60_000;
 
 export type PublisherOptions = {
@@ -65,7 +68,7 @@ export class Publisher implements Replication {
     source?.onPublished();
   };
 
-  readonly check = (): void => this.#options.term.ended.throwIfAborted();
+  readonly check = (): void => this.#options.term.checkWritable();
 
   readonly append: Replication["append"] = (number, writes) => this.#publish({ number, writes });
 
@@ -73,7 +76,10 @@ export class Publisher implements Replication {
 
   readonly loadLeases = async (): Promise<Lease[]> => this.#options.state.leases.all();
 
-  readonly saveLeases = (leases: readonly Lease[]): Promise<void> => this.#publish({ leases });
+  readonly saveLeases = async (leases: readonly Lease[]): Promise<void> => {
+    this.check();
+    await this.#publish({ leases });
+  };
 
   /** Returns the checksums of a copy of the database, once the log has every write that the copy contains. */
   checksums(): Promise<Checksums> {
@@ -130,7 +136,10 @@ export class Publisher implements Replication {
       state.next += 1;
       state.bytes += entry.length;
     }
-    for (const change of changes) if ("leases" in change) state.leases.update(change.leases);
+    for (const change of changes) {
+      if ("leases" in change) state.leases.update(change.leases);
+      else for (const { joinedBytes = 0 } of change.writes) state.bytes += joinedBytes * joinedShare;
+    }
     this.#batchStart = state.next;
     if (state.snapshot !== undefined && this.#isLogLong(state.snapshot))
       this.#snapshotting ??= this.#shortenLog(state.snapshot);

@@ -31,11 +31,19 @@ const timers = {
 const etcdHint =
   "run provision head status, and read etcd's messages in journalctl -u provision on each member";
 
+export const onlyMemberHint =
+  "free up space in the state directory if its disk is full; if the log shows that etcd's data is lost or damaged, restart Provision and run provision head force";
+
 /** Explains why this head cannot write to etcd. `cause` is the error of the last request. */
-export function cannotWriteError(cause: unknown): AppError {
+export function cannotWriteError(cause: unknown, isAlone = false): AppError {
   if (cause instanceof EtcdError && cause.isRefusal)
     return new AppError("unavailable", `etcd refuses this head's writes (${cause.message})`, {
       hint: etcdHint,
+      cause,
+    });
+  if (isAlone)
+    return new AppError("unavailable", "this head cannot write to its etcd, so no changes can be saved", {
+      hint: onlyMemberHint,
       cause,
     });
   return new AppError("unavailable", "this head cannot reach a majority of the heads and the witness", {
@@ -63,6 +71,8 @@ export class Term implements Fence {
   onError: (error: unknown) => void = () => undefined;
   /** Without it, every heartbeat is a write. */
   partner: Partner | undefined;
+  /** Returns true while no other head can take over. The term then lasts without etcd, so that a full disk does not stop the head. */
+  isAlone: () => boolean = () => false;
   readonly #etcd: EtcdClient;
   readonly #leader: Leader;
   readonly #end = new AbortController();
@@ -70,6 +80,8 @@ export class Term implements Fence {
   #confirmedAtMs = -Infinity;
   #lapse: NodeJS.Timeout | undefined;
   #commits = 0;
+  /** The heartbeat in progress that a head which is alone does not wait for. */
+  #background: Promise<unknown> | undefined;
   /** The member that the last heartbeat in etcd has named. No other one may take over from this term. */
   #partnerId: string | undefined;
   #lastErrors: { heartbeat?: unknown; commit?: unknown } = {};
@@ -105,6 +117,12 @@ export class Term implements Fence {
     while (!((await this.#renew()) && this.holds())) this.ended.throwIfAborted();
   };
 
+  /** @throws AppError("unavailable") if a commit would fail, or would wait without limit */
+  checkWritable(): void {
+    this.ended.throwIfAborted();
+    if (this.#lastsWithoutEtcd()) throw cannotWriteError(this.heartbeatError, true);
+  }
+
   /**
    * Commits the operations exactly once, and in the order of the calls. A request with an unknown outcome is repeated
    * until the outcome is known or the term ends, so the only failure is the end of the term.
@@ -114,9 +132,10 @@ export class Term implements Fence {
     return this.#serially(async () => {
       const number = ++this.#commits;
       const run = [...operations, { put: keys.commits, value: String(number) }];
-      const deadlineMs = performance.now() + timers.commit * this.#leader.takeoverMs;
+      let sinceMs = performance.now();
       while (!(await this.#send(run, number))) {
-        if (performance.now() > deadlineMs) {
+        if (this.#lastsWithoutEtcd()) sinceMs = performance.now();
+        if (performance.now() > sinceMs + timers.commit * this.#leader.takeoverMs) {
           const message = `etcd does not accept a change (${messageOf(this.#lastErrors.commit)})`;
           this.#finish(new AppError("unavailable", message, { hint: etcdHint }));
         }
@@ -141,7 +160,19 @@ export class Term implements Fence {
     }
   }
 
+  #lastsWithoutEtcd(): boolean {
+    return this.isAlone() && this.heartbeatError !== undefined;
+  }
+
   async #renew(): Promise<boolean> {
+    if (!this.isAlone()) return await this.#sendHeartbeat();
+    this.#confirmed(performance.now());
+    // A standby without a vote still needs the heartbeats, because it must not find the term vacant when it gets one.
+    this.#background ??= this.#sendHeartbeat().finally(() => (this.#background = undefined));
+    return !this.ended.aborted;
+  }
+
+  async #sendHeartbeat(): Promise<boolean> {
     // After a failed commit, only a write shows whether etcd still accepts any.
     if (this.partner?.isQuiet() === true && this.#lastErrors.commit === undefined) {
       const { promise, resolve } = Promise.withResolvers<boolean>();

@@ -1,6 +1,6 @@
 // The election, the log and the standby's copy, in one process and with a real etcd.
 import assert from "node:assert/strict";
-import { copyFileSync, existsSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, globSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test, type TestContext } from "node:test";
@@ -147,6 +147,16 @@ async function namesIn({ database }: Active): Promise<string[]> {
   );
 }
 
+function keptNames({ directory }: Head): unknown[][] {
+  return globSync(`${directory}/replaced-*/provision.db`).map((file) => {
+    using database = new DatabaseSync(file);
+    return database
+      .prepare("select name from services order by name")
+      .all()
+      .map(({ name }) => name);
+  });
+}
+
 function lease(host: number): Lease {
   const mac = `52:54:00:00:00:${String(host).padStart(2, "0")}` as Lease["mac"];
   return {
@@ -257,6 +267,45 @@ test("a head without a majority stops before the other takes over, names force, 
   assert.deepEqual(await again.publisher.loadLeases(), []);
 });
 
+test("a head that is alone keeps its term without etcd, refuses new writes, and completes the one in progress", async (t) => {
+  const [first] = await createPair(t, 1000);
+  const takeover = await first.claim();
+  takeover.term.isAlone = () => true;
+  const active = await first.lead(defaultLogLimits, takeover);
+  const { term, database, publisher } = active;
+  let failures = 0;
+  term.onError = () => (failures += 1);
+  await until("a working heartbeat", () => term.heartbeatError === undefined);
+  first.link.drop = "requests";
+  const pending = database.write(insert(["pending", ""]));
+  // Three failed heartbeats and three failed commits take longer than a head of a pair waits for either.
+  await until("failed requests", () => failures >= 6);
+  await term.confirm();
+  const refusal = { message: /cannot write to its etcd/, hint: /free up space/ };
+  await assert.rejects(database.write(insert(["refused", ""])), refusal);
+  await assert.rejects(publisher.saveLeases([lease(1)]), refusal);
+  first.link.drop = undefined;
+  await pending;
+  await until("a working heartbeat", () => term.heartbeatError === undefined);
+  await database.write(insert(["later", ""]));
+  assert.deepEqual(await namesIn(active), ["later", "pending"]);
+});
+
+test("a snapshot stores a long text once, and follows short statements that join long texts", async (t) => {
+  const [first, second] = await createPair(t);
+  const active = await first.lead({ ...defaultLogLimits, bytes: 8 * 1024 ** 2 });
+  const text = seededBytes(2_500_000).toString("base64");
+  await active.database.write(insert(["first", text]));
+  const before = active.state.snapshot;
+  const sql = "insert into services (name, value) select ?, value from services where name = 'first'";
+  await active.database.write([{ sql, rows: [["second"], ["third"]], joinedBytes: 128 * 1024 ** 2 }]);
+  await active.publisher.close();
+  assert.notEqual(active.state.snapshot, before);
+  assert.ok((active.state.snapshot?.bytes ?? Infinity) < text.length);
+  await active.close();
+  assert.deepEqual(await namesIn(await second.lead()), ["first", "second", "third"]);
+});
+
 test("a large change that is interrupted by the end of the term has no effect", async (t) => {
   const [first, second] = await createPair(t);
   const old = await first.lead();
@@ -323,6 +372,9 @@ test("a restored database deposes the running head and keeps the leases, and its
   await active.close();
   assert.notEqual(sourceMarker(second.directory), undefined);
   assert.deepEqual(await namesIn(await second.lead()), ["in-backup", "later"]);
+  // Each head has kept the replaced data once. The deposed head's copy also has the write that etcd has refused.
+  assert.deepEqual(keptNames(first), [["after-backup", "deposed", "in-backup"]]);
+  assert.deepEqual(keptNames(second), [["after-backup", "in-backup"]]);
 });
 
 test("a restore that has failed does not later replace what the other head has acknowledged since", async (t) => {
