@@ -71,7 +71,7 @@ function describeMember(
 }
 
 function clusterProblems(
-  { membership, status, seatFailure }: PairFacts,
+  { membership, status, seatFailure, observe }: PairFacts,
   active: string | undefined,
 ): PairProblem[] {
   const { members } = membership.roster;
@@ -84,6 +84,9 @@ function clusterProblems(
     return [blocking(`${status.name} cannot reach a majority of the members, so it serves nothing`, hint)];
   }
   if (active === undefined) return [blocking("no head is active yet", "wait a few seconds")];
+  const failure = isOnlySeat(membership) ? observe(membership.self.id)?.etcd?.problem : undefined;
+  if (failure !== undefined && active === status.name)
+    return [blocking(`${status.name} refuses all changes, because its etcd has failed`, onlyMemberHint)];
   const missing = [
     ...(members.filter(({ role }) => role === "head").length < 2 ? ["standby"] : []),
     ...(members.some(({ role }) => role === "witness") ? [] : ["witness"]),

@@ -12,8 +12,9 @@ function describe(
   seen: Record<string, Partial<Observation> | null> = {},
   standby: Partial<HeadReport> = {},
   own: Partial<MemberStatus> = {},
+  count = 3,
 ): HeadsResponse {
-  const members = pairMachines.map((machine) => ({
+  const members = pairMachines.slice(0, count).map((machine) => ({
     ...machine,
     id: machine.name,
     seat: { id: "0", peers: [], votes: true },
@@ -94,6 +95,16 @@ test("a head whose writes etcd refuses reports that, and not a missing majority"
     `head1: ${problem.message}`,
     "witness: alarm:NOSPACE",
   ]);
+});
+
+test("the only member is not advised to start others, and reports first that it refuses changes", () => {
+  const failed = { head1: { etcd: { problem: "no space left on device", hasFailed: true } } };
+  const serving = describe(failed, {}, {}, 1);
+  const restarted = describe(failed, {}, { role: "loading", hasMajority: false }, 1);
+  assert.match(serving.problems[0]?.message ?? "", /refuses all changes/);
+  assert.match(restarted.problems[0]?.message ?? "", /cannot write to its etcd/);
+  for (const { hint } of [...serving.problems, ...restarted.problems])
+    assert.match(hint ?? "", /^free up space/);
 });
 
 test("another version, a wrong clock and little space are warnings", () => {
