@@ -80,8 +80,8 @@ export class Term implements Fence {
   #confirmedAtMs = -Infinity;
   #lapse: NodeJS.Timeout | undefined;
   #commits = 0;
-  /** The heartbeat in progress that a head which is alone does not wait for. */
-  #background: Promise<unknown> | undefined;
+  /** A head that is alone does not wait for its heartbeat, and must not pile them up. */
+  #isSendingAlone = false;
   /** The member that the last heartbeat in etcd has named. No other one may take over from this term. */
   #partnerId: string | undefined;
   #lastErrors: { heartbeat?: unknown; commit?: unknown } = {};
@@ -168,7 +168,10 @@ export class Term implements Fence {
     if (!this.isAlone()) return await this.#sendHeartbeat();
     this.#confirmed(performance.now());
     // A standby without a vote still needs the heartbeats, because it must not find the term vacant when it gets one.
-    this.#background ??= this.#sendHeartbeat().finally(() => (this.#background = undefined));
+    if (!this.#isSendingAlone) {
+      this.#isSendingAlone = true;
+      void this.#sendHeartbeat().finally(() => (this.#isSendingAlone = false));
+    }
     return !this.ended.aborted;
   }
 
