@@ -1,7 +1,6 @@
-import { existsSync } from "node:fs";
 import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
 import { backupNames } from "./backups/directory.ts";
-import { backupDirectory, databaseFile, markerFile, membershipFile } from "./state-files.ts";
+import { backupDirectory, databaseFile, markerFile, membershipFile, probeFile } from "./state-files.ts";
 
 /** Why SQLite or the file system failed. */
 export type Failure = "locked" | "damaged" | "full" | "unwritable";
@@ -30,7 +29,8 @@ export function failureOf(error: unknown): Failure | undefined {
 
 /** Returns the advice for a member of a pair that has lost its database. A restore would replace the good copy in etcd. */
 export function reloadHint(stateDirectory: string): string | undefined {
-  return existsSync(membershipFile(stateDirectory)) && !existsSync(markerFile(stateDirectory))
+  const isMember = typeof probeFile(membershipFile(stateDirectory)) === "object";
+  return isMember && probeFile(markerFile(stateDirectory)) === "missing"
     ? "start or restart Provision on this head, which then loads the database from etcd; a backup is needed only if no head can load it"
     : undefined;
 }
