@@ -70,7 +70,11 @@ async function replicated(t: TestContext) {
 test("small changes to large groups, nodes and site files are small in the log, and both heads store the whole", async (t) => {
   const { store, history, commit, differences } = await replicated(t);
   const groups = (version: number) =>
-    ["compute", "login"].map((name, at) => ({ name, kernelArguments: [], settings: settings(version + 10 * at) }));
+    ["compute", "login"].map((name, at) => ({
+      name,
+      kernelArguments: [],
+      settings: settings(version + 10 * at),
+    }));
   const file = (version: number) => ({ path: "templates/a", content: `${contents[0]}${version}` });
   const siteFiles = (version: number) => [{ path: "templates/a", after: file(version) }];
   const identity = { name: "n1", macs: [], ip: "10.0.0.1" as Ipv4, groups: [], kernelArguments: [] };
