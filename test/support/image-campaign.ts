@@ -169,7 +169,7 @@ export async function runImageCampaign(small: SmallImage, seed: number, count: n
       const ids = [...passwd.matchAll(/^(\w+):x:(\d+):(\d+)/gm)].filter(([, name]) =>
         services.includes(name),
       );
-      assert.deepEqual(ids.map(([, name]) => name).toSorted(), expected.packages.toSorted());
+      assert.deepEqual(new Set(ids.map(([, name]) => name)), new Set(expected.packages));
       for (const [, name, uid, gid] of ids)
         assert.match(state, new RegExp(` ${uid}/${gid} .*/var/lib/${name}$`, "m"));
       accounts.set(version, new Map(ids.map(([, name, uid, gid]) => [name, `${uid}:${gid}`])));

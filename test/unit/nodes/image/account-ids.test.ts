@@ -15,14 +15,14 @@ import { temporaryDirectory } from "../../../support/temporary.ts";
 
 const ids = fc
   .tuple(
-    fc.shuffledSubarray([..."abcdefg"]),
+    fc.shuffledSubarray("a b c d e f g".split(" ")),
     fc.shuffledSubarray([100, 101, 102, 103, 997, 998, 999], { minLength: 7 }),
   )
   .map(([names, numbers]) => new Map(names.map((name, index) => [name, numbers[index]])));
 
 test("every account gets its earlier ID unless a chosen one has it, and none shares or inherits one", () => {
   fc.assert(
-    fc.property(ids, ids, fc.subarray([..."ab"]), (present, known, chosen) => {
+    fc.property(ids, ids, fc.subarray(["a", "b"]), (present, known, chosen) => {
       const moves = planMoves(present, known, (name) => chosen.includes(name));
       const result = new Map([...present].map(([name, id]) => [name, moves.get(id) ?? id]));
       const chosenIds = new Set(chosen.map((name) => present.get(name)));
