@@ -26,15 +26,20 @@ async function secondsOf(work: () => Promise<unknown>): Promise<number> {
 }
 
 /** Measures a small change of an image beside Warewulf's way, and the disk space of that and of an update that changes nothing. */
-export async function imageSuite({ workplace, rivals, quick }: Bench): Promise<Row[]> {
+export async function imageSuite({
+  workplace,
+  rivals,
+  quick,
+  rounds = quick ? 1 : 3,
+}: Bench): Promise<Row[]> {
   const measurements = new Measurements();
   const place = mkdtempSync(join(dirname(imageStore), "bench-images-"));
   const [store, chroot] = [join(place, "store"), join(place, "chroot")];
   const build = (...words: string[]) => execa(command, ["build-image", ...words, "--image-store", store]);
   const install = (...names: string[]) =>
     execa("unshare", ["--mount", "--pid", "--fork", "sh", "-ec", inChroot, chroot, ...names]);
-  const storedMB = async (): Promise<number> =>
-    Number.parseInt((await execa("du", ["--summarize", "--block-size=1", store])).stdout) / 1e6;
+  const storedMB = async (directory = store): Promise<number> =>
+    Number.parseInt((await execa("du", ["--summarize", "--block-size=1", directory])).stdout) / 1e6;
   try {
     const { root, version } = benchImage();
     const pigz = join((await rivals.get("pigz")).root, "usr/bin/pigz");
@@ -45,7 +50,7 @@ export async function imageSuite({ workplace, rivals, quick }: Bench): Promise<R
     workplace.say("image, a first build that is not measured");
     await build("work", "--package", installed.join());
     await install(...installed);
-    for (const name of additions.slice(0, quick ? 1 : undefined)) {
+    for (const name of additions.slice(0, rounds)) {
       workplace.say(`image, adding ${name}`);
       const before = await storedMB();
       measurements.add("add a package", ours, "s", await secondsOf(() => build("work", "--package", name)));
@@ -58,14 +63,15 @@ export async function imageSuite({ workplace, rivals, quick }: Bench): Promise<R
       });
       measurements.add("add a package", rival, "s", seconds);
     }
-    // The first update can bring newer packages, so the second one is measured.
-    for (const name of quick ? [] : ["debian-13", "work"]) {
-      workplace.say(`image, updating ${name} twice`);
-      await build(name, "--update");
-      const before = await storedMB();
-      await build(name, "--update");
-      const space = `update ${name === "work" ? "a derived image and its base" : name} without a change, disk space`;
-      measurements.addWithGoal(space, "MB", (await storedMB()) - before, 10);
+    if (quick) return measurements.rows("image");
+    workplace.say("image, two updates, of which the first can bring newer packages");
+    await build("work", "--update");
+    const sizes = async (): Promise<number[]> => [await storedMB(join(store, "debian-13")), await storedMB()];
+    const before = await sizes();
+    await build("work", "--update");
+    for (const [index, size] of (await sizes()).entries()) {
+      const name = `update without a change, disk space of ${index === 0 ? "debian-13" : "a derived image and its base"}`;
+      measurements.addWithGoal(name, "MB", size - before[index], 10);
     }
   } catch (error) {
     measurements.fail(ours, error);
