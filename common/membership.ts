@@ -9,6 +9,8 @@ export type Member = {
   /** 1 to 65,535, or 0 for the head. A node keeps its number until it is removed; another node may then get it. */
   id: number;
   name: string;
+  /** The name in its certificate, if it has booted with a name that is now another node's. */
+  certifiedName?: string;
   address: string;
   groups: readonly string[];
   role: "node" | "head";

@@ -35,7 +35,7 @@ import { tiesOf } from "./ties.ts";
 
 export type HomeDeps = {
   /** Our own name. */
-  node: string;
+  node: () => string;
   host: JobHost;
   peers: Peers;
   place: Placer;
@@ -75,7 +75,7 @@ export class JobHome {
     const selection = this.#select(connection, parsed);
     if (selection === undefined) return;
     const { names, architecture, note } = selection;
-    const tied = tiesOf(words, parsed, selection, { connection, home: this.#deps.node });
+    const tied = tiesOf(words, parsed, selection, { connection, home: this.#deps.node() });
     if ("refusal" in tied) {
       refuse(connection, tied.refusal);
       return;
@@ -117,7 +117,7 @@ export class JobHome {
     const { host, node } = this.#deps;
     const { owner, spec, bytes } = job;
     if (place.kind === "home")
-      return host.start(owner, spec, bytes, node, place.place, (type, payload) => {
+      return host.start(owner, spec, bytes, node(), place.place, (type, payload) => {
         if (type === frame.lost) listener.lost(Buffer.from(payload).toString());
         else listener.frame(type, payload);
       });
@@ -144,7 +144,7 @@ export class JobHome {
   #select(connection: LocalConnection, request: RunRequest): Selection | undefined {
     const { node, members, allMembers } = this.#deps;
     try {
-      return selectMembers(request, { home: node, live: members(), all: allMembers() });
+      return selectMembers(request, { home: node(), live: members(), all: allMembers() });
     } catch (error) {
       if (!(error instanceof MemberRangeError)) throw error;
       refuse(connection, error.message);
@@ -211,7 +211,7 @@ export class JobHome {
       }
       if (place.kind === "home") {
         // A list reports only the reasons that keep its tasks from other nodes.
-        const best = request.task === true ? "" : `${node} is the best node for this job`;
+        const best = request.task === true ? "" : `${node()} is the best node for this job`;
         this.#goHome(connection, request, place, place.reason ?? best);
         return;
       }
@@ -229,7 +229,7 @@ export class JobHome {
   async #stay(asker: Asker, request: RunRequest, reason: string): Promise<void> {
     const { connection, signal } = asker;
     if (request.recipe) return this.#goHome(connection, request, undefined, reason);
-    const { ties: _, ...wanted } = placementRequest(request, [this.#deps.node], connection.caller.uid);
+    const { ties: _, ...wanted } = placementRequest(request, [this.#deps.node()], connection.caller.uid);
     const place = await orRefused(this.#deps.place(wanted, { signal }), asker);
     if (place === undefined) return;
     if (signal.aborted) giveBack(place);

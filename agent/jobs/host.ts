@@ -13,7 +13,7 @@ export type HeldPlace = { usedMiB: number; end: () => void };
 
 export type HostDeps = {
   /** This node's name. */
-  node: string;
+  node: () => string;
   native: () => Native | undefined;
   /** The place promised to a job that has come from a member; undefined: there is none (any more). */
   claim: (reservation: number, from: number) => HeldPlace | undefined;
@@ -167,7 +167,8 @@ export class JobHost {
     place: HeldPlace | undefined,
     listener: (type: number, payload: Uint8Array) => void,
   ): NativeJob | undefined {
-    const { node, native, userName } = this.#deps;
+    const { native, userName } = this.#deps;
+    const node = this.#deps.node();
     const maker = native();
     if (maker === undefined) {
       place?.end();
@@ -206,14 +207,16 @@ export class JobHost {
   /** Everything that runs here, with what it has used. */
   async list(): Promise<JobRecord[]> {
     return await Promise.all(
-      [...this.#running.values()].map(async (running) => {
+      [...this.#running].map(async ([number, running]) => {
         const { promise, resolve } = Promise.withResolvers<{ cpuSeconds: number; memoryBytes: number }>();
         running.usage.push(resolve);
         running.job.send(frame.askUsage, Buffer.alloc(0));
         const used = await promise;
         if (running.place !== undefined) running.place.usedMiB = used.memoryBytes / 2 ** 20;
         const startedAtMs = Math.round(this.#deps.nowMs() - (performance.now() - running.startedMs));
-        return { ...running.record, startedAtMs, ...used };
+        // mkill finds the machine by the name in the ID, so that must be the current one.
+        const node = this.#deps.node();
+        return { ...running.record, id: `${node}:${number}`, node, startedAtMs, ...used };
       }),
     );
   }
@@ -221,7 +224,7 @@ export class JobHost {
   /** Sends a signal to a job. Returns why not, or undefined. */
   signal(number: number, signal: number, uid: number): string | undefined {
     const running = this.#running.get(number);
-    const id = `${this.#deps.node}:${number}`;
+    const id = `${this.#deps.node()}:${number}`;
     if (running === undefined) return `job ${id} not found`;
     const { record, job } = running;
     if (uid !== 0 && record.uid !== uid) return `job ${id} belongs to another user (${record.user})`;

@@ -15,7 +15,7 @@ import { tableWidthOf } from "./run-request.ts";
 import type { SubmittedJobs } from "./submitted.ts";
 
 export type ListingDeps = {
-  node: string;
+  node: () => string;
   host: JobHost;
   submitted: SubmittedJobs;
   migration: LazyMigration;
@@ -66,7 +66,7 @@ export class JobListing {
     const silent: string[] = [];
     const lists = await Promise.all(
       asked.map(async (member) => {
-        if (member.name === node) return await this.#here();
+        if (member.name === node()) return await this.#here();
         const answer = recordsOf(await this.#ask(member, "jobs", {}));
         if (answer === undefined) silent.push(member.name);
         return answer ?? [];
@@ -98,7 +98,7 @@ export class JobListing {
       refusal = `invalid signal ${signal}: expected 1 to 64`;
     else if (member === undefined || isMigratableId(job))
       refusal = await this.#deps.migration.load().signal(job, signal, uid);
-    else if (member.name === node) refusal = this.#signal(number, signal, uid);
+    else if (member.name === node()) refusal = this.#signal(number, signal, uid);
     else
       refusal =
         (await this.#ask(member, "kill", { number, signal, uid })) ?? `${member.name} did not respond`;

@@ -16,8 +16,8 @@ import { SubmittedJobs } from "./submitted.ts";
 import { followList, type ListCluster } from "./task-lists.ts";
 
 export type ServeJobsDeps = {
-  /** This machine's name. */
-  node: string;
+  /** Returns this machine's name in the member list, which can change while it runs. */
+  node: () => string;
   local: LocalServer;
   peers: Peers;
   /** Everybody in the cluster, as far as they are not known to be dead. */
@@ -100,7 +100,7 @@ export function serveJobs(deps: ServeJobsDeps): { host: JobHost; submitted: Subm
     }),
   );
   const cluster: ListCluster = {
-    known: () => ({ home: node, live: members(), all: allMembers() }),
+    known: () => ({ home: node(), live: members(), all: allMembers() }),
     load: deps.load,
     isShared: (directory) => shared.isShared(directory),
   };

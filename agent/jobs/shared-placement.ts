@@ -7,7 +7,7 @@ import type { Place } from "./sending.ts";
 import { type NodeCheck, tieCheck } from "./tie-check.ts";
 
 type Deps = {
-  node: string;
+  node: () => string;
   shared: SharedDirectories;
   comparison: PathComparison;
   allMembers: () => readonly Member[];
@@ -46,7 +46,7 @@ function onSuitableNode(place: Placer, deps: Deps): Placer {
       if (result.kind === "home" && result.reason !== undefined) ties?.onStay?.(result.reason);
       return result;
     };
-    const atHome = { ...request, nodes: [node] };
+    const atHome = { ...request, nodes: [node()] };
     const checkTies = ties === undefined ? undefined : await tieCheck(ties, deps.comparison);
     if (typeof checkTies === "string") return finish(await place(atHome, options), [checkTies], true);
     const check: NodeCheck = async (other) => {

@@ -20,7 +20,7 @@ import { type JobOrigin, SubmittedJob } from "./submitted-job.ts";
 
 export type SubmittedDeps = {
   /** This machine's name. */
-  node: string;
+  node: () => string;
   /** Returns a number that no other job on this machine has. */
   nextNumber: () => number;
   userName: (uid: number) => string;
@@ -65,7 +65,7 @@ export class SubmittedJobs {
   }
 
   idOf({ origin }: SubmittedJob): string {
-    return `${this.#deps.node}:${origin.number}`;
+    return `${this.#deps.node()}:${origin.number}`;
   }
 
   /** Wraps a placer so that it keeps the state of each ticket's job up to date. */
@@ -127,7 +127,8 @@ export class SubmittedJobs {
   }
 
   list(): JobRecord[] {
-    const { node, userName, nowMs } = this.#deps;
+    const { userName, nowMs } = this.#deps;
+    const node = this.#deps.node();
     return [...this.#jobs.values()].flatMap((job) => {
       const { uid, command, process } = job.origin;
       const runs = job.role !== "client" && process !== undefined && isAlive(process);
@@ -154,7 +155,7 @@ export class SubmittedJobs {
   signal(number: number, signal: number, sender: number): string | undefined {
     const job = this.#jobs.get(number);
     const process = job?.origin.process;
-    const id = `${this.#deps.node}:${number}`;
+    const id = `${this.#deps.node()}:${number}`;
     if (job === undefined || process === undefined || !isAlive(process)) return `job ${id} not found`;
     const { uid } = job.origin;
     if (sender !== 0 && sender !== uid)

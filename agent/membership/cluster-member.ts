@@ -116,7 +116,7 @@ export class ClusterMember {
     });
     const users = new UserNames();
     const { host, submitted } = serveJobs({
-      node: own.name,
+      node: () => members.byId(own.id)?.name ?? own.name,
       local,
       peers,
       members: () => this.#alive(),

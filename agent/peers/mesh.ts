@@ -12,7 +12,7 @@ import { frameHeader, frameType } from "./frames.ts";
 import { HandshakeQueue } from "./handshakes.ts";
 import { checkIntervalMs } from "./keep-alive.ts";
 import { Link } from "./link.ts";
-import { admission, type KnownMembers, readIdentity } from "./verify.ts";
+import { admission, bearsName, type KnownMembers, readIdentity } from "./verify.ts";
 
 /** Version of the frames (frames.ts) as TLS negotiates it. */
 const protocol = "provision-peer-1";
@@ -317,8 +317,8 @@ export class Mesh implements Peers {
   #endSuperseded(): void {
     const { members } = this.#deps;
     for (const link of this.#all()) {
-      const { member, boot } = link;
-      if (members.byId(member.id)?.name !== member.name)
+      const { member, boot, certificate } = link;
+      if (!bearsName(members.byId(member.id), readIdentity(certificate.subjectAltName)?.name))
         link.end(`${member.name} is no longer a cluster member`);
       else if (boot < members.newestBoot(member.id)) link.end(`${member.name} has rebooted`);
     }

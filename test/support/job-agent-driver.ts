@@ -121,7 +121,7 @@ const local = new LocalServer({
 });
 const users = new UserNames();
 serveJobs({
-  node: me.name,
+  node: () => me.name,
   local,
   peers,
   members: () => members,

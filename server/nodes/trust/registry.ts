@@ -351,7 +351,9 @@ export class Registry {
       members.set(id, {
         id: number,
         // If another node has been given the running node's old name, the name refers to that node.
-        name: (owners.get(given.name) ?? id) === id ? given.name : node.name,
+        ...((owners.get(given.name) ?? id) === id
+          ? { name: given.name }
+          : { name: node.name, certifiedName: given.name }),
         address: given.ip,
         groups: groupsOf(node),
         role: "node",

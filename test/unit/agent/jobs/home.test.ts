@@ -46,14 +46,19 @@ function scene(place: Placer, take: (channel: Channel) => void, detached = false
   second.handle("job", take);
   const home = new JobHome({
     migration: noMigration,
-    node: "n001",
+    node: () => "n001",
     host: {} as JobHost,
     peers: first,
     place,
     members: () => [],
     allMembers: () => [],
     isShared: () => true,
-    submitted: new SubmittedJobs({ node: "n001", nextNumber: () => 1, userName: String, nowMs: Date.now }),
+    submitted: new SubmittedJobs({
+      node: () => "n001",
+      nextNumber: () => 1,
+      userName: String,
+      nowMs: Date.now,
+    }),
     learn: () => undefined,
   });
   const { connection } = connectionOf();

@@ -24,7 +24,7 @@ function scene() {
     },
   } as unknown as Native;
   const host = new JobHost({
-    node: "n002",
+    node: () => "n002",
     native: () => native,
     claim: () => ({ usedMiB: 0, end: () => undefined }),
     refusal: () => undefined,

@@ -40,9 +40,14 @@ function listing(said: string) {
 
 function listingOf(peers: Peers, sleep: (ms: number) => Promise<unknown>) {
   return new JobListing({
-    submitted: new SubmittedJobs({ node: "n001", nextNumber: () => 1, userName: String, nowMs: Date.now }),
+    submitted: new SubmittedJobs({
+      node: () => "n001",
+      nextNumber: () => 1,
+      userName: String,
+      nowMs: Date.now,
+    }),
     migration: noMigration,
-    node: "n001",
+    node: () => "n001",
     host: { list: async () => [], signal: () => undefined } as unknown as JobHost,
     peers,
     members: () => [testMember(1), testMember(2)],
@@ -105,7 +110,7 @@ test("one connection has one job, however many it asks for", () => {
   let placed = 0;
   const home = new JobHome({
     migration: noMigration,
-    node: "n001",
+    node: () => "n001",
     host: {} as JobHost,
     peers: peerPair(testMember(1), testMember(2)).first,
     place: async () => {
@@ -115,7 +120,12 @@ test("one connection has one job, however many it asks for", () => {
     members: () => [],
     allMembers: () => [],
     isShared: () => true,
-    submitted: new SubmittedJobs({ node: "n001", nextNumber: () => 1, userName: String, nowMs: Date.now }),
+    submitted: new SubmittedJobs({
+      node: () => "n001",
+      nextNumber: () => 1,
+      userName: String,
+      nowMs: Date.now,
+    }),
     learn: () => undefined,
   });
   const { connection } = caller();
@@ -128,7 +138,7 @@ test("one connection has one job, however many it asks for", () => {
 test("no job of a user has root's group, whatever its member says", async () => {
   const owners: object[] = [];
   const host = new JobHost({
-    node: "n002",
+    node: () => "n002",
     native: () =>
       ({
         spawn: (owner: object) => {

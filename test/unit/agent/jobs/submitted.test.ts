@@ -23,7 +23,12 @@ function connectionOf(pid: number, user = uid, sent: number[] = []): LocalConnec
 
 function registry(): SubmittedJobs {
   let last = 0;
-  return new SubmittedJobs({ node: "n001", nextNumber: () => ++last, userName: String, nowMs: Date.now });
+  return new SubmittedJobs({
+    node: () => "n001",
+    nextNumber: () => ++last,
+    userName: String,
+    nowMs: Date.now,
+  });
 }
 
 /** Starts a shell whose script prints a PID when it is ready. Returns the shell and that process. */

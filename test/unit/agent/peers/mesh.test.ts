@@ -108,6 +108,24 @@ test("a certificate of an earlier boot is refused as soon as the newer one was s
   late.mesh.stop();
 });
 
+test("a member whose name has gone to another node keeps its connections, and gets new ones", async () => {
+  const channel = await one.mesh.open(2, "echo", Buffer.from("hi"));
+  await nextMessage(channel);
+  const renumbered = [
+    { ...first, name: "n002", certifiedName: "n001" },
+    { ...second, name: "n003", certifiedName: "n002" },
+    { ...third, name: "n001", certifiedName: "n003", boot: 300 },
+  ];
+  const users = { uidMin: 1000, uidMax: 60_000 };
+  for (const { known } of [one, two]) known.update({ version: "r", keys: [], members: renumbered, users });
+  channel.send(0, Buffer.from("again"));
+  assert.equal(await nextMessage(channel), "again");
+  const late = start({ ...third, boot: 300 }, renumbered);
+  assert.equal(await nextMessage(await late.mesh.open(2, "echo", Buffer.from("new"))), "new");
+  late.mesh.stop();
+  for (const { known } of [one, two]) known.update({ version: "1", keys: [], members, users });
+});
+
 test("a connection of a member that is removed ends", async () => {
   const channel = await one.mesh.open(2, "echo", Buffer.from("hi"));
   await nextMessage(channel);

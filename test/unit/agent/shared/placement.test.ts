@@ -45,7 +45,12 @@ function cluster(others: (string[] | "old agent")[]) {
   };
   const shared = directoriesOf(peers, ["/shared", "/home"]);
   const comparison = new PathComparison({ peers, shared });
-  const place = inSharedDirectory(first, { node: "n001", shared, comparison, allMembers: () => members });
+  const place = inSharedDirectory(first, {
+    node: () => "n001",
+    shared,
+    comparison,
+    allMembers: () => members,
+  });
   const nodeFor = async (path: string, nodes?: string[]): Promise<string> => {
     const placed = await place(
       { cores: 1, best: false, uid: 1000, home: "avoid", ...(nodes === undefined ? {} : { nodes }) },

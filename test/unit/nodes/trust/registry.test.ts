@@ -136,6 +136,7 @@ test("a name that has become another's is nobody else's in the list", async () =
     members.map(({ name }) => name),
     ["pc1", "login", "n2", "n1"],
   );
+  assert.equal(members[1].certifiedName, "n1");
 });
 
 test("a running node that reports from its new address has asked for it, and is listed there", async () => {
