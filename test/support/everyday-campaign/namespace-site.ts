@@ -1,0 +1,118 @@
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { build, stop } from "esbuild";
+import { newHeadValues } from "../../../server/state/config/template.ts";
+import { prepareAccounts, withMount } from "../../../server/testbed/lab/accounts.ts";
+import { writeSyntheticImage } from "../../../server/testbed/simulate/synthetic-image.ts";
+import { createHeadProcess } from "../head-process.ts";
+import { createRack } from "../netns.ts";
+import { temporaryDirectory } from "../temporary.ts";
+import { forwarders } from "./outside.ts";
+import { dataDirectory, image, type Site } from "./site.ts";
+import { StandIn } from "./stand-in.ts";
+
+const domain = "cluster.lan";
+
+const storage = {
+  disks: { only: { rotational: false, count: 1 } },
+  filesystems: { [dataDirectory]: { on: { disk: "only" }, type: "ext4" } },
+};
+
+/** The first two machines have a disk, and the last is a file server with its own system. */
+const settings = { a: storage, b: storage, c: {}, d: {}, files: { boot: "local" } };
+
+/** Creates a real head, and machines that are agents in namespaces. A switched PDU controls their power. */
+export async function namespaceSite(t: TestContext): Promise<Site> {
+  const machines: StandIn[] = [];
+  const rack = await createRack({ clients: Object.keys(settings) });
+  t.after(async () => {
+    for (const machine of machines) await machine.remove();
+    await rack.dispose();
+  });
+  const [directory, headDirectory] = [temporaryDirectory(t), temporaryDirectory(t)];
+  const [imageStore, stateDirectory, etc] = ["images", "state", "etc"].map((name) => join(directory, name));
+  const head = createHeadProcess(rack, headDirectory, {
+    ...newHeadValues,
+    networkServices: { dns: true, nat: true, dnsForwarders: forwarders },
+    nfsBackend: "none",
+    rootJobs: true,
+    domain,
+    imageStore,
+    stateDirectory,
+  });
+  prepareAccounts({ etc });
+  writeSyntheticImage(imageStore, image, 4096, { tls: true });
+  const imageEtc = join(imageStore, image, "current/rootfs/etc");
+  mkdirSync(imageEtc);
+  writeFileSync(join(imageEtc, "passwd"), "root:x:0:0::/root:/bin/sh\n");
+  writeFileSync(join(imageEtc, "group"), "root:x:0:\n");
+
+  // A bundle starts five times as fast as the source.
+  const driver = join(directory, "stand-in.mjs");
+  const entryPoints = [join(import.meta.dirname, "stand-in-driver.ts")];
+  await build({
+    entryPoints,
+    outfile: driver,
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    tsconfigRaw: {},
+  });
+  await stop();
+  const address = "10.77.0.1";
+  const common = { directory, driver, headUrl: `http://${address}:8080` };
+  for (const [label, own] of Object.entries(settings)) {
+    const machine = new StandIn({
+      ...common,
+      ...rack.client(label),
+      label,
+      programs: join(stateDirectory, "native/bin"),
+      settings: { ...own, bmc: { driver: "command", command: "pdu", system: label } },
+    });
+    machines.push(machine);
+    if (own === storage) await machine.addDisk("32M");
+  }
+  await servePdu(t, headDirectory, machines);
+  return {
+    machines,
+    head: {
+      namespace: rack.head.namespace,
+      address,
+      domain,
+      config: head.config,
+      stateDirectory,
+      etc,
+      imageStore,
+    },
+    startHead: () => head.start({ prefix: withMount(etc, "/etc") }),
+    stopHead: head.stop,
+    patience: { seconds: 180, pauseMs: 100 },
+    evidence: () =>
+      [
+        ...head.said().split("\n").slice(-30),
+        ...machines.flatMap(({ label, log }) => log.slice(-12).map((line) => `${label}: ${line}`)),
+      ].join("\n"),
+  };
+}
+
+async function servePdu(t: TestContext, headDirectory: string, machines: StandIn[]): Promise<void> {
+  const socket = join(temporaryDirectory(t), "pdu.sock");
+  const program = `#!/bin/sh\nexec curl -sS --noproxy '*' --unix-socket ${socket} "http://pdu/$BMC_SYSTEM/$1"\n`;
+  mkdirSync(join(headDirectory, "power"));
+  writeFileSync(join(headDirectory, "power/pdu"), program, { mode: 0o755 });
+  const act = async ([, outlet, action]: string[]): Promise<string> => {
+    const machine = machines.find(({ label }) => label === outlet);
+    if (action === "shutdown") machine.pressPowerButton();
+    if (action === "off" || action === "reset") await machine.switchPower("off");
+    if (action === "on" || action === "reset") await machine.switchPower("on");
+    return machine.isOn() ? "on" : "off";
+  };
+  const server = createServer(
+    ({ url }, response) => void act(url.split("/")).then((text) => response.end(text)),
+  );
+  t.after(() => server.close());
+  await once(server.listen(socket), "listening");
+}
