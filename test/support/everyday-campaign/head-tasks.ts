@@ -2,12 +2,13 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { resolveAt } from "./outside.ts";
-import { nodes, pick, reboot, runningNodes, type Scene, type Task } from "./scene.ts";
+import { nodes, pick, reboot, runningNodes, type Scene, type Task, withHolders } from "./scene.ts";
 
 export async function backUp(scene: Scene): Promise<void> {
   const file = scene.admin.path(`backup-${scene.step}.db`);
   await scene.admin.run("backup", file);
-  scene.backup = { file, inventory: scene.admin.copyOfInventory() };
+  const boots = [...scene.judge.running.values()].map(({ boot }) => boot);
+  scene.backup = { file, boots, inventory: scene.admin.copyOfInventory() };
 }
 
 async function whileStopped(
@@ -23,24 +24,33 @@ async function whileStopped(
 
 /** Follows "Restore" in docs/backups.md, after damage to the database. */
 async function restore(scene: Scene): Promise<void> {
-  const { site, admin, work, backup } = scene;
+  const { site, admin, judge, work, backup } = scene;
   const lifeIn = ({ nodes: entries }, machine) => entries.get(machine)?.life;
   const added = runningNodes(scene).filter(
     (each) => lifeIn(backup.inventory, each) !== lifeIn(admin.inventory, each),
   );
-  for (const machine of added) await work.finish(machine);
+  const unknown = runningNodes(scene).filter((machine) => {
+    const [running, noted] = [judge.running.get(machine), admin.inventory.nodes.get(machine)];
+    return (
+      !backup.boots.includes(running.boot) && (running.name !== noted.name || running.address !== noted.ip)
+    );
+  });
+  const cycled = unknown.length === 0 ? [] : withHolders(scene, [...unknown, ...added]);
+  for (const machine of [...added, ...cycled]) await work.finish(machine);
   await whileStopped(scene, "SIGTERM", async () => {
     writeFileSync(join(site.head.stateDirectory, "provision.db"), Buffer.alloc(16_384), { flag: "r+" });
     await admin.onHead("provision", "restore", backup.file);
+    await admin.applyClusterFile();
   });
   scene.history.clear();
-  await admin.applyClusterFile();
   const { drained = [], undrained = [] } = Object.groupBy(nodes(scene), (machine) =>
     admin.drained.has(machine) ? "drained" : "undrained",
   );
   if (drained.length > 0) await admin.run("drain", admin.range(drained), "--no-wait");
   if (undrained.length > 0) await admin.run("undrain", admin.range(undrained));
-  if (added.length > 0) await reboot(scene, added, "--power-cycle");
+  for (const machine of cycled) await judge.release(machine);
+  if (cycled.length > 0) await admin.run("power", "cycle", admin.range(cycled));
+  else if (added.length > 0) await reboot(scene, added, "--power-cycle");
 }
 
 /** Follows "Move to a new head" in docs/backups.md. */
