@@ -34,7 +34,7 @@ describe("bash completion", () => {
 
   const cases: readonly (readonly [string, readonly string[]])[] = [
     ["provision list-n", ["list-nodes"]],
-    ["provision ad", ["add-node", "add-group", "add-service", "add-token"]],
+    ["provision ad", ["add-node", "adopt-disks", "add-group", "add-service", "add-token"]],
     ["provision list-nodes --gr", ["--group"]],
     ["provision list-nodes --group ", ["compute", "gpu"]],
     ["provision list-nodes --group c", ["compute"]],

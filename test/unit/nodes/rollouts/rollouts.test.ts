@@ -167,7 +167,7 @@ for (const drain of [false, true]) {
       await head.start(1);
       const array = { name: "data", level: 5, state: "degraded", working: 2, devices: 3 };
       if (check === "arrays")
-        t.mock.method(head.core.storage, "stateOf", () => ({ arrays: [array], refusals: [] }));
+        t.mock.method(head.core.storage, "stateOf", () => ({ arrays: [array], refusals: [], unmounted: [] }));
       const problems =
         check === "mounts" ? [{ kind: "mount", subject: "/shared", message: "not mounted" }] : [];
       await head.boot("n1", problems, rolloutLimits.problemMs + 1);
