@@ -104,7 +104,7 @@ test(
     const words = ["--image-store", site.store, "--image", "work"];
     expectSuccess(await lab("up", join(site.files, "cluster.yaml"), ...words), words);
     const store =
-      "chown redis: /var/lib/redis; chmod 700 /var/lib/redis; systemctl restart redis-server; redis-cli set kept yes; redis-cli save";
+      "chown redis: /var/lib/redis; chmod 700 /var/lib/redis; systemctl start redis-server; redis-cli set kept yes; redis-cli save";
     await on("n001", store);
     const rebootInto = async ({ kernelVersion }: ImageVersion): Promise<void> => {
       await must("reboot", "n001", "--batch", "100%");
