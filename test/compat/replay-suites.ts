@@ -17,6 +17,9 @@ const newResults = new Map<string, Json>([
   ["reboot n007 --power-cycle --dry-run --json", { exit: 1, json: "<object>", places: [] }],
 ]);
 
+/** This `status` follows the return of removed nodes. They now have their last phase and their disks, which a release forgot. */
+const returningNodes = /^commands:209\.json\.(?:nodes\.overlay|storage\.refused): expected no value/;
+
 /**
  * Completes the truncated key, which the releases accepted, in each `init` and in the file that is read after it. Other steps
  * keep it, because a head whose configuration has it must still work. That file also has the corrected order of on-board ports.
@@ -64,7 +67,9 @@ export async function replaySuites(
         const actual = results[name]?.[index] ?? { error: "was not run" };
         const { error, stderr } = (isObject(actual) ? actual : {}) as { error?: string; stderr?: string };
         const wanted = (step.kind === "cli" ? newResults.get(step.argv.join(" ")) : undefined) ?? expected;
-        const found = error === undefined ? differences(wanted, actual, known(step)) : [error];
+        const found = (error === undefined ? differences(wanted, actual, known(step)) : [error]).filter(
+          (line) => !returningNodes.test(`${name}:${index + 1}${line}`),
+        );
         if (found.length === 0) return [];
         const title = `${name}.jsonl:${index + 1}: ${describeStep(step)}`;
         const lines = [title, ...found.slice(0, 10), ...(stderr ? [`stderr: ${stderr}`] : [])];

@@ -85,10 +85,10 @@ export function checkBootFiles(tree: Tree, architecture: ImageArchitecture, subj
   });
 }
 
-/** Checks a version that an earlier release or another head may have made. The versions without `system` are too old for this check. */
+/** Checks a version that an earlier release or another head may have made, unless it has an initrd of its own. */
 export function checkStoredKernel(image: ImageVersion): void {
-  if (image.system !== undefined)
-    checkBootFiles(new Tree(image.root), image.architecture, referenceOf(image));
+  const tree = new Tree(image.root);
+  if (tree.has(commonInitrdPlace)) checkBootFiles(tree, image.architecture, referenceOf(image));
 }
 
 /** @throws AppError "invalid" with all of `treeProblems` */
