@@ -27,7 +27,7 @@ function fingerprint(directory: string, digests: Map<number, string>): string {
   return hash("md5", lines.join("\n"));
 }
 
-/** Runs `count` steps, and returns their descriptions. @throws AssertionError with the steps up to the first violation */
+/** Runs `count` steps, and returns their descriptions. @throws Error with the steps up to the first violation */
 export async function runImageCampaign(small: SmallImage, seed: number, count: number): Promise<string[]> {
   const random = seededRandom(seed);
   const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)];
@@ -196,8 +196,7 @@ export async function runImageCampaign(small: SmallImage, seed: number, count: n
     }
     await judge();
   } catch (error) {
-    error.message = `seed ${seed}:\n${steps.join("\n")}\n${error.message}`;
-    throw error;
+    throw new Error(`seed ${seed}:\n${steps.join("\n")}`, { cause: error });
   }
   return steps;
 }

@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { runtimePlace } from "../../server/state/model/image-system.ts";
 import { type CpioEntry, newcArchive } from "../../server/base/lib/cpio.ts";
 import { debianImage, imageProgram } from "./image-programs.ts";
 
@@ -42,7 +43,7 @@ export function librariesOf(program: string): string[] {
 /** Packs a bundled driver with the storage programs and modules of debian-13. The whole image would take much longer to unpack. */
 export function storageInitrd(driver: Uint8Array, udev: boolean): Uint8Array {
   const executables = [
-    "/usr/local/bin/node",
+    runtimePlace,
     ...programs.map((name) => `/usr/${existsSync(join(root, "usr/sbin", name)) ? "sbin" : "bin"}/${name}`),
     ...(udev ? ["/usr/bin/udevadm", "/usr/lib/udev/scsi_id"] : []),
   ];
@@ -57,12 +58,12 @@ export function storageInitrd(driver: Uint8Array, udev: boolean): Uint8Array {
   const loaded = imageModules(drivers);
   const init = [
     "#!/bin/sh",
-    "export PATH=/usr/local/bin:/usr/sbin:/usr/bin",
+    "export PATH=/usr/sbin:/usr/bin",
     "mount -t devtmpfs dev /dev; mount -t proc proc /proc; mount -t sysfs sys /sys",
     ...loaded.map(({ name, options }) => `insmod /modules/${name}.ko ${options}`),
     ...(udev ? ["/systemd-udevd --daemon --resolve-names=never"] : []),
     // Code that V8 compiles at run time costs the emulator more than it saves.
-    "node --jitless /driver.mjs",
+    `${runtimePlace} --jitless /driver.mjs`,
   ];
   const links = {
     "/bin": "usr/bin",
