@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { nodePlace } from "../../server/nodes/image/adapt/lend.ts";
+import { runtimePlace } from "../../server/state/model/image-system.ts";
 import { leftOut } from "../../server/nodes/image/squashfs.ts";
 import type { ImageVersion } from "../../server/state/model/image.ts";
 import { imageCache } from "./boot-recordings.ts";
@@ -17,7 +17,7 @@ import type { RunningServer } from "./workplace.ts";
 const nginxPort = 8081;
 
 /** The rivals neither ship nor read what Provision's root file omits, or Node.js, which only Provision's agent needs. */
-export const notInRivalImages: readonly string[] = [...leftOut, nodePlace.slice(1)];
+export const notInRivalImages: readonly string[] = [...leftOut, runtimePlace.slice(1)];
 
 /** The servers from which machines boot. */
 export type Site = {
