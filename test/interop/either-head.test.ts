@@ -5,7 +5,7 @@ import { existsSync, globSync, readFileSync, readlinkSync, statSync, writeFileSy
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { tagVersion } from "../../server/nodes/image/finish.ts";
+import { tagVersion } from "../../server/nodes/image/tagging.ts";
 import { createImageCatalog } from "../../server/nodes/image/versions.ts";
 import { openWorkspace, removeWorkspace } from "../../server/nodes/image/workspace.ts";
 import { orUndefined } from "../../server/base/lib/errors.ts";
@@ -79,7 +79,10 @@ test("mexec, backup FILE and builds work on the standby", timeLimit(600), async 
     const manifest = join(store, "debian-13", version, "manifest.json");
     writeFileSync(manifest, JSON.stringify({ ...JSON.parse(readFileSync(manifest, "utf8")), ...change }));
     const image = createImageCatalog(store).find(`debian-13@${version}`) ?? assert.fail();
-    return await tagVersion(image, { store, tag: "canary", signal: t.signal, onProgress: () => undefined });
+    return await tagVersion(
+      { version: image },
+      { store, tag: "canary", signal: t.signal, onProgress: () => undefined },
+    );
   };
 
   await t.test("a built version reaches the active head, and gets its tag on both", async () => {
