@@ -38,7 +38,7 @@ export type BuildOptions = {
   base?: ImageVersion | undefined;
   /** Tag for the version; nodes boot `current`. Undefined for a version that is only the base of another. */
   tag: string | undefined;
-  /** For a version that is only a base, the tag of the version that is built on it. */
+  /** If the version is only a base, this is the tag of the version that is built on it. */
   resultTag?: string | undefined;
   onProgress: (progress: BuildProgress) => void;
   /** Receives a sentence for each property of the new version that an administrator would not expect. */

@@ -57,7 +57,7 @@ export type TreeSource = {
   description: string;
   /** The version that the tree is a copy of. */
   parent?: ImageVersion;
-  /** What the new version keeps from that version. */
+  /** The new version keeps these fields of its parent. */
   inherited?: Partial<Pick<Manifest, "additions" | "kernelArguments" | "base" | "packagesAtMs">>;
   /** Creates the tree, in a workspace that only its owner may enter, and prepares it for nodes. Returns its runtime. */
   bring: (tree: Tree, definition: ImageDefinition, notes: string[]) => Promise<Manifest["node"]>;

@@ -8,7 +8,7 @@ import type { Database } from "./database.ts";
 import type { NewNode } from "./node-store.ts";
 import { onConflict, type Write } from "./statements.ts";
 
-/** What the head knew about a machine when its node was removed. `change` is the number of the removal in the history. */
+/** This record describes a machine at the time of its node's removal. `change` is the number of the removal in the history. */
 export type RemovedMachine = Identifiers & {
   name: string;
   sshPublicKey: string;

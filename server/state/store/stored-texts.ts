@@ -80,7 +80,7 @@ export function* referToStored(
 function* piecesOf(text: Buffer, texts: readonly StoredText[]): Steps<Piece[]> {
   const step = Math.ceil(text.length / maxPieces);
   const pieces: Piece[] = [];
-  /** Where the last piece of each text has ended. The search continues there, because repetitive content also occurs earlier. */
+  /** The search continues at the end of each text's last piece, because repetitive content also occurs earlier. */
   const ends = new Map<StoredText, number>();
   let done = 0;
   for (let at = 0; at < text.length; at = Math.max(done, at + step)) {

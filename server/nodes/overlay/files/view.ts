@@ -30,7 +30,7 @@ export type OverlayInput = {
   hostKeyChanges?: readonly { formerPublicKey: string; next: Pick<SshHostKey, "publicKey"> }[] | undefined;
   /** The whole inventory, in the order in which files shall list it. */
   nodes: readonly ClusterNode[];
-  /** What /etc/hosts and the SSH known hosts list, if that differs from `nodes`. A renamed node that still runs is there twice. */
+  /** /etc/hosts and the SSH known hosts list these entries, if they differ from `nodes`. A renamed node that still runs is there twice. */
   hosts?: readonly ClusterNode[];
   /** The inventory that `nodes` is from. Without it, nodes are listed with their inventory address only. */
   directory?: Directory;
