@@ -25,6 +25,9 @@ export type ClientConfig = {
 const connectionsPerNode = 2;
 const spareConnections = 64;
 
+export const nodeCountOf = ({ connections }: NfsClients): number =>
+  (connections - spareConnections) / connectionsPerNode;
+
 const noRoots: readonly string[] = [];
 
 /** Returns a function that returns the current clients. It returns the same object for as long as they are unchanged. */

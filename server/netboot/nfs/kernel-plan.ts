@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { formatSubnet, type Subnet } from "../../base/lib/ipv4.ts";
+import { type NfsClients, nodeCountOf } from "./clients.ts";
 import { type ExportedDirectory, type NfsExports, nobodyId } from "./exports.ts";
 import type { ExportEntry } from "./kernel-exports.ts";
 import type { Command } from "../../base/os/processes.ts";
@@ -23,6 +24,8 @@ const minThreads = 16;
 const maxThreads = 256;
 /** Unless `max_connections` is set, Linux before 6.14 drops connections above (threads + 3) × 20. */
 const connectionsPerThread = 20;
+/** The jobs of one node send many requests at once, and a thread waits for the disk whenever one of them writes. */
+const threadsPer = { node: 8, cpu: 8 };
 
 /** A node that comes back after a restart of the server has this long to claim its locks; others wait meanwhile. */
 const graceSeconds = 10;
@@ -49,9 +52,11 @@ export function kernelPlan(exports: NfsExports, managesGroups = false): KernelPl
   };
 }
 
-/** Returns the number of server threads for this many connections. */
-export function threadsFor(connections: number): number {
-  return Math.min(maxThreads, Math.max(minThreads, Math.ceil(connections / connectionsPerThread)));
+/** Returns the number of server threads for these clients, on a head with this many CPUs. */
+export function threadsFor(clients: NfsClients, cpus: number): number {
+  const forJobs = Math.min(threadsPer.node * nodeCountOf(clients), threadsPer.cpu * cpus);
+  const forConnections = Math.ceil(clients.connections / connectionsPerThread);
+  return Math.min(maxThreads, Math.max(minThreads, forJobs, forConnections));
 }
 
 /** Returns one entry for each export and client. A prefix length, even /32, keeps exportfs from querying DNS. */

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import path from "node:path";
 import pLimit from "p-limit";
 import { AppError, messageOf, orUndefined } from "../../base/lib/errors.ts";
@@ -67,6 +68,7 @@ export function kernelBackend(options: {
   /** Returns true if nodes will continue to read their roots from this machine after the head has stopped. */
   isInUse?: () => boolean;
   elapsedMs?: () => number;
+  cpus?: number;
 }): KernelBackend {
   const { exports, clients, directory, run, exportsFile: listed } = options;
   const { elapsedMs = () => performance.now() } = options;
@@ -94,11 +96,11 @@ export function kernelBackend(options: {
     if (options.skipsGrace === true)
       orUndefined(() => writeFileSync(path.join(control, "v4_end_grace"), "Y\n"));
   };
-  const raiseLimits = async ({ connections }: NfsClients): Promise<void> => {
+  const raiseLimits = async (current: NfsClients): Promise<void> => {
     const limit = path.join(control, "max_connections");
-    const wanted = Math.max(minConnections, connections);
+    const wanted = Math.max(minConnections, current.connections);
     if (existsSync(limit) && Number(readOrEmpty(limit)) < wanted) writeFileSync(limit, `${wanted}\n`);
-    const threads = threadsFor(connections);
+    const threads = threadsFor(current, options.cpus ?? availableParallelism());
     if (isOurs(marker) && runningThreads(control) < threads)
       await must({ file: "rpc.nfsd", args: [String(threads)] });
   };

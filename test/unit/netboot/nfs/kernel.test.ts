@@ -57,6 +57,7 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
       directory: state,
       control,
       skipsGrace: true,
+      cpus: 8,
       exportsFile,
       elapsedMs: () => current.elapsedMs,
       isInUse: () => current.isInUse,
@@ -287,6 +288,14 @@ describe("the kernel's NFS server", () => {
       ["threads", "max_connections"].map((name) => Number(readFileSync(path.join(control, name), "utf8")));
     await backend.prepare();
     assert.deepEqual(limits(), [16, 4096]);
+    for (const [nodes, threads] of [
+      [4, 32],
+      [14, 64],
+    ]) {
+      current.clients = clientsOf(64 + 2 * nodes, "10.0.1.0");
+      await backend.update(1);
+      assert.deepEqual(limits(), [threads, 4096]);
+    }
     current.clients = clientsOf(2000, "10.0.1.0");
     await backend.update(1);
     assert.deepEqual(limits(), [100, 4096]);
