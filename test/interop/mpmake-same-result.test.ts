@@ -1,102 +1,20 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { after, before, beforeEach, describe, it } from "node:test";
-import { execa } from "execa";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
-import { scaled, timeLimit } from "../support/time-limit.ts";
-
-/**
- * Builds on n001 with recipes forced to n002. Both are full agents, and each has its own files in the directory `local`.
- * Needs root, cgroup v2, make and a C compiler.
- */
-const user = { uid: 64_002, gid: 64_002 };
-let nodes: ClusterRack;
-let work: string;
-let local: string;
-let ofNode: string;
-
-const localFiles = `
-  umask 022
-  script() { printf '#!/bin/sh\\n%s\\n' "$2" >"$1"; chmod +x "$1"; }
-  mkdir local; cd local; mkdir bin early include names; mkdir -m 1777 out tmp small read-only; mkdir -m 700 private; chown ${user.uid} private
-  echo home >data; echo equal >equal; echo 'int equal;' >include/equal.h; echo 'int home;' >include/site.h
-  script bin/tool 'echo home'; script bin/equal-tool 'echo equal'; ln -s equal choice; ln -s bin current
-  cp -a ../local ../node; cd ../node
-  echo node >data; echo 'int node;' >include/site.h; script bin/tool 'echo node'; ln -sf data choice; ln -sfn early current; mkdir only-node
-  cd ../local; touch names/only-home include/optional.h
-  script early/equal-tool 'echo early'; script bin/home-tool 'echo home'`;
-
-before(async () => {
-  nodes = await createClusterRack(2);
-  [work, local, ofNode] = ["shared/work", "local", "node"].map((name) => join(nodes.place, name));
-  await execa("sh", ["-ec", localFiles], { cwd: nodes.place });
-  nodes.start(1);
-  // On the node, `tmp` is full.
-  const full = `mount -t tmpfs -o size=4k none ${local}/tmp; echo >${local}/tmp/filler`;
-  const limited = `mount -t tmpfs -o size=16k none ${local}/small; mount -t tmpfs -r none ${local}/read-only`;
-  nodes.start(2, undefined, `mount --bind ${ofNode} ${local}; ${full}; ${limited}`);
-  for (const id of [1, 2]) await nodes.knows(id, "1:alive 2:alive");
-});
-
-after(async () => {
-  await nodes.dispose();
-  rmSync(`/tmp/mpmake-${user.uid}`, { recursive: true, force: true });
-});
-
-beforeEach(async () => {
-  rmSync(work, { recursive: true, force: true });
-  mkdirSync(work);
-  await execa("chown", [`${user.uid}:${user.gid}`, work]);
-});
-
-/** Runs a script of bash as a user on n001, with one CPU. `$L` is the local directory. */
-function bash(script: string) {
-  const network = `--net=/run/netns/${nodes.rack.client("n001").namespace}`;
-  const login = [network, `--setuid=${user.uid}`, `--setgid=${user.gid}`, "taskset", "-c", "0"];
-  const env = {
-    ...nodes.command(1, "mpmake").env,
-    PATH: `${nodes.place}:${local}/bin:/usr/bin:/bin`,
-    L: local,
-    MPMAKE_SLOTS: "3",
-    MPMAKE_NODE_SHELL: join(nodes.place, "native/mpmake/sh"),
-  };
-  const options = {
-    env,
-    extendEnv: false,
-    reject: false,
-    cwd: work,
-    stdin: "ignore",
-    timeout: scaled(120_000),
-  } as const;
-  return execa("nsenter", [...login, "bash", "--norc", "-c", script], options);
-}
-
-/** Builds the target `out` with a recipe of one line. `command` is the script that starts mpmake, which it calls `build`. */
-async function build(recipe: string, command = "build") {
-  writeFileSync(join(work, "Makefile"), `out:\n\t@${recipe}\n`);
-  const result = await bash(`build() { mpmake -B --force-remote --summary "$@"; }; ${command}`);
-  assert.equal(result.exitCode, 0, `${recipe}\n${result.stderr}`);
-  return { stdout: result.stdout, stderr: result.stderr.replaceAll(local, "$L") };
-}
-
-async function assertRemote(recipe: string, command?: string): Promise<void> {
-  assert.match(
-    (await build(recipe, command)).stderr,
-    /^mpmake: 0 recipes here, 1 on other nodes[^\n]*$/,
-    recipe,
-  );
-}
-
-async function assertStays(recipe: string, reason: string, output: string, command?: string): Promise<void> {
-  const { stdout, stderr } = await build(recipe, command);
-  assert.equal(stdout, output, recipe);
-  assert.match(stderr, /^mpmake: 1 recipes here, 0 on other nodes/m, recipe);
-  assert.ok(stderr.includes(reason), `${recipe}\n${stderr}`);
-}
-
-const read = (name: string): string => readFileSync(join(work, name), "utf8");
+import { describe, it } from "node:test";
+import {
+  assertRemote,
+  assertStays,
+  bash,
+  build,
+  local,
+  nodes,
+  ofNode,
+  read,
+  work,
+} from "../support/mpmake-pair.ts";
+import { timeLimit } from "../support/time-limit.ts";
 
 describe("a recipe's result on a node", timeLimit(600), () => {
   it("counts if the programs and files are the same", async () => {
@@ -232,6 +150,16 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     await assertStays("", "cannot be repeated", "", "build --eval 'a.o: ; @cc -c a.c; touch $@.db' a.o");
   });
 
+  it("counts if the line appends to Kbuild's command file, which is restored otherwise", async () => {
+    const append = (recipe: string, start = "") =>
+      `mkdir -p d; echo first >d/.a.o.cmd; ${start} build --eval 'd/a.o: ; @if true; then ${recipe}; fi' d/a.o; cat d/.a.o.cmd`;
+    await assertRemote("", append("equal-tool >>d/.a.o.cmd"));
+    assert.equal(read("d/.a.o.cmd"), "first\nequal\n");
+    await assertStays("", "tool differs", "first\nhome", append("tool >>d/.a.o.cmd"));
+    await assertStays("", "cannot be repeated", "first", append("seq 1 >>.a.o.cmd", "touch .a.o.cmd;"));
+    await assertStays("", "cannot be repeated", "first\n1", append("seq 1 >>d/.a.o.cmd", "ln d/.a.o.cmd b;"));
+  });
+
   it("may use temporary files in a shared directory only if their names are random", async () => {
     await assertRemote("t=$$(mktemp -d -p .) && mkdir $$t/d && seq 2 >$$t/d/x && mv $$t/d/x $@ && rm -r $$t");
     await assertStays("mktemp left.XXXXXX >/dev/null; ls left.* | wc -l", "cannot be repeated", "1");
@@ -345,6 +273,21 @@ print(*sorted(name for name, in db.execute("select * from results")))`,
     await assertStays("echo x >>userdb/log; tool; cat userdb/log", reason, "home\nx");
     await assertStays("cc -c a.c && sh append report; tool; cat report", reason, "home\nx");
     await assertRemote("sh append cache/stats; true", "mkdir cache; CCACHE_DIR=$PWD/cache build");
+  });
+
+  it("does not come back from ccache", async () => {
+    await bash(`printf '#!/bin/sh\\nexec cc -Wa,--defsym,$(tool)=1 "$@"\\n' >wrapper; chmod +x wrapper
+      echo 'int a;' >a.c; touch -d 2020-01-01 a.c; echo 'ccache ./wrapper -c a.c -o out' >compile`);
+    const show = "nm -j out | grep -vx a";
+    for (const [name, cache] of Object.entries({ shared: "$PWD/cache", local: "$L/out/cache" }))
+      for (const [at, recipe] of ["ccache ./wrapper -c a.c -o $@", "sh compile"].entries())
+        for (const round of [1, 2]) {
+          const { stdout } = await build(recipe, `HOME=$PWD CCACHE_DIR=${cache}${at} build; ${show}`);
+          assert.equal(stdout, "home", `${recipe} with a ${name} cache, in build ${round}`);
+        }
+    const interrupted = `export HOME=$PWD CCACHE_DIR=$PWD/third MPMAKE_IGNORE='*/compiled'
+      mpmake -B --force-remote & until test -e compiled; do sleep 0.05; done; kill $!; wait $!; sh compile; ${show}`;
+    assert.equal((await build("sh compile; touch compiled; sleep 100", interrupted)).stdout, "home");
   });
 
   it("is not awaited once the line has used a file that differs", async () => {
@@ -476,8 +419,8 @@ print(*sorted(name for name, in db.execute("select * from results")))`,
     const { stderr } = await bash("mpmake");
     for (let target = 1; target <= 20; target += 1) assert.equal(read(`${target}`), "home\n");
     assert.equal(stderr.match(/warning/g)?.length, 1, stderr);
-    // The three remote slots are taken before the first failure is known, and once more before the second.
-    assert.ok((await jobNumber()) - first - 1 <= 6);
+    // The three remote slots are taken before the first failure is known, and once more before the second. Four retries follow.
+    assert.ok((await jobNumber()) - first - 1 <= 10);
   });
 });
 

@@ -13,6 +13,9 @@
 #include "mpmake.h"
 
 #define SAMPLE_SECONDS 0.5
+/* A refused line waits this long for a local CPU before it asks the nodes again. The pause doubles with each of the first refusals. */
+#define REFUSAL_PAUSE_SECONDS 0.25
+#define REFUSAL_DOUBLINGS 4
 /* The copies of old targets may fill an eighth of the memory, and one copy must not delay its line much. */
 #define COPY_MEMORY_DIVISOR 8
 #define COPY_BYTES_MOST (256 << 20)
@@ -71,12 +74,29 @@ static bool take_request(struct driver *driver, pid_t pid, int connection, const
   set_choice(driver, line, CHOICE_WAIT);
   line->depth = holder == NULL || holder == line ? line->depth : holder->depth + 1;
   line->connection = connection;
+  line->since = now_seconds();
   *line->question = *question;
-  if (question->stay == STAY_DIFFERENT || question->stay == STAY_UNWATCHED) slots_learn_failure(&driver->slots, question);
+  /* A line that returns again tells nothing new about the nodes. */
+  if (question->returns == 1 && (question->stay == STAY_DIFFERENT || question->stay == STAY_UNWATCHED)) slots_learn_failure(&driver->slots, question);
   /* A line of file utilities would probably have stayed anyway. */
   if (question->command[0] != '\0' || question->returns > 0 || question->runs_once || driver->slots.force_remote)
     summary_warn(&driver->summary, question);
   return true;
+}
+
+static void release(struct question *question) {
+  question->may_leave_again = false;
+  question->stay = STAY_NONE;
+}
+
+/* If a line succeeds at its second attempt, the lines that have returned for the same reason probably will too. */
+static void take_success(struct driver *driver, const struct running *line, const struct question *question) {
+  const bool is_retry = line != NULL && line->question->is_retry;
+  slots_learn_success(&driver->slots, question, is_retry);
+  for (struct running *other = driver->running; is_retry && other < driver->running + driver->running_count; other++) {
+    struct question *waiting = other->question;
+    if (other->connection >= 0 && waiting->may_leave_again && waiting->rule == question->rule && waiting->stay == line->question->stay) release(waiting);
+  }
 }
 
 bool line_accept(struct driver *driver) {
@@ -87,7 +107,7 @@ bool line_accept(struct driver *driver) {
   if (connection < 0) return false;
   if (getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && (peer.uid == geteuid() || peer.uid == 0) && read_question(connection, &question)) {
     if (question.kind == QUESTION_SLOT && take_request(driver, peer.pid, connection, &question)) return true;
-    if (question.kind == QUESTION_SUCCEEDED) slots_learn_success(&driver->slots, &question);
+    if (question.kind == QUESTION_SUCCEEDED) take_success(driver, line_of(driver, peer.pid), &question);
     if (question.kind == QUESTION_LOST) {
       count_discarded(driver, line_of(driver, peer.pid), &question);
       summary_report_loss(&driver->summary, &question);
@@ -144,11 +164,14 @@ static long copy_limit(const struct slots *slots) {
   return share < SAVED_BYTES_MOST ? SAVED_BYTES_MOST : share < COPY_BYTES_MOST ? share : COPY_BYTES_MOST;
 }
 
-/* All of the first lines in a directory return for `mkdir -p $(@D)` or libtool's .libs, but only one of them has to create it here. */
-static void release_if_created(struct question *question) {
-  if (!question->may_leave_again || access(question->detail, F_OK) != 0) return;
-  question->may_leave_again = false;
-  question->stay = STAY_NONE;
+static void release_if_due(struct running *line) {
+  struct question *question = line->question;
+  if (!question->may_leave_again) return;
+  /* All of the first lines in a directory return for `mkdir -p $(@D)` or libtool's .libs, but only one of them has to create it here. */
+  if (question->stay == STAY_DIRECTORY && access(question->detail, F_OK) == 0) release(question);
+  if (question->stay != STAY_NO_NODE || now_seconds() - line->since < REFUSAL_PAUSE_SECONDS * (1 << line->pause_doublings)) return;
+  line->pause_doublings += line->pause_doublings < REFUSAL_DOUBLINGS;
+  release(question);
 }
 
 void lines_answer(struct driver *driver) {
@@ -156,11 +179,11 @@ void lines_answer(struct driver *driver) {
   find_sleeping(driver);
   for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
     if (line->connection < 0) continue;
-    release_if_created(line->question);
+    release_if_due(line);
     set_choice(driver, line, slots_choose(&driver->slots, line->question, may_be_awaited(driver, line)));
     if (line->choice == CHOICE_WAIT) continue;
     struct answer answer = {.is_remote = line->choice == CHOICE_AWAY, .copy_bytes_most = copy_limit(&driver->slots)};
-    if (answer.is_remote) slots_excluded(&driver->slots, line->question->command, answer.excluded, sizeof answer.excluded);
+    if (answer.is_remote && !line->question->is_retry) slots_excluded(&driver->slots, line->question->command, answer.excluded, sizeof answer.excluded);
     send(line->connection, &answer, offsetof(struct answer, excluded) + strlen(answer.excluded), MSG_NOSIGNAL | MSG_DONTWAIT);
     close(line->connection);
     line->connection = -1;
@@ -174,8 +197,10 @@ void line_end(struct driver *driver, unsigned index) {
   if (line->connection >= 0) close(line->connection);
   else if (line->choice != CHOICE_NONE) {
     const double seconds = now_seconds() - line->since;
-    rule_learn_time(rule_of(&driver->slots.rules, line->question), seconds, line->choice == CHOICE_AWAY);
+    slots_learn_end(&driver->slots, line->question, seconds, line->choice == CHOICE_AWAY);
     summary_count(&driver->summary, line->question, line->choice == CHOICE_AWAY, seconds);
+    if (line->choice != CHOICE_AWAY && line->question->has_missed_node && !driver->slots.force_remote)
+      summary_count_kept(&driver->summary, line->question, seconds / driver->slots.here);
   }
   driver->slots.busy[line->choice]--;
   if (line->process >= 0) close(line->process);

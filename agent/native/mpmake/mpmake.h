@@ -23,6 +23,7 @@ struct running {
   struct question *question;
   enum slots_choice choice;
   double since;
+  unsigned pause_doublings;
   bool is_active; /* at the last sample */
 };
 

@@ -41,3 +41,9 @@ bool rule_keeps_returning(const struct rule *rule) {
   const unsigned tolerated = rule->discarded_seconds < COSTLY_SECONDS ? CHEAP_RETURNS : 2;
   return rule->returns >= tolerated && rule->discarded_seconds > rule->accepted_seconds;
 }
+
+bool rule_starts_retry(struct rule *rule) {
+  if (rule->doubted_lines <= 2 * rule->retried_at) return false;
+  rule->retried_at = rule->doubted_lines;
+  return true;
+}

@@ -14,6 +14,7 @@ struct rule {
   double accepted_seconds, discarded_seconds;
   unsigned returns;
   struct question last_return;
+  unsigned doubted_lines, retried_at; /* the lines that have ended while returns restricted the rule, and that count at the last retry */
 };
 
 struct rules {
@@ -32,5 +33,7 @@ void rule_learn_return(struct rule *rule, const struct question *question, doubl
 /* Returns true if the line is expected to end sooner than a remote job could start. */
 bool rule_is_short(const struct rule *rule, const struct question *question);
 bool rule_keeps_returning(const struct rule *rule);
+/* Returns true if a line may now ignore the earlier returns, and notes that one does. The pauses double, so few attempts are wasted. */
+bool rule_starts_retry(struct rule *rule);
 
 #endif

@@ -26,6 +26,25 @@ static struct known_command *command_named(struct slots *slots, const char *name
 
 static bool mostly_fails(struct outcomes outcomes, unsigned tolerated) { return outcomes.failures >= tolerated && outcomes.failures > outcomes.successes; }
 
+static bool avoids(const struct node_outcomes *entry, const char *command) {
+  return mostly_fails(entry->outcomes, FAILURES_TOLERATED) && strcmp(entry->command->name, command) == 0;
+}
+
+static bool avoids_all_nodes(const struct known_command *command) { return command != NULL && mostly_fails(command->outcomes, 4 * FAILURES_TOLERATED); }
+
+/* Returns true if earlier returns keep the line from some or all nodes. */
+static bool is_doubted(struct slots *slots, const struct rule *rule, const struct question *question) {
+  for (const struct node_outcomes *entry = slots->on_nodes; entry < slots->on_nodes + slots->on_nodes_count; entry++)
+    if (avoids(entry, question->command)) return true;
+  return rule_keeps_returning(rule) || avoids_all_nodes(command_named(slots, question->command));
+}
+
+static bool starts_retry(struct slots *slots, struct rule *rule, struct question *question) {
+  if (slots->force_remote || question->runs_once) return false;
+  const bool is_candidate = question->stay == STAY_NONE ? is_doubted(slots, rule, question) : question->may_leave_again && question->stay != STAY_NO_NODE;
+  return question->is_retry = is_candidate && rule_starts_retry(rule);
+}
+
 static unsigned limited(const struct slots *slots, unsigned total) { return slots->limit > 0 && slots->limit < total ? slots->limit : total; }
 
 unsigned slots_total(const struct slots *slots) { return limited(slots, slots->here + slots->away); }
@@ -57,14 +76,14 @@ static const struct question *precedent_for(struct slots *slots, const struct ru
   if (question->runs_once) return NULL;
   if (command != NULL && command->outcomes.failures > 0 && question->stay == STAY_NO_NODE) return &command->last_failure;
   if (question->stay != STAY_NONE || slots->force_remote || question->returns > 0) return NULL;
-  if (command != NULL && mostly_fails(command->outcomes, 4 * FAILURES_TOLERATED)) return &command->last_failure;
+  if (avoids_all_nodes(command)) return &command->last_failure;
   return rule_keeps_returning(rule) ? &rule->last_return : NULL;
 }
 
 /* Prefers local slots, so that the first job and builds without parallelism run locally. */
 enum slots_choice slots_choose(struct slots *slots, struct question *question, bool is_urgent) {
   const unsigned *busy = slots->busy;
-  const struct rule *rule = rule_of(&slots->rules, question);
+  struct rule *rule = rule_of(&slots->rules, question);
   const bool is_forced = slots->force_remote || question->runs_once;
   /* A makefile can give make a jobserver with more tokens than the user's -j allows. */
   const unsigned started = busy[CHOICE_HERE] + brief_count(slots) + busy[CHOICE_ASLEEP] + busy[CHOICE_AWAY];
@@ -74,15 +93,22 @@ enum slots_choice slots_choose(struct slots *slots, struct question *question, b
   if (question->stay == STAY_SHORT || (may_be_short && rule_is_short(rule, question))) return choose_for_short(slots, rule, question);
   /* A forced line asks even if the nodes seem full, because their report may still count the previous line. */
   const unsigned away = is_forced && slots->away == 0 && slots->away_most > 0 ? 1 : slots->away;
-  if (question->stay == STAY_NONE && is_forced && away == 0) question->stay = STAY_NO_NODE;
   const struct question *precedent = precedent_for(slots, rule, question);
   const bool may_leave = question->stay == STAY_NONE && precedent == NULL && away > 0;
   /* An overdue or sleeping line does not block the lines that must stay, because it may be waiting for one of them. */
   const bool has_cpu = busy[CHOICE_HERE] + (may_leave ? busy[CHOICE_OVERDUE] + busy[CHOICE_ASLEEP] : 0) < slots->here;
-  if (may_leave && (is_forced || !has_cpu)) return busy[CHOICE_AWAY] < away ? CHOICE_AWAY : CHOICE_WAIT;
+  const bool has_node = busy[CHOICE_AWAY] < away;
+  if (may_leave && (is_forced || !has_cpu)) {
+    if (has_node) starts_retry(slots, rule, question);
+    return has_node ? CHOICE_AWAY : CHOICE_WAIT;
+  }
   const bool is_returned = precedent == &rule->last_return || (question->returns > 0 && question->stay == STAY_IN_PLACE);
-  if (!has_cpu && !is_urgent && !(is_returned && may_run_beside(slots, rule))) return CHOICE_WAIT;
+  if (!has_cpu && !is_urgent && !(is_returned && may_run_beside(slots, rule))) {
+    question->has_missed_node |= has_node;
+    return has_node && starts_retry(slots, rule, question) ? CHOICE_AWAY : CHOICE_WAIT;
+  }
   /* The reason is set only now, because the successes of other lines can still let a waiting line leave. */
+  if (question->stay == STAY_NONE && is_forced) question->stay = STAY_NO_NODE;
   if (precedent != NULL) {
     question->stay = precedent == &rule->last_return ? STAY_RETURNING : precedent->stay;
     strcpy(question->node, precedent == &rule->last_return ? "" : precedent->node);
@@ -105,7 +131,32 @@ static void learn_outcome(struct slots *slots, const struct question *question, 
   ++*(has_failed ? &slots->on_nodes[at].outcomes.failures : &slots->on_nodes[at].outcomes.successes);
 }
 
-void slots_learn_success(struct slots *slots, const struct question *question) { learn_outcome(slots, question, false); }
+/* A success on a node that was never avoided tells nothing about those that are. */
+static void forget_returns(struct slots *slots, const struct question *question) {
+  struct known_command *command = command_named(slots, question->command);
+  struct rule *rule = rule_of(&slots->rules, question);
+  struct node_outcomes *end = slots->on_nodes + slots->on_nodes_count;
+  bool was_avoided = avoids_all_nodes(command);
+  for (const struct node_outcomes *entry = slots->on_nodes; entry < end; entry++)
+    was_avoided |= avoids(entry, question->command) && strcmp(entry->node, question->node) == 0;
+  for (struct node_outcomes *entry = slots->on_nodes; was_avoided && entry < end; entry++)
+    if (entry->command == command) entry->outcomes.failures = 0;
+  if (was_avoided) command->outcomes.failures = 0;
+  rule->returns = 0;
+  rule->discarded_seconds = 0;
+  if (!is_doubted(slots, rule, question)) rule->doubted_lines = rule->retried_at = 0;
+}
+
+void slots_learn_success(struct slots *slots, const struct question *question, bool is_retry) {
+  if (is_retry) forget_returns(slots, question);
+  learn_outcome(slots, question, false);
+}
+
+void slots_learn_end(struct slots *slots, const struct question *question, double seconds, bool is_remote) {
+  struct rule *rule = rule_of(&slots->rules, question);
+  rule_learn_time(rule, seconds, is_remote);
+  rule->doubted_lines += (question->returns > 0 && !is_remote) || is_doubted(slots, rule, question);
+}
 
 void slots_learn_failure(struct slots *slots, const struct question *question) { learn_outcome(slots, question, true); }
 
@@ -113,7 +164,7 @@ void slots_excluded(const struct slots *slots, const char *command, char *names,
   size_t length = 0;
   for (unsigned at = 0; at < slots->on_nodes_count && !slots->force_remote; at++) {
     const char *node = slots->on_nodes[at].node;
-    if (!mostly_fails(slots->on_nodes[at].outcomes, FAILURES_TOLERATED) || strcmp(slots->on_nodes[at].command->name, command) != 0 || length + strlen(node) + 2 > size) continue;
+    if (!avoids(&slots->on_nodes[at], command) || length + strlen(node) + 2 > size) continue;
     length += (size_t)sprintf(names + length, "%s%s", length == 0 ? "" : ",", node);
   }
 }

@@ -41,7 +41,7 @@ struct slots {
     struct outcomes outcomes;
     struct question last_failure;
   } known[COMMANDS_KNOWN];
-  struct { const struct known_command *command; char node[128]; struct outcomes outcomes; } on_nodes[OUTCOMES_KNOWN];
+  struct node_outcomes { const struct known_command *command; char node[128]; struct outcomes outcomes; } on_nodes[OUTCOMES_KNOWN];
   unsigned known_count, on_nodes_count;
 };
 
@@ -53,7 +53,9 @@ unsigned slots_total(const struct slots *slots);
 /* Returns that number for an idle cluster. */
 unsigned slots_most(const struct slots *slots);
 
-void slots_learn_success(struct slots *slots, const struct question *question);
+/* Records that a line has succeeded on a node. If it `is_retry`, the earlier returns no longer count. */
+void slots_learn_success(struct slots *slots, const struct question *question, bool is_retry);
+void slots_learn_end(struct slots *slots, const struct question *question, double seconds, bool is_remote);
 /* Records that a line has wasted its time on a node. */
 void slots_learn_failure(struct slots *slots, const struct question *question);
 /* Lists the nodes on which the command mostly fails, separated by commas. */

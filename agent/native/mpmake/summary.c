@@ -10,6 +10,10 @@
 /* Discarded time is reported without --summary if it reaches both this time and this share of the useful work. */
 #define NOTABLE_SECONDS 2
 #define NOTABLE_SHARE 0.1
+/* Lines that must stay are reported if they take this share of the build's time. A long build does not wait for its end. */
+#define KEPT_SHARE 0.25
+#define KEPT_SECONDS_AT_END 10
+#define KEPT_SECONDS_MIDWAY 60
 
 static const char *const reasons[STAY_REASONS] = {
     [STAY_NONE] = "a local CPU was free",
@@ -34,6 +38,25 @@ static const char *const reasons[STAY_REASONS] = {
     [STAY_TEMPORARY] = "a program may have failed for lack of temporary space on a node",
     [STAY_LOCALE] = "needs a locale that differs on the nodes",
     [STAY_RETURNING] = "earlier lines of its rule kept returning from the nodes",
+};
+
+/* The other reasons have a warning of their own, or are the user's choice. */
+static const char send_them[] = "if they may run on any node, list their targets in MPMAKE_REMOTE";
+static const char *const remedies[STAY_REASONS] = {
+    [STAY_JOBSERVER] = "remove the + and the word make from the lines that start no make",
+    [STAY_PROCESSOR] = "name the processor instead of native",
+    [STAY_LOCAL_WRITE] = "write to a shared directory instead",
+    [STAY_NO_NODE] = "mon shows the nodes' free memory and slots, and mexec --why true shows why a node refuses jobs from this directory",
+    [STAY_NO_LAUNCHER] = "start the steps that may run on any node with mpcc",
+    [STAY_INCREMENTAL] = "set CARGO_INCREMENTAL=0",
+    [STAY_TEMPORARY] = "set TMPDIR to a directory with enough space on the nodes",
+    [STAY_IN_PLACE] = send_them,
+    [STAY_DESCRIPTOR] = send_them,
+    [STAY_MACHINE] = send_them,
+    [STAY_BACKGROUND] = send_them,
+    [STAY_DIRECTORY] = send_them,
+    [STAY_UNSAVED] = send_them,
+    [STAY_RETURNING] = send_them,
 };
 
 double now_seconds(void) {
@@ -62,6 +85,30 @@ void summary_count_discarded(struct summary *summary, const struct question *que
   if (seconds < summary->discarded.longest_seconds) return;
   summary->discarded.longest_seconds = seconds;
   summary->discarded.longest = *question;
+}
+
+static void warn_of_kept(struct summary *summary, double least_seconds) {
+  int worst = STAY_NONE;
+  char text[1024];
+  double seconds = 0;
+  for (int stay = 0; stay < STAY_REASONS; stay++) {
+    seconds += summary->kept[stay].seconds;
+    if (summary->kept[stay].seconds > summary->kept[worst].seconds) worst = stay;
+  }
+  if (summary->has_warned_of_kept || seconds < least_seconds || seconds < KEPT_SHARE * (now_seconds() - summary->began)) return;
+  const struct question *first = &summary->kept[worst].first;
+  summary->has_warned_of_kept = true;
+  if (summary->shows_progress) fputs("\r\033[K", stderr);
+  snprintf(text, sizeof text, "warning: recipes have waited for this machine while nodes were free (%s: %s%s%s); %s", first->target, reasons[worst],
+           first->detail[0] == '\0' ? "" : ": ", first->detail, remedies[worst]);
+  print_line(text);
+}
+
+void summary_count_kept(struct summary *summary, const struct question *question, double seconds) {
+  if (remedies[question->stay] == NULL) return;
+  if (summary->kept[question->stay].seconds == 0) summary->kept[question->stay].first = *question;
+  summary->kept[question->stay].seconds += seconds;
+  warn_of_kept(summary, KEPT_SECONDS_MIDWAY);
 }
 
 void summary_warn(struct summary *summary, const struct question *question) {
@@ -118,12 +165,13 @@ static void print_discarded(const struct summary *summary) {
   if (longest->kind != QUESTION_LOST) fputs("mpmake: to run a target's recipe only once, list it in MPMAKE_HOME or MPMAKE_REMOTE\n", stderr);
 }
 
-void summary_end(const struct summary *summary, bool wanted, bool is_forced) {
+void summary_end(struct summary *summary, bool wanted, bool is_forced) {
   const double seconds = now_seconds() - summary->began;
   if (summary->shows_progress) fputs("\r\033[K", stderr);
   if (summary->has_missed_launcher && !summary->has_placed_compiler) fputs("mpmake: warning: the compiler ran only on this machine, because the build does not start it with mpcc; see mpcc --help\n", stderr);
   const double discarded = summary->discarded.seconds;
-  if (!wanted && !is_forced && discarded >= NOTABLE_SECONDS && discarded >= NOTABLE_SHARE * summary->busy_seconds) print_discarded(summary);
+  warn_of_kept(summary, KEPT_SECONDS_AT_END);
+  if (!wanted && !is_forced && !summary->has_warned_of_kept && discarded >= NOTABLE_SECONDS && discarded >= NOTABLE_SHARE * summary->busy_seconds) print_discarded(summary);
   if (!wanted) return;
   fprintf(stderr, "mpmake: %u recipes here, %u on other nodes, in %.2f s; average parallelism %.2f\n", local_count(summary), summary->remote, seconds, summary->busy_seconds / (seconds + 1e-9));
   for (int stay = 0; stay < STAY_REASONS; stay++) {

@@ -28,7 +28,7 @@ struct job {
   struct run_loss *loss;
   char marker[MARKER_BYTES + 1];
   int output, errors;
-  bool has_target_copy;
+  const struct originals *originals;
   bool *is_cancelled;
 };
 
@@ -37,7 +37,8 @@ static void set_watch_variable(const struct job *job) {
   char *ignored = must(strdup(getenv(IGNORE_VARIABLE) == NULL ? "" : getenv(IGNORE_VARIABLE))), *text;
   for (char *newline = ignored; (newline = strchr(newline, '\n')) != NULL;) *newline = ' ';
   const char options[] = {job->recipe->compiles ? WATCH_COMPILES : '-', build->any_architecture ? WATCH_ANY_ARCHITECTURE : '-',
-                          job->has_target_copy ? WATCH_TARGET_COPY : '-', '\0'};
+                          job->originals->target.content != NULL ? WATCH_TARGET_COPY : '-',
+                          job->originals->command_file.content != NULL ? WATCH_COMMAND_COPY : '-', '\0'};
   if (asprintf(&text, "%s\n%s\n%s\n%s\n%s", job->marker, options, job->inherited, ignored, build->shared) < 0) abort();
   setenv(WATCH_VARIABLE, text, 1);
 }
@@ -114,13 +115,12 @@ static int create_file(const char *name) {
 }
 
 struct attempt attempt_run(const struct line *line, const struct recipe *recipe, const char *inherited, struct run_loss *loss,
-                           const struct target_state *target) {
+                           const struct originals *originals) {
   const bool is_merged = is_same_file(STDOUT_FILENO, STDERR_FILENO);
   struct job job = {.line = line, .recipe = recipe, .inherited = inherited, .loss = loss, .output = is_merged ? -1 : create_file("output"), .errors = create_file("errors")};
   struct attempt attempt = {.loss = loss, .output = job.output};
   job.is_cancelled = &attempt.is_cancelled;
-  attempt.target_before = *target;
-  job.has_target_copy = attempt.target_before.content != NULL;
+  job.originals = attempt.originals = originals;
   /* The child clears this when it has reached the agent. */
   loss->declined = true;
   if (job.errors < 0 || (!is_merged && job.output < 0) || !create_marker(job.marker)) return attempt;

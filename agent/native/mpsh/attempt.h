@@ -11,10 +11,15 @@
 
 #define NO_COPY (-1)
 
-struct target_state {
+struct file_state {
   bool exists;
   struct stat status;
-  char *content; /* NULL if the target has not been copied */
+  char *content; /* NULL if the file has not been copied */
+};
+
+/* The state before an attempt, of the files that undo restores even if the node's records are lost. */
+struct originals {
+  struct file_state target, command_file;
 };
 
 struct attempt {
@@ -25,7 +30,7 @@ struct attempt {
   struct buffer records; /* each is a letter of enum record_type, a text and a NUL */
   bool is_complete;      /* mpwatch has sent its last record */
   bool is_cancelled;     /* mpsh has ended the line, because it had used a file that differs */
-  struct target_state target_before;
+  const struct originals *originals;
 };
 
 #define FOR_EACH_RECORD(record, attempt) \
@@ -33,7 +38,7 @@ struct attempt {
 
 /* Runs the line as a job. `loss` is shared memory that lists the nodes to avoid. `inherited` lists the descriptors that the line could use at home. */
 struct attempt attempt_run(const struct line *line, const struct recipe *recipe, const char *inherited, struct run_loss *loss,
-                           const struct target_state *target);
+                           const struct originals *originals);
 
 /* Writes the line's output. Returns false if that fails. */
 bool attempt_print(const struct attempt *attempt);
@@ -41,8 +46,8 @@ bool attempt_print(const struct attempt *attempt);
 /* Writes the line's output to a file that outlasts the build. Sets `path`, which is empty if that fails. */
 void attempt_keep_output(const struct line *line, const struct attempt *attempt, char *path, size_t size);
 
-/* Returns the state of the target. That includes the content of a regular file up to this size, which may be NO_COPY. */
-struct target_state target_state_read(const char *target, long copy_bytes_most);
+/* Returns the state of a file. That includes the content of a regular file up to this size, which may be NO_COPY. */
+struct file_state file_state_read(const char *path, long copy_bytes_most);
 
 /* Undoes what the attempt has changed in the shared directories, so that the line can run again. Exits if that fails. */
 void attempt_undo(const struct line *line, const struct attempt *attempt);

@@ -135,18 +135,20 @@ static enum stay run_once(const struct line *line, const struct recipe *recipe, 
 
 /* Runs the line on a node, and exits if that gives a valid result. Otherwise returns why the line has to run here. */
 static enum stay run_remotely(const struct line *line, const struct recipe *recipe, struct question *question, const char *excluded,
-                              const struct target_state *target) {
+                              const struct originals *originals) {
   char inherited[256];
   if (!list_inherited(inherited, sizeof inherited)) return STAY_DESCRIPTOR;
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (loss == MAP_FAILED) return STAY_NO_NODE;
   if (question->runs_once) return run_once(line, recipe, question, loss);
   strcpy(loss->nodes, excluded);
-  for (int losses = 0, refusals = 0; losses < ATTEMPTS_ON_NODES;) {
-    const struct attempt attempt = attempt_run(line, recipe, inherited, loss, target);
+  for (int refusals = 0; question->losses < ATTEMPTS_ON_NODES;) {
+    const struct attempt attempt = attempt_run(line, recipe, inherited, loss, originals);
     if (ending_signal(&attempt) != 0) {
       attempt_print(&attempt);
-      /* make deletes an unfinished target itself, unless it is precious. */
+      /* make deletes an unfinished target itself, unless it is precious. It would keep what a differing program has finished. */
+      strcpy(question->node, loss->node);
+      if (loss->node[0] != '\0' && attempt_compare(line, &attempt, question) != STAY_NONE) attempt_undo(line, &attempt);
       signals_die_by(ending_signal(&attempt));
     }
     if (lacks_locale(loss, question)) return STAY_LOCALE;
@@ -155,12 +157,17 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
       usleep(FORCED_PAUSE_MICROSECONDS);
       continue;
     }
-    if (loss->declined || (loss->node[0] == '\0' && excluded[0] != '\0')) break;
+    if (loss->declined || (loss->node[0] == '\0' && excluded[0] != '\0')) {
+      close(attempt.output);
+      break;
+    }
+    /* The next run must not take this one's object from ccache. Undo cannot remove it if the node has failed or has an older agent. */
+    if (recipe->compiles) setenv("CCACHE_RECACHE", "1", 1);
     if (loss->lost) {
       attempt_undo(line, &attempt);
       report_loss(line, &attempt, *question);
       close(attempt.output);
-      losses++;
+      question->losses++;
       continue;
     }
     strcpy(question->node, loss->node);
@@ -185,10 +192,14 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
 static enum stay save_and_run_remotely(const struct line *line, const struct recipe *recipe, struct question *question,
                                        const struct answer *answer) {
   const bool needs_copy = !question->runs_once && !(recipe->compiles && is_object_file(line->target));
-  const struct target_state target = target_state_read(line->target, needs_copy ? answer->copy_bytes_most : NO_COPY);
-  if (needs_copy && S_ISREG(target.status.st_mode) && target.content == NULL) return STAY_UNSAVED;
-  const enum stay stay = run_remotely(line, recipe, question, answer->excluded, &target);
-  free(target.content);
+  struct originals originals = {.target = file_state_read(line->target, needs_copy ? answer->copy_bytes_most : NO_COPY)};
+  if (needs_copy && S_ISREG(originals.target.status.st_mode) && originals.target.content == NULL) return STAY_UNSAVED;
+  char command_file[PATH_MAX];
+  command_file_of(line->target, command_file);
+  if (recipe->appends_to_command_file) originals.command_file = file_state_read(command_file, SAVED_BYTES_MOST);
+  const enum stay stay = run_remotely(line, recipe, question, answer->excluded, &originals);
+  free(originals.target.content);
+  free(originals.command_file.content);
   return stay;
 }
 
@@ -231,7 +242,11 @@ int line_run(const struct line *line, const struct recipe *recipe, int holder) {
     question.node[0] = question.detail[0] = '\0';
     question.stay = save_and_run_remotely(line, recipe, &question, &answer);
     has_lost_target = had_target && !is_intact(line->target);
-    question.may_leave_again = ++question.returns < ATTEMPTS_ON_NODES && question.stay == STAY_DIRECTORY && !has_lost_target;
+    const bool has_returned = question.node[0] != '\0', is_refused = question.stay == STAY_NO_NODE;
+    question.returns += !is_refused;
+    /* A failure is repeated here at once, because it is usually an error that the user is waiting for. */
+    question.may_leave_again = (is_refused || (has_returned && question.stay != STAY_FAILED)) && !has_lost_target &&
+                               question.returns + question.losses < ATTEMPTS_ON_NODES;
     answer = wait_for_slot(line, &question);
   } while (answer.is_remote);
   return question.stay == STAY_FAILED || has_lost_target ? repeat_here(line, &question, has_lost_target) : line_become(line);

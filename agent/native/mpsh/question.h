@@ -20,7 +20,10 @@ struct question {
   bool compiles;
   bool runs_once;   /* the target is listed in MPMAKE_REMOTE */
   uint8_t returns;  /* how often the line has returned from a remote slot */
-  bool may_leave_again; /* the line has returned only because the directory in `detail` was missing */
+  uint8_t losses;   /* how often its remote job has been lost */
+  bool may_leave_again; /* the reason in `stay` may pass while the line waits */
+  bool is_retry;    /* mpmake has sent the line to find out whether earlier returns still apply */
+  bool has_missed_node; /* the line has waited for a local CPU while a remote slot was free */
   uint64_t rule;    /* mpmake records run times and returns under this key */
   int holder;       /* the PID of an enclosing line that no longer needs its slot, or 0 */
   char command[32]; /* mpmake records the failures on each node under this name */

@@ -46,6 +46,11 @@ bool matches_any(const char *text, const char *patterns) {
 
 bool is_object_file(const char *path) { return is_listed("*.o *.lo *.obj *.os *.gch *.pch", path); }
 
+void command_file_of(const char *target, char *path) {
+  const char *name = last_part(target);
+  if (snprintf(path, PATH_MAX, "%.*s.%s.cmd", (int)(name - target), target, name) >= PATH_MAX) path[0] = '\0';
+}
+
 size_t stem_length(const char *name) {
   const char *suffix = strrchr(name, '.');
   return suffix == NULL || suffix == name ? strlen(name) : (size_t)(suffix - name);
@@ -93,6 +98,7 @@ struct reading {
   struct recipe recipe;
   const char *make;
   char stem[256]; /* of the target */
+  char command_file[PATH_MAX];
   bool expects_command, is_utility, has_compile_option, has_branch;
   char previous[64]; /* the start of the word before the current one */
   char crate[256], out_directory[3800];
@@ -121,7 +127,9 @@ static void read_operators(struct reading *reading, const char *at, const char *
   for (size_t i = 0; i < length; i++)
     if (!isspace((unsigned char)at[i])) reading->recipe.rule = hash_bytes(reading->recipe.rule, at + i, 1);
   reading->has_branch |= memmem(at, length, "||", 2) != NULL || is_listed("if case test [ mktemp", word);
-  if (reading->has_branch || memmem(at, length, ">>", 2) == NULL || strchr(word, '$') != NULL || is_listed("/dev/* /tmp/*", word)) return;
+  if (memmem(at, length, ">>", 2) == NULL) return;
+  reading->recipe.appends_to_command_file |= strcmp(last_part(word), reading->command_file) == 0;
+  if (reading->has_branch || strchr(word, '$') != NULL || is_listed("/dev/* /tmp/*", word)) return;
   const char *name = last_part(word), *rest = behind(name + (name[0] == '.' && reading->stem[0] != '.'), reading->stem);
   if (rest == NULL || isalnum((unsigned char)*rest)) snprintf(reading->recipe.log, sizeof reading->recipe.log, "%.255s", word);
 }
@@ -159,6 +167,7 @@ static const char *script_of(char **arguments) {
 struct recipe recipe_read(char **arguments, const char *make, const char *target) {
   struct reading reading = {.recipe.rule = HASH_START, .make = make, .expects_command = true};
   snprintf(reading.stem, sizeof reading.stem, "%.*s", (int)stem_length(last_part(target)), last_part(target));
+  command_file_of(last_part(target), reading.command_file);
   add_to_rule(&reading, last_part(target));
   const char *script = script_of(arguments);
   char word[512];

@@ -15,6 +15,7 @@ struct recipe {
   bool is_idle;     /* the line only prepares its shell, and then ends */
   bool is_incremental; /* the line has rustc's option for a cache, which rustc locks and changes in place */
   bool is_crate;    /* the line has rustc's option --crate-name */
+  bool appends_to_command_file;
   char source[256]; /* the name of the last source file, or empty */
   char log[256];    /* a file other than the target to which the line always appends, or empty */
   char output[4096]; /* the value of -o, or rustc's output directory and crate name, or empty */
@@ -26,6 +27,9 @@ struct recipe recipe_read(char **arguments, const char *make, const char *target
 
 /* Returns true for a file that a compilation writes without regard to its old content. Saving those would slow down each rebuild. */
 bool is_object_file(const char *path);
+
+/* Sets `path`, which has PATH_MAX bytes, to the file in which Kbuild records how it has built the target: `.NAME.cmd` beside it. */
+void command_file_of(const char *target, char *path);
 
 /* Returns the length of a file name without its last suffix. */
 size_t stem_length(const char *name);

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -102,11 +103,11 @@ static bool restore_recorded(const char *first, const char *record) {
   return is_restored;
 }
 
-struct target_state target_state_read(const char *target, long copy_bytes_most) {
-  struct target_state state = {0};
-  state.exists = lstat(target, &state.status) == 0;
+struct file_state file_state_read(const char *path, long copy_bytes_most) {
+  struct file_state state = {0};
+  state.exists = lstat(path, &state.status) == 0;
   const bool copies = copy_bytes_most != NO_COPY && S_ISREG(state.status.st_mode) && state.status.st_uid == geteuid();
-  const int file = copies ? open(target, O_RDONLY | O_CLOEXEC) : -1;
+  const int file = copies ? open(path, O_RDONLY | O_CLOEXEC) : -1;
   if (file < 0) return state;
   if (fstat(file, &state.status) == 0 && state.status.st_size <= copy_bytes_most) {
     char *bytes = malloc((size_t)state.status.st_size + 1);
@@ -122,25 +123,27 @@ static bool is_unchanged(const struct stat *before, const struct stat *now) {
   return has_same_time && now->st_size == before->st_size && now->st_mode == before->st_mode;
 }
 
-static bool restore_copy(const char *target, const struct target_state *before) {
+static bool restore_copy(const char *path, const struct file_state *before) {
   const struct stat *old = &before->status;
-  const struct saved saved = {old->st_mode, old->st_ino, {{.tv_nsec = UTIME_OMIT}, old->st_mtim}, target};
+  const struct saved saved = {old->st_mode, old->st_ino, {{.tv_nsec = UTIME_OMIT}, old->st_mtim}, path};
   return restore(&saved, before->content, (size_t)old->st_size);
 }
 
-/* The records of a node that has failed may be missing. A target that an earlier line of the recipe has written must not be lost. */
-static bool undo_target(const char *target, const struct target_state *before) {
+/* The records of a node that has failed may be missing. What an earlier line of the recipe has written must not be lost. */
+static bool undo_unrecorded(const char *path, const struct file_state *before) {
   /* Opening the file makes an NFS client fetch its current attributes. */
-  const struct target_state now = target_state_read(target, 0);
+  const struct file_state now = file_state_read(path, 0);
   const struct stat *old = &before->status;
   free(now.content);
   if (S_ISDIR(now.status.st_mode) || is_unchanged(old, &now.status)) return true;
-  if (before->content != NULL) return restore_copy(target, before);
-  return (before->exists && now.status.st_ino == old->st_ino && outdate(target)) || remove_created(target);
+  if (before->content != NULL) return restore_copy(path, before);
+  return (before->exists && now.status.st_ino == old->st_ino && outdate(path)) || remove_created(path);
 }
 
 void attempt_undo(const struct line *line, const struct attempt *attempt) {
   const char *first = (const char *)attempt->records.data, *unwritten = "";
+  const struct originals *originals = attempt->originals;
+  char command_file[PATH_MAX];
   struct stat status;
   bool is_undone = true;
   /* The records are taken from the last to the first, so that a directory is empty when its turn comes. */
@@ -149,10 +152,12 @@ void attempt_undo(const struct line *line, const struct attempt *attempt) {
     if (strcmp(record[0] == RECORD_SAVED ? read_saved(record).path : record + 1, unwritten) == 0) continue;
     if (record[0] == RECORD_CREATED) is_undone &= remove_created(record + 1);
     if (record[0] == RECORD_TRUNCATED) is_undone &= invalidate(record + 1);
-    if (record[0] == RECORD_COPIED) is_undone &= restore_copy(line->target, &attempt->target_before);
+    if (record[0] == RECORD_COPIED) is_undone &= restore_copy(line->target, &originals->target);
     if (record[0] == RECORD_SAVED) is_undone &= restore_recorded(first, record);
   }
-  if (!attempt->is_complete && attempt->loss->node[0] != '\0') is_undone &= undo_target(line->target, &attempt->target_before);
+  if (!attempt->is_complete && attempt->loss->node[0] != '\0') is_undone &= undo_unrecorded(line->target, &originals->target);
+  command_file_of(line->target, command_file);
+  if (originals->command_file.content != NULL) is_undone &= undo_unrecorded(command_file, &originals->command_file);
   if (!is_undone) _exit(1);
 }
 

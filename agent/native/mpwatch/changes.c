@@ -153,6 +153,7 @@ void change_open(struct watch *watch, pid_t pid, const char *path, int flags) {
   else if (exists ? is_exclusive || S_ISDIR(change.file.mode) : (flags & O_CREAT) == 0 && change.ownership != OWN_NOT)
     use_resolved(watch, path, &change.file);
   else if (exists && !S_ISREG(change.file.mode)) watch_stop(watch, STAY_MACHINE, change.file.path);
+  else if (exists && strcmp(change.file.path, watch->command_file) == 0 && !has_other_names(&change)) take(watch, &change);
   /* A file to which a line appends may be a log of several recipes, whatever its name. */
   else if (appends && !change.is_private && (exists || change.ownership != OWN_TARGET)) refuse(watch, &change);
   else if (!exists) create(watch, &change);
@@ -168,8 +169,19 @@ void change_create(struct watch *watch, const char *path) {
   else use_resolved(watch, path, &change.file);
 }
 
+/* A later run would take a discarded attempt's entry for its own result. A missing entry only costs a compilation. */
+static void note_cache_entry(struct watch *watch, const char *path) {
+  struct resolved file;
+  resolve(watch, path, false, &file);
+  if ((!is_in_ccache(path) && !is_in_ccache(file.path)) || strcmp(last_part(path), "stats") == 0) return;
+  if (file.shared_length == 0) path_entry(&watch->paths, file.path)->flags |= PATH_CACHED;
+  else report_add(watch, RECORD_CREATED, file.path);
+  report_flush();
+}
+
 void change_link(struct watch *watch, const char *from, const char *to) {
   struct change source;
+  note_cache_entry(watch, to);
   /* The line could change another's file through the new name. */
   if (takes_effect(watch, from, true, true, &source)) refuse(watch, &source);
   else change_create(watch, to);
@@ -208,6 +220,7 @@ void change_remove(struct watch *watch, const char *path) {
 
 void change_rename(struct watch *watch, const char *from, const char *to, unsigned flags) {
   struct change source, destination;
+  note_cache_entry(watch, to);
   /* The paths of the files in a renamed directory would no longer be known. */
   if (takes_effect(watch, from, false, true, &source) || S_ISDIR(source.file.mode) || (flags & RENAME_EXCHANGE)) refuse(watch, &source);
   else if (source.file.mode == 0 || !examine(watch, to, false, &destination)) return;
@@ -224,6 +237,8 @@ void changes_finish(struct watch *watch, bool has_succeeded) {
   struct stat status;
   /* A directory is older than its files, so it is empty when its turn comes. */
   for (const struct path_entry *entry = watch->paths.newest; entry != NULL; entry = entry->older) {
+    /* This node does not learn whether the attempt counts. */
+    if (entry->flags & PATH_CACHED) unlink(entry->path);
     if ((entry->flags & (PATH_LOCAL | PATH_SHARED_TEMPORARY)) == 0 || lstat(entry->path, &status) != 0) continue;
     if (has_succeeded) watch_stop(watch, entry->flags & PATH_LOCAL ? STAY_LOCAL_WRITE : STAY_IN_PLACE, entry->path);
     if (entry->flags & PATH_LOCAL) remove(entry->path);

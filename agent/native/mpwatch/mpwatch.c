@@ -33,8 +33,17 @@ static volatile sig_atomic_t has_ticked;
 
 static void on_signal(int number) { has_ticked |= number == SIGALRM; }
 
+static void resolve_target(struct watch *watch, const char *target) {
+  char path[2 * PATH_MAX] = "";
+  struct resolved resolved;
+  if (target[0] == '\0' || (target[0] != '/' && getcwd(path, PATH_MAX) == NULL)) return;
+  snprintf(path + strlen(path), PATH_MAX, "/%s", target);
+  resolve(watch, path, false, &resolved);
+  strcpy(watch->target, resolved.path);
+}
+
 /* Returns the list of inherited descriptors, or NULL if the settings are missing. */
-static char *read_settings(struct watch *watch) {
+static char *read_settings(struct watch *watch, const char *target) {
   const char *name = getenv(WATCH_VARIABLE) != NULL ? WATCH_VARIABLE : RELEASED_WATCH_VARIABLE, *text = getenv(name);
   char *rest = text == NULL ? NULL : must(strdup(text));
   unsetenv(name);
@@ -47,16 +56,9 @@ static char *read_settings(struct watch *watch) {
   watch->compiles = strchr(options, WATCH_COMPILES) != NULL;
   watch->any_architecture = strchr(options, WATCH_ANY_ARCHITECTURE) != NULL;
   watch->has_target_copy = strchr(options, WATCH_TARGET_COPY) != NULL;
+  resolve_target(watch, target);
+  if (strchr(options, WATCH_COMMAND_COPY) != NULL) command_file_of(watch->target, watch->command_file);
   return descriptors;
-}
-
-static void resolve_target(struct watch *watch, const char *target) {
-  char path[2 * PATH_MAX] = "";
-  struct resolved resolved;
-  if (target[0] == '\0' || (target[0] != '/' && getcwd(path, PATH_MAX) == NULL)) return;
-  snprintf(path + strlen(path), PATH_MAX, "/%s", target);
-  resolve(watch, path, false, &resolved);
-  strcpy(watch->target, resolved.path);
 }
 
 /* The placeholder holds one byte. Reading or writing it moves the offset that all its descriptors share. */
@@ -181,12 +183,11 @@ static int follow_line(struct watch *watch, pid_t first, int placeholder) {
 
 int mpwatch_main(int argc, char **argv) {
   static struct watch watch;
-  char *descriptors = read_settings(&watch), text[sizeof watch.detail + 1];
-  if (argc < 5 || descriptors == NULL) {
+  char *descriptors = argc < 5 ? NULL : read_settings(&watch, argv[2]), text[sizeof watch.detail + 1];
+  if (descriptors == NULL) {
     fputs("sh: this shell is internal to mpmake; do not run it directly\n", stderr);
     return 2;
   }
-  resolve_target(&watch, argv[2]);
   watch.recipe = recipe_read(argv + 4, "make", argv[2]);
   const int placeholder = create_placeholder(&watch);
   const pid_t first = placeholder < 0 ? -1 : start_line(&watch, placeholder, descriptors, argv + 3);

@@ -21,6 +21,7 @@
 enum watch_option {
   WATCH_COMPILES = 'c',
   WATCH_TARGET_COPY = 't',      /* make's machine can restore the target without a record */
+  WATCH_COMMAND_COPY = 'k',     /* make's machine can also restore the target's command file (recipe.h) */
   WATCH_ANY_ARCHITECTURE = 'a', /* the user has declared that the nodes' own programs give the same results */
 };
 

@@ -15,6 +15,7 @@ enum path_flag {
   PATH_LOCAL = 64,     /* the line has created the file outside the shared directories */
   PATH_SHARED_TEMPORARY = 128, /* the line has created the shared file, and has to remove it again */
   PATH_PRIVATE = 256,  /* the line has created the file with a random name, or below a directory with one */
+  PATH_CACHED = 512,   /* the line has stored the file in a ccache outside the shared directories */
 };
 
 struct resolved {

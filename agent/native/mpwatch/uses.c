@@ -15,7 +15,8 @@ static const char *const always_ignored[] = {
     "/etc/ld.so.cache", "/etc/nsswitch.conf", "/etc/passwd", "/etc/group", "/etc/selinux/*", "*/userdb", "*/userdb/*", "/*/nscd/*", "/var/lib/sss/*",
     "/usr/share/locale*", "/usr/lib*/gconv/*", NULL};
 
-static const char *const caches[] = {"*/__pycache__*", "*/.ccache", "*/.ccache/*", "*/.cache/ccache*", "*/ccache-tmp*", NULL};
+static const char *const usual_ccache[] = {"*/.ccache", "*/.ccache/*", "*/.cache/ccache*", NULL};
+static const char *const scratch[] = {"*/__pycache__*", "*/ccache-tmp*", NULL};
 
 /* A process learns about itself and sizes its thread pools from these. */
 static const char *const harmless_virtual[] = {
@@ -32,14 +33,15 @@ static bool matches(const char *text, const char *const *patterns) {
   return false;
 }
 
-static bool is_in_ccache(const char *path) {
+bool is_in_ccache(const char *path) {
+  if (matches(path, usual_ccache)) return true;
   const char *directory = getenv("CCACHE_DIR");
   size_t length = directory == NULL ? 0 : strlen(directory);
   while (length > 0 && directory[length - 1] == '/') length--;
   return length > 0 && strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
 }
 
-bool is_disposable(const struct watch *watch, const char *path) { return matches(path, caches) || is_in_ccache(path) || matches_any(path, watch->ignored); }
+bool is_disposable(const struct watch *watch, const char *path) { return matches(path, scratch) || is_in_ccache(path) || matches_any(path, watch->ignored); }
 
 /* Machines can store one locale in different files, so the agents compare these paths by the locale, even if they are missing. */
 static bool is_locale(const char *path) { return is_listed("/usr/lib/locale/*", path); }

@@ -25,6 +25,7 @@ struct watch {
   pid_t caller; /* the thread whose system call is being examined */
   bool has_temporary_failure; /* a process has failed after it created a temporary file on this node */
   char target[PATH_MAX]; /* resolved */
+  char command_file[PATH_MAX]; /* resolved; empty unless make's machine has a copy */
   struct stat placeholder; /* the file that stands in for the descriptors that the line inherits at home */
   struct path_table paths, processes;
   char pending[PATH_MAX]; /* a path whose lookup has not been examined yet, or empty */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,7 +8,8 @@ import { type Files, generateProject } from "./project.ts";
 import { type BuildResult, type CampaignRack, startCampaignRack, user } from "./rack.ts";
 import { describeTree, sortLines, writeTree } from "./tree.ts";
 
-type Totals = { builds: number; failed: number; crashes: number; local: number; remote: number };
+/** `free` counts the lines that may leave in builds without --force-remote, and `left` those of them that did. */
+type Totals = Record<"builds" | "failed" | "crashes" | "local" | "remote" | "free" | "left", number>;
 
 /** File times advance in ticks of up to 10 ms, and an edit must be newer than the last target. */
 const fileTimeStepMs = 20;
@@ -31,10 +32,26 @@ async function compareBuilds(rack: CampaignRack, seed: number, totals: Totals): 
   for (const [round, files] of rounds.entries()) {
     await sleep(fileTimeStepMs);
     for (const directory of [ofMake, ofMpmake]) writeTree(directory, files, user);
-    const env = { ROUND: String(round) };
+    const envFor = (directory: string): Record<string, string> => {
+      const places = `${directory}.own/places${round}`;
+      writeTree(`${directory}.own`, { [`places${round}/.keep`]: "" }, user);
+      // Without the last variable, ccache would preprocess each of the new source files.
+      const cache = {
+        CCACHE_DIR: `${directory}.own/cache`,
+        CCACHE_SLOPPINESS: "include_file_mtime,include_file_ctime",
+      };
+      return {
+        ROUND: String(round),
+        HOME: `${directory}.own`,
+        PLACES: places,
+        MPMAKE_IGNORE: `${places}/*`,
+        ...cache,
+      };
+    };
+    const env = envFor(ofMpmake);
     // With -k, the files of a failed build do not depend on the order of the rules.
     const builds = Promise.all([
-      rack.run(ofMake, ["make", "-skj"], env),
+      rack.run(ofMake, ["make", "-skj"], envFor(ofMake)),
       rack.run(ofMpmake, ["mpmake", "-sk", "-j", "--summary", ...options], env),
     ]);
     if (await rack.crashDuring(builds)) totals.crashes += 1;
@@ -48,6 +65,11 @@ async function compareBuilds(rack: CampaignRack, seed: number, totals: Totals): 
     totals.failed += expected.exitCode === 0 ? 0 : 1;
     totals.local += Number(counts[1]);
     totals.remote += Number(counts[2]);
+    const notes = options.length > 0 ? [] : readdirSync(env["PLACES"]).filter((name) => name !== ".keep");
+    totals.free += notes.length;
+    totals.left += notes.filter(
+      (name) => !rack.isHome(readFileSync(join(env["PLACES"], name), "utf8")),
+    ).length;
   }
   for (const directory of [ofMake, ofMpmake]) rmSync(directory, { recursive: true });
 }
@@ -57,12 +79,13 @@ export function testAgainstMake(firstSeed: number, count: number): void {
   test("mpmake gives the files, output and status of make -j", timeLimit(180 + 20 * count), async (t) => {
     const rack = await startCampaignRack();
     t.after(rack.dispose);
-    const totals: Totals = { builds: 0, failed: 0, crashes: 0, local: 0, remote: 0 };
+    const totals: Totals = { builds: 0, failed: 0, crashes: 0, local: 0, remote: 0, free: 0, left: 0 };
     for (let seed = firstSeed; seed < firstSeed + count; seed++)
       await t.test(`seed ${seed}`, () => compareBuilds(rack, seed, totals));
-    const { builds, failed, crashes, local, remote } = totals;
+    const { builds, failed, crashes, local, remote, free, left } = totals;
     t.diagnostic(`${builds} equal builds, of which ${failed} failed and ${crashes} lost a node`);
     t.diagnostic(`${remote} of ${local + remote} lines ran on nodes`);
-    assert.ok(remote > 0, "no line ran on a node");
+    t.diagnostic(`${left} of ${free} lines that may leave did so`);
+    assert.ok(left >= free / 2, `only ${left} of ${free} lines that may leave did so`);
   });
 }

@@ -2,6 +2,8 @@ import { type Random, seededRandom } from "../seed.ts";
 import {
   crashStep,
   forms,
+  freeRecipe,
+  freeTargets,
   lockedLines,
   nodeTroubles,
   privateSteps,
@@ -67,6 +69,7 @@ function generateRule(
 const fixedFiles: Files = {
   "template/settings": "steps=3\n",
   on: '#!/bin/sh\n[ "$(readlink /proc/self/ns/net)" = "net:[$1]" ]\n',
+  wrapper: '#!/bin/sh\nexec cc -Wa,--defsym,place=$(cat $LOCAL/differs) "$@"\n',
   lint: '#!/bin/sh\necho "checked $3" >>lint.log\n',
 };
 
@@ -82,19 +85,21 @@ export function generateProject(seed: number): Project {
   while (rules.length < 8) rules.push(generateRule(random, rules, theme));
   const special = pick(random, ["", "", ".DELETE_ON_ERROR:\n", ".ONESHELL:\n", "SHELL = /bin/bash\n"]);
   // A rule may be sent unobserved only if it works on every node.
-  const portable = rules.filter((rule) => !/LOCAL|NETWORK|mktemp|tac|cc -/.test(rule.text));
+  const portable = rules.filter((rule) => !/LOCAL|NETWORK|mktemp|tac|cc -|ccache/.test(rule.text));
   const sent = seed % 5 === 0 && !theme.crashes ? portable.map((rule) => rule.target) : [];
   const remote = `export MPMAKE_REMOTE = ${sent.join(" ")}\n`;
   // With .ONESHELL, a recipe would otherwise hide that it has failed because of the node's identity, which mpmake does not compare.
   const texts = rules.map(({ text }) =>
     special.includes("ONESHELL") ? text.replaceAll(/^\t.*/gm, "$& || exit") : text,
   );
-  const all = `all: ${rules.map((rule) => rule.target).join(" ")}\n`;
+  const [targets, free] = [rules.map((rule) => rule.target).join(" "), freeTargets.join(" ")];
+  const all = `all: ${targets} ${free}\n${free}: round | ${targets}\n\t${freeRecipe}\n`;
   const files: Files = {
     ...fixedFiles,
+    round: "0",
     Makefile: [special, remote, all, ...texts].join(""),
   };
-  const edits: Files = {};
+  const edits: Files = { round: "1" };
   for (const { name } of rules) {
     files[`${name}.c`] = `int ${name} = 1;\n`;
     for (const path of ["%.notes", ".deps/%.Po", "queue/%.0", "queue/%.1", "stale/%.0", "stale/%.1"])

@@ -17,6 +17,8 @@ export type CampaignRack = {
   shared: string;
   /** Runs a command as a user with one CPU on the home node. */
   run: (cwd: string, argv: readonly string[], env: Record<string, string>) => Promise<BuildResult>;
+  /** Returns true for the text of the link /proc/self/ns/net on the home node. */
+  isHome: (network: string) => boolean;
   /** Kills a node if the build runs `crashCommand` there, and restarts it after the build. Returns true in that case. */
   crashDuring: (build: Promise<unknown>) => Promise<boolean>;
   dispose: () => Promise<void>;
@@ -56,6 +58,7 @@ export async function startCampaignRack(): Promise<CampaignRack> {
     shared: nodes.shared,
     run: (cwd, argv, env) =>
       execa("nsenter", [...login, ...argv], { ...options, cwd, env: { ...environment, ...env } }),
+    isHome: (text) => text.includes(`[${environment.HOME_NETWORK}]`),
     crashDuring: async (build) => {
       const ended = build.then(() => true);
       do if (await Promise.race([ended, sleep(500, false)])) return false;

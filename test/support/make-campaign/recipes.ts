@@ -82,6 +82,10 @@ export const nodeTroubles: Parts = {
 export const crashCommand = "sleep 86474";
 export const crashStep = `{ ! ./on $DOOMED_NETWORK || ${crashCommand}; }`;
 
+/** The rules of these targets may run on any node, whatever has happened to the others. Each notes its last machine in $PLACES. */
+export const freeTargets = Array.from({ length: 12 }, (_, at) => `free${at}.sum`);
+export const freeRecipe = "cksum $< >$@ && sleep .3 && readlink /proc/self/ns/net >$$PLACES/$@";
+
 /** A way to write the target. WORK stands for the steps, and each item of `commands` may also become a line of its own. */
 type Form = { target: string; commands: readonly string[] };
 
@@ -122,4 +126,10 @@ export const forms: Readonly<Record<string, Form>> = {
     "mv .deps/NAME.Tpo .deps/NAME.Po",
   ),
   kbuild: form("NAME.o", "cc -Wp,-MMD,.$@.d -c -o $@ NAME.c", "WORK >.$@.cmd", "rm .$@.d"),
+  symbolVersions: form(
+    "NAME.o",
+    "cc -c NAME.c && echo saved >.$@.cmd\n\tif [ -s $@ ]; then WORK >>.$@.cmd; fi",
+  ),
+  ccache: form("NAME.o", "ccache cc -c NAME.c", "WORK"),
+  ccacheOfWrapper: form("NAME.o", "ccache ./wrapper -c NAME.c", "WORK"),
 };
