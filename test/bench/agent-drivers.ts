@@ -17,15 +17,6 @@ export type AgentDriver = AsyncDisposable & {
   kill: () => void;
 };
 
-/** Starts idle-agents-driver.ts, and resolves when all agents are running. */
-export function startIdleAgents(
-  workplace: Workplace,
-  count: number,
-  authority: string,
-): Promise<AgentDriver> {
-  return startDriver(workplace, "idle-agents-driver.ts", [String(count), authority]);
-}
-
 /** Puts the head's nodes into the group `compute`, starts update-agents-driver.ts, and resolves when all agents are running. */
 export async function startUpdateAgents(
   workplace: Workplace,

@@ -29,7 +29,7 @@ downloaded from the Debian archive into a cache and are not installed. Requires 
   --images IMAGES in the takeover suite, boot a lab node only with these images: ${imageNames.join(",")}
   --machines N    boot N machines instead of 1,000 (storm), 500 (link-storm) or 300 (site-storm).
                   In the nfs-build and ganesha-build suites, start N guests instead of 4
-  --rounds N      the number of rounds of the root, image, tls, tpm, list, quiet, failover, takeover and idle-pair suites, of the storms and
+  --rounds N      the number of rounds of the root, image, tls, tpm, list, home-load, failover, takeover and idle-pair suites, of the storms and
                   of the builds of source trees; also of dhcp-start and migration-native
   --quick         run for only a few minutes; results vary more
   --json          {"machine":…,"rows":[{"suite","case","ours","rival","rivalName","unit","ratio","spread"}]}

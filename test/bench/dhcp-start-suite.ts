@@ -1,13 +1,11 @@
-import { checkOut } from "../support/release-checkout.ts";
 import { keaServer } from "./dhcp-servers.ts";
-import { firstPoolMac, prepareHead, thisCheckout } from "./head.ts";
+import { firstPoolMac, prepareHead } from "./head.ts";
 import { loadDhcp } from "./loads.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ours, type Row } from "./report.ts";
 import { simulatedDisk, syncName, thisDisk } from "./simulated-disk.ts";
 import { network, type RunningServer } from "./workplace.ts";
 
-const release = { commit: "6fbfaa9", name: "release 0.2.0" };
 const syncTimes = [thisDisk, 4];
 const atOnce = 256;
 
@@ -37,10 +35,10 @@ export async function dhcpStartSuite(bench: Bench): Promise<Row[]> {
 
 async function prepareSubjects({ workplace, rivals }: Bench, measurements: Measurements): Promise<Subject[]> {
   const disk = await simulatedDisk(workplace);
-  const heads = async (name: string, checkout: string): Promise<Subject[]> => {
-    const head = await prepareHead(workplace, 0, { pool: `${pool.from}-${pool.to}` }, undefined, checkout);
+  const heads = async (): Promise<Subject[]> => {
+    const head = await prepareHead(workplace, 0, { pool: `${pool.from}-${pool.to}` });
     return syncTimes.map((ms) => ({
-      name,
+      name: ours,
       syncTimes: [ms],
       start: () => {
         disk.setSyncTime(ms);
@@ -49,12 +47,7 @@ async function prepareSubjects({ workplace, rivals }: Bench, measurements: Measu
     }));
   };
   const makers: Record<string, () => Promise<Subject[]>> = {
-    [ours]: () => heads(ours, thisCheckout),
-    [release.name]: async () => {
-      const checkout = workplace.scratch("release");
-      await checkOut(release.commit, checkout);
-      return await heads(release.name, checkout);
-    },
+    [ours]: heads,
     // Kea never syncs, so one run counts for every disk.
     Kea: async () => [{ ...(await keaServer(workplace, rivals, 0, pool)), syncTimes }],
   };

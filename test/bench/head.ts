@@ -1,9 +1,9 @@
-import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import type * as template from "../../server/state/config/template.ts";
+import { type ConfigValues, renderConfigFile } from "../../server/state/config/template.ts";
 import { ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../../server/base/lib/ipv4.ts";
-import type * as syntheticImage from "../../server/testbed/simulate/synthetic-image.ts";
+import { writeSyntheticImage } from "../../server/testbed/simulate/synthetic-image.ts";
 import { network, pause, type RunningServer, type Workplace } from "./workplace.ts";
 
 export const thisCheckout = join(import.meta.dirname, "../..");
@@ -26,8 +26,8 @@ export type Head = {
   start: (variables?: readonly string[]) => Promise<StartedHead>;
   /** Starts the head with the state that it had when it stopped. */
   resume: () => Promise<StartedHead>;
-  /** Writes a tiny version of `debian-13`, in the format of the head's own source. It has TLS unless the source is too old. */
-  writeSyntheticImage: (options?: { bytes: number; tls: boolean }) => Promise<void>;
+  /** Writes a tiny version of `debian-13`. */
+  writeSyntheticImage: (options?: { bytes: number; tls: boolean }) => void;
 };
 
 /** `startSeconds`: until it says that it serves. */
@@ -35,19 +35,15 @@ export type StartedHead = RunningServer & { startSeconds: number };
 
 /**
  * `nodes` machines in the inventory: n000001 and up, with consecutive MAC and IPv4 addresses. `fill` receives the state
- * directory, before the first start. `checkout` is the source that the head runs from.
+ * directory, before the first start.
  */
 export async function prepareHead(
   workplace: Workplace,
   nodes: number,
-  change: Partial<template.ConfigValues> & { boot?: { concurrent: number } } = {},
+  change: Partial<ConfigValues> & { boot?: { concurrent: number } } = {},
   fill: (stateDirectory: string) => Promise<void> = async () => {},
-  checkout = thisCheckout,
 ): Promise<Head> {
-  const command = join(checkout, "scripts/provision");
-  const { renderConfigFile } = (await import(
-    sourceIn(checkout, "state", "config/template.ts")
-  )) as typeof template;
+  const command = join(thisCheckout, "scripts/provision");
   const directory = workplace.scratch(`head-${nodes}`);
   const place = (name: string): string => join(directory, name);
   for (const name of ["images", "loaders"]) mkdirSync(place(name));
@@ -108,12 +104,8 @@ export async function prepareHead(
       return await resume(variables);
     },
     resume,
-    writeSyntheticImage: async ({ bytes, tls } = { bytes: 4096, tls: true }) => {
-      const { writeSyntheticImage } = (await import(
-        sourceIn(checkout, "testbed", "simulate/synthetic-image.ts")
-      )) as typeof syntheticImage;
-      writeSyntheticImage(place("images"), "debian-13", bytes, { tls });
-    },
+    writeSyntheticImage: ({ bytes, tls } = { bytes: 4096, tls: true }) =>
+      void writeSyntheticImage(place("images"), "debian-13", bytes, { tls }),
   };
 }
 
@@ -141,10 +133,4 @@ async function startHead(workplace: Workplace, argv: string[], logFile: string):
     if (Date.now() > deadline) throw new Error(`the head did not start: ${said}`);
     await pause(20);
   }
-}
-
-/** Returns a source file of a checkout. The releases that are compared with have no groups below `server/`. */
-function sourceIn(checkout: string, group: string, file: string): string {
-  const grouped = join(checkout, "server", group, file);
-  return existsSync(grouped) ? grouped : join(checkout, "server", file);
 }

@@ -9,6 +9,7 @@ import { dnsSuite } from "./dns-suite.ts";
 import { failoverSuite } from "./failover-suite.ts";
 import { frontendSuite } from "./frontend-suite.ts";
 import { gossipSuite } from "./gossip-suite.ts";
+import { homeLoadSuite } from "./home-load-suite.ts";
 import { httpSuite } from "./http-suite.ts";
 import { idlePairSuite } from "./idle-pair-suite.ts";
 import { imageSuite } from "./image-suite.ts";
@@ -25,10 +26,8 @@ import { ganeshaBuildSuite, nfsBuildSuite } from "./nfs-build-suite.ts";
 import { ganeshaObjectsSuite, nfsObjectsSuite } from "./nfs-objects-suite.ts";
 import { nfsSuite } from "./nfs-suite.ts";
 import { placementSuite } from "./placement-suite.ts";
-import { quietSuite } from "./quiet-suite.ts";
 import { ours, type Row, type Suite } from "./report.ts";
 import { Rivals } from "./rivals.ts";
-import { runningSuite } from "./running-suite.ts";
 import { rootSuite } from "./root-suite.ts";
 import { scaleSuite } from "./scale-suite.ts";
 import { rackCheckSuite } from "./rack-check-suite.ts";
@@ -60,12 +59,11 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   image: imageSuite,
   gossip: gossipSuite,
   updates: updatesSuite,
-  running: runningSuite,
   placement: placementSuite,
   mpmake: mpmakeSuite,
+  "home-load": homeLoadSuite,
   mexec: mexecSuite,
   list: listSuite,
-  quiet: quietSuite,
   migration: migrationSuite,
   "migration-native": migrationNativeSuite,
   frontend: frontendSuite,

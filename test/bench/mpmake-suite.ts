@@ -1,11 +1,17 @@
-import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { digestsBelow } from "../support/small-project.ts";
-import { type Farm, type FarmName, startFarm } from "./compile-farms.ts";
+import {
+  agentPrograms,
+  build,
+  type Cluster,
+  daemonSeconds,
+  type Spent,
+  startFarms,
+  withCluster,
+} from "./build-cluster.ts";
 import { type Bench, Measurements } from "./measuring.ts";
-import { ProcessorShares } from "./processor-share.ts";
 import { median, ours, type Row } from "./report.ts";
 import { layTree, type Tree, treeNames, trees } from "./source-trees.ts";
 
@@ -34,62 +40,6 @@ export async function mpmakeSuite(bench: Bench): Promise<Row[]> {
   return measurements.rows("mpmake");
 }
 
-async function withCluster(count: number, use: (cluster: Cluster) => Promise<void>): Promise<void> {
-  const shares = new ProcessorShares();
-  const nodes = await createClusterRack(count);
-  try {
-    const { members } = nodes.membership;
-    const groups = members.map(({ name }) => shares.make(name));
-    for (const { id } of members) nodes.start(id, groups[id - 1]);
-    for (const { id } of members)
-      await nodes.knows(id, members.map((member) => `${member.id}:alive`).join(" "));
-    for (const [at, group] of groups.entries()) ProcessorShares.fill(group, await networkIdOf(nodes, at + 1));
-    await use({ nodes, groups, shares });
-  } finally {
-    await nodes.dispose();
-    shares.dispose();
-  }
-}
-
-/** Whole agents, and the group of processes of each. */
-type Cluster = { nodes: ClusterRack; groups: readonly string[]; shares: ProcessorShares };
-
-const nameOf = (id: number): string => `n${String(id).padStart(3, "0")}`;
-const networkOf = (nodes: ClusterRack, id: number): string =>
-  `--net=/run/netns/${nodes.rack.client(nameOf(id)).namespace}`;
-
-async function networkIdOf(nodes: ClusterRack, id: number): Promise<string> {
-  return (await execa("nsenter", [networkOf(nodes, id), "readlink", "/proc/self/ns/net"])).stdout;
-}
-
-type Build = {
-  cwd: string;
-  file: string;
-  words: readonly string[];
-  env?: Record<string, string>;
-};
-
-/** On the home, which has one processor. */
-async function build(
-  { nodes, groups: [home] }: Cluster,
-  { cwd, file, words, env = {} }: Build,
-): Promise<Spent> {
-  const script = `echo $$ > ${home}; TIMEFORMAT='%R %U %S'; time taskset -c 0 nsenter ${networkOf(nodes, 1)} "$@" >/dev/null`;
-  // Bash reads .bashrc if its input is a socket, and that may change PATH.
-  const { stderr } = await execa("bash", ["--norc", "-c", script, "build", file, ...words], {
-    cwd,
-    env: {
-      ...nodes.command(1, "mpmake").env,
-      MPMAKE_NODE_SHELL: join(nodes.place, "native/mpmake/sh"),
-      ...env,
-    },
-    extendEnv: false,
-  });
-  const [seconds = 0, user = 0, system = 0] = (stderr.trim().split("\n").at(-1) ?? "").split(" ").map(Number);
-  return { seconds, cpuSeconds: user + system };
-}
-type Spent = { seconds: number; cpuSeconds: number };
-
 /** What a line costs beyond its own time: in all the places together, and of the home's processor (client and agent). */
 async function measureOverhead(
   bench: Bench,
@@ -105,14 +55,14 @@ async function measureOverhead(
   for (let round = 0; round < (bench.quick ? 1 : 3); round += 1) {
     bench.workplace.say(`mpmake, recipe lines that only sleep, round ${round + 1}`);
     const theirs = await build(cluster, { cwd, file: "make", words: [`-j${machines}`] });
-    const before = agentSeconds(await networkIdOf(nodes, 1));
+    const before = await daemonSeconds(nodes, [1], agentPrograms);
     const own = await build(cluster, {
       cwd,
       file: mpmake,
       words: [],
       env: { MPMAKE_SLOTS: `${machines - 1}` },
     });
-    const agent = agentSeconds(await networkIdOf(nodes, 1)) - before;
+    const agent = (await daemonSeconds(nodes, [1], agentPrograms)) - before;
     const overhead = {
       lineMs: ((own.seconds - theirs.seconds) * machines * 1000) / idleLines,
       homeMs: ((own.cpuSeconds + agent - theirs.cpuSeconds) * 1000) / idleLines,
@@ -127,21 +77,6 @@ async function measureOverhead(
   };
 }
 type Overhead = { lineMs: number; homeMs: number };
-
-/** Processor time so far of the agent and mexecd of a network namespace. */
-function agentSeconds(network: string): number {
-  let ticks = 0;
-  for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
-    try {
-      if (readlinkSync(`/proc/${pid}/ns/net`) !== network) continue;
-      const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.split(" ") ?? [];
-      ticks += Number(fields[11]) + Number(fields[12]);
-    } catch {
-      // It has ended meanwhile.
-    }
-  }
-  return ticks / 100;
-}
 
 /**
  * Fourteen nodes of one processor, lines of half a second, more than there are places for. Thirteen nodes do a line in its time and the overhead; the home
@@ -257,37 +192,6 @@ async function measureTree(
   } finally {
     for (const farm of farms.values()) await farm.stop();
   }
-}
-
-async function startFarms(
-  bench: Bench,
-  { nodes, shares }: Cluster,
-  tree: Tree,
-  failed: (farm: FarmName, error: unknown) => void,
-): Promise<Map<FarmName, Farm & Pick<Cluster, "groups">>> {
-  const { members } = nodes.membership;
-  const farms = new Map<FarmName, Farm & Pick<Cluster, "groups">>();
-  for (const each of ["distcc", "icecream"] as const) {
-    const groups = members.map(({ name }) => shares.make(`${each}-${name}`));
-    const farmMachines = members.map(({ id, address }) => ({
-      address,
-      enter: [
-        "bash",
-        "-c",
-        `echo $$ > ${groups[id - 1]}; exec nsenter ${networkOf(nodes, id)} "$@"`,
-        "enter",
-      ],
-    }));
-    try {
-      farms.set(each, {
-        ...(await startFarm[each](bench, farmMachines, join(nodes.place, tree.package))),
-        groups,
-      });
-    } catch (error) {
-      failed(each, error);
-    }
-  }
-  return farms;
 }
 
 /** Returns the files that are missing or differ on either side, except for Ninja's records of times. */

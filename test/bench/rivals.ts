@@ -23,6 +23,10 @@ const packages = {
   dnsperf: { package: "dnsperf", file: "usr/bin/dnsperf" },
   distcc: { package: "distcc", file: "usr/bin/distcc" },
   icecream: { package: "icecc", file: "usr/bin/icecc" },
+  "linux-config": {
+    package: "linux-config-6.1",
+    file: "usr/src/linux-config-6.1/config.amd64_none_amd64.xz",
+  },
   sshd: { package: "openssh-server", file: "usr/sbin/sshd" },
   "user-mode-linux": { package: "user-mode-linux", file: "usr/bin/linux.uml" },
   parallel: { package: "parallel", file: "usr/bin/parallel" },

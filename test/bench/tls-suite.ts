@@ -22,7 +22,7 @@ export async function tlsSuite({ workplace, quick, rounds = quick ? 1 : 3 }: Ben
   const machines = quick ? 200 : 500;
   const prepare = async (tls: boolean): Promise<Head> => {
     const head = await prepareHead(workplace, 0, { nfsBackend: "none" });
-    await head.writeSyntheticImage({ bytes: defaultFileBytes, tls });
+    head.writeSyntheticImage({ bytes: defaultFileBytes, tls });
     return head;
   };
   const [secure, plain] = [await prepare(true), await prepare(false)];

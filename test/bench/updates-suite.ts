@@ -37,7 +37,7 @@ type Scene = { head: Head; running: RunningServer };
 async function measure(bench: Bench, scene: Scene, measurements: Measurements): Promise<void> {
   const { workplace, quick } = bench;
   const { head, running } = scene;
-  await head.writeSyntheticImage();
+  head.writeSyntheticImage();
   workplace.say(`updates, booting ${name}`);
   const client = workplace.rack.client("load");
   await using driver = await startUpdateAgents(workplace, head, agents);

@@ -15,16 +15,3 @@ export function sleepsOf(pid: number): Map<string, number> {
     ),
   );
 }
-
-/** Returns the wake-ups between two results of `sleepsOf`, by the threads' names. */
-export function wakeUpsBetween(
-  before: ReadonlyMap<string, number>,
-  after: ReadonlyMap<string, number>,
-): Map<string, number> {
-  const byName = new Map<string, number>();
-  for (const [thread, count] of after) {
-    const name = thread.slice(0, thread.lastIndexOf("/"));
-    byName.set(name, (byName.get(name) ?? 0) + count - (before.get(thread) ?? 0));
-  }
-  return byName;
-}
