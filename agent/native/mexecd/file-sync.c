@@ -2,10 +2,12 @@
 #include "file-sync.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "nfs-mounts.h"
 #include "../common/wire.h"
@@ -13,6 +15,9 @@
 /* A round that gets no reply from the server for this long holds up only the jobs that work in its file system. */
 #define SILENCE_MS 10000
 #define SAMPLE_MS 1000
+/* Each refresh also drops the names that the running compilers have looked up. Patient waits therefore share one in this time. */
+#define SHARED_REFRESH_MS 500
+#define CPU_SAMPLE_MS 20
 
 struct file_system {
   dev_t device;
@@ -31,6 +36,7 @@ static struct mount_table table;
 static struct file_system *systems;
 static struct sync_wait *waits;
 static uint64_t last_ticket;
+static int64_t refreshed_ms;
 static struct write_failure last_failure;
 
 const struct write_failure *sync_last_write_failure(void) { return &last_failure; }
@@ -69,17 +75,21 @@ static bool waits_for(const struct sync_wait *wait, const struct file_system *sy
   return is_needed(system, wait->kind) && system->covered < wait->ticket && (system->wanted != 0 || system->running != 0);
 }
 
+static void request_round(struct sync_wait *wait) {
+  for (struct file_system *system = systems; system != NULL; system = system->next)
+    if (is_needed(system, wait->kind) && system->wanted < wait->kind) system->wanted = wait->kind;
+  wait->ticket = ++last_ticket;
+  if (wait->is_patient) refreshed_ms = monotonic_ms();
+}
+
 bool sync_begin(struct sync_wait *wait, enum sync_kind kind) {
   sync_cancel(wait);
   update_systems();
-  for (struct file_system *system = systems; system != NULL; system = system->next) {
-    if (!is_needed(system, kind)) continue;
-    if (system->wanted < kind) system->wanted = kind;
-    wait->waiting = true;
-  }
+  for (const struct file_system *system = systems; system != NULL; system = system->next) wait->waiting |= is_needed(system, kind);
   if (!wait->waiting) return false;
   wait->kind = kind;
-  wait->ticket = ++last_ticket;
+  wait->ticket = 0;
+  if (!wait->is_patient) request_round(wait);
   wait->next = NULL;
   struct sync_wait **end = &waits;
   while (*end != NULL) end = &(*end)->next;
@@ -173,6 +183,7 @@ static bool can_skip(const struct sync_wait *wait, const struct file_system *sys
 }
 
 static bool is_over(struct sync_wait *wait) {
+  if (wait->ticket == 0) return false;
   for (const struct file_system *system = systems; system != NULL; system = system->next)
     if (waits_for(wait, system) && !can_skip(wait, system)) return false;
   for (const struct file_system *system = systems; system != NULL; system = system->next)
@@ -180,8 +191,29 @@ static bool is_over(struct sync_wait *wait) {
   return true;
 }
 
+/* The kernel's count of runnable threads includes this one. */
+static bool are_cpus_busy(void) {
+  long runnable = 0;
+  FILE *load = fopen("/proc/loadavg", "re");
+  if (load == NULL) return false;
+  const bool is_read = fscanf(load, "%*s %*s %*s %ld", &runnable) == 1;
+  fclose(load);
+  return is_read && runnable > sysconf(_SC_NPROCESSORS_ONLN);
+}
+
+/* Requests a round for the patient waits if one is due. Returns true if they go on waiting. */
+static bool defer_patient(void) {
+  struct sync_wait *wait = waits;
+  while (wait != NULL && wait->ticket != 0) wait = wait->next;
+  if (wait != NULL && monotonic_ms() - refreshed_ms < SHARED_REFRESH_MS && are_cpus_busy()) return true;
+  for (; wait != NULL; wait = wait->next)
+    if (wait->ticket == 0) request_round(wait);
+  return false;
+}
+
 int syncs_check(void) {
   if (systems == NULL && waits == NULL) return -1;
+  const bool is_deferring = defer_patient();
   run_systems(monotonic_ms());
   const uint64_t started = last_ticket;
   for (struct sync_wait **place = &waits, *wait; (wait = *place) != NULL;) {
@@ -199,5 +231,5 @@ int syncs_check(void) {
     /* The callback can have cancelled other waits. */
     place = &waits;
   }
-  return last_ticket != started ? 0 : waits != NULL ? SAMPLE_MS : -1;
+  return last_ticket != started ? 0 : is_deferring ? CPU_SAMPLE_MS : waits != NULL ? SAMPLE_MS : -1;
 }

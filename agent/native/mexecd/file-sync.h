@@ -16,18 +16,19 @@ struct sync_result {
   char *failure; /* names a mount that has refused the data of a file which the user has open */
 };
 
-/* A request for a flush or a refresh. Its owner fills in the first four fields. */
+/* A request for a flush or a refresh. Its owner fills in the first five fields. */
 struct sync_wait {
   void (*done)(void *owner, const struct sync_result *result);
   void *owner;
   /* The wait includes this directory's file system even if its server is silent. It can be NULL, and can change during the wait. */
   const char *directory;
   uint32_t uid;
+  bool is_patient; /* while all CPUs are busy, the refresh may wait for others that share it */
 
   struct sync_result result;
   bool waiting;
   enum sync_kind kind;
-  uint64_t ticket;
+  uint64_t ticket; /* 0 until a round has been requested for it */
   struct sync_wait *next;
 };
 

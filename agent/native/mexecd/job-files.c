@@ -38,7 +38,7 @@ bool job_files_refresh(struct job *job, const char *directory, int *gate) {
   *gate = 0;
   files->directory = directory == NULL ? NULL : must(strdup(directory));
   files->known_failure = sync_last_write_failure()->number;
-  files->refresh = (struct sync_wait){.done = open_gate, .owner = job, .directory = files->directory};
+  files->refresh = (struct sync_wait){.done = open_gate, .owner = job, .directory = files->directory, .is_patient = job->is_recipe};
   files->flush = (struct sync_wait){.owner = job, .directory = files->directory};
   if (!sync_begin(&files->refresh, SYNC_REFRESH)) return true;
   if (pipe2(ends, O_CLOEXEC) != 0) return false;

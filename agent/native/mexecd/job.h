@@ -36,6 +36,7 @@ struct job {
   uint32_t taken;     /* bytes of stdin written to the job but not yet acknowledged to the client with STDIN_GRANT */
   uint32_t credit[2]; /* flow control: bytes of stdout and stderr that may still be sent to the client */
   uint64_t consumed;  /* bytes of stdin that the job has read: all bytes written, minus those left in the pipe at the end */
+  bool is_recipe;     /* the job is an observed line of mpmake */
   bool is_task;       /* see PROCESS_TASK */
   int64_t background_until_ms; /* the end of the wait for a task's background processes; 0 if there is none */
   int status;

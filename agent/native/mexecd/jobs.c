@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "../mpwatch/report.h"
 #include "control.h"
 #include "job.h"
 #include "migratable.h"
@@ -129,6 +130,7 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable) {
   }
   struct job *job = new_job(id);
   job->is_task = !migratable && (process.flags & PROCESS_TASK) != 0;
+  job->is_recipe = process.arguments[1] != NULL && strcmp(process.arguments[1], WATCH_MODE) == 0;
   const bool started = job_files_refresh(job, process.directory, &process.gate) &&
                        (migratable ? migratable_start(job, &process, &owner) : job_start(job, &process, &owner));
   if (started) job_remember_output(job, &process, &owner);
