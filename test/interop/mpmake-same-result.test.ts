@@ -160,6 +160,27 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     await assertStays("", "cannot be repeated", "first\n1", append("seq 1 >>d/.a.o.cmd", "ln d/.a.o.cmd b;"));
   });
 
+  it("counts if libtool compiles and links, and leaves nothing of a discarded link", async () => {
+    writeFileSync(
+      join(work, "Makefile"),
+      `%.lo: %.c ; libtool --tag=CC --mode=compile cc -c -o $@ $<
+liba.la: a.lo ; libtool --tag=CC --mode=link cc -o $@ $< -rpath /usr/lib -export-symbols-regex a $(MORE)
+main: main.lo liba.la ; libtool --tag=CC --mode=link cc -o $@ $^
+`,
+    );
+    await bash("echo 'int a = 7;' >a.c; echo 'extern int a; int main(void) { return a != 7; }' >main.c");
+    const sums = "./main && find . -type f -o -type l | sort | xargs cksum";
+    const first = await bash(`mpmake -s --force-remote --summary main >/dev/null && ${sums}`);
+    assert.match(first.stderr, /^mpmake: 0 recipes here, 4 on other nodes.*$/);
+    assert.equal((await bash(`make -sB main >/dev/null && ${sums}`)).stdout, first.stdout);
+    // Only the node's run of this line links.
+    const discarded = `libtool() { test -e $L/names/only-home || command libtool "$@"; }; export -f libtool
+      mpmake -s --force-remote --summary -W a.lo liba.la SHELL=/bin/bash MORE='-version-info 2' >/dev/null`;
+    const second = await bash(`${discarded} && ${sums}`);
+    assert.match(second.stderr, /only-home differs/);
+    assert.equal(second.stdout, first.stdout);
+  });
+
   it("may use temporary files in a shared directory only if their names are random", async () => {
     await assertRemote("t=$$(mktemp -d -p .) && mkdir $$t/d && seq 2 >$$t/d/x && mv $$t/d/x $@ && rm -r $$t");
     await assertStays("mktemp left.XXXXXX >/dev/null; ls left.* | wc -l", "cannot be repeated", "1");

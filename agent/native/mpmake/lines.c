@@ -167,7 +167,7 @@ static long copy_limit(const struct slots *slots) {
 static void release_if_due(struct running *line) {
   struct question *question = line->question;
   if (!question->may_leave_again) return;
-  /* All of the first lines in a directory return for `mkdir -p $(@D)` or libtool's .libs, but only one of them has to create it here. */
+  /* All of the first lines in a directory return for `mkdir -p $(@D)`, but only one of them has to create it here. */
   if (question->stay == STAY_DIRECTORY && access(question->detail, F_OK) == 0) release(question);
   if (question->stay != STAY_NO_NODE || now_seconds() - line->since < REFUSAL_PAUSE_SECONDS * (1 << line->pause_doublings)) return;
   line->pause_doublings += line->pause_doublings < REFUSAL_DOUBLINGS;
@@ -199,7 +199,8 @@ void line_end(struct driver *driver, unsigned index) {
     const double seconds = now_seconds() - line->since;
     slots_learn_end(&driver->slots, line->question, seconds, line->choice == CHOICE_AWAY);
     summary_count(&driver->summary, line->question, line->choice == CHOICE_AWAY, seconds);
-    if (line->choice != CHOICE_AWAY && line->question->has_missed_node && !driver->slots.force_remote)
+    /* A short line, such as CMake's progress message, would gain nothing from a node. */
+    if (line->choice != CHOICE_AWAY && line->question->has_missed_node && seconds >= UTILITY_SECONDS && !driver->slots.force_remote)
       summary_count_kept(&driver->summary, line->question, seconds / driver->slots.here);
   }
   driver->slots.busy[line->choice]--;

@@ -139,6 +139,7 @@ static void read_word(struct reading *reading, const char *word) {
   const char *name = last_part(word), *suffix = strrchr(name, '.');
   const bool is_make = strcmp(name, reading->make) == 0 || is_listed("make gmake mpmake $MAKE ${MAKE}", name);
   recipe->names_make |= is_make;
+  recipe->uses_libtool |= is_listed("--mode=compile --mode=link", word);
   reading->has_compile_option |= !reading->is_utility && is_listed("-c -S -E --emit --emit=*", word);
   if (suffix != NULL && is_listed("c C cc cpp cxx c++ m mm s S f F f90 F90 f95 f03 f08 cu rs", suffix + 1))
     snprintf(recipe->source, sizeof recipe->source, "%.255s", name);

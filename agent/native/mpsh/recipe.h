@@ -16,6 +16,7 @@ struct recipe {
   bool is_incremental; /* the line has rustc's option for a cache, which rustc locks and changes in place */
   bool is_crate;    /* the line has rustc's option --crate-name */
   bool appends_to_command_file;
+  bool uses_libtool; /* the line has libtool's option --mode=compile or --mode=link */
   char source[256]; /* the name of the last source file, or empty */
   char log[256];    /* a file other than the target to which the line always appends, or empty */
   char output[4096]; /* the value of -o, or rustc's output directory and crate name, or empty */

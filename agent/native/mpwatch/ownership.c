@@ -35,13 +35,23 @@ static bool is_output(const struct watch *watch, const char *name) {
   return is_named_after(name, watch->target) || is_named_after(name, recipe->output) || is_named_after(name, recipe->source);
 }
 
+bool is_libtool_directory(const struct watch *watch, const char *path) { return watch->recipe.uses_libtool && strcmp(last_part(path), ".libs") == 0; }
+
+/* libtool links a library or a program in .libs beside the target, and writes all of these files again in each run. */
+static bool is_libtool_output(const struct watch *watch, const char *path) {
+  const size_t length = (size_t)(last_part(watch->target) - watch->target);
+  const char *name = last_part(path);
+  return watch->recipe.uses_libtool && !watch->compiles && name == path + length + strlen(".libs/") && strncmp(path, watch->target, length) == 0 &&
+         strncmp(path + length, ".libs/", strlen(".libs/")) == 0 && is_named_after(name, watch->target);
+}
+
 static bool extends(const char *path, const char *start, const char *endings) {
   return start[0] != '\0' && strncmp(path, start, strlen(start)) == 0 && is_listed(endings, path + strlen(start));
 }
 
 enum ownership ownership_of(const struct watch *watch, const char *path) {
   if (strcmp(path, watch->target) == 0) return OWN_TARGET;
-  if (watch->compiles && is_output(watch, last_part(path))) return OWN_OUTPUT;
+  if ((watch->compiles && is_output(watch, last_part(path))) || is_libtool_output(watch, path)) return OWN_OUTPUT;
   if (watch->compiles && is_listed("*.mod *.mod0 *.smod *.smod0", path)) return OWN_MODULE;
   return extends(path, watch->target, draft_endings) || extends(watch->target, path, compressed_endings) ? OWN_TEMPORARY : OWN_NOT;
 }

@@ -14,5 +14,7 @@ enum ownership {
 
 /* `path` is resolved. */
 enum ownership ownership_of(const struct watch *watch, const char *path);
+/* Returns true for the directory that all lines of libtool share. They create it if it is missing, so undo can leave it. */
+bool is_libtool_directory(const struct watch *watch, const char *path);
 
 #endif
