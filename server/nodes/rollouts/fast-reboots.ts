@@ -95,8 +95,10 @@ export class FastRebootUseCases {
 
   /** Completes the node's reboot order, if it has one. `bootId` is the ID of the boot whose agent has logged in from `address`. */
   async booted(node: ClusterNode, bootId: string, address: string): Promise<void> {
-    const { jobRules, addresses, access } = this.#deps;
+    const { jobRules, addresses, access, tracker } = this.#deps;
     const order = jobRules.of(node.id).rebooting;
+    // After a restore, a node that has booted since the backup logs in again without booting.
+    if (order?.kexec === undefined && tracker.stateOf(node).phase === "up") return;
     if (order?.kexec?.atMs === sequenceOf(bootId)) {
       // The previous system needed its addresses for NFS until it ended.
       addresses.beginBoot(node);

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { resolveAt } from "./outside.ts";
-import { nodes, pick, reboot, runningNodes, type Scene, type Task, withHolders } from "./scene.ts";
+import { nodes, pick, reboot, runningNodes, type Scene, switchOn, type Task, withHolders } from "./scene.ts";
 
 export async function backUp(scene: Scene): Promise<void> {
   const file = scene.admin.path(`backup-${scene.step}.db`);
   await scene.admin.run("backup", file);
-  const boots = [...scene.judge.running.values()].map(({ boot }) => boot);
+  const boots = new Map([...scene.judge.running].map(([machine, { boot }]) => [machine, boot]));
   scene.backup = { file, boots, inventory: scene.admin.copyOfInventory() };
 }
 
@@ -32,7 +32,8 @@ async function restore(scene: Scene): Promise<void> {
   const unknown = runningNodes(scene).filter((machine) => {
     const [running, noted] = [judge.running.get(machine), admin.inventory.nodes.get(machine)];
     return (
-      !backup.boots.includes(running.boot) && (running.name !== noted.name || running.address !== noted.ip)
+      backup.boots.get(machine) !== running.boot &&
+      (running.name !== noted.name || running.address !== noted.ip)
     );
   });
   const cycled = unknown.length === 0 ? [] : withHolders(scene, [...unknown, ...added]);
@@ -51,6 +52,9 @@ async function restore(scene: Scene): Promise<void> {
   for (const machine of cycled) await judge.release(machine);
   if (cycled.length > 0) await admin.run("power", "cycle", admin.range(cycled));
   else if (added.length > 0) await reboot(scene, added, "--power-cycle");
+  // The restored head expects the nodes that ran at the time of the backup.
+  for (const machine of nodes(scene))
+    if (backup.boots.has(machine) && !admin.inUse.has(machine)) await switchOn(scene, machine);
 }
 
 /** Follows "Move to a new head" in docs/backups.md. */

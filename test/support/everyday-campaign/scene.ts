@@ -16,8 +16,8 @@ export type Scene = {
   newVersion: string;
   /** The inventory after each recent change, by the number of that change. */
   history: Map<number, Inventory>;
-  /** The latest backup, with the IDs of the boots that were running then. */
-  backup: { file: string; boots: string[]; inventory: Inventory };
+  /** The latest backup, with the ID of each boot that was running then. */
+  backup: { file: string; boots: Map<Machine, string>; inventory: Inventory };
 };
 
 /** `choices` returns what the task can act on now. A task without a subject has none. */

@@ -118,6 +118,17 @@ test("an order to reboot is for the boot that runs: the next one never hears of 
   assert.equal(rack.jobRules.revision(), 0, "the list of members is as it was");
 });
 
+test("an order to reboot stays if the running system only logs in again, as after a restore", async (t) => {
+  const rack = await rackFor(t);
+  await boot(rack, "earlier");
+  assert.equal((await ask(rack, "phase", "earlier", { phase: "up", uptimeSeconds: 5 })).status, 204);
+  const token = rack.credentials.tokenOf(rack.node, rack.credentials.beginBoot(rack.node, Date.now()));
+  await rack.jobRules.change([rack.node.id], () => ({ rebooting: { atMs: 1, by: "anna", evicts: true } }));
+  const credentialDigest = createHash("sha256").update("later").digest("hex");
+  assert.equal((await ask(rack, "credential", token, { credentialDigest })).status, 204);
+  assert.equal((await ask(rack, "report", "later", report)).headers.get("Provision-Reboot"), "now");
+});
+
 test("a node that is waiting to come up receives a reboot request", async (t) => {
   const rack = await rackFor(t);
   const header = async (): Promise<string | null> =>
