@@ -44,7 +44,8 @@ const projects: readonly Tree[] = [
  * mpmake fills the home node's CPUs first. The sleeping line makes them count as full, but lets the lines run that cannot leave. The CPU time
  * that remains at home is what limits a rack, however many nodes it has.
  */
-const fullHome = `all: hold build
+const fullHome = `.PHONY: all hold build
+all: hold build
 hold: ; @sleep infinity & echo $$! >$(PID_FILE); wait
 build: ; @sleep 1; $(MAKE) $(WORDS); status=$$?; kill $$(cat $(PID_FILE)); exit $$status
 `;
