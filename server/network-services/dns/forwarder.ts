@@ -93,11 +93,12 @@ export class Forwarder {
 
   /** Queries the servers in their order. An error response counts only if no other server does better. */
   #firstResponse(request: ForwardRequest, signal: AbortSignal): Promise<Buffer | undefined> {
-    const { port, timeoutMs } = this.#options;
+    const { port, nextServerMs, timeoutMs } = this.#options;
     const waiting = [...this.servers()];
     const { promise, resolve } = Promise.withResolvers<Buffer | undefined>();
     let errorResponse: Buffer | undefined;
     let active = 0;
+    const usualTimes: Promise<void>[] = [];
     const tryNext = async (): Promise<void> => {
       const address = waiting.shift();
       if (address === undefined || signal.aborted) return active === 0 ? resolve(errorResponse) : undefined;
@@ -106,8 +107,16 @@ export class Forwarder {
         this.#misses.set(address, (this.#misses.get(address) ?? 0) + 1);
         void tryNext();
       }, this.#patienceMs(address));
+      const earlier = Promise.all(usualTimes);
+      const usualTime = Promise.withResolvers<void>();
+      usualTimes.push(usualTime.promise);
+      const late = setTimeout(usualTime.resolve, nextServerMs);
       const response = await exchange(request, { address, port }, signal).catch(() => undefined);
       clearTimeout(next);
+      clearTimeout(late);
+      // An earlier server may know the name, and may only be slow.
+      if (response !== undefined && rcodeOf(response) === rcodes.NXDOMAIN) await earlier;
+      usualTime.resolve();
       active -= 1;
       if (response !== undefined) this.#misses.delete(address);
       if (response === undefined || [rcodes.SERVFAIL, rcodes.REFUSED].includes(rcodeOf(response))) {

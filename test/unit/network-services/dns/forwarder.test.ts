@@ -99,6 +99,18 @@ test("a silent server delays few queries, and its first response is used again",
   assert.equal(addressIn(await forwarder.forward(request)), "192.0.2.1");
 });
 
+test("a fallback's NXDOMAIN waits until a silent server has had its usual time", async (t) => {
+  let [first, fallback] = [silent, answering("192.0.2.2")];
+  const behaviors: Behavior[] = [(query) => first(query), (query) => fallback(query)];
+  const { forwarder } = await setUp(t, behaviors, { nextServerMs: 300 });
+  await Promise.all([1, 2, 3].map(() => forwarder.forward(request)));
+  [first, fallback] = [silent, (query) => [{ ...query, flags: 3 }]];
+  const startedMs = performance.now();
+  const response = await forwarder.forward(request);
+  assert.equal(dnsPacket.decode(response ?? Buffer.alloc(12)).rcode, "NXDOMAIN");
+  assert.ok(performance.now() - startedMs > 250);
+});
+
 test("a refusal by every server is a failure, but an error about one domain is not", async (t) => {
   let flags = 5;
   const { forwarder } = await setUp(t, [(query) => [{ ...query, flags }]]);
