@@ -8,6 +8,9 @@ import { classifyHeader } from "./table-headers.ts";
 
 const delimiters = [",", ";", "\t", "|"];
 
+/** Markdown writes a bar inside a cell as this entity, or as `\|`. */
+const barEntity = "&#124;";
+
 /** Splits delimited text into rows. Columns that are aligned with spaces are accepted too. @throws AppError("invalid") */
 export function parseCsv({ name, text: whole }: Source): Table {
   // Excel's first line `sep=;` states the delimiter.
@@ -22,10 +25,11 @@ export function parseCsv({ name, text: whole }: Source): Table {
     };
   const quote = sample.some((line) => line.includes(`'${delimiter}'`) && /^'.*'$/.test(line)) ? "'" : '"';
   if (delimiter === quote) throw syntaxError({ file: name, line: 1 }, "a quote cannot be the separator");
+  const isMarkdown = delimiter === "|" && text.split("\n").some((each) => isRule({ cells: each.split("|") }));
   const rows: Row[] = [];
   let line = 1;
   try {
-    parse(withoutQuotesInComments(text, delimiter), {
+    parse(withoutQuotesInComments(isMarkdown ? text.replaceAll("\\|", barEntity) : text, delimiter), {
       delimiter,
       quote,
       escape: quote,
@@ -46,12 +50,19 @@ export function parseCsv({ name, text: whole }: Source): Table {
     const problem = error.code === "CSV_QUOTE_NOT_CLOSED" ? "a quote is not closed" : "a quote is misplaced";
     throw syntaxError({ file: name, line }, problem);
   }
-  return { name, rows: delimiter === "|" && rows.some(isRule) ? rows.map(withoutMarkdown) : rows };
+  return { name, rows: isMarkdown ? rows.map(withoutMarkdown) : rows };
 }
 
-/** Removes the marks of code and bold text. */
+/** Removes the marks of code, bold text, links and alignment, and decodes bars and line breaks. */
 function withoutMarkdown(row: Row): Row {
-  const cells = row.cells.map((cell) => cell.replaceAll(/(`|\*\*)([^`*]+)\1/g, "$2"));
+  const cells = row.cells.map((cell) =>
+    cell
+      .replace(/^:?-+:?\s*$/, (rule) => rule.replaceAll(":", "-"))
+      .replaceAll(/(`|\*\*)([^`*]+)\1/g, "$2")
+      .replaceAll(/\[([^[\]]+)\]\([^()]*\)/g, "$1")
+      .replaceAll(/<br ?\/?>/gi, "\n")
+      .replaceAll(barEntity, "|"),
+  );
   return { ...row, cells };
 }
 

@@ -53,12 +53,12 @@ export function holdsData({ cells }: Row): boolean {
   return cells.some((cell) => holdsAddress(cell) || holdsMac(cell));
 }
 
-export function filledCells({ cells }: Row): string[] {
+export function filledCells({ cells }: Pick<Row, "cells">): string[] {
   return cells.filter((cell) => cell.trim() !== "");
 }
 
 /** Returns true for the line below the header of a Markdown table, such as `|---|:-:|`. */
-export function isRule(row: Row): boolean {
+export function isRule(row: Pick<Row, "cells">): boolean {
   const cells = filledCells(row);
   return cells.length > 1 && cells.every((cell) => /^:?-+:?$/.test(cell.trim()));
 }

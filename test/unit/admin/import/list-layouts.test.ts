@@ -34,6 +34,17 @@ describe("a Markdown table", () => {
       );
       assert.deepEqual(lostItems(imported), []);
     });
+
+  it("is read with escaped bars, line breaks, links and aligned columns", () => {
+    const imported = importTexts(
+      `Name | MAC | IP\n:--|:-:|--:\n[a1](a1.md) | ${mac(1)} \\| ${mac(2)} | 10.0.1.1\na2 | ${mac(3)}<br>${mac(4)} | 10.0.1.2\n`,
+    );
+    assert.deepEqual(
+      imported.description.nodes.map((node) => [node.name, node.ip, ...node.macs].join(" ")),
+      [`a1 10.0.1.1 ${mac(1)} ${mac(2)}`, `a2 10.0.1.2 ${mac(3)} ${mac(4)}`],
+    );
+    assert.deepEqual(lostItems(imported), []);
+  });
 });
 
 describe("one serial number is one machine", () => {
