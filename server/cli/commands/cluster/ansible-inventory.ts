@@ -1,7 +1,10 @@
 import type { GroupResponse, NodeResponse } from "../../../state/model/responses/nodes.ts";
 import { hostKeyOption } from "../../../state/model/ssh-options.ts";
 
-type Node = Pick<NodeResponse, "name" | "ip" | "macs" | "groups" | "effectiveImage" | "sshHostKey">;
+type Node = Pick<
+  NodeResponse,
+  "name" | "ip" | "runningIp" | "macs" | "groups" | "effectiveImage" | "sshHostKey"
+>;
 type Group = Pick<GroupResponse, "name" | "groups">;
 type Members = { hosts: string[]; children: string[] };
 
@@ -44,7 +47,7 @@ function hostVars(nodes: readonly Node[]): object {
       // `ansible_ssh_common_args` would be shorter, but it would replace the one in which a site names its jump host.
       const trust = `-o IgnoreUnknown=KnownHostsCommand -o '${hostKeyOption(node)}'`;
       const vars = {
-        ansible_host: node.ip,
+        ansible_host: node.runningIp ?? node.ip,
         ansible_ssh_extra_args: trust,
         ansible_scp_extra_args: trust,
         ansible_sftp_extra_args: trust,

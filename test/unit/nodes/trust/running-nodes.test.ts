@@ -117,7 +117,7 @@ test("the name of a running node leads to it until another machine boots with th
   assert.deepEqual(await hostsFile(), [`${other} n1`, `${second} n2`, `${first} old`]);
 });
 
-test("exec connects to the address that a node runs with", async (t) => {
+test("exec and Ansible connect to the address that a node runs with", async (t) => {
   const { run, write, core } = await rack(t);
   await run("set-node", "n1", "--ip", other);
   const ssh = write("ssh", '#!/bin/sh\necho "$@"\n');
@@ -125,6 +125,8 @@ test("exec connects to the address that a node runs with", async (t) => {
   const words = ["exec", "--config", core.config.file, "--no-stdin", "n1", "true"];
   const { stdout } = await provisionOrThrow(words, { PATH: dirname(ssh) });
   assert.ok(stdout.includes(`-- ${first} true`), stdout);
+  const inventory = JSON.parse(await run("export", "--format", "ansible"));
+  assert.equal(inventory["_meta"].hostvars.n1.ansible_host, first);
 });
 
 test("a restarted head knows what its nodes run with", async (t) => {
