@@ -1,5 +1,7 @@
 import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
+import type { Directory } from "../model/directory.ts";
 import { namesText } from "../model/names-text.ts";
+import { bmcOf } from "../model/settings/bmc.ts";
 import { asNode, type Change, type InventoryView } from "./change.ts";
 
 /** Returns a warning if a change gives nodes addresses with which other nodes still run. */
@@ -22,5 +24,24 @@ export function* addressesInUse(
   );
   return [
     `${waiting} cannot boot while other nodes still run with the new addresses; reboot these first, all at once: ${users}`,
+  ];
+}
+
+/** Returns a warning if a new name or address gives nodes another `bmc.address`, which their BMCs do not take by themselves. */
+export function* movedBmcs(
+  { updated = [] }: Partial<Change>,
+  stored: Directory,
+  proposed: Directory,
+): Steps<string[]> {
+  const found = yield* mapInSteps(updated, ({ before, after }) => {
+    if (before.name === after.name && before.ip === after.ip) return [];
+    const { address, configure = false } = bmcOf(after, proposed);
+    const isSame = address === undefined || (bmcOf(before, stored).address ?? address) === address;
+    return isSame || configure ? [] : [after.name];
+  });
+  const names = found.flat();
+  if (names.length === 0) return [];
+  return [
+    `${namesText(names)}: bmc.address changes too; give the BMC that address, or power commands can reach another machine`,
   ];
 }

@@ -21,7 +21,7 @@ import {
   noChange,
   summaryOf,
 } from "./change.ts";
-import { addressesInUse } from "./addresses-in-use.ts";
+import { addressesInUse, movedBmcs } from "./addresses-in-use.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import { addressError, bmcReservationError } from "./validate/change.ts";
 import { inventoryFaults } from "./validate/inventory.ts";
@@ -231,6 +231,7 @@ export class Inventory {
     const files = updatedSiteFiles(directory.siteFiles(), siteFiles);
     const isShared = saved.size + siteFiles.length > 0;
     const proposed = isShared ? { ...directory, lineage, siteFiles: () => files } : directory;
+    for (const warning of await inSlices(movedBmcs(change, directory, proposed))) warn(warning);
     const templatesOf = updatedTemplates(siteFiles, proposed);
     const replaced = new Set(updated.map(({ before }) => before));
     const inheritsChange = (node: ClusterNode): boolean =>

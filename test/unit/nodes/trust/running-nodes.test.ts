@@ -139,3 +139,14 @@ test("a restarted head knows what its nodes run with", async (t) => {
   await next.close();
   assert.deepEqual([name, ip], ["n1", first]);
 });
+
+test("a change of the name or address warns if the BMC's address follows it", async (t) => {
+  const { run } = await rack(t);
+  const warnings = async (...words: string[]): Promise<string> =>
+    String(JSON.parse(await run("set-node", ...words, "--json")).warnings ?? "");
+  assert.equal(await warnings("n1", "--setting", "bmc.address=10.16.1.{ip4}"), "");
+  assert.equal(await warnings("n1", "--rename", "a1"), "");
+  assert.match(await warnings("a1", "--ip", other), /^a1: bmc.address changes too/);
+  await run("set-node", "n2", "--setting", "bmc.address={name}.bmc.example");
+  assert.match(await warnings("n2", "--rename", "a2"), /^a2: bmc.address changes too/);
+});
