@@ -177,7 +177,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     nodeNics,
     recoveryHistory,
   });
-  const inventory = createInventory({ ...parts, ...bootFiles, pair, records });
+  let running: RunningHead | undefined;
+  const inventory = createInventory({ ...parts, ...bootFiles, pair, records, running: () => running });
   await load(database, [
     inventory,
     credentials,
@@ -207,7 +208,6 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   inventory.onCommit(() => bootFiles.initrds.prune());
   inventory.onCommit(() => nodeNics.prune());
 
-  let running: RunningHead | undefined;
   const core: Omit<Core, "useCases"> = {
     ...parts,
     ...bootFiles,

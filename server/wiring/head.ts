@@ -177,6 +177,7 @@ export async function createHead(config: Config, options: HeadOptions): Promise<
   const running: RunningHead = {
     startedAtMs: clock.nowMs(),
     leases: () => (dhcp?.leases() ?? []).concat(management.leases()),
+    leaseHolder: (ip) => dhcp?.leaseHolder(ip),
     listener: listener.status,
     hasStarted: () => components.hasStarted,
     faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(components, link)],

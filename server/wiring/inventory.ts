@@ -6,6 +6,9 @@ import { reservedAddresses } from "../standby/membership.ts";
 import { Inventory, type NodeRecords } from "../state/inventory/inventory.ts";
 import type { LiveDirectory } from "../state/inventory/live-directory.ts";
 import { systemClock as clock } from "../base/lib/clock.ts";
+import type { Ipv4 } from "../base/lib/ipv4.ts";
+import type { Mac } from "../base/lib/mac.ts";
+import { isOff } from "../state/model/phase.ts";
 import { generateSshHostKey } from "../nodes/overlay/files/ssh-host-key.ts";
 import { newImageConflicts } from "../nodes/overlay/image-conflicts.ts";
 import { fileWarnings } from "../nodes/overlay/file-warnings.ts";
@@ -24,6 +27,7 @@ type Deps = Pick<
   | "nodeStore"
   | "pair"
   | "removedMachines"
+  | "running"
   | "runningNodes"
   | "slurm"
   | "tracker"
@@ -68,6 +72,7 @@ export function createInventory(deps: Deps): Inventory {
       hasImage: (reference) => catalog.find(reference) !== undefined,
       headName: name,
       runningAt: deps.runningNodes.nodeAt,
+      leasedTo: (ip) => leasedTo(deps, ip),
       dnsRecords: config.networkServices.dnsRecords,
       commandLineLength: commandLineMeter({ site: config, catalog, urls, rootArgument }),
       get discovered() {
@@ -79,4 +84,15 @@ export function createInventory(deps: Deps): Inventory {
       makeSshHostKey: () => generateSshHostKey("provision"),
     }),
   });
+}
+
+/** A machine does not release its lease when it shuts down, so the lease counts only while the machine may run. */
+function leasedTo({ running, directory, tracker, removedMachines }: Deps, ip: Ipv4): Mac | undefined {
+  const mac = running()?.leaseHolder(ip);
+  if (mac === undefined) return undefined;
+  const node = directory.byMac(mac);
+  const removed = removedMachines.of(removedMachines.find({ macs: [mac] }) ?? "");
+  return (node === undefined ? removed?.wasOff === true : isOff(tracker.stateOf(node).phase))
+    ? undefined
+    : mac;
 }

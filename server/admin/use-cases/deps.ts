@@ -51,6 +51,8 @@ export type RunningHead = {
   components: () => readonly ComponentStatus[];
   problems: () => readonly OpenProblem[];
   leases: () => readonly Lease[];
+  /** Returns the machine that has leased an address outside the pools. */
+  leaseHolder: (ip: Lease["ip"]) => Lease["mac"] | undefined;
   /** Returns the problems of the head's servers that would stop a boot. */
   faults: () => readonly HeadFault[];
 };

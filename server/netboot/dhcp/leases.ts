@@ -255,6 +255,12 @@ export class LeaseTable {
     return lease?.state === "bound" ? lease : undefined;
   }
 
+  /** Returns the machine that holds an address outside the pools, unless it has since received another one. */
+  ownHolder(ip: Ipv4, nowMs: number): Mac | undefined {
+    const lease = this.get(ip);
+    return lease && lease.expiresAtMs > nowMs && this.ownLeaseOf(lease.mac) === lease ? lease.mac : undefined;
+  }
+
   /** Returns whether the machine has a pool address on any segment, or had one that has not been reassigned. */
   hasPoolLease(mac: Mac): boolean {
     return this.#wires.values().some(({ machines }) => machines.get(mac)?.last !== undefined);

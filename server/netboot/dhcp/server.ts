@@ -51,6 +51,7 @@ export type DhcpServer = {
   /** Returns the counters since the process started, such as `received`, `sent.ACK` and `dropped.<reason>`. */
   counters: () => Readonly<Record<string, number>>;
   leases: () => readonly Lease[];
+  leaseHolder: (ip: Lease["ip"]) => Lease["mac"] | undefined;
   problems: () => HeadFinding[];
   /** Returns the index of the host names that clients with a pool lease have sent. */
   names: () => LeaseNameIndex;
@@ -64,6 +65,7 @@ export function createDhcpServer(options: DhcpServerOptions): DhcpServer {
     stop: () => server.stop(),
     counters: () => server.counters(),
     leases: () => server.leases(),
+    leaseHolder: (ip) => server.leaseHolder(ip),
     problems: () => server.problems(),
     names: () => server.names(),
   };
@@ -170,6 +172,10 @@ class Server {
 
   leases(): readonly Lease[] {
     return [...this.#view.leases];
+  }
+
+  leaseHolder(ip: Lease["ip"]): Lease["mac"] | undefined {
+    return this.#view.leases.ownHolder(ip, this.#options.clock.nowMs());
   }
 
   problems(): HeadFinding[] {

@@ -1,28 +1,40 @@
-import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
+import { filterInSteps, mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import { namesText } from "../model/names-text.ts";
 import { bmcOf } from "../model/settings/bmc.ts";
 import { asNode, type Change, type InventoryView } from "./change.ts";
 
-/** Returns a warning if a change gives nodes addresses with which other nodes still run. */
+/** Returns warnings if a change gives nodes addresses that other machines still use. */
 export function* addressesInUse(
   { added = [], updated = [], removed = [] }: Partial<Change>,
-  { runningAt }: InventoryView,
+  { runningAt, leasedTo }: InventoryView,
 ): Steps<string[]> {
   const gone = new Set(removed.map(({ id }) => id));
   const names = new Map(updated.map(({ after }) => [after.id, after.name]));
   const moved = updated.flatMap(({ before, after }) => (before.ip === after.ip ? [] : after));
-  const found = yield* mapInSteps([...(yield* mapInSteps(added, asNode)), ...moved], ({ id, name, ip }) => {
+  const nodes = [...(yield* mapInSteps(added, asNode)), ...moved];
+  const leased = yield* filterInSteps(nodes, ({ ip, macs }) => {
+    const [mac, user] = [leasedTo?.(ip), runningAt?.(ip)];
+    return mac !== undefined && !macs.includes(mac) && (user === undefined || gone.has(user.id));
+  });
+  const warnings =
+    leased.length === 0
+      ? []
+      : [
+          `${namesText(leased.map(({ name }) => name))}: another machine still has a lease on the new address; if it runs, shut it down first (see provision list-leases)`,
+        ];
+  const found = yield* mapInSteps(nodes, ({ id, name, ip }) => {
     const user = runningAt?.(ip);
     if (user === undefined || user.id === id || gone.has(user.id)) return [];
     return [{ name, user: names.get(user.id) ?? user.name }];
   });
   const pairs = found.flat();
-  if (pairs.length === 0) return [];
+  if (pairs.length === 0) return warnings;
   const [waiting, users] = [pairs.map(({ name }) => name), pairs.map(({ user }) => user)].map((each) =>
     namesText(each),
   );
   return [
+    ...warnings,
     `${waiting} cannot boot while other nodes still run with the new addresses; reboot these first, all at once: ${users}`,
   ];
 }

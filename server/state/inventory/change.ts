@@ -1,4 +1,5 @@
 import type { Ipv4, Subnet } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
 import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import type { DnsRecords } from "../model/dns-records.ts";
@@ -35,6 +36,8 @@ export type InventoryView = {
   headName?: string;
   /** Returns the node that runs with an address. It keeps that address until it boots. */
   runningAt?: (ip: Ipv4) => ClusterNode | undefined;
+  /** Returns the machine that may still use its lease on an address. It need not have an agent or be a node. */
+  leasedTo?: (ip: Ipv4) => Mac | undefined;
   /** The site's own DNS records, whose names no node can get. */
   dnsRecords?: DnsRecords | undefined;
   /** Returns the length of a node's whole kernel command line in the given inventory. */

@@ -46,7 +46,7 @@ export async function newNodes(request: AddNodesRequest, view: InventoryView): P
   const discovered = discoveredMacs(request, names.length, view, below(report, ["fromDiscovered"]));
   const ips =
     request.ip === undefined
-      ? await inSlices(chooseAddresses(discovered, names.length, view, below(report, ["ip"])))
+      ? await inSlices(chooseAddresses(discovered, fields.macs, names.length, view, below(report, ["ip"])))
       : fields.ips;
   validateGroupNames(request, view, report);
   const common = commonEditor(request, view, report)({ kernelArguments: [] });
@@ -179,17 +179,20 @@ function* checkManyAddresses(ips: readonly Ipv4[], { site }: InventoryView, repo
 /** Returns free addresses or, beside another DHCP server, the addresses that it gave to the discovered machines. */
 function* chooseAddresses(
   macs: readonly Mac[],
+  givenMacs: (index: number) => readonly Mac[],
   count: number,
-  { site, directory, discovered, runningAt }: InventoryView,
+  view: InventoryView,
   report: Report,
 ): Steps<readonly Ipv4[] | undefined> {
+  const { site, directory, discovered, runningAt } = view;
   const leased = new Map<Mac | undefined, Ipv4 | undefined>(discovered.map(({ mac, ip }) => [mac, ip]));
   const current = Array.from({ length: count }, (_, index) => leased.get(macs[index]));
   if (site.dhcp.mode === "server") {
     const extra = yield* saidIps(directory.nodes(), directory);
     const isTaken = (ip: Ipv4): boolean =>
       (directory.byIp(ip) ?? runningAt?.(ip)) !== undefined || extra.has(ip);
-    return yield* freeIps(current, site, isTaken, report);
+    const own = yield* mapInSteps(current, (_, index) => givenMacs(index));
+    return yield* freeIps(current, new Set(own.flat()), view, isTaken, report);
   }
   if (current.every((ip) => ip !== undefined)) return current;
   report([], "is required in proxy mode; specify the address that the other DHCP server assigns to the node");

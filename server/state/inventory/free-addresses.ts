@@ -1,20 +1,22 @@
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber, type Subnet } from "../../base/lib/ipv4.ts";
+import type { Mac } from "../../base/lib/mac.ts";
 import { mapInSteps, type Steps } from "../../base/lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import { networkOf, onWireOf, poolOf, subnetsText } from "../model/network.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
-import type { Site, SiteNetwork } from "./change.ts";
+import type { InventoryView, SiteNetwork } from "./change.ts";
 import { saidAddresses } from "./validate/addresses.ts";
 import type { Report } from "./validate/report.ts";
 
 /**
  * Returns the lowest free address outside the pools for each node. It is taken from the L2 segment of the node's address in
- * `near`, where its machine was last seen, or else from the head's local segment.
+ * `near`, where its machine was last seen, or else from the head's local segment. Addresses that a machine outside `macs` has leased come last.
  */
 export function* freeIps(
   near: readonly (Ipv4 | undefined)[],
-  { networks, address, memberAddresses = [] }: Site,
+  macs: ReadonlySet<Mac>,
+  { site: { networks, address, memberAddresses = [] }, leasedTo }: InventoryView,
   taken: (ip: Ipv4) => boolean,
   report: Report,
 ): Steps<Ipv4[]> {
@@ -24,9 +26,18 @@ export function* freeIps(
     !memberAddresses.includes(ip) &&
     ip !== router &&
     poolOf(ip, { pools }) === undefined;
-  const free = new Map(
-    networks.map((network) => [network, hostsOf(network.subnet).filter((ip) => mayHave(ip, network))]),
-  );
+  const isLeased = (ip: Ipv4): boolean => {
+    const mac = leasedTo?.(ip);
+    return mac !== undefined && !macs.has(mac);
+  };
+  function* candidates(network: SiteNetwork): Generator<Ipv4> {
+    const leased: Ipv4[] = [];
+    for (const ip of hostsOf(network.subnet).filter((each) => mayHave(each, network)))
+      if (isLeased(ip)) leased.push(ip);
+      else yield ip;
+    yield* leased;
+  }
+  const free = new Map(networks.map((network) => [network, candidates(network)]));
   const wanted = near.map(
     (seen) => (seen === undefined ? undefined : networkOf(seen, networks)) ?? networks[0],
   );

@@ -186,9 +186,10 @@ function* matchedNodes(desired: readonly DescribedNode[], nodes: readonly Cluste
 function* addressesOf(
   matches: readonly Match[],
   groups: readonly Group[],
-  { site, discovered, runningAt }: InventoryView,
+  view: InventoryView,
   report: Report,
 ): Steps<(Ipv4 | undefined)[]> {
+  const { site, discovered, runningAt } = view;
   const ips = matches.map(({ desired, before }) => desired.ip ?? before?.ip);
   const without = matches.flatMap(({ desired }, at) => (ips[at] === undefined ? [{ desired, at }] : []));
   if (without.length === 0) return ips;
@@ -210,7 +211,8 @@ function* addressesOf(
   );
   const free = yield* freeIps(
     near,
-    site,
+    new Set(without.flatMap(({ desired }) => desired.macs)),
+    view,
     (ip) => taken.has(ip) || runningAt?.(ip) !== undefined,
     below(report, ["node", without[0]?.desired.name ?? ""]),
   );

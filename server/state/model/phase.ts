@@ -31,6 +31,11 @@ export function isBeforeKernel(phase: Phase): boolean {
   return stepIndex(phase) >= 0 && stepIndex(phase) < stepIndex("overlay");
 }
 
+/** Returns true if a node has shut down, or has fallen silent. */
+export function isOff(phase: Phase | undefined): boolean {
+  return phase === "down" || phase === "lost";
+}
+
 /** Returns the phase after an event. A boot never returns to an earlier step, because files may be fetched twice or out of order. */
 export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
   switch (kind) {

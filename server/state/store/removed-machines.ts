@@ -4,6 +4,7 @@ import type { JobRules } from "../model/job-rules.ts";
 import { type Identifiers, identifierKinds } from "../model/machine-identifiers.ts";
 import type { NodeSecret } from "../model/node-secret.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { isOff } from "../model/phase.ts";
 import type { Database } from "./database.ts";
 import type { NewNode } from "./node-store.ts";
 import { onConflict, type Write } from "./statements.ts";
@@ -14,6 +15,7 @@ export type RemovedMachine = Identifiers & {
   sshPublicKey: string;
   change: number;
   wasUp: boolean;
+  wasOff?: boolean;
   isDrained: boolean;
 };
 
@@ -162,8 +164,19 @@ export class RemovedMachines {
     return [
       await write(
         "removed-machine",
-        ({ node: { name, sshPublicKey, macs, serial, uuid, clientIds, relayPort }, wasUp }) => ({
-          machine: { name, sshPublicKey, macs, serial, uuid, clientIds, relayPort, change, wasUp },
+        ({ node: { name, sshPublicKey, macs, serial, uuid, clientIds, relayPort }, wasUp, lastBoot }) => ({
+          machine: {
+            name,
+            sshPublicKey,
+            macs,
+            serial,
+            uuid,
+            clientIds,
+            relayPort,
+            change,
+            wasUp,
+            wasOff: isOff(lastBoot?.state?.phase),
+          },
         }),
       ),
       await write("removed-reports", ({ node, lastBoot = {} }) => ({

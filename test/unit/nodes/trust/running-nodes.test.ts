@@ -150,3 +150,27 @@ test("a change of the name or address warns if the BMC's address follows it", as
   await run("set-node", "n2", "--setting", "bmc.address={name}.bmc.example");
   assert.match(await warnings("n2", "--rename", "a2"), /^a2: bmc.address changes too/);
 });
+
+test("a new node avoids an address that a machine without an agent or a node has leased", async (t) => {
+  const { run, write, core, dhcp, lookUp, record } = await rack(t);
+  const lease = (number: number, ip: string) => dhcp.send(renew({ mac: macOf(number) }, ip));
+  core.setRunning({ leaseHolder: (ip: string) => dhcp.view.leases.ownHolder(ip, dhcp.nowMs) });
+  await run("add-node", "store", "--mac", macOf(3), "--setting", "boot=local");
+  for (const [at, ip] of [first, second, "10.9.0.4"].entries()) lease(at + 1, ip);
+  await run("set-node", "store", "--ip", other);
+  await run("remove-node", "n1", "--force");
+  await run("add-node", "n4", "--mac", macOf(4));
+  const file = (await run("export")).replace(/^nodes:\n/m, `$&  n5: { macs: [${macOf(5)}] }\n`);
+  await run("apply", write("cluster.yaml", file), "--yes");
+  assert.deepEqual(lookUp("n4", "n5"), ["10.9.0.5", "10.9.0.6"]);
+  const { warnings } = JSON.parse(await run("set-node", "n4", "--ip", first, "--json", "--dry-run"));
+  assert.match(warnings.join(), /^n4: another machine still has a lease/);
+
+  // The address is free for its own machine, once that has moved on, and after a shutdown.
+  await run("add-node", "n1", "--mac", macOf(1));
+  lease(3, other);
+  record(2, { kind: "stopping" });
+  await run("remove-node", "n2");
+  await run("add-node", "n[6-7]", "--mac", `${macOf(6)}+`);
+  assert.deepEqual(lookUp("n1", "n6", "n7"), [first, second, "10.9.0.4"]);
+});
