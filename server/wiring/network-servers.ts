@@ -17,7 +17,7 @@ import type { Member } from "../state/model/member.ts";
 import { namesText } from "../state/model/names-text.ts";
 import { subnetsText } from "../state/model/network.ts";
 import { NatGateway } from "../network-services/nat/gateway.ts";
-import { readTable, removeNat } from "../network-services/nat/kernel.ts";
+import { readNat, removeNat } from "../network-services/nat/kernel.ts";
 import { natTable } from "../network-services/nat/ruleset.ts";
 import { timeComponent } from "../nodes/time/component.ts";
 import type { Component } from "../state/host/components.ts";
@@ -172,8 +172,8 @@ export function standbyNat(config: Config, member: Member, searchPath: string, l
 async function removeLeftoverNat(device: string, searchPath: string, log: Log): Promise<void> {
   const nft = findServerProgram("nat", searchPath);
   // A head that cannot read the table cannot have created it.
-  const table = nft === undefined ? undefined : await readTable(nft).catch(() => undefined);
-  if (nft === undefined || table?.device !== device) return;
+  const table = nft === undefined ? undefined : await readNat(nft).catch(() => undefined);
+  if (nft === undefined || table === undefined || (table.device ?? device) !== device) return;
   await removeNat(nft, table.enabled).catch((error: unknown) =>
     log.error({ error: messageOf(error) }, "cannot remove the NAT table of a previous run"),
   );

@@ -327,6 +327,14 @@ test("a connection through NAT stays open while the head restarts", async () => 
   await Promise.all([client, server]);
 });
 
+test("a firewall reload while the head is stopped does not make it a router", async () => {
+  await head.stop();
+  await sh(rack.head, "nft flush ruleset");
+  await head.start();
+  assert.equal(await seenBy("192.0.2.53", node, 30), "192.0.2.1");
+  assert.equal(await seenBy("198.51.100.2", site), "");
+});
+
 test("after a crash NAT keeps working, and switching it off undoes the changes", async () => {
   await head.stop("SIGKILL");
   await until("chronyd has exited", async () => (await chronyPids()).length === 0);
@@ -344,6 +352,7 @@ test("uninstall removes what a stopped head has left, but not the forwarding of 
     const { NatGateway } = ${module("network-services/nat/gateway.ts")};
     const { removeLeftoverNat } = ${module("admin/install/leftover-nat.ts")};
     await new NatGateway("nft", { device: "br0", subnets: [{ base: "10.77.0.0", bits: 24 }] }).update();
+    child_process.execSync("nft flush ruleset");
     const report = ({ action, name }) => console.log(action, name);
     for (const dryRun of [true, false, false]) await removeLeftoverNat({ root: { isThisMachine: true }, dryRun, report });`;
   const { stdout } = await rack.exec(rack.head, [pinnedNode, "--input-type=module", "-e", script]);

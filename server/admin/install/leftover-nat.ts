@@ -3,7 +3,7 @@ import {
   managementTable,
   removeFirewall,
 } from "../../network-services/management/firewall.ts";
-import { readTable, removeNat } from "../../network-services/nat/kernel.ts";
+import { readNat, removeNat } from "../../network-services/nat/kernel.ts";
 import { natTable } from "../../network-services/nat/ruleset.ts";
 import { findServerProgram } from "../../state/host/server-programs.ts";
 import type { Session } from "./session.ts";
@@ -20,7 +20,7 @@ export async function removeManagementFirewall(session: Session): Promise<void> 
 export async function removeLeftoverNat(session: Session): Promise<void> {
   const nft = session.root.isThisMachine ? findServerProgram("nat", "") : undefined;
   // Reading fails in a dry run without root, and on a kernel without nftables.
-  const table = nft === undefined ? undefined : await readTable(nft).catch(() => undefined);
+  const table = nft === undefined ? undefined : await readNat(nft).catch(() => undefined);
   if (nft === undefined || table === undefined) return;
   if (!session.dryRun) await removeNat(nft, table.enabled);
   session.report({ action: "remove", type: "table", name: natTable });

@@ -1,6 +1,6 @@
 import { networkInterfaces } from "node:os";
 import { isDeepStrictEqual } from "node:util";
-import { isForwarding, loadRuleset, readTable, setForwarding } from "./kernel.ts";
+import { isForwarding, loadRuleset, readNat, setForwarding } from "./kernel.ts";
 import { isPlainInterfaceName, type NatPlan, renderRuleset } from "./ruleset.ts";
 
 /** How often the table is read, to update the counters and to notice a firewall reload that has flushed it. */
@@ -48,7 +48,7 @@ export class NatGateway {
     let isLoaded = this.#enabled !== undefined;
     let before = this.#enabled ?? [];
     if (!isLoaded || performance.now() - this.#checkedAtMs >= tableCheckMs) {
-      const table = await readTable(this.#nft);
+      const table = await readNat(this.#nft);
       this.#checkedAtMs = performance.now();
       this.#counters = table?.counters ?? {};
       if (!isLoaded) before = table?.enabled ?? [];

@@ -1,10 +1,15 @@
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { AppError, errnoOf, messageOf } from "../../base/lib/errors.ts";
 import { execa } from "../../base/os/execa.ts";
 import { readOrEmpty } from "../../base/os/files.ts";
 import { blocksByDefault, natTable, parseForwardChains, parseTable, type TableState } from "./ruleset.ts";
 
 // The nftables table and the forwarding settings of this process's network namespace. `nft` is the program's path.
+
+const settingsDirectory = "/proc/sys/net/ipv4/conf";
+
+/** The kernel forwards at any value but 0. This one marks the setting as Provision's, even after a firewall reload has deleted the table. */
+const ownForwarding = "112";
 
 async function runNft(nft: string, args: readonly string[], input = ""): Promise<string> {
   const result = await execa(nft, args, { input, reject: false, timeout: 30_000, env: { LC_ALL: "C" } });
@@ -21,6 +26,16 @@ export async function readTable(nft: string, table = natTable): Promise<TableSta
     if (messageOf(error).includes("No such file or directory")) return undefined;
     throw error;
   }
+}
+
+/** Returns the NAT table or, if a firewall reload has deleted it, the forwarding settings that are left of it. */
+export async function readNat(nft: string): Promise<TableState | undefined> {
+  const table = await readTable(nft);
+  if (table !== undefined) return table;
+  const enabled = readdirSync(settingsDirectory).filter(
+    (name) => readOrEmpty(forwardingFile(name)).trim() === ownForwarding,
+  );
+  return enabled.length === 0 ? undefined : { device: undefined, enabled, counters: {} };
 }
 
 export async function loadRuleset(nft: string, script: string): Promise<void> {
@@ -44,7 +59,7 @@ export async function removeNat(nft: string, enabled: readonly string[]): Promis
 }
 
 function forwardingFile(name: string): string {
-  return `/proc/sys/net/ipv4/conf/${name}/forwarding`;
+  return `${settingsDirectory}/${name}/forwarding`;
 }
 
 /** Returns whether packets that arrive on an interface are forwarded. `all` stands for net.ipv4.ip_forward. */
@@ -55,7 +70,7 @@ export function isForwarding(name: string): boolean {
 /** Ignores an interface that no longer exists. */
 export function setForwarding(name: string, isOn: boolean): void {
   try {
-    writeFileSync(forwardingFile(name), isOn ? "1" : "0", { flag: "r+" });
+    writeFileSync(forwardingFile(name), isOn ? ownForwarding : "0", { flag: "r+" });
   } catch (error) {
     if (errnoOf(error) === "ENOENT") return;
     throw new AppError("environment", `cannot change IP forwarding on ${name}: ${messageOf(error)}`);
