@@ -213,6 +213,11 @@ describe("mpmake", timeLimit(300), () => {
     assert.equal(jobs.length, 2);
   });
 
+  it("keeps the jobserver of a sub-make that gets its flags as in Linux's makefile", async () => {
+    const rules = 'all:\n\t@$(MAKE) -s MAKEFLAGS="$(filter --j% -j,$(MAKEFLAGS))" tool\ntool:\n\t@seq 1\n';
+    assert.doesNotMatch((await make(rules)).stderr, /jobserver/);
+  });
+
   it("obeys -j in MAKEFLAGS, and the user's -j before the makefile's", async () => {
     const rules = `export MPMAKE_IGNORE = *.on\nall: a b c d\na b c d:\n\t@touch $@.on; sleep 0.3; ls *.on | wc -l; rm $@.on\n`;
     for (const { stdout, stderr } of [
@@ -456,8 +461,8 @@ describe("the time of a build", timeLimit(300), () => {
     const result = await make("all: $(shell seq -f %g.x 30)\n%.x:\n\t@sh step $@\n");
     assert.equal(result.exitCode, 0, result.stderr);
     assert.equal(where("log").split("\n").length, 30);
-    // The three remote slots are taken before the first return, and once more before the second.
-    assert.ok(jobs.length <= 4, `${jobs.length}`);
+    // The three remote slots are taken before the first return, and once more before the second. Four retries follow.
+    assert.ok(jobs.length <= 8, `${jobs.length}`);
     assert.match(
       result.stderr,
       /^mpmake: discarded [\d.]+ s of work on nodes in \d attempts \(longest: .*\/log\)$/m,

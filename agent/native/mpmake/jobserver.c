@@ -18,12 +18,12 @@ static void create_pipe(int *ends, struct token_pipe *described) {
 }
 
 /* A parent make puts the variables of its command line after " -- " in MAKEFLAGS, so options must come before that. */
-static void add_flags(const int *ends, unsigned limit) {
+static void add_flags(const int *ends, unsigned jobs) {
   const char *flags = getenv("MAKEFLAGS") == NULL ? "" : getenv("MAKEFLAGS");
   const char *variables = strncmp(flags, "-- ", 3) == 0 ? flags : strstr(flags, " -- ");
   if (variables == NULL) variables = flags + strlen(flags);
   char *text;
-  if (asprintf(&text, "%.*s -j%.0u --jobserver-auth=%d,%d%s%s", (int)(variables - flags), flags, limit, ends[0], ends[1], variables[0] == '-' ? " " : "", variables) < 0) abort();
+  if (asprintf(&text, "%.*s -j%u --jobserver-auth=%d,%d%s%s", (int)(variables - flags), flags, jobs, ends[0], ends[1], variables[0] == '-' ? " " : "", variables) < 0) abort();
   setenv("MAKEFLAGS", text, 1);
   free(text);
 }
@@ -35,7 +35,8 @@ void jobserver_begin(struct jobserver *jobserver, struct build_setup *setup, uns
   memcpy(setup->jobserver, jobserver->local, sizeof setup->jobserver);
   /* Each program runs its first job without a token. */
   for (unsigned jobs = 1; jobs < processors && jobs != limit && write(jobserver->local[1], "+", 1) == 1; jobs++) {}
-  add_flags(jobserver->local, limit);
+  /* The tokens decide, whatever this number is. Linux's makefile takes -j without one for no limit, and then drops the jobserver. */
+  add_flags(jobserver->local, limit > 0 ? limit : processors > 1 ? processors : 2);
 }
 
 void jobserver_adjust(struct jobserver *jobserver, unsigned jobs) {
