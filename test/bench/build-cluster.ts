@@ -63,8 +63,8 @@ export async function build(
 }
 export type Spent = { seconds: number; cpuSeconds: number };
 
-/** The names of the agent's processes. */
-export const agentPrograms = /^(?:node|MainThread|mexecd)/;
+/** The names of the agent and of mexecd. */
+export const agentPrograms = /^(?:node|mexec)/;
 
 /** Returns the CPU time so far of the matching processes on these machines, with that of the children which they have reaped. */
 export async function daemonSeconds(
