@@ -105,7 +105,7 @@ export async function prepareHead(
     },
     resume,
     writeSyntheticImage: ({ bytes, tls } = { bytes: 4096, tls: true }) =>
-      void writeSyntheticImage(place("images"), "debian-13", bytes, { tls }),
+      writeSyntheticImage(place("images"), "debian-13", bytes, { tls }),
   };
 }
 
