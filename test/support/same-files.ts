@@ -9,7 +9,7 @@ export const uid = 2001;
 /** The scripts' directory on the nodes. */
 export const tools = "/shared/same-files";
 
-/** Puts rounds.sh, cases.sh, tree.sh and the program of hold-file.c into the lab's shared directory. */
+/** Puts rounds.sh, lines.sh, cases.sh, tree.sh and the program of hold-file.c into the lab's shared directory. */
 export async function installSameFiles({ paths }: BootLab): Promise<void> {
   const directory = join(paths.shared, "same-files");
   cpSync(join(import.meta.dirname, "same-files"), directory, { recursive: true });

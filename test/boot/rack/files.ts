@@ -65,6 +65,10 @@ export function testFiles(lab: BootLab): void {
     assert.equal(await run(home, `${tools}/rounds.sh n002 10`), rightRounds);
   });
 
+  test("concurrent recipe lines on a busy node get current files", async () => {
+    assert.equal(await run(home, `${tools}/lines.sh n002 4`), "all lines saw current files");
+  });
+
   longTest(
     "a job and its caller see each other's changes, also to files that are in use",
     timeLimit(1800),
@@ -98,6 +102,7 @@ export function testFiles(lab: BootLab): void {
     t.after(() => on("n002", stopKernelServer));
     await inCachedMount("10.77.0.12:/export", async (directory) => {
       assert.equal(await run(directory, `${tools}/rounds.sh n002 10`), rightRounds);
+      assert.equal(await run(directory, `${tools}/lines.sh n002 10`), "all lines saw current files");
       await checkCases(directory, [...basicCases, ...furtherCases]);
 
       await t.test("a write that the server refuses fails the job, or keeps it from starting", async () => {
