@@ -133,6 +133,7 @@ export async function fillMetrics(core: Core): Promise<void> {
         detail: "",
         counters,
       })),
+    leaseHolder: () => undefined,
     leases: () => [
       { ...lease, ip: "10.9.0.200" as Ipv4, expiresAtMs: startMs + 86_400_000 },
       { ...lease, ip: "10.9.0.201" as Ipv4, expiresAtMs: startMs },

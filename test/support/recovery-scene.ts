@@ -76,6 +76,7 @@ async function openHead(t: TestContext, state: string, config: string, world: Wo
     hasStarted: () => true,
     problems: () => [],
     components: () => [],
+    leaseHolder: () => undefined,
     leases: () => [],
     faults: () => [],
   };

@@ -106,6 +106,7 @@ test("a viewer sees that Slurm rejected the site's file, but not the line", asyn
     hasStarted: () => true,
     problems: () => [],
     components,
+    leaseHolder: () => undefined,
     leases: () => [],
     faults: () => [],
   });

@@ -96,6 +96,7 @@ async function recordActivity({ directory, tracker, storage: watch, ...core }: C
     problems: () => [],
     startedAtMs: atMs,
     components: () => [{ name: "dhcp", state: "running", detail: "10.9.0.1:67", counters: { offers: 2 } }],
+    leaseHolder: () => undefined,
     leases: () => [
       {
         ip,

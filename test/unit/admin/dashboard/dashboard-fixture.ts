@@ -45,6 +45,7 @@ export async function serveDashboard(t: TestContext, extra = ""): Promise<Served
     hasStarted: () => true,
     problems: () => [],
     components: () => [],
+    leaseHolder: () => undefined,
     leases: () => [],
     faults: () => [],
   };

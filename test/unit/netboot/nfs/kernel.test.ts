@@ -35,7 +35,7 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
   const exportsFile = path.join(directory, `exports.d-${machines}`, "provision.exports");
   const commands: string[] = [];
   const current = {
-    clients: clientsOf(100, "10.0.1.0", "10.0.2.0"),
+    clients: clientsOf(66, "10.0.1.0", "10.0.2.0"),
     elapsedMs: 0,
     revision: 0,
     isInUse: false,
@@ -178,7 +178,7 @@ describe("the kernel's NFS server", () => {
 
   it("exports a portable root so that requests wait while it is not mounted", async () => {
     const { backend, current, exportsFile } = machine();
-    current.clients = { ...clientsOf(100, "10.0.1.0"), roots: ["/run/provision-roots/a@1"] };
+    current.clients = { ...clientsOf(66, "10.0.1.0"), roots: ["/run/provision-roots/a@1"] };
     await backend.prepare();
     const lines = readFileSync(exportsFile, "utf8").split("\n");
     const waiting = lines.filter((line) => line.includes(",mountpoint,")).map((line) => line.split(" ")[0]);
@@ -272,7 +272,7 @@ describe("the kernel's NFS server", () => {
     await backend.prepare();
     assert.equal(await backend.update(1), false);
     commands.length = 0;
-    current.clients = clientsOf(100, "10.0.1.0", "10.0.3.0");
+    current.clients = clientsOf(66, "10.0.1.0", "10.0.3.0");
     assert.equal(await backendOn(exports.port).update(1), true);
     assertCommands(commands, [
       /^exportfs -o ro,.* 10\.0\.3\.0\/24:/,

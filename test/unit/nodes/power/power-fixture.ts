@@ -105,6 +105,7 @@ export async function rack(t: TestContext) {
     hasStarted: () => true,
     problems: () => [],
     components: () => [],
+    leaseHolder: () => undefined,
     leases: () => [],
     faults: () => [],
   };
