@@ -5,6 +5,12 @@ import { describe, it } from "node:test";
 import { bash, nodes, read, work } from "../support/mpmake-pair.ts";
 import { timeLimit } from "../support/time-limit.ts";
 
+const isAtHome = "readlink /proc/self/ns/net | cmp -s - home";
+
+/** Waits until this many files have content. The loop starts no program, because a line that only waits for others lends its CPU. */
+const busyUntil = (count: number, pattern: string): string =>
+  `until n=0; for f in ${pattern}; do test ! -s $f || n=$((n + 1)); done; test $n = ${count}; do :; done`;
+
 /** Runs `./model NUMBER` for each target, and returns the error output and the numbers that have run on the node. */
 async function sweep(count: number, model: string, { command = "mpmake", redirection = "" } = {}) {
   const targets = Array.from({ length: count }, (_, at) => `${at + 1}.out`);
@@ -27,8 +33,13 @@ describe("a build that starts badly", timeLimit(300), () => {
   });
 
   it("sends the lines that have already returned for that cache again", async () => {
-    const model = "test -e cache || { sleep 0.4; seq 9 >cache; }; sleep 0.4";
-    const { remote, stderr } = await sweep(12, model, { command: "MPMAKE_SLOTS=11 mpmake --summary" });
+    // The line at home keeps its CPU until the three others have had time to return.
+    const model = `test -e cache || if ${isAtHome}; then
+        ${busyUntil(3, "tried.*")}; timeout 2 sh -c 'while :; do :; done'; seq 9 >cache
+      else echo >tried.$1; seq 9 >cache; fi; sleep 0.3`;
+    const { remote, stderr } = await sweep(4, model, {
+      command: "MPMAKE_IGNORE='*/tried.*' mpmake --summary",
+    });
     assert.ok(remote.length >= 1, stderr);
   });
 
@@ -40,12 +51,13 @@ describe("a build that starts badly", timeLimit(300), () => {
 
   it("sends refused lines to a node as soon as it accepts jobs again", async () => {
     // The line at home stays busy until the others have ended, so only the node can run them.
-    const model = "test $1 != 1 || { touch started; until test -s 2.out -a -s 3.out; do :; done; }";
-    nodes.change(2, { blocked: true });
+    const model = `! ${isAtHome} || ${busyUntil(2, "*.out")}`;
+    nodes.change(2, { guests: false });
+    await bash("while timeout 2 mexec --nodes n002 true; do sleep 0.1; done");
     const swept = sweep(3, model, { command: "(sleep 5; touch refused) & timeout 40 mpmake --summary" });
     await bash("until test -e refused; do sleep 0.1; done");
-    nodes.change(2, { blocked: false });
-    assert.deepEqual((await swept).remote, [2, 3]);
+    nodes.change(2, { guests: true });
+    assert.equal((await swept).remote.length, 2);
   });
 });
 
