@@ -63,7 +63,7 @@ type Scene = { bench: Bench; cluster: Cluster; measurements: Measurements; round
 export async function homeLoadSuite(bench: Bench): Promise<Row[]> {
   const { quick, rounds = quick ? 1 : 3 } = bench;
   const measurements = new Measurements();
-  for (const project of [...projects, undefined])
+  for (const project of [undefined, ...projects])
     await withCluster(machines, (cluster) => {
       const scene = { bench, cluster, measurements, rounds };
       return project === undefined ? measureLinux(scene) : measureProject(scene, project);

@@ -160,6 +160,16 @@ describe("a recipe's result on a node", timeLimit(600), () => {
     await assertStays("", "cannot be repeated", "first\n1", append("seq 1 >>d/.a.o.cmd", "ln d/.a.o.cmd b;"));
   });
 
+  it("counts if a line that compiles nothing writes Kbuild's command file", async () => {
+    const write = (recipe: string) =>
+      `mkdir -p d; build -B --eval 'd/a.mod: ; @${recipe}' d/a.mod; cat d/.a.mod.cmd`;
+    for (const last of [1, 2]) await assertRemote("", write(`seq ${last} >d/.a.mod.cmd; seq 1 >$@`));
+    assert.equal(read("d/.a.mod.cmd"), "1\n2\n");
+    const onlyOnNode = "test -e $L/names/only-home || seq 3 >d/.a.mod.cmd";
+    await assertStays("", "only-home differs", "1\n2", write(onlyOnNode));
+    await assertStays("", "cannot be repeated", "1\n2", write("seq 1 >d/.b.mod.cmd"));
+  });
+
   it("counts if libtool compiles and links, and leaves nothing of a discarded link", async () => {
     writeFileSync(
       join(work, "Makefile"),

@@ -50,7 +50,10 @@ static bool extends(const char *path, const char *start, const char *endings) {
 }
 
 enum ownership ownership_of(const struct watch *watch, const char *path) {
+  char command_file[PATH_MAX];
+  command_file_of(watch->target, command_file);
   if (strcmp(path, watch->target) == 0) return OWN_TARGET;
+  if (strcmp(path, command_file) == 0) return OWN_OUTPUT;
   if ((watch->compiles && is_output(watch, last_part(path))) || is_libtool_output(watch, path)) return OWN_OUTPUT;
   if (watch->compiles && is_listed("*.mod *.mod0 *.smod *.smod0", path)) return OWN_MODULE;
   return extends(path, watch->target, draft_endings) || extends(watch->target, path, compressed_endings) ? OWN_TEMPORARY : OWN_NOT;

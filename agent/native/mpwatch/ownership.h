@@ -7,7 +7,7 @@
 enum ownership {
   OWN_NOT,
   OWN_TARGET,
-  OWN_OUTPUT,    /* an output of the line's compiler */
+  OWN_OUTPUT,    /* an output of the line's compiler, or a by-product of libtool or Kbuild */
   OWN_MODULE,    /* a Fortran module, which the compiler reads before it replaces it */
   OWN_TEMPORARY, /* a file that must not exist before the line or after it */
 };
