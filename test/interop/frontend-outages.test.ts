@@ -41,13 +41,15 @@ test(
   "a change that leaves a service without working nodes warns, and each outage is a problem",
   options,
   async () => {
-    const outage = /the service web has no working node: 2 down \(HTTP status 503\)/;
-    assert.match((await run("set-service web --check /health")).stderr, outage);
+    // The drain's outage of `web` can still count as open, and the head logs only the start of a problem.
+    await run("add-service blog --nodes all --port 8080 --listen :82");
+    const outage = /the service blog has no working node: 2 down \(HTTP status 503\)/;
+    assert.match((await run("set-service blog --check /health")).stderr, outage);
     assert.match((await run("status")).stdout, outage);
     await until("the first outage is logged", () => outage.test(rack.head.said()));
     const second = /the service shop has no working node: 1 down \(connection refused/;
     assert.match((await run("add-service shop --nodes n1 --port 9 --listen :81")).stderr, second);
     await until("the second outage is logged", () => second.test(rack.head.said()));
-    assert.equal((await run("set-service web --no-check")).stderr, "");
+    assert.equal((await run("set-service blog --no-check")).stderr, "");
   },
 );
