@@ -19,7 +19,8 @@ const meanWorkUs = 4000;
 const batchNodes = 2;
 const batchMovesEveryMs = 20_000;
 const warmUpMs = 4000;
-const ports = { [ours]: 80, leastconn: 81, roundrobin: 82 };
+const withoutReuse = "leastconn-without-reuse";
+const ports = { [ours]: 80, leastconn: 81, [withoutReuse]: 82 };
 
 /** `load`: the share that requests need of the CPU time that web servers can get. On a node with batch work, that is half. */
 type Case = { name: string; load: number; batch: boolean; seconds: number };
@@ -61,8 +62,9 @@ export async function frontendSuite(bench: Bench): Promise<Row[]> {
 
 async function startRivals(rack: FrontendRack): Promise<void> {
   const servers = nodes.map((node, at) => `  server ${node} 10.77.0.${at + 11}:8080 check`);
-  const proxies = (["leastconn", "roundrobin"] as const).flatMap((rival) => [
-    `listen ${rival}\n  bind :${ports[rival]}\n  balance ${rival}`,
+  const proxies = (["leastconn", withoutReuse] as const).flatMap((rival) => [
+    `listen ${rival}\n  bind :${ports[rival]}\n  balance leastconn`,
+    ...(rival === withoutReuse ? ["  option http-server-close"] : []),
     ...servers,
   ]);
   const timeouts = ["connect", "client", "server"].map((kind) => `  timeout ${kind} 60s`);
@@ -70,7 +72,7 @@ async function startRivals(rack: FrontendRack): Promise<void> {
   const lines = ["global\n  maxconn 6000", "defaults\n  mode http", ...timeouts, ...proxies, ""];
   writeFileSync(file, lines.join("\n"));
   void rack.spawn([...rack.inside(rack.rack.head), "haproxy", "-q", "-f", file]);
-  const url = `http://${headAddress}:${ports.roundrobin}/`;
+  const url = `http://${headAddress}:${ports[withoutReuse]}/`;
   await until("the rivals serve", async () => (await rack.curl("client", url)) === "ok");
 }
 
