@@ -321,6 +321,15 @@ print(*sorted(name for name, in db.execute("select * from results")))`,
     assert.equal((await build("sh compile; touch compiled; sleep 100", interrupted)).stdout, "home");
   });
 
+  it("depends on ccache's settings, and leaves them to the home node", async () => {
+    const configure = "export HOME=$PWD; ccache -o base_dir=$PWD; build";
+    await bash("echo 'char *a = __FILE__;' >a.c");
+    const compile = "ccache cc -c $$PWD/a.c -o $@; strings -n 3 -d $@ | grep a.c";
+    await assertStays(compile, "ccache.conf differs", "a.c", `export CCACHE_DIR=$L/out/set; ${configure}`);
+    await build("ccache -M 1G; tool", `export CCACHE_DIR=$PWD/cache; ${configure}`);
+    assert.equal(read("cache/ccache.conf"), `base_dir = ${work}\nmax_size = 1G\n`);
+  });
+
   it("is not awaited once the line has used a file that differs", async () => {
     const waits = "seq 2 >>$@; until test -e $(L)/names/only-home; do sleep 0.1; done; cat $@";
     await assertStays(waits, "only-home differs", "1\n2");

@@ -34,6 +34,8 @@ static bool matches(const char *text, const char *const *patterns) {
 }
 
 bool is_in_ccache(const char *path) {
+  /* The settings affect the objects, and undo must not remove them. */
+  if (is_listed("ccache.conf*", last_part(path))) return false;
   if (matches(path, usual_ccache)) return true;
   const char *directory = getenv("CCACHE_DIR");
   size_t length = directory == NULL ? 0 : strlen(directory);
