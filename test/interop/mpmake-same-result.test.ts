@@ -330,6 +330,26 @@ print(*sorted(name for name, in db.execute("select * from results")))`,
     assert.equal(read("cache/ccache.conf"), `base_dir = ${work}\nmax_size = 1G\n`);
   });
 
+  it("reaches other compilations through ccache only when it counts", async () => {
+    await bash(`printf '#!/bin/sh\\nexec cc -Wa,--defsym,$($TOOL)=1 "$@"\\n' >wrapper; chmod +x wrapper
+      echo 'int a;' >a.c; touch -d 2020-01-01 a.c; echo 'ccache ./wrapper -c a.c -o $1' >compile`);
+    const meanwhile = `export TOOL=tool HOME=$PWD CCACHE_DIR=$PWD/cache MPMAKE_IGNORE='*/compiled'
+      build & until test -e compiled; do sleep 0.05; done; sh compile other; touch go; wait $!; nm -j other`;
+    const waits = "sh compile $@; touch compiled; until test -e go; do sleep 0.05; done";
+    assert.equal((await build(waits, meanwhile)).stdout, "a\nhome");
+    const hits = "ccache --print-stats | grep -E '^(direct|preprocessed)_cache_hit' | cut -f 2";
+    // The twelfth counter is the number of files. ccache moves the entries of such a large cache one level down.
+    const large =
+      "for d in cache/{{0..9},{a..f}}; do mkdir -p $d; echo 0 0 0 0 0 0 0 0 0 0 0 99999 >$d/stats; done";
+    for (const start of ["", large, `${large}; export CCACHE_HARDLINK=1`]) {
+      const twice = `rm -r cache out; export TOOL=equal-tool HOME=$PWD CCACHE_DIR=$PWD/cache\n${start}\nbuild; sh compile other; ${hits}`;
+      const { stdout, stderr } = await build("sh compile $@; cksum $@ >/dev/null", twice);
+      assert.match(stderr, /1 on other nodes/);
+      // ccache 4.7 moves a hard link to the wrong directory, so it misses even without mpmake.
+      if (!start.includes("HARDLINK")) assert.equal(stdout, "1\n0", start);
+    }
+  });
+
   it("is not awaited once the line has used a file that differs", async () => {
     const waits = "seq 2 >>$@; until test -e $(L)/names/only-home; do sleep 0.1; done; cat $@";
     await assertStays(waits, "only-home differs", "1\n2");

@@ -52,6 +52,9 @@ struct file_state file_state_read(const char *path, long copy_bytes_most);
 /* Undoes what the attempt has changed in the shared directories, so that the line can run again. Exits if that fails. */
 void attempt_undo(const struct line *line, const struct attempt *attempt);
 
+/* Lets other compilations read the entries that a valid attempt has stored in ccache. */
+void attempt_publish(const struct attempt *attempt);
+
 /* Returns true if the target exists, and no undone attempt has emptied it. */
 bool is_intact(const char *target);
 

@@ -161,7 +161,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
       close(attempt.output);
       break;
     }
-    /* The next run must not take this one's object from ccache. Undo cannot remove it if the node has failed or has an older agent. */
+    /* The next run must not take this one's object from ccache. An older agent neither withholds nor reports the entry. */
     if (recipe->compiles) setenv("CCACHE_RECACHE", "1", 1);
     if (loss->lost) {
       attempt_undo(line, &attempt);
@@ -179,6 +179,7 @@ static enum stay run_remotely(const struct line *line, const struct recipe *reci
       close(attempt.output);
       return has_failed ? STAY_FAILED : stay;
     }
+    attempt_publish(&attempt);
     question->kind = QUESTION_SUCCEEDED;
     question_send(line->build->socket, question);
     if (attempt_print(&attempt)) _exit(0);

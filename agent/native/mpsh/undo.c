@@ -118,9 +118,10 @@ struct file_state file_state_read(const char *path, long copy_bytes_most) {
   return state;
 }
 
+static bool is_same_time(struct timespec one, struct timespec other) { return one.tv_sec == other.tv_sec && one.tv_nsec == other.tv_nsec; }
+
 static bool is_unchanged(const struct stat *before, const struct stat *now) {
-  const bool has_same_time = now->st_mtim.tv_sec == before->st_mtim.tv_sec && now->st_mtim.tv_nsec == before->st_mtim.tv_nsec;
-  return has_same_time && now->st_size == before->st_size && now->st_mode == before->st_mode;
+  return is_same_time(now->st_mtim, before->st_mtim) && now->st_size == before->st_size && now->st_mode == before->st_mode;
 }
 
 static bool restore_copy(const char *path, const struct file_state *before) {
@@ -159,6 +160,27 @@ void attempt_undo(const struct line *line, const struct attempt *attempt) {
   command_file_of(line->target, command_file);
   if (originals->command_file.content != NULL) is_undone &= undo_unrecorded(command_file, &originals->command_file);
   if (!is_undone) _exit(1);
+}
+
+/* The path may meanwhile hold the entry of another attempt, which is still undecided. */
+static void publish(const struct saved *saved, const char *path) {
+  char opened[32];
+  struct stat status;
+  const int file = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+  if (file < 0) return;
+  snprintf(opened, sizeof opened, "/proc/self/fd/%d", file);
+  if (fstat(file, &status) == 0 && status.st_ino == saved->inode && is_same_time(status.st_mtim, saved->times[1])) chmod(opened, saved->mode & 0777);
+  close(file);
+}
+
+void attempt_publish(const struct attempt *attempt) {
+  FOR_EACH_RECORD(withheld, attempt) {
+    if (withheld[0] != RECORD_WITHHELD) continue;
+    const struct saved saved = read_saved(withheld);
+    /* In a large cache, ccache moves a new entry once more. */
+    FOR_EACH_RECORD(record, attempt)
+      if (record > withheld && record[0] == RECORD_CREATED) publish(&saved, record + 1);
+  }
 }
 
 bool is_intact(const char *target) {

@@ -221,6 +221,8 @@ void change_remove(struct watch *watch, const char *path) {
 
 void change_rename(struct watch *watch, const char *from, const char *to, unsigned flags) {
   struct change source, destination;
+  /* Another line could find the entry before undo removes it, and a build that is killed undoes nothing. */
+  if (is_in_ccache(from) && is_ccache_entry(to)) withhold_file(watch, from);
   note_cache_entry(watch, to);
   /* The paths of the files in a renamed directory would no longer be known. */
   if (takes_effect(watch, from, false, true, &source) || S_ISDIR(source.file.mode) || (flags & RENAME_EXCHANGE)) refuse(watch, &source);

@@ -36,6 +36,7 @@ enum record_type {
   RECORD_SAVED = 'B',     /* a shared file before its change: the octal mode, inode, seconds and nanoseconds of its time, and path */
   RECORD_COPIED = 'H',    /* the target, which make's machine has to restore from its own copy; sent only with WATCH_TARGET_COPY */
   RECORD_UNWRITTEN = 'W', /* the line has only opened this file to lock it, so any new content comes from another process */
+  RECORD_WITHHELD = 'N',  /* a new entry of ccache, which stays unreadable until the attempt counts; the fields are those of RECORD_SAVED */
   RECORD_STOPPED = 'S',   /* the line cannot run on a node: 'A' plus the number of an enum stay, then the detail */
   RECORD_END = 'E',       /* the report is complete */
 };

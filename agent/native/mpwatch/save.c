@@ -8,10 +8,10 @@
 /* A record with this many bytes in hexadecimal fits into one atomic write. */
 #define BYTES_PER_RECORD 2000
 
-static void report_state(const struct watch *watch, const char *path, const struct stat *status) {
+static void report_state(const struct watch *watch, enum record_type type, const char *path, const struct stat *status) {
   char text[PATH_MAX + 100];
   snprintf(text, sizeof text, "%o %llu %lld %ld %s", (unsigned)status->st_mode, (unsigned long long)status->st_ino, (long long)status->st_mtim.tv_sec, status->st_mtim.tv_nsec, path);
-  report_add(watch, RECORD_SAVED, text);
+  report_add(watch, type, text);
   report_flush();
 }
 
@@ -44,6 +44,13 @@ bool save_file(const struct watch *watch, const char *path) {
   const ssize_t length = S_ISLNK(status.st_mode) ? readlink(path, (char *)bytes, sizeof bytes) : S_ISREG(status.st_mode) ? read_file(path, bytes, sizeof bytes) : -1;
   if (length != status.st_size) return false;
   report_content(watch, bytes, (size_t)length);
-  report_state(watch, path, &status);
+  report_state(watch, RECORD_SAVED, path, &status);
   return true;
+}
+
+void withhold_file(const struct watch *watch, const char *path) {
+  struct stat status;
+  /* With ccache's hard_link, the line still needs the file under its other name. */
+  if (lstat(path, &status) != 0 || !S_ISREG(status.st_mode) || status.st_nlink > 1 || (status.st_mode & S_IRUSR) == 0) return;
+  if (chmod(path, status.st_mode & 0333) == 0) report_state(watch, RECORD_WITHHELD, path, &status);
 }

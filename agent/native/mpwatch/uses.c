@@ -43,6 +43,9 @@ bool is_in_ccache(const char *path) {
   return length > 0 && strncmp(path, directory, length) == 0 && (path[length] == '/' || path[length] == '\0');
 }
 
+/* ccache 3 adds an extension, and reads its entries again after it has stored them. */
+bool is_ccache_entry(const char *path) { return is_in_ccache(path) && strchr(last_part(path), '.') == NULL && strcmp(last_part(path), "stats") != 0; }
+
 bool is_disposable(const struct watch *watch, const char *path) { return matches(path, scratch) || is_in_ccache(path) || matches_any(path, watch->ignored); }
 
 /* Machines can store one locale in different files, so the agents compare these paths by the locale, even if they are missing. */

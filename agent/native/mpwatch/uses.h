@@ -9,6 +9,8 @@ bool is_ignored(const struct watch *watch, const char *path);
 /* Returns true if the line may also change the path freely. */
 bool is_disposable(const struct watch *watch, const char *path);
 bool is_in_ccache(const char *path);
+/* Returns true for a result or a manifest of ccache 4. */
+bool is_ccache_entry(const char *path);
 
 /* Notes that a process looks up an absolute path, or opens it for reading. */
 void use_path(struct watch *watch, pid_t pid, const char *path, bool is_read);
