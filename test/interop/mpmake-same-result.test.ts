@@ -316,6 +316,8 @@ print(*sorted(name for name, in db.execute("select * from results")))`,
           const { stdout } = await build(recipe, `HOME=$PWD CCACHE_DIR=${cache}${at} build; ${show}`);
           assert.equal(stdout, "home", `${recipe} with a ${name} cache, in build ${round}`);
         }
+    const earlier = `export HOME=$PWD CCACHE_DIR=$L/out/earlier; MPMAKE_REMOTE=out build; build; ${show}`;
+    assert.equal((await build("sh compile", earlier)).stdout, "home");
     const interrupted = `export HOME=$PWD CCACHE_DIR=$PWD/third MPMAKE_IGNORE='*/compiled'
       mpmake -B --force-remote & until test -e compiled; do sleep 0.05; done; kill $!; wait $!; sh compile; ${show}`;
     assert.equal((await build("sh compile; touch compiled; sleep 100", interrupted)).stdout, "home");

@@ -69,6 +69,8 @@ static void report_once(struct watch *watch, enum record_type type, const char *
 
 static bool is_compared(struct watch *watch, const char *path, const struct resolved *resolved) {
   if (watch->any_architecture || (path_entry(&watch->paths, resolved->path)->flags & PATH_OWNED)) return false;
+  /* The entries of attempts are unreadable, so this one comes from a job that has run this node's compiler without a check. */
+  if (resolved->shared_length == 0 && S_ISREG(resolved->mode) && (resolved->mode & S_IRUSR) && is_ccache_entry(path)) return !matches_any(path, watch->ignored);
   return !is_ignored(watch, path) && (strcmp(path, resolved->path) == 0 || !is_ignored(watch, resolved->path));
 }
 
