@@ -193,6 +193,8 @@ main: main.lo liba.la ; libtool --tag=CC --mode=link cc -o $@ $^
 
   it("may use temporary files in a shared directory only if their names are random", async () => {
     await assertRemote("t=$$(mktemp -d -p .) && mkdir $$t/d && seq 2 >$$t/d/x && mv $$t/d/x $@ && rm -r $$t");
+    const compile = "libtool --tag=CC --mode=compile cc -c a.c -o $$t/a.lo >$@";
+    await assertRemote(`t=$$(mktemp -d -p .) && ${compile} && rm -r $$t`, "touch a.c; build");
     await assertStays("mktemp left.XXXXXX >/dev/null; ls left.* | wc -l", "cannot be repeated", "1");
     await assertStays("mkdir -m 700 lock && rmdir lock && echo had", "cannot be repeated", "had");
     await assertStays("set -C; until true >lock; do :; done; rm lock", "cannot be repeated", "");

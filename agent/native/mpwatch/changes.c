@@ -198,7 +198,8 @@ void change_lock(struct watch *watch, pid_t pid, const char *path) {
 bool change_mkdir(struct watch *watch, pid_t pid, const char *path) {
   struct change change;
   if (!examine(watch, path, false, &change) && (change.entry->flags & (PATH_OWNED | PATH_PRIVATE)) != PATH_OWNED) return true;
-  if (!is_local(&change) && is_libtool_directory(watch, change.file.path)) return true;
+  /* Undo has to remove the directory if its parent is private. */
+  if (!is_local(&change) && !change.is_private && is_libtool_directory(watch, change.file.path)) return true;
   if (change.file.mode == 0) create_private(watch, pid, &change, is_local(&change) ? STAY_LOCAL_WRITE : STAY_DIRECTORY);
   /* The directory may be a lock that its holder has removed since it was cached. */
   else if (access(change.file.path, F_OK) != 0) refuse(watch, &change);
