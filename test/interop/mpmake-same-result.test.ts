@@ -354,6 +354,11 @@ print(*sorted(name for name, in db.execute("select * from results")))`,
     }
   });
 
+  it("counts if a symbolic link leads to ccache's directory", async () => {
+    await bash("touch a.c; mkdir large; ln -s large .ccache");
+    await assertRemote("ccache cc -c a.c -o $@", "HOME=$PWD build");
+  });
+
   it("is not awaited once the line has used a file that differs", async () => {
     const waits = "seq 2 >>$@; until test -e $(L)/names/only-home; do sleep 0.1; done; cat $@";
     await assertStays(waits, "only-home differs", "1\n2");

@@ -142,6 +142,8 @@ void change_open(struct watch *watch, pid_t pid, const char *path, int flags) {
   struct change change;
   const bool is_exclusive = (flags & (O_CREAT | O_EXCL)) == (O_CREAT | O_EXCL);
   if (!examine(watch, path, !is_exclusive, &change)) {
+    /* ccache then sets the mode through the descriptor, whose path no longer shows a symbolic link to the cache. */
+    if (is_exclusive) change.entry->flags |= PATH_OWNED;
     /* bash opens /dev/tty in this way at every start, only to check for a terminal. */
     if (change.file.is_virtual && (strcmp(path, "/dev/tty") != 0 || (flags & O_NONBLOCK) == 0)) use_virtual(watch, pid, change.file.path);
     return;
