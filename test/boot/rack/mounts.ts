@@ -25,12 +25,18 @@ export function testMounts({ paths, on, why }: BootLab): void {
       await on("n002", "grep ' /home ' /proc/mounts"),
       /provision-lab.*\/home \/home nfs4 rw,nosuid.*acdirmax=1/,
     );
-    // Two jobs at once do not fit on the only CPU of n001.
-    const job = 'mexec sh -c "hostname >ran-on-\\$(hostname); sleep 2"';
-    await eventually("a job runs on n002", 300, async () => {
-      await asUser("n001", `${job} & ${job}; wait`);
-      return existsSync(join(directory, "ran-on-n002")) || undefined;
-    });
+    // Six jobs overload the only CPU of n001 even if n002 seems much slower or busier, as it may under emulation.
+    const job = 'mexec --verbose sh -c "hostname >ran-on-\\$(hostname); sleep 5" 2>&1';
+    let reasons = "";
+    await eventually(
+      "a job runs on n002",
+      120,
+      async () => {
+        reasons = await asUser("n001", `for i in 1 2 3 4 5 6; do ${job} & done; wait`);
+        return existsSync(join(directory, "ran-on-n002")) || undefined;
+      },
+      async () => `${reasons}\n${await asUser("n001", "mexec --why 2>&1")}`,
+    );
   });
 
   test("a job from the head runs in the head's path of an export", async () => {
