@@ -17,8 +17,8 @@ const newResults = new Map<string, Json>([
   ["reboot n007 --power-cycle --dry-run --json", { exit: 1, json: "<object>", places: [] }],
 ]);
 
-/** This `status` follows the return of removed nodes. They now have their last phase and their disks, which a release forgot. */
-const returningNodes = /^commands:209\.json\.(?:nodes\.overlay|storage\.refused): expected no value/;
+/** The last step but one of `commands` follows the return of removed nodes. They now have their last phase and their disks, which a release forgot. */
+const returningNodes = /^commands:-2\.json\.(?:nodes\.overlay|storage\.refused): expected no value/;
 
 /**
  * Completes the truncated key, which the releases accepted, in each `init` and in the file that is read after it. Other steps
@@ -68,7 +68,7 @@ export async function replaySuites(
         const { error, stderr } = (isObject(actual) ? actual : {}) as { error?: string; stderr?: string };
         const wanted = (step.kind === "cli" ? newResults.get(step.argv.join(" ")) : undefined) ?? expected;
         const found = (error === undefined ? differences(wanted, actual, known(step)) : [error]).filter(
-          (line) => !returningNodes.test(`${name}:${index + 1}${line}`),
+          (line) => !returningNodes.test(`${name}:${index - steps.length}${line}`),
         );
         if (found.length === 0) return [];
         const title = `${name}.jsonl:${index + 1}: ${describeStep(step)}`;
