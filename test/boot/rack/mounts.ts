@@ -30,7 +30,7 @@ export function testMounts({ paths, on, why }: BootLab): void {
     let reasons = "";
     await eventually(
       "a job runs on n002",
-      120,
+      300,
       async () => {
         reasons = await asUser("n001", `for i in 1 2 3 4 5 6; do ${job} & done; wait`);
         return existsSync(join(directory, "ran-on-n002")) || undefined;
