@@ -42,8 +42,11 @@ export function testJobs(rack: BootLab): void {
       /^0::\/system\.slice\/provision-agent\.service\/mexec\.\d+\/\d+$/,
     );
     // Files that it has read are no memory of a job's.
-    const reads = "find /usr -xdev -type f -exec cat {} + 2>/dev/null | head -c 64M >/dev/null; mps --json";
-    const [reader] = JSON.parse(await asUser("n001", `mexec -n n002 sh -c '${reads}'`)) as JobRecord[];
+    const reads =
+      "truncate -s 40M zeros; cat zeros >/dev/null; cut -d: -f3 /proc/self/cgroup | xargs -I% cat /sys/fs/cgroup%/memory.current; mps --json";
+    const [charged, ...listed] = (await asUser("n001", `mexec -n n002 sh -c '${reads}'`)).split("\n");
+    assert.ok(Number(charged) > 32 * 2 ** 20, `the kernel has charged ${charged} bytes`);
+    const [reader] = JSON.parse(listed.join("\n")) as JobRecord[];
     const memoryBytes = reader?.memoryBytes ?? 0;
     assert.ok(memoryBytes > 0 && memoryBytes < 32 * 2 ** 20, `${memoryBytes} bytes`);
     assert.match(
